@@ -64,6 +64,8 @@ struct Run {
     asked: Arc<Mutex<Vec<Asked>>>,
     /// When the group had left which plane.
     left: Vec<(Instant, usize)>,
+    /// When each switch was first requested. DNS may show it before its request is answered.
+    requested: Vec<Instant>,
 }
 
 /// The run itself: what was found.
@@ -82,7 +84,7 @@ pub(crate) fn inside(seconds: u64, dir: PathBuf, biplane: PathBuf) -> Result<Vec
         let (asked, stop) = (Arc::clone(&asked), Arc::clone(&stop));
         std::thread::spawn(move || ask(&asked, &stop))
     };
-    let mut run = Run { world, apis, asked, left: Vec::new() };
+    let mut run = Run { world, apis, asked, left: Vec::new(), requested: Vec::new() };
     let story = run.story(Duration::from_secs(seconds));
     stop.store(true, Ordering::Relaxed);
     let asked = asker.join();
@@ -162,6 +164,7 @@ impl Run {
         let (base, plane) = on(self)?;
         let from = PLANES.iter().position(|known| *known == plane).ok_or("an unknown plane")?;
         let reason = format!("resolver-{}", self.left.len());
+        self.requested.push(Instant::now());
         until(LIMIT, || {
             let (epoch, _) = on(self)?;
             if epoch > base {
@@ -191,7 +194,9 @@ impl Run {
             };
             answers += 1;
             let last = self.left.iter().rev().find(|(left, _)| left <= answered);
-            if let Some((left, from)) = last.filter(|(_, from)| *from == plane) {
+            let returns = |left| self.requested.iter().any(|at| left < at && at <= answered);
+            if let Some((left, from)) = last.filter(|(left, from)| *from == plane && !returns(left))
+            {
                 let late = answered.duration_since(*left);
                 longest = longest.max(late);
                 if late > TTL + BOUND {
