@@ -189,11 +189,12 @@ fn members_are_troubled(world: &mut World, prometheus: &mut Prometheus) {
     prometheus.fires("a member trusts another CA", &names);
     world.kill_node(C);
     std::fs::write(&ca, own).unwrap();
-    starts_on_a_full_disk(world);
+    world.start_node_with_a_disk_to_fill(C);
+    until(LIMIT, || world.api_of(C).get("/v1/status"));
+    world.fill_disk(C);
     let mut count = 0;
     until(LIMIT * 2, || {
-        let reason = "x".repeat(900);
-        let body = json!({ "on": count % 2 == 0, "reason": reason });
+        let body = json!({ "on": count % 2 == 0, "reason": "a write" });
         count += 1;
         world.api().post("/v1/groups/till/freeze", &body)?;
         let status = world.api().get("/v1/status")?;
@@ -201,16 +202,6 @@ fn members_are_troubled(world: &mut World, prometheus: &mut Prometheus) {
         if role == "apart" { Ok(()) } else { Err(format!("{} is {role}", NODES[C])) }
     });
     prometheus.fires("a disk is full", &["BiplaneMemberApart"]);
-}
-
-fn starts_on_a_full_disk(world: &mut World) {
-    let room = std::fs::metadata(world.file("c/data/biplane.redb")).unwrap().len();
-    // A store that was cut off in the middle of a write may take a little room to open.
-    let opens = |more: u64| {
-        world.start_node_on_a_full_disk(C, room + more * (64 << 10));
-        world.node_mut(C).says_or_ends("node started", LIMIT)
-    };
-    assert!((0..8).any(opens), "it does not start");
 }
 
 fn another_ca() -> Vec<u8> {

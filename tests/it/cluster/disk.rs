@@ -1,35 +1,21 @@
 //! A disk that is full while its node runs.
 
 use super::super::process::until;
-use super::super::world::{EAST, Heard, LIMIT, NODES, WEST, World};
+use super::super::world::{EAST, LIMIT, NODES, WEST, World};
 use super::alone;
 
-/// The limit of a file's size stands for a full disk: writes beyond it fail, and no root is needed.
 #[test]
 fn a_node_whose_disk_is_full_stands_apart_says_what_to_do_and_comes_back() {
     let _turn = alone();
     let mut world = World::steady();
     let full = world.leader();
-    let store = world.file(&format!("{}/data/biplane.redb", NODES[full]));
     world.kill_node(full);
-    let room = std::fs::metadata(&store).unwrap().len();
-    // A store that was cut off in the middle of a write may take a little room to open, and more to take part.
-    let takes_part = |more: u64| {
-        world.start_node_on_a_full_disk(full, room + more * (64 << 10));
-        let part = world.node_mut(full).says_or_ends("node started", LIMIT)
-            && until(LIMIT, || well_or_apart(&mut world, full));
-        if !part {
-            world.kill_node(full);
-        }
-        part
-    };
-    assert!((0..8).any(takes_part), "it does not start");
-    // Every switch takes room in the log.
-    let mut on = EAST;
-    until(LIMIT * 3, || {
-        on = if on == EAST { WEST } else { EAST };
-        world.api().switch(on, &format!("fill-{}", world.switchovers().len()))?;
-        world.last_ended();
+    world.start_node_with_a_disk_to_fill(full);
+    world.is_well(EAST);
+    until(LIMIT, || world.api_of(full).get("/v1/status"));
+    world.fill_disk(full);
+    until(LIMIT, || world.api_of((full + 1) % NODES.len()).switch(WEST, "fill"));
+    until(LIMIT, || {
         let status = world.api().get("/v1/status")?;
         let role = status["members"][full]["role"].clone();
         if role == "apart" { Ok(()) } else { Err(format!("{} is {role}", NODES[full])) }
@@ -45,8 +31,8 @@ fn a_node_whose_disk_is_full_stands_apart_says_what_to_do_and_comes_back() {
         let ended = world.last_ended()["id"].clone();
         if ended == moved.as_str() { Ok(to) } else { Err(format!("{ended} is not {moved}")) }
     });
-    // What it last knew it still tells, and people are told of it.
-    assert!(matches!(world.by_dns(full), Heard::Plane(_)), "{}", world.by_dns(full));
+    // Its DNS server follows the others, its API shows what it last knew, and people are told.
+    until(LIMIT, || world.by_dns(full).is(to));
     let routes = world.api_of(full).get("/v1/routes?stale=true").unwrap();
     assert!(routes.to_string().contains("shop"), "{routes}");
     until(LIMIT, || {
@@ -60,14 +46,6 @@ fn a_node_whose_disk_is_full_stands_apart_says_what_to_do_and_comes_back() {
     world.start_node(full);
     world.is_well(to);
     assert_eq!(world.switchovers().len(), count, "nothing was lost");
-}
-
-/// Whether the node takes part in a cluster that is well; not when it has left consensus.
-fn well_or_apart(world: &mut World, node: usize) -> Result<bool, String> {
-    if world.node_mut(node).heard().iter().any(|line| line.contains("has left consensus")) {
-        return Ok(false);
-    }
-    world.seen_well(EAST).map(|()| true)
 }
 
 fn plane_now(world: &World) -> usize {

@@ -134,7 +134,6 @@ fn a_controller_that_is_cut_off_from_the_others_answers_with_their_routes() {
     world.is_well(EAST);
 }
 
-/// The limit of a file's size stands for a full disk.
 #[test]
 fn a_controller_whose_disk_is_full_answers_with_the_route_of_the_others_and_so_it_does_when_it_is_started_again()
  {
@@ -142,20 +141,15 @@ fn a_controller_whose_disk_is_full_answers_with_the_route_of_the_others_and_so_i
     let mut world = World::steady();
     let full = (world.leader() + 1) % NODES.len();
     let others: Vec<usize> = (0..NODES.len()).filter(|node| *node != full).collect();
-    let store = world.file(&format!("{}/data/biplane.redb", NODES[full]));
     world.kill_node(full);
-    let room = std::fs::metadata(&store).unwrap().len();
-    world.start_node_on_a_full_disk(full, room + (256 << 10));
-    let mut on = EAST;
-    until(LIMIT * 2, || {
-        on = if on == EAST { WEST } else { EAST };
-        let api = world.api_of(others[0]);
-        api.switch(on, &format!("fill-{}", world.switchovers().len()))?;
-        world.last_ended();
-        let said =
-            world.node_mut(full).heard().iter().any(|line| line.contains("has left consensus"));
-        if said { Ok(()) } else { Err("it has room".to_owned()) }
-    });
+    world.start_node_with_a_disk_to_fill(full);
+    world.is_well(EAST);
+    until(LIMIT, || world.api_of(full).get("/v1/status"));
+    world.fill_disk(full);
+    let mut on = WEST;
+    until(LIMIT, || world.api_of(others[0]).switch(on, "fill"));
+    world.node_mut(full).says("has left consensus", LIMIT);
+    world.last_ended();
     for _ in 0..2 {
         on = if on == EAST { WEST } else { EAST };
         let api = world.api_of(others[0]);

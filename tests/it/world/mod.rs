@@ -154,17 +154,6 @@ impl World {
         self.nodes[node] = Some(Running::biplane(&["node", &file]));
     }
 
-    /// The same, and none of its files may grow beyond so many bytes.
-    pub(crate) fn start_node_on_a_full_disk(&mut self, node: usize, room: u64) {
-        let file = self.path(&format!("{}/node.toml", NODES[node]));
-        let mut command = std::process::Command::new("sh");
-        // The shell counts in blocks of 512 bytes; a signal that is ignored stays ignored over `exec`.
-        let script = "trap '' XFSZ; ulimit -f \"$1\"; shift; exec \"$@\"";
-        command.args(["-c", script, "sh"]).arg((room / 512).to_string()).arg(BIPLANE);
-        command.args(["node", &file, "--parent"]).arg(std::process::id().to_string());
-        self.nodes[node] = Some(Running::start(&mut command));
-    }
-
     /// The same under a umask.
     pub(crate) fn start_node_with_umask(&mut self, node: usize, umask: &str) {
         let file = self.path(&format!("{}/node.toml", NODES[node]));
@@ -172,6 +161,21 @@ impl World {
         command.args(["-c", "umask \"$1\"; shift; exec \"$@\"", "sh", umask, BIPLANE]);
         command.args(["node", &file, "--parent"]).arg(std::process::id().to_string());
         self.nodes[node] = Some(Running::start(&mut command));
+    }
+
+    /// Starts a node that [`Self::fill_disk`] can be used on.
+    pub(crate) fn start_node_with_a_disk_to_fill(&mut self, node: usize) {
+        let file = self.path(&format!("{}/node.toml", NODES[node]));
+        let mut command = std::process::Command::new("sh");
+        // A signal that is ignored stays ignored over `exec`.
+        command.args(["-c", "trap '' XFSZ; exec \"$@\"", "sh", BIPLANE]);
+        command.args(["node", &file, "--parent"]).arg(std::process::id().to_string());
+        self.nodes[node].insert(Running::start(&mut command)).says("node started", LIMIT);
+    }
+
+    /// The next write of this node fails. A file size limit stands for a full disk, and needs no root.
+    pub(crate) fn fill_disk(&self, node: usize) {
+        self.nodes[node].as_ref().expect("it runs").forbid_writes();
     }
 
     /// SIGKILL.
