@@ -257,22 +257,15 @@ impl Mutant {
         Self::M85ShareTurned,
     ];
 
-    /// Whether it is the model check of leases (`tests/model`) that has to find it. The simulator's worlds seldom come there.
-    pub const fn found_by_model(self) -> bool {
-        matches!(self, Self::M41WaitFromAppend | Self::M42WayBackKeepsEpoch)
-    }
-
     /// Whether it breaks no promise, and why is written in `docs/mutants.md`: it must survive, or that is wrong.
     pub const fn is_no_fault(self) -> bool {
         matches!(self, Self::M25FencesForgotten | Self::M50NobodyHasReturned)
     }
 
-    /// The scenario in `simulations/` that tells it from the unbroken kernel: drawn runs do not come there, or it breaks no promise.
+    /// The scenario in `simulations/` that tells it from the unbroken kernel, if it breaks no promise.
     pub const fn found_by_scenario(self) -> Option<&'static str> {
         match self {
-            Self::M20NoDriftInWait => Some("exclusive-clocks-at-their-bound"),
             Self::M50NobodyHasReturned => Some("exclusive-nobody-has-a-seat"),
-            Self::M58AbortStaysAway => Some("drill-is-aborted"),
             _ => None,
         }
     }

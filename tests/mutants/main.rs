@@ -4,8 +4,6 @@
 //! same seeds. Fails when a mutant survives, when too few are found soon, or when the unbroken kernel is found guilty. One that breaks no
 //! promise has to survive. `--only none` runs the unbroken kernel alone, and prints everything that is found.
 //!
-//! Those that only a certain order shows are told by a scenario; with `--drawn` drawn runs have to find them, too.
-//!
 //! `mutants --file SCENARIO [--only …]` prints what a scenario finds with each planted.
 //!
 //! `mutants --shrink DIR [SEEDS] [--only …]` shrinks the first failing seed of three of them instead: see [`shrunk`].
@@ -34,6 +32,10 @@ use biplane_sim::sim::oracle;
 use biplane_sim::sim::scenario::Scenario;
 use biplane_sim::sim::trace;
 
+/// The allocator of `biplane` itself.
+#[global_allocator]
+static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
+
 /// Seeds that are tried when none are named.
 const SEEDS: u64 = 5_000;
 /// Seeds that a mutant has to survive which is no fault.
@@ -42,7 +44,7 @@ const NO_FAULT: u64 = 300;
 const SOON: u64 = 200;
 /// After so many seeds of the unbroken kernel it is said how far it is.
 const PROGRESS: u64 = 500;
-const USAGE: &str = "usage: mutants [--shrink DIR] [SEEDS] [--only M1,M11|none [--from SEED]] [--jobs J] [--drawn] [--file SCENARIO]";
+const USAGE: &str = "usage: mutants [--shrink DIR] [SEEDS] [--only M1,M11|none [--from SEED]] [--jobs J] [--file SCENARIO]";
 /// Shrunk when none are named: each is found by another oracle.
 const SHRUNK: &str = "M12,M38,M39";
 
@@ -55,21 +57,18 @@ struct Wanted {
     jobs: usize,
     shrink: Option<PathBuf>,
     file: Option<PathBuf>,
-    /// Whether drawn runs have to find those too that a scenario tells.
-    drawn: bool,
 }
 
 impl Wanted {
     fn read(mut words: impl Iterator<Item = String>) -> Result<Self, String> {
         let jobs = std::thread::available_parallelism().map_or(1, std::num::NonZero::get);
-        let only = Mutant::ALL.into_iter().filter(|mutant| !mutant.found_by_model()).collect();
-        let (shrink, file, drawn) = (None, None, false);
-        let mut wanted = Self { seeds: SEEDS, from: 1, only, jobs, shrink, file, drawn };
+        let only = Mutant::ALL.to_vec();
+        let (shrink, file) = (None, None);
+        let mut wanted = Self { seeds: SEEDS, from: 1, only, jobs, shrink, file };
         let mut only = None;
         while let Some(word) = words.next() {
             let mut value = || words.next().ok_or_else(|| format!("{word} wants a value"));
             match word.as_str() {
-                "--drawn" => wanted.drawn = true,
                 "--only" => only = Some(value()?),
                 "--shrink" => wanted.shrink = Some(PathBuf::from(value()?)),
                 "--file" => wanted.file = Some(PathBuf::from(value()?)),
@@ -318,11 +317,8 @@ impl Table {
     fn add(&mut self, mutant: Mutant, wanted: &Wanted) {
         let name = format!("M{}", mutant as u8);
         let no_fault = mutant.is_no_fault();
-        if let Some(scenario) = mutant.found_by_scenario().filter(|_| !wanted.drawn) {
+        if let Some(scenario) = mutant.found_by_scenario() {
             self.wrong |= !told_by(mutant, &name, scenario);
-            if !no_fault {
-                return;
-            }
         }
         plant(mutant);
         let began = processor_seconds();

@@ -23,6 +23,8 @@ pub(super) struct Drills {
     after: BTreeMap<u64, Guarded>,
     judged: BTreeSet<SwitchoverId>,
     ended: BTreeSet<DrillId>,
+    /// The highest index that any controller has published.
+    shown: u64,
 }
 
 impl Drills {
@@ -69,6 +71,23 @@ impl Drills {
         }
         Ok(())
     }
+}
+
+/// An interrupted drill leaves its group on the other plane only if home is not healthy. The drill ended after entry `since`.
+fn not_abandoned(book: &Book, view: &View, drill: &Drill, since: u64) -> Finding {
+    let Drill { id, group, home, to, .. } = drill;
+    let newest = view.ledger.groups().get(group).and_then(|state| state.switchover);
+    let arrived = drill.took_ms.is_some() && drill.away.is_some() && newest == drill.away;
+    let away = view.routes.get(group).is_some_and(|route| route.plane != *home);
+    let place = view.cluster.as_ref().and_then(|cluster| cluster.plane_index(home));
+    let healthy = place.is_some_and(|place| {
+        let home = (group.clone(), place);
+        (since..=view.applied).all(|index| book.reports.at(index).good.contains(&home))
+    });
+    if drill.verdict == Some(Verdict::Interrupted) && arrived && away && healthy {
+        return Err(format!("{id} ended and left {group} on {to}, although {home} is healthy"));
+    }
+    Ok(())
 }
 
 /// Whether the group was away for as long as was wanted, as far as the records of its moves are kept.
@@ -129,6 +148,8 @@ impl Oracle for Drills {
         if book.settings.blind() {
             return Ok(());
         }
+        let since = self.shown;
+        self.shown = since.max(view.applied);
         for (id, switchover) in view.ledger.switchovers().iter().rev() {
             if !self.judged.insert(*id) {
                 break;
@@ -145,6 +166,7 @@ impl Oracle for Drills {
         for (id, drill) in &view.ledger.drills().kept {
             if drill.state == State::Ended && self.ended.insert(*id) {
                 Self::over(view, drill)?;
+                not_abandoned(book, view, drill, since)?;
             }
         }
         Ok(())

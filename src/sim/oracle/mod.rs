@@ -45,6 +45,7 @@ mod single_writer;
 mod state_machine_safety;
 mod two_persons;
 mod verified;
+mod waits;
 mod way_back;
 mod weights;
 
@@ -64,6 +65,7 @@ use super::queue::Micros;
 use crate::kernel::consensus::PersistBatch;
 use crate::kernel::controller::{Effect, Size, View};
 use crate::kernel::domain::{Endpoint, Epoch, EventId, GroupName, NotifyName};
+use crate::kernel::lease::Renewal;
 use crate::kernel::ledger::{AuditRecord, Cluster};
 
 /// What an oracle says: nothing, or what is wrong.
@@ -191,6 +193,11 @@ pub trait Oracle: Debug {
         Ok(())
     }
 
+    /// A controller grants a renewal that its holder sent at this true time.
+    fn granted(&mut self, _sent: Micros, _renewal: &Renewal) -> Finding {
+        Ok(())
+    }
+
     /// An agent that may act at one epoch was told that an older one was fenced. Whether it may still act.
     fn told(
         &mut self,
@@ -236,6 +243,7 @@ pub fn all(cluster: &Arc<Cluster>, compared: u64) -> Vec<Box<dyn Oracle>> {
         Box::new(single_writer::SingleWriter::default()),
         Box::new(epoch_owner::EpochOwner::default()),
         Box::new(fences::Fences),
+        Box::new(waits::Waits::default()),
         Box::new(never_empty::NeverEmpty),
         Box::new(old_answers::OldAnswers),
         Box::new(fail_static::FailStatic::default()),

@@ -34,6 +34,8 @@ pub(super) enum Theme {
     Restarted,
     /// Two processes have one holder's name.
     Twins,
+    /// A fence is slow to commit while leases are still granted, or the plane that it should open fails meanwhile.
+    SlowFence,
     /// People freeze, drain and configure while something is decided.
     Around,
     /// What was refused comes again when nothing speaks against it any more.
@@ -68,7 +70,7 @@ pub(super) enum Theme {
 
 impl Theme {
     /// As often as they stand here.
-    const DRAWN: [Self; 34] = [
+    const DRAWN: [Self; 35] = [
         Self::Mixed,
         Self::Mixed,
         Self::Mixed,
@@ -86,6 +88,7 @@ impl Theme {
         Self::Restarted,
         Self::Twins,
         Self::Twins,
+        Self::SlowFence,
         Self::Around,
         Self::Repeated,
         Self::Drills,
@@ -132,7 +135,9 @@ impl Theme {
             params.probe_loss = 0;
         }
         match self {
-            Self::Removed | Self::Restarted | Self::Twins => self.settle_leases(params, rng),
+            Self::Removed | Self::Restarted | Self::Twins | Self::SlowFence => {
+                self.settle_leases(params, rng)
+            }
             Self::Drills
             | Self::Late
             | Self::Shifts
@@ -164,6 +169,7 @@ impl Plan {
                 Theme::Removed => self.strike_removed(rng, at),
                 Theme::Restarted => self.strike_restarted(rng, at),
                 Theme::Twins => self.strike_twins(rng, at),
+                Theme::SlowFence => self.strike_slow_fence(rng, at),
                 Theme::Around => self.strike_around(rng, at),
                 Theme::Repeated => self.strike_repeated(rng, at),
                 Theme::Drills => self.strike_drill(rng, at),

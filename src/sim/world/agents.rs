@@ -34,6 +34,7 @@ pub(super) struct Said {
     which: usize,
     life: u32,
     node: usize,
+    sent: Micros,
     what: AgentOutput,
 }
 
@@ -343,7 +344,7 @@ impl World {
         for late in lates {
             self.next_request += 1;
             let id = RequestId(self.next_request);
-            let said = Said { which, life, node, what: what.clone() };
+            let said = Said { which, life, node, sent: self.now, what: what.clone() };
             self.said.insert(id, said);
             let asked = asked.clone();
             self.queue.put(
@@ -367,7 +368,12 @@ impl World {
 
     /// A node answers an agent. Whether it was an agent that had asked.
     pub(super) fn answer_agent(&mut self, id: RequestId, response: &Response) -> bool {
-        let Some(Said { which, life, node, what }) = self.said.remove(&id) else { return false };
+        let Some(Said { which, life, node, sent, what }) = self.said.remove(&id) else {
+            return false;
+        };
+        if let Response::Renewed(answers) = response {
+            self.renewed(sent, answers);
+        }
         let Some(passage) = self.passes(node, Self::way(which)) else { return true };
         let (refused, unseated) = match response {
             Response::Leases { refused } => {

@@ -3,6 +3,7 @@
 use super::World;
 use crate::kernel::domain::{Epoch, GroupName, Moment};
 use crate::kernel::lease::{Agent, AgentInput, Answer, Refusal, Renewal};
+use crate::sim::queue::Micros;
 
 /// A right that an agent has, and the epoch of an older fence that it is told of.
 pub(super) type Outlasts = (GroupName, Epoch, Epoch);
@@ -43,6 +44,15 @@ impl World {
             let right = agent.and_then(|agent| agent.right(&group, moment));
             let goes_on = right.is_some_and(|right| right.epoch == held);
             self.ask_oracles(|oracle, _| oracle.told(which, &group, (held, fenced), goes_on));
+        }
+    }
+
+    /// A controller answers renewals that were sent at this true time.
+    pub(super) fn renewed(&mut self, sent: Micros, answers: &[Answer]) {
+        for answer in answers {
+            if let Answer::Granted(renewal) = answer {
+                self.ask_oracles(|oracle, _| oracle.granted(sent, renewal));
+            }
         }
     }
 

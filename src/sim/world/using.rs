@@ -71,7 +71,13 @@ impl World {
         self.note_asked();
         let (asked, since) = &self.reach.asked;
         let lives = asked.iter().flatten();
-        let lives = if lives.clone().all(|server| server.smooth) { lives.count() } else { 0 };
+        // A controller that was away while the group was created has no name for it.
+        let knows = self.nodes.iter().zip(asked).all(|(node, asked)| {
+            let cluster = node.view.as_ref().and_then(|view| view.cluster.as_ref());
+            asked.is_none() || cluster.is_none_or(|cluster| cluster.groups.contains_key(group))
+        });
+        let lives =
+            if knows && lives.clone().all(|server| server.smooth) { lives.count() } else { 0 };
         let steady = self.now - since;
         self.ask_oracles(|oracle, _| oracle.unanswered(group, lives, steady));
     }

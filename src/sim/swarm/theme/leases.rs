@@ -3,13 +3,15 @@
 use std::time::Duration;
 
 use super::Theme;
-use crate::sim::action::{Action, AgentTrouble, Who};
+use crate::sim::action::{Action, AgentTrouble, Frames, Who};
 use crate::sim::client::Wish;
 use crate::sim::cluster::{PLANES, group};
+use crate::sim::frame::Kind;
 use crate::sim::holders::AGENTS;
+use crate::sim::plane::ServiceState;
 use crate::sim::queue::{MS, Micros, SECOND};
 use crate::sim::rng::Rng;
-use crate::sim::swarm::Plan;
+use crate::sim::swarm::{AT_BOUND, HEALED_AT, Plan};
 use crate::sim::world::Params;
 
 /// After so long without a word of one that acts another one may take its name.
@@ -20,6 +22,7 @@ impl Theme {
         let ms = Duration::from_millis;
         let shape = &mut params.shape;
         let lease = match self {
+            Self::SlowFence => *rng.pick(&[2_000, 4_000]),
             Self::Restarted => *rng.pick(&[4_000, 6_000]),
             _ => *rng.pick(&[1_000, 1_000, 2_000]),
         };
@@ -81,6 +84,29 @@ impl Plan {
             self.put(dies + rng.below(3 * MS), Action::Crash { who: Who::Node(node), down });
         }
         2 * lease + rng.between(2 * SECOND, 4 * SECOND)
+    }
+
+    /// One holder on each plane is cut off, so the leader has to wait. The others renew until the fence is committed.
+    pub(super) fn strike_slow_fence(&mut self, rng: &mut Rng, at: Micros) -> Micros {
+        let span = self.lease() + 3 * SECOND;
+        if self.params.drift_ppm == AT_BOUND {
+            self.put(at, Action::ClockRate { who: Who::All, ppm: AT_BOUND });
+        }
+        for which in 0..PLANES.len() {
+            self.befall(at, which, AgentTrouble::CutOff, span);
+        }
+        self.switch(at + MS);
+        if rng.chance(600) {
+            let frames = Frames::all(Kind::Appends);
+            self.put(at, Action::Hold { frames, by: rng.between(50 * MS, 250 * MS) });
+            self.put(at + 3 * SECOND, Action::Hold { frames, by: 0 });
+        } else {
+            let plane = rng.place(PLANES.len());
+            let set = |state| Action::Plane { plane, service: None, state };
+            self.put(at + rng.between(100 * MS, SECOND), set(ServiceState::Dead));
+            self.put((at + span).min(HEALED_AT - MS), set(ServiceState::Up));
+        }
+        span + rng.between(2 * SECOND, 4 * SECOND)
     }
 
     /// One of two that are called alike is cut off, and goes on. The other one takes the name, and stops when its plane is fenced.

@@ -1,0 +1,142 @@
+//! P1, before anything is written: a leader waits until every granted lease has ended on the slowest permitted clock, and a
+//! fenced epoch never becomes active again.
+//!
+//! `single_writer` sees a short wait only if the holder is unreachable, has a slow clock and stops at the last instant. This
+//! oracle assumes such a holder for every grant.
+
+use std::collections::BTreeMap;
+
+use super::{Book, Committed, Finding, Oracle};
+use crate::kernel::controller::View;
+use crate::kernel::domain::{Epoch, GroupName, SwitchoverId};
+use crate::kernel::lease::{Proof, Renewal};
+use crate::kernel::ledger::{Command, FenceProof};
+use crate::sim::queue::Micros;
+
+const MILLION: u64 = 1_000_000;
+
+#[derive(Debug, Default)]
+pub(super) struct Waits {
+    /// The highest index that any controller has published.
+    shown: u64,
+    /// The permitted clock drift of each exclusive group, in millionths.
+    drift_ppm: BTreeMap<GroupName, u64>,
+    /// The true time at which the last lease of an epoch ends on the slowest permitted clock.
+    ends: BTreeMap<(GroupName, Epoch), Micros>,
+    /// What a switchover waits for, by the index of its fence.
+    fences: BTreeMap<(SwitchoverId, u64), (GroupName, Epoch)>,
+    /// The highest fenced epoch of each group.
+    fenced: BTreeMap<GroupName, Epoch>,
+}
+
+impl Waits {
+    /// A leader says at `at` that it has waited for all leases of this epoch.
+    fn waited(&self, at: Micros, leases: &(GroupName, Epoch)) -> Finding {
+        let (group, epoch) = leases;
+        match self.ends.get(leases) {
+            Some(end) if at < *end => Err(format!(
+                "the leader stops waiting for {group} {} µs before a lease of epoch {epoch} is sure to have ended",
+                end - at
+            )),
+            _ => Ok(()),
+        }
+    }
+
+    fn active(&self, group: &GroupName, epoch: Epoch) -> Finding {
+        match self.fenced.get(group) {
+            Some(fenced) if epoch <= *fenced => {
+                Err(format!("{group} is active at epoch {epoch}, but epoch {fenced} was fenced"))
+            }
+            _ => Ok(()),
+        }
+    }
+}
+
+impl Oracle for Waits {
+    fn name(&self) -> &'static str {
+        "waits"
+    }
+
+    fn granted(&mut self, sent: Micros, renewal: &Renewal) -> Finding {
+        let drift = self.drift_ppm.get(&renewal.group).copied().unwrap_or(0);
+        let lease = Micros::try_from(renewal.lease.as_micros()).unwrap_or(Micros::MAX);
+        let lasts = lease.saturating_mul(MILLION) / (MILLION - drift);
+        let end = self.ends.entry((renewal.group.clone(), renewal.epoch)).or_default();
+        *end = (*end).max(sent + lasts);
+        Ok(())
+    }
+
+    fn committed(&mut self, book: &Book, entry: &Committed) -> Finding {
+        for command in entry.envelope.iter().flat_map(|envelope| &envelope.commands) {
+            if let Command::Advance { switchover, proof: Some(proof), .. } = command
+                && let FenceProof { fence, proof: Proof::Waited } = proof
+                && let Some(leases) = self.fences.get(&(*switchover, *fence))
+                // Nothing is promised of clocks that are worse than the configuration permits.
+                && self.drift_ppm.get(&leases.0).is_some_and(|drift| book.worst_ppm <= *drift)
+            {
+                self.waited(entry.born, leases)?;
+            }
+        }
+        Ok(())
+    }
+
+    fn published(&mut self, _book: &Book, _at: Micros, _node: usize, view: &View) -> Finding {
+        if view.applied <= self.shown {
+            return Ok(());
+        }
+        self.shown = view.applied;
+        for (group, tenure) in view.ledger.tenures().iter() {
+            self.drift_ppm.insert(group.clone(), tenure.terms().drift_ppm.into());
+            if let Some((_, epoch)) = tenure.active() {
+                self.active(group, epoch)?;
+            }
+            let Some(fence) = tenure.fence_standing() else { continue };
+            self.fenced.insert(group.clone(), fence.epoch);
+            if let Some(id) = view.ledger.groups().get(group).and_then(|state| state.switchover) {
+                self.fences.insert((id, fence.index), (group.clone(), fence.epoch));
+            }
+        }
+        Ok(())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::time::Duration;
+
+    use super::*;
+    use crate::kernel::lease::{Holder, Run};
+    use crate::sim::cluster::{group, plane};
+    use crate::sim::holders::holder_name;
+    use crate::sim::queue::SECOND;
+
+    const EPOCH: Epoch = Epoch { generation: 1, counter: 3 };
+
+    #[test]
+    fn a_wait_covers_the_last_grant_on_the_slowest_clock() {
+        let mut oracle = Waits::default();
+        oracle.drift_ppm.insert(group("shop"), 20_000);
+        let renewal = Renewal {
+            holder: Holder { name: holder_name(0), run: Run(1) },
+            seq: 1,
+            group: group("shop"),
+            plane: plane("east"),
+            epoch: EPOCH,
+            lease: Duration::from_millis(980),
+            keep: false,
+        };
+        for sent in [5 * SECOND, 4 * SECOND] {
+            assert_eq!(oracle.granted(sent, &renewal), Ok(()));
+        }
+        assert!(oracle.waited(6 * SECOND - 1, &(group("shop"), EPOCH)).is_err());
+        assert_eq!(oracle.waited(6 * SECOND, &(group("shop"), EPOCH)), Ok(()));
+    }
+
+    #[test]
+    fn a_fenced_epoch_that_is_active_again_is_found() {
+        let mut oracle = Waits::default();
+        oracle.fenced.insert(group("shop"), EPOCH);
+        assert!(oracle.active(&group("shop"), EPOCH).is_err());
+        assert_eq!(oracle.active(&group("shop"), EPOCH.next()), Ok(()));
+    }
+}
