@@ -1,5 +1,7 @@
 //! Who wanted something, and in which words.
 
+use std::time::Duration;
+
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
@@ -8,7 +10,7 @@ use crate::kernel::domain::{Incarnation, MemberId, WallTime};
 
 /// What a person wants of a freeze or a drain.
 #[derive(Debug)]
-pub(super) struct OperatorChange {
+pub(crate) struct OperatorChange {
     /// On or off.
     pub(super) on: bool,
     /// Why.
@@ -48,4 +50,9 @@ pub struct RequestKey {
     pub incarnation: Incarnation,
     /// Counts that process's requests.
     pub counter: u64,
+}
+
+/// A span in whole milliseconds, at most `u64::MAX`.
+pub(super) fn millis(span: Duration) -> u64 {
+    u64::try_from(span.as_millis()).unwrap_or(u64::MAX)
 }

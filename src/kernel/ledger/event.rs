@@ -6,61 +6,43 @@ use std::sync::Arc;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
+use super::limits;
+use super::named::named;
+use super::store::store;
 use crate::kernel::domain::{EventId, GroupName, WallTime};
 
-/// What kind of thing happened.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-#[serde(rename_all = "kebab-case")]
-pub enum EventKind {
-    /// Another configuration is in force.
-    Configured,
-    /// A switchover began, turned back, or ended.
-    Switchover,
-    /// A group's route changed.
-    Route,
-    /// An observer fell silent, or is heard again.
-    Observer,
-    /// A group was frozen or thawed.
-    Freeze,
-    /// A plane was drained, or may be chosen again.
-    Drain,
-    /// A token was made or revoked.
-    Token,
-    /// A person was asked, answered, or is asked no more.
-    Ask,
-    /// An alarm was raised, acknowledged or cleared.
-    Alarm,
-    /// Logins failed.
-    Login,
-    /// A plane may act for an exclusive group, or a holder was removed.
-    Lease,
-    /// A drill began, got to the other plane, or ended.
-    Drill,
-    /// All begin to leave a plane, or have left it.
-    Evacuation,
-    /// A shift began, waits for a person, turned back, or ended.
-    Shift,
-}
-
-impl EventKind {
-    /// Its name, as programs read it.
-    pub const fn as_str(self) -> &'static str {
-        match self {
-            Self::Configured => "configured",
-            Self::Switchover => "switchover",
-            Self::Route => "route",
-            Self::Observer => "observer",
-            Self::Freeze => "freeze",
-            Self::Drain => "drain",
-            Self::Token => "token",
-            Self::Ask => "ask",
-            Self::Alarm => "alarm",
-            Self::Login => "login",
-            Self::Lease => "lease",
-            Self::Drill => "drill",
-            Self::Shift => "shift",
-            Self::Evacuation => "evacuation",
-        }
+named! {
+    /// What kind of thing happened.
+    #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+    pub enum EventKind {
+        /// Another configuration is in force.
+        Configured = "configured",
+        /// A switchover began, turned back, or ended.
+        Switchover = "switchover",
+        /// A group's route changed.
+        Route = "route",
+        /// An observer fell silent, or is heard again.
+        Observer = "observer",
+        /// A group was frozen or thawed.
+        Freeze = "freeze",
+        /// A plane was drained, or may be chosen again.
+        Drain = "drain",
+        /// A token was made or revoked.
+        Token = "token",
+        /// A person was asked, answered, or is asked no more.
+        Ask = "ask",
+        /// An alarm was raised, acknowledged or cleared.
+        Alarm = "alarm",
+        /// Logins failed.
+        Login = "login",
+        /// A plane may act for an exclusive group, or a holder was removed.
+        Lease = "lease",
+        /// A drill began, got to the other plane, or ended.
+        Drill = "drill",
+        /// All begin to leave a plane, or have left it.
+        Evacuation = "evacuation",
+        /// A shift began, waits for a person, turned back, or ended.
+        Shift = "shift",
     }
 }
 
@@ -109,5 +91,23 @@ impl Events {
 
     pub(super) fn is_empty(&self) -> bool {
         self.kept.is_empty()
+    }
+}
+
+store! {
+    /// The event log.
+    EventStore {
+        events: Arc<Events>,
+    }
+}
+
+impl EventStore {
+    /// Appends an event and removes the oldest beyond the limit.
+    pub(super) fn push(&mut self, event: LoggedEvent) {
+        let events = Arc::make_mut(&mut self.events);
+        events.kept.push_back(Arc::new(event));
+        while events.kept.len() > limits::EVENTS_KEPT {
+            events.lost = events.kept.pop_front().map(|event| event.id);
+        }
     }
 }

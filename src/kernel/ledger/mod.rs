@@ -1,93 +1,112 @@
 //! The ledger (F3): what the cluster has agreed, as a fold of commands.
 //!
-//! `command` says what can be logged, `envelope` how it is written, `state` folds it, `audit` chains the bytes. Each
-//! capability has a folder; its files named `apply` carry its commands out.
+//! `command` says what can be logged, `envelope` how it is written, `apply` and `dispatch` fold it into `state`, `audit` chains the bytes.
+//! Each capability has a folder, and a store whose fields only that folder can change. Logic that needs one store is a method of it.
+//! Steps that span capabilities are functions; those that only read take `&Ledger`.
 
 mod access;
 mod alarm;
+mod apply;
 mod approval;
 mod audit;
 mod author;
 mod command;
+mod dispatch;
 mod drill;
 mod envelope;
 mod evacuation;
 mod event;
-mod events;
 mod facts;
+mod forwards;
 mod freeze;
 mod gateway;
+mod groups;
 mod guard;
+mod layout;
 mod lease;
+mod named;
 mod outage;
 mod outcome;
-mod places;
 #[cfg(any(feature = "mutants", debug_assertions))]
 mod planted_faults;
 mod question;
 mod reads;
 mod request_outcomes;
+mod routing;
 mod settings;
 mod shift;
 mod since;
 mod snapshot;
 mod state;
 mod state_digest;
+mod store;
 mod switchover;
+mod timers;
 
 #[cfg(test)]
 mod tests;
 
 pub use crate::kernel::policy::{Budget, FlapLimit, Mode, OutWhen, Policy, WhenBothDown};
+pub use access::apply::logins_told;
 pub use access::token::{TokenChange, TokenState};
 pub use alarm::format::Format;
 pub use alarm::kind::AlarmKind;
 pub use alarm::receiver::Wording;
 pub use alarm::state::{Alarm, Alarms, Condition, Notice, Phase};
+pub use approval::apply::denied_ask;
 pub use approval::ask::{Ask, AskState, Certifies};
 pub use audit::{Audit, AuditHead, AuditLine, AuditLink, AuditPage, AuditRecord};
-pub use author::Done;
-pub use author::RequestKey;
+pub use author::{Done, RequestKey};
 pub use command::{Command, ConfigCommand};
-pub use drill::command::{DrillCommand, Drills};
+pub use drill::command::DrillCommand;
+pub use drill::obstacles::{against_drill, drill_obstacles};
 pub use drill::schedule::SCHEDULE;
+pub use drill::state::Drills;
+pub use drill::status::{drilled_lately, licensed, licensed_at, rehearsed};
 pub use envelope::{Envelope, FORMAT, RULESET};
 pub use evacuation::command::{AbortEvacuationCommand, EvacuateCommand, Evacuation, Evacuations};
+pub use evacuation::leaving::{against_evacuation, evacuation_plan};
 pub use event::{EventKind, Events, LoggedEvent};
-pub use facts::Evidence;
-pub use freeze::placed::CALENDAR;
-pub use freeze::placed::{Placed, PlacedBy};
-pub use lease::proof::FenceProof;
-pub use lease::proof::{AllUnreturned, Unreturned};
+pub use facts::{member_sites, unstable, unstable_planes};
+pub use freeze::apply::{calendars, freeze_begun};
+pub use freeze::placed::{CALENDAR, Placed, PlacedBy};
+pub use gateway::may_outrank;
+pub use groups::GroupState;
+pub use guard::rules::{broken_rules, depend, rules_against, shared_down};
+pub use guard::snapshot::guards_of;
+pub use lease::fence::lease_entries;
+pub use lease::proof::{AllUnreturned, FenceProof, Unreturned};
 pub use outage::month::{Month, Months};
+pub use outage::months::seen_within_ms;
 pub use outcome::{Applied, Outcome, RefusalReason, Refused};
-pub use settings::apply::with_addresses_of;
-pub use settings::cluster::DoorCheck;
+pub use question::apply::time_for_many;
+pub use question::state::{Ballot, ObserverState, Question};
+pub use question::verdicts::Evidence;
+pub use settings::apply::{is_repeated_config, may_configure, with_addresses_of};
 pub use settings::cluster::{
-    Cluster, Device, FreezeWindow, GatewayRoute, Goals, Group, Member, Notify, NotifyKind,
-    Observer, OnSwitch, Plane, ProxyProtocol, Role, Timing,
+    Cluster, Device, DoorCheck, FreezeWindow, GatewayRoute, Goals, Group, Member, Notify,
+    NotifyKind, Observer, OnSwitch, Plane, ProxyProtocol, Role, Timing,
 };
 pub use settings::diff::{Change, changes};
 pub use settings::kept::KeptConfig;
 pub use settings::words::{as_written, key_as_written};
-pub use shift::command::{ShiftCommand, Shifts, Steer, SteerCommand};
-pub use since::ALARMS_SINCE;
-pub use since::DRILLS_SINCE;
-pub use since::GUARDS_SINCE;
-pub use since::KINDS_SINCE;
-pub use since::LEASES_SINCE;
-pub use since::MONTHS_SINCE;
-pub use since::RECONFIGURE_SINCE;
-pub use since::TOKENS_SINCE;
-pub use since::WATCHED_SINCE;
+pub use shift::apply::against_shift;
+pub use shift::command::{ShiftCommand, Steer, SteerCommand};
+pub use shift::state::Shifts;
+pub use since::{
+    ALARMS_SINCE, DRILLS_SINCE, GUARDS_SINCE, KINDS_SINCE, LEASES_SINCE, MONTHS_SINCE,
+    RECONFIGURE_SINCE, TOKENS_SINCE, WATCHED_SINCE,
+};
 pub use snapshot::SnapshotError;
-pub use state::{Ballot, GroupState, Ledger, ObserverState, Question};
+pub use state::Ledger;
 pub use state_digest::Look;
-pub use switchover::admit::By;
-pub use switchover::command::Proposal;
-pub use switchover::command::{HookReceipt, InterveneCommand};
-pub use switchover::command::{Move, SwitchCommand};
+pub use switchover::admit::{By, against_switch, takes_two};
+pub use switchover::budget::any_dwell_runs;
+pub use switchover::command::{HookReceipt, InterveneCommand, Move, Proposal, SwitchCommand};
+pub use switchover::failback::goes_home;
+pub use switchover::hooks::{caught_up, hooks_of, known_lag, prepared};
 pub use switchover::kept::{FAILBACK, GoesHome};
+pub use switchover::passed_over::passed_over;
 
 /// Limits of the replicated state; nothing in it grows without one of these.
 pub mod limits {

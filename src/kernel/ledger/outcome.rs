@@ -6,14 +6,12 @@ use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 
-use super::author::RequestKey;
-use super::limits;
+use super::{Phase, RequestKey, limits};
 use crate::kernel::domain::{
     AlarmId, AskId, DeviceName, DrillId, Epoch, EvacuationId, GatewayName, GroupName, HostName,
     MemberId, PlaneName, PrincipalName, QuestionId, RuleName, ServiceName, ShiftId, SwitchoverId,
 };
 use crate::kernel::lease::TenureError;
-use crate::kernel::ledger::alarm::state::Phase;
 use crate::kernel::mutants::{self, Mutant};
 use crate::kernel::policy::Hold;
 use crate::kernel::shift;
@@ -57,17 +55,33 @@ impl Outcome {
     }
 }
 
+impl From<()> for Outcome {
+    fn from((): ()) -> Self {
+        Self::Done {}
+    }
+}
+
+impl<T: Into<Self>> From<Result<T, RefusalReason>> for Outcome {
+    fn from(result: Result<T, RefusalReason>) -> Self {
+        result.map_or_else(Self::Refused, Into::into)
+    }
+}
+
 /// Why a command was refused.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, thiserror::Error)]
 #[serde(rename_all = "kebab-case")]
 pub enum RefusalReason {
     /// This version does not know the command.
+    #[error("this version does not know the command: {0}")]
     Unknown(String),
     /// There is no configuration yet.
+    #[error("the cluster has no configuration yet")]
     NotConfigured,
     /// There is one already.
+    #[error("the cluster has a configuration already")]
     AlreadyConfigured,
     /// A newer configuration is in force than the one that this was based on.
+    #[error("based on configuration {base}, but {current} is in force")]
     StaleConfiguration {
         /// The number that the command was based on.
         base: u64,
@@ -75,10 +89,13 @@ pub enum RefusalReason {
         current: u64,
     },
     /// This part of the configuration cannot be changed while the cluster runs.
+    #[error("{0} cannot be changed while the cluster runs")]
     Fixed(String),
     /// A switchover is using services that the new configuration takes away from this group.
+    #[error("switchover {1} is using services of group `{0}` that would go")]
     Busy(GroupName, SwitchoverId),
     /// Users of a name or a route would be moved by it.
+    #[error("{what} is on `{from}`, and by the route of group `{group}` it would be on `{to}`")]
     WouldMove {
         /// Which.
         what: String,
@@ -90,50 +107,78 @@ pub enum RefusalReason {
         group: GroupName,
     },
     /// There is a token of this name already, or it was revoked.
+    #[error("the name `{0}` was given to a token before")]
     NameTaken(PrincipalName),
     /// The log holds as many tokens as it can.
+    #[error(
+        "there are {} tokens already, revoked ones among them, and none whose time is long over",
+        limits::TOKENS
+    )]
     TooManyTokens,
     /// An admin has no scope.
+    #[error("an admin may do all: there is no admin of some groups")]
     NoScope,
     /// Nobody revokes himself.
+    #[error("nobody revokes himself")]
     Oneself,
     /// No such ask, or it was forgotten.
+    #[error("there is no ask {0}")]
     NoSuchAsk(AskId),
     /// Somebody answered it, or it is over: its state.
+    #[error("ask {0} is {1} already")]
     AskAnswered(AskId, String),
     /// Another person has said the same, and it waits for an approval: to approve is to answer that.
+    #[error("another person has said so, and {0} waits for an approval")]
     AskOpen(AskId),
     /// Who has certified something does not approve of it, too.
+    #[error("whoever certified or proposed what {0} is about does not approve of it, too")]
     SamePerson(AskId),
     /// The configuration in force has no such device for that host.
+    #[error("no device `{0}` is configured to cut off `{1}` for that group")]
     NoSuchDevice(DeviceName, HostName),
     /// No such open alarm.
+    #[error("there is no open alarm {0}")]
     NoSuchAlarm(AlarmId),
     /// No such drill, or it was forgotten.
+    #[error("there is no drill {0}")]
     NoSuchDrill(DrillId),
     /// There is a verdict already.
+    #[error("drill {0} has ended")]
     DrillEnded(DrillId),
     /// A plane is left by all already.
+    #[error("{0} goes on: one plane is left at a time")]
     Evacuating(EvacuationId),
     /// None is.
+    #[error("no plane is being left")]
     NoEvacuation,
     /// No such shift, or it was forgotten.
+    #[error("there is no shift {0}")]
     NoSuchShift(ShiftId),
     /// That cannot be done to it as it stands.
+    #[error("shift {0} is {1}")]
     ShiftIs(ShiftId, shift::State),
     /// Not every member runs a version that knows this part of the configuration: the ruleset that it takes.
+    #[error(
+        "it has parts that need ruleset {0}, and a member runs a version that does not know it"
+    )]
     NeedsRuleset(u32),
     /// It is about another configuration than the one in force.
+    #[error("configuration {0} is not in force")]
     OtherConfiguration(u64),
     /// No such group.
+    #[error("there is no group `{0}`")]
     NoSuchGroup(GroupName),
     /// No such plane.
+    #[error("there is no plane `{0}`")]
     NoSuchPlane(PlaneName),
     /// No such question, or it is closed.
+    #[error("the question {0} is closed")]
     QuestionClosed(QuestionId),
     /// No such switchover.
+    #[error("there is no switchover {0}")]
     NoSuchSwitchover(SwitchoverId),
     /// The route has changed since.
+    #[error("based on epoch {base}, but the route is at {current}")]
     StaleEpoch {
         /// The epoch that the command was based on.
         base: Epoch,
@@ -141,42 +186,63 @@ pub enum RefusalReason {
         current: Epoch,
     },
     /// The group is there already.
+    #[error("the group is on `{0}` already")]
     AlreadyThere(PlaneName),
     /// A guard is closed.
+    #[error("{}", self.each().join("; "))]
     Held(Vec<Hold>),
     /// The ballots do not say that the target is up.
+    #[error("the target is not up: {0}")]
     TargetNotUp(String),
     /// The switchover is not in a state for this.
+    #[error("the switchover is {0}")]
     NotNow(State),
     /// An observer's older words.
+    #[error("older than what member {0} said before")]
     OldNews(MemberId),
     /// The same idempotency key with another body.
+    #[error("the idempotency key `{0}` was used for another request")]
     KeyReused(String),
     /// The lease of the group is not in a state for this.
+    #[error("{0}")]
     Lease(TenureError),
     /// The group has no lease: both planes may act.
+    #[error("group `{0}` is not exclusive")]
     NotExclusive(GroupName),
     /// A plane is opened only with the word that nobody acts on the other.
+    #[error("nothing says that nobody acts on the plane that was fenced")]
     NoProof,
     /// The plane that was to be routed to may not act.
+    #[error("plane {0} may not act")]
     NotActive(PlaneName),
     /// A group of this name was removed or made shared, and somebody may still act for it.
+    #[error("`{0}` was exclusive, and somebody may still act for it")]
     StillFenced(GroupName),
     /// The target's data is too far behind: in words.
+    #[error("the target is not caught up: {0}")]
     Behind(String),
     /// Whoever skips the wait for a target that is behind says how much may be lost.
+    #[error("the target is not caught up, and no loss is accepted")]
     NoLossNamed,
     /// The program that comes before has not ended well.
+    #[error("its hook `before` has not ended well")]
     NotPrepared,
     /// The plane was opened: what it wrote would be lost on the way back.
+    #[error(
+        "plane {0} could act: what it wrote would be lost on the way back, unless a person knows better"
+    )]
     MayHaveWritten(PlaneName),
     /// The plane that this switchover leaves was opened, and users were never sent there.
+    #[error("users were never sent to {0}: there is no way back to it")]
     NoWayBack(PlaneName),
     /// A group becomes exclusive or shared while nothing moves it: in words, what does.
+    #[error("the kind of group `{0}` cannot be changed now: {1}")]
     KindHeld(GroupName, String),
     /// One person alone does not move this group.
+    #[error("two persons have to want a move of `{0}`")]
     TwoPersons(GroupName),
     /// No such safety rule.
+    #[error("there is no rule `{0}`")]
     NoSuchRule(RuleName),
 }
 
@@ -192,151 +258,6 @@ impl RefusalReason {
     /// Whether a holder was refused because it has no seat: it registers again.
     pub const fn is_unseated(&self) -> bool {
         matches!(self, Self::Lease(TenureError::Unknown {}))
-    }
-}
-
-impl RefusalReason {
-    /// Of those that are about what people answer and practise, and about hosts that are cut off.
-    fn of_people(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::NoSuchAsk(id) => write!(f, "there is no ask {id}"),
-            Self::AskAnswered(id, state) => write!(f, "ask {id} is {state} already"),
-            Self::AskOpen(id) => {
-                write!(f, "another person has said so, and {id} waits for an approval")
-            }
-            Self::SamePerson(id) => {
-                write!(
-                    f,
-                    "whoever certified or proposed what {id} is about does not approve of it, too"
-                )
-            }
-            Self::NoSuchRule(rule) => write!(f, "there is no rule `{rule}`"),
-            Self::TwoPersons(group) => write!(f, "two persons have to want a move of `{group}`"),
-            Self::NoSuchDevice(device, host) => {
-                write!(f, "no device `{device}` is configured to cut off `{host}` for that group")
-            }
-            Self::TooManyTokens => {
-                write!(
-                    f,
-                    "there are {} tokens already, revoked ones among them, and none whose time is long over",
-                    limits::TOKENS
-                )
-            }
-            Self::NoSuchDrill(id) => write!(f, "there is no drill {id}"),
-            Self::DrillEnded(id) => write!(f, "drill {id} has ended"),
-            Self::NoSuchShift(id) => write!(f, "there is no shift {id}"),
-            Self::Evacuating(id) => write!(f, "{id} goes on: one plane is left at a time"),
-            Self::NoEvacuation => f.write_str("no plane is being left"),
-            Self::ShiftIs(id, state) => write!(f, "shift {id} is {state}"),
-            _ => f.write_str("people have not agreed"),
-        }
-    }
-}
-
-impl RefusalReason {
-    /// Of a group that becomes exclusive, or is exclusive no more.
-    fn of_a_kind(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::KindHeld(group, why) => {
-                write!(f, "the kind of group `{group}` cannot be changed now: {why}")
-            }
-            Self::StillFenced(group) => {
-                write!(f, "`{group}` was exclusive, and somebody may still act for it")
-            }
-            _ => f.write_str("its kind is not settled"),
-        }
-    }
-
-    /// Of a switchover that waits for a program.
-    fn of_a_step(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::Behind(what) => write!(f, "the target is not caught up: {what}"),
-            Self::NoLossNamed => {
-                f.write_str("the target is not caught up, and no loss is accepted")
-            }
-            Self::MayHaveWritten(plane) => write!(
-                f,
-                "plane {plane} could act: what it wrote would be lost on the way back, unless a person knows better"
-            ),
-            Self::NoWayBack(plane) => {
-                write!(f, "users were never sent to {plane}: there is no way back to it")
-            }
-            _ => f.write_str("its hook `before` has not ended well"),
-        }
-    }
-}
-
-impl fmt::Display for RefusalReason {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::Unknown(why) => write!(f, "this version does not know the command: {why}"),
-            Self::NotConfigured => f.write_str("the cluster has no configuration yet"),
-            Self::AlreadyConfigured => f.write_str("the cluster has a configuration already"),
-            Self::StaleConfiguration { base, current } => {
-                write!(f, "based on configuration {base}, but {current} is in force")
-            }
-            Self::Fixed(what) => write!(f, "{what} cannot be changed while the cluster runs"),
-            Self::Busy(group, id) => {
-                write!(f, "switchover {id} is using services of group `{group}` that would go")
-            }
-            Self::WouldMove { what, from, to, group } => write!(
-                f,
-                "{what} is on `{from}`, and by the route of group `{group}` it would be on `{to}`"
-            ),
-            Self::NameTaken(name) => write!(f, "the name `{name}` was given to a token before"),
-            Self::NoScope => f.write_str("an admin may do all: there is no admin of some groups"),
-            Self::Oneself => f.write_str("nobody revokes himself"),
-            Self::NoSuchAsk(_)
-            | Self::AskAnswered(..)
-            | Self::AskOpen(_)
-            | Self::SamePerson(_)
-            | Self::TwoPersons(_)
-            | Self::NoSuchRule(_)
-            | Self::TooManyTokens
-            | Self::NoSuchDrill(_)
-            | Self::DrillEnded(_)
-            | Self::NoSuchShift(_)
-            | Self::Evacuating(_)
-            | Self::NoEvacuation
-            | Self::ShiftIs(..)
-            | Self::NoSuchDevice(..) => self.of_people(f),
-            Self::NoSuchAlarm(id) => write!(f, "there is no open alarm {id}"),
-            Self::NeedsRuleset(ruleset) => write!(
-                f,
-                "it has parts that need ruleset {ruleset}, and a member runs a version that does not know it"
-            ),
-            Self::OtherConfiguration(number) => write!(f, "configuration {number} is not in force"),
-            Self::NoSuchGroup(group) => write!(f, "there is no group `{group}`"),
-            Self::NoSuchPlane(plane) => write!(f, "there is no plane `{plane}`"),
-            Self::QuestionClosed(question) => write!(f, "the question {question} is closed"),
-            Self::NoSuchSwitchover(id) => write!(f, "there is no switchover {id}"),
-            Self::StaleEpoch { base, current } => {
-                write!(f, "based on epoch {base}, but the route is at {current}")
-            }
-            Self::AlreadyThere(plane) => write!(f, "the group is on `{plane}` already"),
-            Self::Held(holds) => {
-                let words: Vec<String> = holds.iter().map(Hold::to_string).collect();
-                f.write_str(&words.join("; "))
-            }
-            Self::TargetNotUp(what) => write!(f, "the target is not up: {what}"),
-            Self::NotNow(state) => write!(f, "the switchover is {state}"),
-            Self::OldNews(member) => write!(f, "older than what member {member} said before"),
-            Self::KeyReused(key) => {
-                write!(f, "the idempotency key `{key}` was used for another request")
-            }
-            Self::Lease(why) => write!(f, "{why}"),
-            Self::NotExclusive(group) => write!(f, "group `{group}` is not exclusive"),
-            Self::NoProof => {
-                f.write_str("nothing says that nobody acts on the plane that was fenced")
-            }
-            Self::StillFenced(_) | Self::KindHeld(..) => self.of_a_kind(f),
-            Self::Behind(_)
-            | Self::NoLossNamed
-            | Self::NotPrepared
-            | Self::MayHaveWritten(_)
-            | Self::NoWayBack(_) => self.of_a_step(f),
-            Self::NotActive(plane) => write!(f, "plane {plane} may not act"),
-        }
     }
 }
 

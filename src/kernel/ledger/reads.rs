@@ -3,22 +3,16 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use super::access::token::TokenState;
-use super::approval::ask::Ask;
-use super::audit::Audit;
-use super::drill::command::Drills;
-use super::event::Events;
-use super::freeze::placed::Placed;
-use super::settings::kept::KeptConfig;
-use super::state::{GroupState, Ledger, ObserverState, Question};
-use crate::kernel::domain::{
-    AskId, GroupName, LedgerTime, MemberId, PlaneName, PrincipalName, QuestionId, Route,
-    ServiceName, SwitchoverId, WallTime,
+use super::{
+    Alarms, AllUnreturned, Ask, Audit, Cluster, Drills, Evacuations, Events, GroupState,
+    KeptConfig, Ledger, Months, ObserverState, Outcome, Placed, Question, RequestKey, Shifts,
+    TokenState,
 };
-use crate::kernel::ledger::alarm::state::Alarms;
-use crate::kernel::ledger::evacuation::command::Evacuations;
-use crate::kernel::ledger::settings::cluster::Cluster;
-use crate::kernel::ledger::shift::command::Shifts;
+use crate::kernel::domain::{
+    AskId, EvacuationId, GroupName, LedgerTime, MemberId, PlaneName, PrincipalName, QuestionId,
+    Route, ServiceName, Stamp, SwitchoverId, WallTime,
+};
+use crate::kernel::lease::Tenure;
 use crate::kernel::switchover::Switchover;
 
 impl Ledger {
@@ -44,102 +38,102 @@ impl Ledger {
 
     /// The settings in force.
     pub const fn config(&self) -> Option<&Arc<Cluster>> {
-        self.config.as_ref()
+        self.settings.config().as_ref()
     }
 
     /// Their number.
     pub const fn config_version(&self) -> u64 {
-        self.config_version
+        *self.settings.config_version()
     }
 
     /// Texts of the newest configurations, by number; the one in force may lack.
     pub fn configs(&self) -> &BTreeMap<u64, Arc<KeptConfig>> {
-        &self.configs
+        self.settings.configs()
     }
 
     /// Tokens by name, revoked ones among them.
     pub const fn tokens(&self) -> &Arc<BTreeMap<PrincipalName, Arc<TokenState>>> {
-        &self.tokens
+        self.access.tokens()
     }
 
     /// Questions to people, by id.
     pub const fn asks(&self) -> &Arc<BTreeMap<AskId, Arc<Ask>>> {
-        &self.asks
+        self.approvals.asks()
     }
 
     /// Moves that are practised.
     pub const fn drills(&self) -> &Arc<Drills> {
-        &self.drills
+        self.drills.drills()
     }
 
     /// Planes that were left by all.
     pub const fn evacuations(&self) -> &Arc<Evacuations> {
-        &self.evacuations
+        self.evacuations.evacuations()
     }
 
     /// Moves by and by.
     pub const fn shifts(&self) -> &Arc<Shifts> {
-        &self.shifts
+        self.shifts.shifts()
     }
 
     /// What stands against the cluster.
     pub const fn alarms_kept(&self) -> &Arc<Alarms> {
-        &self.alarms
+        self.alarms.alarms()
     }
 
     /// Who drained the planes, and until when.
     pub const fn drains(&self) -> &BTreeMap<PlaneName, Placed> {
-        &self.drains
+        self.freezes.drains()
     }
 
     /// What happened, the newest of it.
     pub const fn events(&self) -> &Arc<Events> {
-        &self.events
+        self.events.events()
     }
 
     /// Index of the entry that last changed a route or the configuration.
     pub const fn revision(&self) -> u64 {
-        self.revision
+        *self.routing.revision()
     }
 
     /// Routes by group.
     pub const fn routes(&self) -> &Arc<BTreeMap<GroupName, Route>> {
-        &self.routes
+        self.routing.routes()
     }
 
     /// Groups by name.
     pub fn groups(&self) -> &BTreeMap<GroupName, GroupState> {
-        &self.groups
+        self.groups.all()
     }
 
     /// Observers by member.
     pub const fn observers(&self) -> &BTreeMap<MemberId, ObserverState> {
-        &self.observers
+        self.votes.observers()
     }
 
     /// Questions, open and recently closed.
     pub fn questions(&self) -> &BTreeMap<QuestionId, Arc<Question>> {
-        &self.questions
+        self.votes.questions()
     }
 
     /// The open ones, oldest first.
     pub fn open_questions(&self) -> impl Iterator<Item = (QuestionId, &Question)> {
-        self.open.iter().filter_map(|id| Some((*id, self.questions.get(id)?.as_ref())))
+        self.votes.open().iter().filter_map(|id| Some((*id, self.questions().get(id)?.as_ref())))
     }
 
     /// Switchovers by id.
     pub fn switchovers(&self) -> &BTreeMap<SwitchoverId, Arc<Switchover>> {
-        &self.switchovers
+        self.switchovers.switchovers()
     }
 
     /// Drained planes, each with the reason.
     pub const fn drained(&self) -> &BTreeMap<PlaneName, String> {
-        &self.drained
+        self.freezes.drained()
     }
 
     /// Serials by zone.
     pub const fn serials(&self) -> &BTreeMap<String, u32> {
-        &self.serials
+        self.routing.serials()
     }
 
     /// How many outcomes of requests are kept.
@@ -154,6 +148,70 @@ impl Ledger {
 
     /// The group that a service belongs to.
     pub fn group_of(&self, service: &ServiceName) -> Option<&GroupName> {
-        self.group_of.get(service)
+        self.settings.group_of().get(service)
+    }
+
+    /// Whether a switchover bars a newer decision for the group.
+    pub fn in_flight(&self, group: &GroupName) -> bool {
+        self.last_switchover(group).is_some_and(|s| s.state.in_flight())
+    }
+
+    /// What came of a request, if it was applied and is not forgotten.
+    pub fn outcome(&self, request: &RequestKey) -> Option<&Outcome> {
+        self.settled.outcome(request)
+    }
+
+    /// When the next thing ends by itself.
+    pub const fn next_timer(&self) -> Option<LedgerTime> {
+        self.next_timer
+    }
+
+    /// Outages by month.
+    pub fn months(&self) -> &Months {
+        self.outages.months()
+    }
+
+    /// Agents that never said that they had stopped.
+    pub fn unreturned(&self) -> &AllUnreturned {
+        self.leases.unreturned()
+    }
+
+    /// Leases by group.
+    pub fn tenures(&self) -> &BTreeMap<GroupName, Arc<Tenure>> {
+        self.leases.tenures()
+    }
+
+    /// The lease of a group, if it is exclusive: of one that there is no more, until nobody acts for it.
+    pub fn tenure(&self, group: &GroupName) -> Option<&Tenure> {
+        let config = self.config();
+        let gone = || config.is_none_or(|config| !config.groups.contains_key(group));
+        self.last_tenure(group).filter(|_| self.is_exclusive(group) || gone())
+    }
+
+    /// Whether the configuration has a group of this name of which one plane may act.
+    pub fn is_exclusive(&self, group: &GroupName) -> bool {
+        let settings = self.settings.group(group);
+        settings.is_some_and(|settings| settings.exclusive.is_some())
+    }
+
+    /// The evacuation that is running.
+    pub fn evacuating(&self) -> Option<EvacuationId> {
+        let (id, last) = self.evacuations().last_key_value()?;
+        last.ended.is_none().then_some(*id)
+    }
+
+    /// The time of the last entry, by both clocks.
+    pub(super) const fn stamp(&self) -> Stamp {
+        Stamp { at: self.time, wall: self.wall }
+    }
+
+    /// The last switchover of a group, ended or not.
+    pub(super) fn last_switchover(&self, group: &GroupName) -> Option<&Arc<Switchover>> {
+        self.switchovers().get(&self.groups().get(group)?.switchover?)
+    }
+
+    /// Like [`Self::tenure`], but also the lease of a group that has become shared, until nobody acts by it any more.
+    pub fn last_tenure(&self, group: &GroupName) -> Option<&Tenure> {
+        self.tenures().get(group).map(AsRef::as_ref)
     }
 }

@@ -4,10 +4,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
 
-use super::author::RequestKey;
+use super::{Outcome, RequestKey, limits};
 use crate::kernel::domain::{LedgerTime, SwitchoverId, pairs};
-use crate::kernel::ledger::limits;
-use crate::kernel::ledger::outcome::Outcome;
 use crate::kernel::mutants::{self, Mutant};
 
 /// A principal and the idempotency key that it gave.
@@ -75,9 +73,11 @@ impl Settled {
 
     pub(super) fn remember(
         &mut self,
-        (by, key): (&str, &str),
+        by: &str,
+        key: &str,
         at: LedgerTime,
-        (body, id): (&str, SwitchoverId),
+        body: &str,
+        id: SwitchoverId,
     ) {
         let given = (by.to_owned(), key.to_owned());
         if let Some((before, _, _)) = self.keys.insert(given.clone(), (at, body.to_owned(), id)) {

@@ -1,15 +1,13 @@
 //! The whole state as bytes: self-describing JSON with a format number.
 
-use std::collections::BTreeMap;
 use std::io::{BufWriter, Read as _, Write};
-use std::sync::Arc;
 
 use lz4_flex::frame::{FrameDecoder, FrameEncoder, FrameInfo};
 use serde::{Deserialize, Deserializer, Serialize};
 use sha2::{Digest, Sha256};
 
+use super::Ledger;
 use super::audit::hex;
-use super::state::Ledger;
 use crate::kernel::domain::read_json;
 
 /// The snapshot format that this version writes and the newest that it reads.
@@ -63,7 +61,7 @@ impl Ledger {
     /// The state as bytes. Equal states give equal bytes.
     pub fn to_bytes(&self) -> Vec<u8> {
         let mut bytes = Vec::new();
-        self.write(&mut bytes);
+        write_json(self, &mut bytes);
         bytes
     }
 
@@ -71,73 +69,57 @@ impl Ledger {
     pub fn pack(&self) -> Vec<u8> {
         let info = FrameInfo::new().content_checksum(true);
         let mut frame = FrameEncoder::with_frame_info(info, Vec::new());
-        self.write(&mut frame);
+        write_json(self, &mut frame);
         frame.finish().expect("memory takes all")
-    }
-
-    /// All goes through one kind of writer, so that the code for it is made once. The JSON comes in bits of a few bytes, and
-    /// for thousands of groups it would be tens of megabytes at once.
-    fn write(&self, to: &mut dyn Write) {
-        let mut to = BufWriter::with_capacity(16 << 10, to);
-        serde_json::to_writer(&mut to, &Written { format: FORMAT, ledger: self })
-            .expect("the state's maps have text and number keys: all JSON; and memory takes all");
-        to.flush().expect("memory takes all");
     }
 
     /// Reads what [`Self::to_bytes`] or [`Self::pack`] wrote.
     pub fn from_bytes(bytes: &[u8]) -> Result<Self, SnapshotError> {
         if bytes.starts_with(&LZ4_MAGIC) {
-            return Self::from_json(&unpack(bytes, UNPACKED_MAX)?);
+            return from_json(&unpack(bytes, UNPACKED_MAX)?);
         }
-        Self::from_json(bytes)
-    }
-
-    fn from_json(bytes: &[u8]) -> Result<Self, SnapshotError> {
-        let Format { format } = read_json(bytes).map_err(SnapshotError::Unreadable)?;
-        if format > FORMAT {
-            return Err(SnapshotError::Newer(format));
-        }
-        let Read { mut ledger } = read_json(bytes).map_err(SnapshotError::Unreadable)?;
-        ledger.index_all();
-        Ok(ledger)
+        from_json(bytes)
     }
 
     /// Reads a state that stands in another structure.
     pub fn deserialize_indexed<'de, D: Deserializer<'de>>(from: D) -> Result<Self, D::Error> {
         let mut ledger = Self::deserialize(from)?;
-        ledger.index_all();
+        index_all(&mut ledger);
         Ok(ledger)
     }
 
     /// Hex of SHA-256 over [`Self::to_bytes`]: equal on all nodes at equal index.
     pub fn digest(&self) -> String {
         let mut sum = Sha256::new();
-        self.write(&mut sum);
+        write_json(self, &mut sum);
         hex(&sum.finalize())
     }
+}
 
-    /// Finds what follows from the rest of a state that was read.
-    fn index_all(&mut self) {
-        self.index_services();
-        self.set_timers();
-        let open = self.questions.iter().filter(|(_, question)| question.open);
-        self.open = open.map(|(id, _)| *id).collect();
-    }
+/// All goes through one kind of writer, so that the code for it is made once. The JSON comes in bits of a few bytes, and
+/// for thousands of groups it would be tens of megabytes at once.
+fn write_json(ledger: &Ledger, to: &mut dyn Write) {
+    let mut to = BufWriter::with_capacity(16 << 10, to);
+    serde_json::to_writer(&mut to, &Written { format: FORMAT, ledger })
+        .expect("the state's maps have text and number keys: all JSON; and memory takes all");
+    to.flush().expect("memory takes all");
+}
 
-    /// Rebuilds what follows from the configuration.
-    pub(super) fn index_services(&mut self) {
-        let mut group_of = BTreeMap::new();
-        self.sends_home = false;
-        if let Some(config) = &self.config {
-            for (name, group) in &config.groups {
-                self.sends_home |= group.policy.failback.is_some();
-                for service in &group.services {
-                    group_of.insert(service.clone(), name.clone());
-                }
-            }
-        }
-        self.group_of = Arc::new(group_of);
+fn from_json(bytes: &[u8]) -> Result<Ledger, SnapshotError> {
+    let Format { format } = read_json(bytes).map_err(SnapshotError::Unreadable)?;
+    if format > FORMAT {
+        return Err(SnapshotError::Newer(format));
     }
+    let Read { mut ledger } = read_json(bytes).map_err(SnapshotError::Unreadable)?;
+    index_all(&mut ledger);
+    Ok(ledger)
+}
+
+/// Finds what follows from the rest of a state that was read.
+fn index_all(ledger: &mut Ledger) {
+    ledger.settings.index_services();
+    ledger.set_timers();
+    ledger.votes.index_open();
 }
 
 #[cfg(test)]

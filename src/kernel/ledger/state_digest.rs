@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use serde::Serialize;
 
-use crate::kernel::ledger::state::Ledger;
+use super::Ledger;
 
 /// Looks at a state.
 pub trait Look {
@@ -19,48 +19,24 @@ pub trait Look {
 impl Ledger {
     /// Shows all that is written of this state, always in the same order.
     pub fn look(&self, at: &mut impl Look) {
-        // Destructured whole: a field that is added later is a compile error here.
-        let Self {
-            index,
-            term,
-            time,
-            wall,
-            generation,
-            ruleset,
-            config,
-            config_version,
-            configs,
-            tokens,
-            events,
-            asks,
-            drills,
-            evacuations,
-            shifts,
-            months,
-            alarms,
-            freeze_windows,
-            drains,
-            logins,
-            revision,
-            routes,
-            groups,
-            observers,
-            questions,
-            switchovers,
-            tenures,
-            unreturned,
-            drained,
-            flaps,
-            serials,
-            settled,
-            audit,
-            group_of: _,
-            open: _,
-            sends_home: _,
-            next_timer: _,
-            #[cfg(any(feature = "mutants", debug_assertions))]
-                here: _,
-        } = self;
+        let Self { index, term, time, wall, ruleset, settled, audit, .. } = self;
+        // A field that is added to a store is a compile error here.
+        let (config, config_version, configs, _group_of, _sends_home) = self.settings.parts();
+        let (generation, revision, routes, serials) = self.routing.parts();
+        let (tokens, logins) = self.access.parts();
+        let (events,) = self.events.parts();
+        let (asks,) = self.approvals.parts();
+        let (drills,) = self.drills.parts();
+        let (shifts,) = self.shifts.parts();
+        let (evacuations,) = self.evacuations.parts();
+        let (months,) = self.outages.parts();
+        let (alarms,) = self.alarms.parts();
+        let (freeze_windows, drains, drained) = self.freezes.parts();
+        let (observers, flaps, questions, _open) = self.votes.parts();
+        let (switchovers,) = self.switchovers.parts();
+        let (tenures, unreturned) = self.leases.parts();
+        let (groups,) = self.groups.parts();
+
         at.own(&(index, term, time, wall, generation, ruleset, config_version, revision));
         at.own(&(freeze_windows, drains, logins, observers, drained, serials, audit));
         at.own(&config.is_some());
@@ -123,7 +99,7 @@ mod tests {
         let _ = ledger.apply(1, 1, b"");
         ledger.look(&mut seen);
         assert_eq!(seen.same, 17);
-        Arc::make_mut(&mut ledger.flaps).clear();
+        ledger.groups.ensure(&crate::kernel::domain::GroupName::new("shop").expect("a good name"));
         seen.same = 0;
         ledger.look(&mut seen);
         assert_eq!(seen.same, 16, "it was changed, and is no longer the one that is held");

@@ -1,11 +1,15 @@
 //! Tokens, as the log holds them.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 
-use crate::kernel::domain::{AccessRole, GroupName, WallTime};
-use crate::kernel::ledger::author::Done;
+use crate::kernel::domain::{
+    AccessRole, GroupName, Incarnation, MemberId, PrincipalName, WallTime,
+};
+use crate::kernel::ledger::store::store;
+use crate::kernel::ledger::{Done, RefusalReason, limits};
 
 /// A token, without the token.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -46,4 +50,48 @@ pub enum TokenChange {
     },
     /// It is good no more, and nor is anything else of its name.
     Revoke {},
+}
+
+store! {
+    /// Tokens and failed logins.
+    AccessStore {
+        pub(super) tokens: Arc<BTreeMap<PrincipalName, Arc<TokenState>>>,
+        /// The last report of failed logins from each member.
+        pub(super) logins: BTreeMap<MemberId, (Incarnation, u64)>,
+    }
+}
+
+impl AccessStore {
+    pub(super) fn count_tokens(&self, which: impl Fn(&TokenState) -> bool) -> usize {
+        self.tokens.values().filter(|token| which(token)).count()
+    }
+
+    /// A name that has no token in the log may have one in a file, or a certificate: it is revoked all the same.
+    pub(super) fn revoke_token(
+        &mut self,
+        name: PrincipalName,
+        done: Done,
+    ) -> Result<(), RefusalReason> {
+        if done.by == name.as_str() {
+            return Err(RefusalReason::Oneself);
+        }
+        // They have room of their own: tokens that were made must never keep a stolen certificate from being shut out.
+        let full = || self.count_tokens(|token| token.hash.is_empty()) >= limits::TOKENS;
+        if !self.tokens.contains_key(&name) && full() {
+            return Err(RefusalReason::TooManyTokens);
+        }
+        let tokens = Arc::make_mut(&mut self.tokens);
+        let token = tokens.entry(name).or_insert_with(|| {
+            Arc::new(TokenState {
+                role: AccessRole::Viewer,
+                groups: BTreeSet::new(),
+                hash: String::new(),
+                expires: None,
+                made: done.clone(),
+                revoked: None,
+            })
+        });
+        Arc::make_mut(token).revoked.get_or_insert(done);
+        Ok(())
+    }
 }

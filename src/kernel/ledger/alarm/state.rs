@@ -8,8 +8,10 @@ use serde::{Deserialize, Serialize};
 
 use super::kind::AlarmKind;
 use crate::kernel::domain::{AlarmId, EventId, GroupName, NotifyName, PlaneName, WallTime};
-use crate::kernel::ledger::author::Done;
-use crate::kernel::ledger::limits;
+use crate::kernel::ledger::author::{Done, shortened};
+use crate::kernel::ledger::named::named;
+use crate::kernel::ledger::store::store;
+use crate::kernel::ledger::{Cluster, limits};
 
 /// What an alarm is raised for.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -43,26 +45,16 @@ pub struct Alarm {
     pub acknowledged: Option<Done>,
 }
 
-/// What happened to an alarm.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-#[serde(rename_all = "kebab-case")]
-pub enum Phase {
-    /// It was raised.
-    Raised,
-    /// A person acknowledged it.
-    Acknowledged,
-    /// It is over.
-    Cleared,
-}
-
-impl Phase {
-    /// Its name, as programs read it.
-    pub const fn as_str(self) -> &'static str {
-        match self {
-            Self::Raised => "raised",
-            Self::Acknowledged => "acknowledged",
-            Self::Cleared => "cleared",
-        }
+named! {
+    /// What happened to an alarm.
+    #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+    pub enum Phase {
+        /// It was raised.
+        Raised = "raised",
+        /// A person acknowledged it.
+        Acknowledged = "acknowledged",
+        /// It is over.
+        Cleared = "cleared",
     }
 }
 
@@ -133,6 +125,38 @@ impl Alarms {
         let of_most = |notice: &Arc<Notice>| Some(notice.alarm.condition.kind) == most;
         if let Some(oldest) = self.notices.iter().position(of_most) {
             self.notices.remove(oldest);
+        }
+    }
+}
+
+store! {
+    /// Open alarms and undelivered notices.
+    AlarmStore {
+        pub(super) alarms: Arc<Alarms>,
+    }
+}
+
+impl AlarmStore {
+    /// Replaces the text of an alarm. Nobody is notified.
+    pub(super) fn reword(&mut self, id: AlarmId, text: String) {
+        if let Some(alarm) = Arc::make_mut(&mut self.alarms).open.get_mut(&id) {
+            Arc::make_mut(alarm).condition.text = shortened(text);
+        }
+    }
+
+    /// Who is to be told is another: history is not for those who are new.
+    pub(crate) fn configure(&mut self, config: &Cluster) {
+        if self.alarms.told.is_empty() && config.notify.is_empty() {
+            return;
+        }
+        let newest = self.alarms.newest();
+        let alarms = Arc::make_mut(&mut self.alarms);
+        alarms.told.retain(|name, _| config.notify.contains_key(name));
+        for name in config.notify.keys() {
+            alarms.told.entry(name.clone()).or_insert(newest);
+        }
+        if config.notify.is_empty() {
+            alarms.notices.clear();
         }
     }
 }

@@ -1,5 +1,6 @@
 //! What people are asked, and what came of it.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
@@ -7,8 +8,8 @@ use serde::{Deserialize, Serialize};
 use crate::kernel::domain::{
     AskId, Epoch, GroupName, LedgerTime, PlaneName, SwitchoverId, WallTime,
 };
-use crate::kernel::ledger::author::Done;
-use crate::kernel::ledger::switchover::command::Proposal;
+use crate::kernel::ledger::store::store;
+use crate::kernel::ledger::{Done, Proposal, SwitchCommand, limits};
 
 /// Where an ask stands.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -117,3 +118,54 @@ impl Ask {
         }
     }
 }
+
+store! {
+    /// Live requests for approval, and the newest closed ones.
+    ApprovalStore {
+        pub(super) asks: Arc<BTreeMap<AskId, Arc<Ask>>>,
+    }
+}
+
+impl ApprovalStore {
+    /// What people propose, and nobody has answered yet.
+    pub(crate) fn live_proposals(&self) -> impl Iterator<Item = (&Arc<Ask>, &Arc<Proposal>)> {
+        let live = self.asks.values().filter(|ask| ask.state.live());
+        live.filter_map(|ask| Some((ask, ask.proposes.as_ref()?)))
+    }
+
+    /// What people certify, and nobody has answered yet.
+    pub(crate) fn live_certificates(&self) -> impl Iterator<Item = &Arc<Ask>> {
+        self.asks.values().filter(|ask| ask.state.live() && ask.certifies.is_some())
+    }
+
+    /// What another person proposes for the group: to approve is to answer that.
+    pub(crate) fn proposed_by_another(&self, switch: &SwitchCommand) -> Option<AskId> {
+        let open = self.live_proposals().find(|(ask, _)| ask.group == switch.moved.group);
+        open.filter(|(_, known)| known.switch.by != switch.by).map(|(ask, _)| ask.id)
+    }
+
+    /// The ask that the same request made, sent again under its key.
+    pub(crate) fn proposed_before(&self, switch: &SwitchCommand) -> Option<AskId> {
+        let key = switch.idempotency.as_ref()?;
+        let same = |ask: &&Arc<Ask>| {
+            ask.proposes.as_ref().is_some_and(|known| {
+                known.switch.by == switch.by && known.switch.idempotency.as_ref() == Some(key)
+            })
+        };
+        self.asks.values().find(same).map(|ask| ask.id)
+    }
+
+    /// Ended ones are kept for a while, so that who asked or answered can read what became of it.
+    pub(crate) fn forget_old(&mut self) {
+        let ended = |ask: &&Arc<Ask>| !ask.state.live();
+        let excess = self.asks.values().filter(ended).count().saturating_sub(limits::ASKS_KEPT);
+        let old: Vec<AskId> =
+            self.asks.values().filter(ended).map(|ask| ask.id).take(excess).collect();
+        for id in old {
+            Arc::make_mut(&mut self.asks).remove(&id);
+        }
+    }
+}
+
+/// Unlocks this capability's fields of a group. Only this folder can make one.
+pub(crate) struct ApprovalKey(pub(super) ());

@@ -1,4 +1,5 @@
 //! What people are asked to approve.
 
+pub(super) mod answer;
 pub(super) mod apply;
 pub(super) mod ask;

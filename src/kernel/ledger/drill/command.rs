@@ -1,34 +1,24 @@
-//! What is said of drills in the log, and what is kept of them.
+//! Commands that begin drills.
 
-use std::collections::{BTreeMap, BTreeSet};
-use std::sync::Arc;
+use std::collections::BTreeSet;
 
 use serde::{Deserialize, Serialize};
 
-use crate::kernel::domain::{DrillId, GroupName, RuleName, WallTime};
-use crate::kernel::drill::{Drill, DrillKind};
-use crate::kernel::ledger::author::RequestKey;
+use crate::kernel::domain::{GroupName, RuleName, WallTime};
+use crate::kernel::drill::DrillKind;
+use crate::kernel::ledger::RequestKey;
 
 /// What is wanted of a drill, whoever wants it.
 #[derive(Clone, Debug)]
-pub(in super::super) struct Wanted {
-    pub(in super::super) by: String,
-    pub(in super::super) kind: DrillKind,
-    pub(in super::super) group: GroupName,
-    pub(in super::super) goal_ms: Option<u64>,
-    pub(in super::super) stay_ms: u64,
-    pub(in super::super) overrides: BTreeSet<RuleName>,
-    pub(in super::super) reason: String,
-    pub(in super::super) scheduled: Option<WallTime>,
-}
-
-/// The drills that the ledger knows.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Drills {
-    /// Those that go on, and the newest of the others.
-    pub kept: BTreeMap<DrillId, Arc<Drill>>,
-    /// Those that go on.
-    pub live: BTreeMap<GroupName, DrillId>,
+pub(crate) struct Wanted {
+    pub(crate) by: String,
+    pub(crate) kind: DrillKind,
+    pub(crate) group: GroupName,
+    pub(crate) goal_ms: Option<u64>,
+    pub(crate) stay_ms: u64,
+    pub(crate) overrides: BTreeSet<RuleName>,
+    pub(crate) reason: String,
+    pub(crate) scheduled: Option<WallTime>,
 }
 
 /// A drill that somebody wants.

@@ -5,3 +5,5 @@ pub(super) mod command;
 pub(super) mod next;
 pub(super) mod obstacles;
 pub(super) mod schedule;
+pub(super) mod state;
+pub(super) mod status;

@@ -4,16 +4,16 @@ use std::sync::Arc;
 
 use crate::kernel::domain::{LedgerTime, PlaneName, Verdict};
 use crate::kernel::drill::{Drill, DrillKind, State};
+use crate::kernel::ledger::approval::apply::denied_ask;
 use crate::kernel::ledger::author::reason_suffix;
-use crate::kernel::ledger::facts::Evidence;
-use crate::kernel::ledger::state::{GroupState, Ledger};
+use crate::kernel::ledger::{Evidence, GroupState, Ledger};
 use crate::kernel::mutants::{self, Mutant};
 use crate::kernel::policy::{Decision, PlaneSum};
 use crate::kernel::switchover::{self, Switchover};
 
 /// What comes next.
 #[derive(Debug)]
-pub(in super::super) enum Next {
+pub(crate) enum Next {
     /// The group is on the other plane: since when, by the ledger's time, and what nobody waited for.
     Arrived(LedgerTime, Option<String>),
     /// It is not well there. Whether the quorum may bring it home: then that comes first.
@@ -28,123 +28,121 @@ pub(in super::super) enum Next {
     End(Verdict, String),
 }
 
-impl Ledger {
-    /// What comes next of a drill; nothing while it waits.
-    pub(in super::super) fn next_of_drill(&self, drill: &Drill) -> Option<Next> {
-        if drill.state == State::Ended {
-            return None;
+/// What comes next of a drill; nothing while it waits.
+pub(super) fn next_of_drill(ledger: &Ledger, drill: &Drill) -> Option<Next> {
+    if drill.state == State::Ended {
+        return None;
+    }
+    let Some(state) = ledger.groups().get(&drill.group) else {
+        return Some(Next::End(Verdict::Interrupted, "the group is gone".to_owned()));
+    };
+    let last = state.switchover.and_then(|id| ledger.switchovers().get(&id));
+    let newest = last.filter(|last| last.id.index >= drill.id.index);
+    if let Some(other) = newest.filter(|last| last.drill != Some(drill.id)) {
+        let Switchover { id, kind, cause, .. } = &**other;
+        let why = format!("{id} ({kind}) came in between{}", reason_suffix(cause));
+        return Some(Next::End(Verdict::Interrupted, why));
+    }
+    if drill.kind == DrillKind::Controllers {
+        return next_of_controllers(ledger, drill);
+    }
+    match (drill.state, newest) {
+        (State::Leaving, None) => next_of_rehearsed(ledger, drill, state),
+        (State::Leaving, Some(away)) => {
+            next_of_leaving(drill, state, away).or_else(|| next_of_late(ledger, drill, away))
         }
-        let Some(state) = self.groups.get(&drill.group) else {
-            return Some(Next::End(Verdict::Interrupted, "the group is gone".to_owned()));
+        (State::Away, _) => next_of_away(ledger, drill, state.frozen.is_some()),
+        (State::Returning, Some(back)) => next_of_returning(drill, back),
+        (State::Returning, None) | (State::Ended, _) => None,
+    }
+}
+
+/// What the observers report of a plane for the drill's group, whatever is rehearsed.
+fn reported(ledger: &Ledger, drill: &Drill, plane: &PlaneName) -> Option<PlaneSum> {
+    let plane = ledger.settings.plane_index(plane)?;
+    Some(ledger.sum(&drill.group, plane, Evidence::Reports))
+}
+
+/// An outage is rehearsed, and nobody has moved the group yet.
+fn next_of_rehearsed(ledger: &Ledger, drill: &Drill, state: &GroupState) -> Option<Next> {
+    let Drill { home, group, .. } = drill;
+    let end = |why| Some(Next::End(Verdict::Interrupted, why));
+    if let Some(why) = &state.frozen {
+        return end(format!("the group is frozen{}", reason_suffix(why)));
+    }
+    let reported = reported(ledger, drill, home)?;
+    if reported.down > 0 {
+        // From here on it is a real one.
+        return end(format!("{home} is out: {}", reported.words()));
+    }
+    if let Some((ask, done)) = denied_ask(ledger, group) {
+        return end(format!("{} denied {}", done.by, ask.id));
+    }
+    // Whoever is asked has the time that he would have.
+    let asked = state.ask.and_then(|id| ledger.asks().get(&id)).is_some_and(|ask| ask.state.live());
+    let late = drill.until.is_some_and(|until| until <= ledger.time);
+    (late && !asked).then(|| {
+        let decision = ledger.decision(group, Evidence::Reports);
+        let words = match decision {
+            Some(Decision::Hold(reasons)) => Decision::Hold(reasons).to_string(),
+            _ => "the observers, asked anew, did not say enough in time".to_owned(),
         };
-        let last = state.switchover.and_then(|id| self.switchovers.get(&id));
-        let newest = last.filter(|last| last.id.index >= drill.id.index);
-        if let Some(other) = newest.filter(|last| last.drill != Some(drill.id)) {
-            let Switchover { id, kind, cause, .. } = &**other;
-            let why = format!("{id} ({kind}) came in between{}", reason_suffix(cause));
-            return Some(Next::End(Verdict::Interrupted, why));
-        }
-        if drill.kind == DrillKind::Controllers {
-            return self.next_of_controllers(drill);
-        }
-        match (drill.state, newest) {
-            (State::Leaving, None) => self.next_of_rehearsed(drill, state),
-            (State::Leaving, Some(away)) => {
-                next_of_leaving(drill, state, away).or_else(|| self.next_of_late(drill, away))
-            }
-            (State::Away, _) => self.next_of_away(drill, state.frozen.is_some()),
-            (State::Returning, Some(back)) => next_of_returning(drill, back),
-            (State::Returning, None) | (State::Ended, _) => None,
-        }
-    }
+        Next::End(Verdict::Failed, format!("nobody was moved: {words}"))
+    })
+}
 
-    /// What the observers report of a plane for the drill's group, whatever is rehearsed.
-    fn reported(&self, drill: &Drill, plane: &PlaneName) -> Option<PlaneSum> {
-        let plane = self.config.as_ref()?.plane_index(plane)?;
-        Some(self.sum(&drill.group, plane, Evidence::Reports))
+/// The leader is to hand over; then the group is watched for the stay, under the next one.
+fn next_of_controllers(ledger: &Ledger, drill: &Drill) -> Option<Next> {
+    let home = reported(ledger, drill, &drill.home)?;
+    if home.down > 0 {
+        let why = format!("{} is out: {}", drill.home, home.words());
+        return Some(Next::End(Verdict::Interrupted, why));
     }
+    let over = drill.until.is_some_and(|until| until <= ledger.time);
+    match drill.state {
+        State::Leaving if drill.term.is_some_and(|term| term < ledger.term) => {
+            Some(Next::Arrived(ledger.time, None))
+        }
+        State::Leaving if over => {
+            let why = "no other member took over from the leader in time".to_owned();
+            Some(Next::End(Verdict::Failed, why))
+        }
+        State::Away if over => {
+            let (verdict, why) = drill.judged();
+            Some(Next::End(verdict, why))
+        }
+        _ => None,
+    }
+}
 
-    /// An outage is rehearsed, and nobody has moved the group yet.
-    fn next_of_rehearsed(&self, drill: &Drill, state: &GroupState) -> Option<Next> {
-        let Drill { home, group, .. } = drill;
-        let end = |why| Some(Next::End(Verdict::Interrupted, why));
-        if let Some(why) = &state.frozen {
-            return end(format!("the group is frozen{}", reason_suffix(why)));
-        }
-        let reported = self.reported(drill, home)?;
-        if reported.down > 0 {
-            // From here on it is a real one.
-            return end(format!("{home} is out: {}", reported.words()));
-        }
-        if let Some((ask, done)) = self.denied(group) {
-            return end(format!("{} denied {}", done.by, ask.id));
-        }
-        // Whoever is asked has the time that he would have.
-        let asked = state.ask.and_then(|id| self.asks.get(&id)).is_some_and(|ask| ask.state.live());
-        let late = drill.until.is_some_and(|until| until <= self.time);
-        (late && !asked).then(|| {
-            let decision = self.decision(group, Evidence::Reports);
-            let words = match decision {
-                Some(Decision::Hold(reasons)) => Decision::Hold(reasons).to_string(),
-                _ => "the observers, asked anew, did not say enough in time".to_owned(),
-            };
-            Next::End(Verdict::Failed, format!("nobody was moved: {words}"))
-        })
-    }
+/// The way there takes longer than the group's table `abort` allows.
+fn next_of_late(ledger: &Ledger, drill: &Drill, away: &Switchover) -> Option<Next> {
+    let within = ledger.settings.group(&drill.group)?.abort.as_ref()?.within?;
+    let late = drill.began.at + within <= ledger.time
+        && !away.state.ended()
+        && !mutants::active(Mutant::M70LateDrillGoesOn);
+    (late && drill.trouble.is_none()).then(|| {
+        let within = crate::kernel::domain::span_words(within);
+        Next::Late(format!("users were not served by {} within {within}", drill.to))
+    })
+}
 
-    /// The leader is to hand over; then the group is watched for the stay, under the next one.
-    fn next_of_controllers(&self, drill: &Drill) -> Option<Next> {
-        let home = self.reported(drill, &drill.home)?;
-        if home.down > 0 {
-            let why = format!("{} is out: {}", drill.home, home.words());
-            return Some(Next::End(Verdict::Interrupted, why));
-        }
-        let over = drill.until.is_some_and(|until| until <= self.time);
-        match drill.state {
-            State::Leaving if drill.term.is_some_and(|term| term < self.term) => {
-                Some(Next::Arrived(self.time, None))
-            }
-            State::Leaving if over => {
-                let why = "no other member took over from the leader in time".to_owned();
-                Some(Next::End(Verdict::Failed, why))
-            }
-            State::Away if over => {
-                let (verdict, why) = drill.judged();
-                Some(Next::End(verdict, why))
-            }
-            _ => None,
-        }
+fn next_of_away(ledger: &Ledger, drill: &Drill, frozen: bool) -> Option<Next> {
+    let (home, to) = (reported(ledger, drill, &drill.home)?, reported(ledger, drill, &drill.to)?);
+    if home.down > 0 {
+        let why = format!("{} is out: {}", drill.home, home.words());
+        return Some(Next::End(Verdict::Interrupted, why));
     }
-
-    /// The way there takes longer than the group's table `abort` allows.
-    fn next_of_late(&self, drill: &Drill, away: &Switchover) -> Option<Next> {
-        let within = self.config.as_ref()?.groups.get(&drill.group)?.abort.as_ref()?.within?;
-        let late = drill.began.at + within <= self.time
-            && !away.state.ended()
-            && !mutants::active(Mutant::M70LateDrillGoesOn);
-        (late && drill.trouble.is_none()).then(|| {
-            let within = crate::kernel::domain::span_words(within);
-            Next::Late(format!("users were not served by {} within {within}", drill.to))
-        })
+    if frozen {
+        // Whoever froze it wants nothing to move: it comes home when it is thawed.
+        return None;
     }
-
-    fn next_of_away(&self, drill: &Drill, frozen: bool) -> Option<Next> {
-        let (home, to) = (self.reported(drill, &drill.home)?, self.reported(drill, &drill.to)?);
-        if home.down > 0 {
-            let why = format!("{} is out: {}", drill.home, home.words());
-            return Some(Next::End(Verdict::Interrupted, why));
-        }
-        if frozen {
-            // Whoever froze it wants nothing to move: it comes home when it is thawed.
-            return None;
-        }
-        if to.down > 0 && home.good() && drill.cut_short.is_none() {
-            let words = format!("{} was not well on {}: {}", drill.group, drill.to, to.words());
-            let decision = self.decision(&drill.group, Evidence::Reports);
-            return Some(Next::Troubled(words, decision == Some(Decision::Switch)));
-        }
-        drill.until.is_some_and(|until| until <= self.time).then_some(Next::Return)
+    if to.down > 0 && home.good() && drill.cut_short.is_none() {
+        let words = format!("{} was not well on {}: {}", drill.group, drill.to, to.words());
+        let decision = ledger.decision(&drill.group, Evidence::Reports);
+        return Some(Next::Troubled(words, decision == Some(Decision::Switch)));
     }
+    drill.until.is_some_and(|until| until <= ledger.time).then_some(Next::Return)
 }
 
 fn next_of_leaving(drill: &Drill, group: &GroupState, away: &Arc<Switchover>) -> Option<Next> {
@@ -198,9 +196,4 @@ fn verified_at(switchover: &Switchover) -> LedgerTime {
     let seen = |step: &str| matches!(step, "verified" | "accepted");
     let step = switchover.steps.iter().rev().find(|step| seen(&step.step));
     step.or_else(|| switchover.steps.last()).map(|step| step.at).unwrap_or_default()
-}
-
-/// Whether a drill moves its group by the quorum's decision.
-pub(in super::super) const fn rehearses(drill: &Drill) -> bool {
-    matches!((drill.kind, drill.state), (DrillKind::Outage, State::Leaving))
 }

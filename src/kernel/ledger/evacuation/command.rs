@@ -7,7 +7,8 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use crate::kernel::domain::{EvacuationId, GroupName, PlaneName, Stamp, SwitchoverId};
-use crate::kernel::ledger::author::RequestKey;
+use crate::kernel::ledger::RequestKey;
+use crate::kernel::ledger::store::store;
 
 /// Somebody wants a plane to be left by all groups.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -75,3 +76,18 @@ pub struct Evacuation {
 
 /// Those that are kept, the newest last; only that one may go on.
 pub type Evacuations = BTreeMap<EvacuationId, Arc<Evacuation>>;
+
+store! {
+    /// The running evacuation and recent ones.
+    EvacuationStore {
+        pub(super) evacuations: Arc<Evacuations>,
+    }
+}
+
+impl EvacuationStore {
+    pub(super) fn change(&mut self, id: EvacuationId, how: impl FnOnce(&mut Evacuation)) {
+        if let Some(evacuation) = Arc::make_mut(&mut self.evacuations).get_mut(&id) {
+            how(Arc::make_mut(evacuation));
+        }
+    }
+}

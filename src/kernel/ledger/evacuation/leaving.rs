@@ -1,126 +1,155 @@
 //! Who leaves a plane, and who stays: judged alike for an evacuation and for its dry run. Read-only, the same on every node.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::Arc;
 
-use super::apply::Moved;
-use crate::kernel::domain::{GroupName, PlaneName};
-use crate::kernel::ledger::facts::Evidence;
-use crate::kernel::ledger::outcome::RefusalReason;
-use crate::kernel::ledger::since::{DRILLS_SINCE, MONTHS_SINCE};
-use crate::kernel::ledger::state::Ledger;
-use crate::kernel::ledger::switchover::command::Move;
+use crate::kernel::domain::{GroupName, PlaneName, SwitchoverId};
+use crate::kernel::ledger::facts::is_out;
+use crate::kernel::ledger::guard::rules::{gives_way, goes_before};
+use crate::kernel::ledger::switchover::admit::{admit, takes_two};
+use crate::kernel::ledger::{DRILLS_SINCE, Evidence, Ledger, MONTHS_SINCE, Move, RefusalReason};
 use crate::kernel::policy::Hold;
+use crate::kernel::shift;
 use crate::kernel::switchover::{Kind, Switchover};
 
-impl Ledger {
-    /// Everything that keeps a plane from being left by all now.
-    pub fn against_evacuation(&self, plane: &PlaneName) -> Vec<RefusalReason> {
-        let mut against = Vec::new();
-        if self.ruleset() < DRILLS_SINCE {
-            against.push(RefusalReason::NeedsRuleset(DRILLS_SINCE));
-        }
-        if self.config.as_ref().is_none_or(|config| config.plane_index(plane).is_none()) {
-            against.push(RefusalReason::NoSuchPlane(plane.clone()));
-        }
-        against.extend(self.evacuating().map(RefusalReason::Evacuating));
-        let other = self.config.as_ref().and_then(|config| config.other_plane(plane));
-        let drained = other.and_then(|other| self.drained.get(other));
-        if let Some(why) = drained.filter(|_| self.ruleset() >= MONTHS_SINCE) {
-            against.push(RefusalReason::Held(vec![Hold::TargetDrained(why.clone())]));
-        }
-        against
-    }
+/// How far a group is.
+#[derive(Clone, Debug)]
+pub(crate) enum Moved {
+    /// It moves, by this switchover.
+    By(SwitchoverId),
+    /// The other plane serves it.
+    There,
+    /// Its turn comes once more.
+    Again,
+    /// It does not move.
+    Stays(String),
+}
 
-    /// The groups that are on a plane, or may arrive there, or have some users there.
-    pub(in super::super) fn groups_of(&self, plane: &PlaneName) -> BTreeSet<GroupName> {
-        let there = self.routes.iter().filter(|(group, route)| {
-            route.plane == *plane
-                || self.arriving(group, plane).is_some()
-                || self.has_guests(group, plane)
-        });
-        there.map(|(group, _)| group.clone()).collect()
+/// Everything that keeps a plane from being left by all now.
+pub fn against_evacuation(ledger: &Ledger, plane: &PlaneName) -> Vec<RefusalReason> {
+    let mut against = Vec::new();
+    if ledger.ruleset() < DRILLS_SINCE {
+        against.push(RefusalReason::NeedsRuleset(DRILLS_SINCE));
     }
+    if ledger.config().is_none_or(|config| config.plane_index(plane).is_none()) {
+        against.push(RefusalReason::NoSuchPlane(plane.clone()));
+    }
+    against.extend(ledger.evacuating().map(RefusalReason::Evacuating));
+    let other = ledger.settings.other_plane(plane);
+    let drained = other.and_then(|other| ledger.drained().get(other));
+    if let Some(why) = drained.filter(|_| ledger.ruleset() >= MONTHS_SINCE) {
+        against.push(RefusalReason::Held(vec![Hold::TargetDrained(why.clone())]));
+    }
+    against
+}
 
-    /// The switchover by which a group leaves a plane, or what is so without one.
-    pub(in super::super) fn leaves(
-        &self,
-        group: &GroupName,
-        plane: &PlaneName,
-        (by, cause): (&str, String),
-    ) -> Result<Switchover, Moved> {
-        if self.has_guests(group, plane) {
-            let why = "a shift has users there, and the group is frozen: `biplane shift abort` sends them home";
-            return Err(Moved::Stays(why.to_owned()));
+/// The groups that are on a plane, or may arrive there, or have some users there.
+pub(super) fn groups_of(ledger: &Ledger, plane: &PlaneName) -> BTreeSet<GroupName> {
+    let there = ledger.routes().iter().filter(|(group, route)| {
+        route.plane == *plane
+            || arriving(ledger, group, plane).is_some()
+            || has_guests(ledger, group, plane)
+    });
+    there.map(|(group, _)| group.clone()).collect()
+}
+
+/// The switchover by which a group leaves a plane, or what is so without one.
+pub(super) fn leaves(
+    ledger: &Ledger,
+    group: &GroupName,
+    plane: &PlaneName,
+    by: &str,
+    cause: String,
+) -> Result<Switchover, Moved> {
+    if has_guests(ledger, group, plane) {
+        let why = "a shift has users there, and the group is frozen: `biplane shift abort` sends them home";
+        return Err(Moved::Stays(why.to_owned()));
+    }
+    let Some(route) = ledger.routes().get(group).filter(|route| route.plane == *plane) else {
+        return Err(arriving(ledger, group, plane).map_or(Moved::There, Moved::By));
+    };
+    let to = ledger.settings.other_plane(&route.plane).cloned();
+    let to = to.ok_or_else(|| Moved::Stays("there is no other plane".to_owned()))?;
+    if takes_two(ledger, group) {
+        return Err(Moved::Stays(RefusalReason::TwoPersons(group.clone()).to_string()));
+    }
+    let moved = Move { group: group.clone(), to, base: route.epoch };
+    admit(ledger, &moved, Kind::Planned, by, cause).map_err(|why| match why {
+        RefusalReason::Held(holds) if holds == [Hold::InFlight] => {
+            let last = ledger.groups().get(group).and_then(|state| state.switchover);
+            last.map_or_else(|| Moved::Stays("it is moving".to_owned()), Moved::By)
         }
-        let Some(route) = self.routes.get(group).filter(|route| route.plane == *plane) else {
-            return Err(self.arriving(group, plane).map_or(Moved::There, Moved::By));
+        why => Moved::Stays(why.to_string()),
+    })
+}
+
+/// Who would leave a plane as things are now, one after the other, and why each other group of it would stay.
+pub fn evacuation_plan(ledger: &Ledger, plane: &PlaneName) -> BTreeMap<GroupName, Option<String>> {
+    let to = ledger.settings.other_plane(plane).cloned();
+    let Some(to) = to else { return BTreeMap::new() };
+    let mut then = ledger.clone();
+    let mut there: Vec<GroupName> = groups_of(ledger, plane).into_iter().collect();
+    there.sort_by_key(|group| gives_way(ledger, group, &to));
+    let mut plan = BTreeMap::new();
+    while !there.is_empty() {
+        let goes = there.clone();
+        let waits = |group: &GroupName| {
+            goes_before(ledger, group, &to).into_iter().any(|first| goes.contains(first))
+                && !is_out(ledger, group)
         };
-        let to = self.config.as_ref().and_then(|config| config.other_plane(&route.plane)).cloned();
-        let to = to.ok_or_else(|| Moved::Stays("there is no other plane".to_owned()))?;
-        if self.takes_two(group) {
-            return Err(Moved::Stays(RefusalReason::TwoPersons(group.clone()).to_string()));
+        let (mut later, mut next): (Vec<_>, Vec<_>) = there.into_iter().partition(waits);
+        if next.is_empty() {
+            // Rules that go round in a ring are refused when they are written.
+            std::mem::swap(&mut later, &mut next);
         }
-        let moved = Move { group: group.clone(), to, base: route.epoch };
-        self.admit(&moved, Kind::Planned, by, cause).map_err(|why| match why {
-            RefusalReason::Held(holds) if holds == [Hold::InFlight] => {
-                let last = self.groups.get(group).and_then(|state| state.switchover);
-                last.map_or_else(|| Moved::Stays("it is moving".to_owned()), Moved::By)
+        for group in next {
+            let (begins, why) = why_it_stays(&then, &group, plane);
+            // Rules count a group as gone as soon as it begins to move.
+            if let Some(route) = then.routing.route_mut(&group).filter(|_| begins) {
+                route.plane = to.clone();
             }
-            why => Moved::Stays(why.to_string()),
-        })
+            plan.insert(group, why);
+        }
+        there = later;
     }
+    plan
+}
 
-    /// Who would leave a plane as things are now, one after the other, and why each other group of it would stay.
-    pub fn evacuation_plan(&self, plane: &PlaneName) -> BTreeMap<GroupName, Option<String>> {
-        let to = self.config.as_ref().and_then(|config| config.other_plane(plane)).cloned();
-        let Some(to) = to else { return BTreeMap::new() };
-        let mut then = self.clone();
-        let mut there: Vec<GroupName> = self.groups_of(plane).into_iter().collect();
-        there.sort_by_key(|group| self.gives_way(group, &to));
-        let mut plan = BTreeMap::new();
-        while !there.is_empty() {
-            let goes = there.clone();
-            let waits = |group: &GroupName| {
-                self.before(group, &to).into_iter().any(|first| goes.contains(first))
-                    && !self.is_out(group)
-            };
-            let (mut later, mut next): (Vec<_>, Vec<_>) = there.into_iter().partition(waits);
-            if next.is_empty() {
-                // Rules that go round in a ring are refused when they are written.
-                std::mem::swap(&mut later, &mut next);
-            }
-            for group in next {
-                let (begins, why) = then.why_it_stays(&group, plane);
-                let routes = Arc::make_mut(&mut then.routes);
-                // Rules count a group as gone as soon as it begins to move.
-                if let Some(route) = routes.get_mut(&group).filter(|_| begins) {
-                    route.plane = to.clone();
-                }
-                plan.insert(group, why);
-            }
-            there = later;
-        }
-        plan
+/// Whether a group would begin to leave a plane, and why it would still be there in the end; nothing where it would not.
+fn why_it_stays(ledger: &Ledger, group: &GroupName, plane: &PlaneName) -> (bool, Option<String>) {
+    if has_guests(ledger, group, plane) && !keeps_guests(ledger, group) {
+        // Its users go home first, a step at a time.
+        return (true, None);
     }
+    match leaves(ledger, group, plane, "", String::new()) {
+        // It begins, and ends where it began unless the ballots say that the other plane is up.
+        Ok(_) => {
+            let facts = ledger.facts(group, Evidence::Reports);
+            let unfit = facts.filter(|facts| !facts.target.good());
+            let why =
+                unfit.map(|facts| RefusalReason::TargetNotUp(facts.target.words()).to_string());
+            (true, why)
+        }
+        Err(Moved::Stays(why)) => (false, Some(why)),
+        Err(Moved::By(_) | Moved::There | Moved::Again) => (true, None),
+    }
+}
 
-    /// Whether a group would begin to leave a plane, and why it would still be there in the end; nothing where it would not.
-    fn why_it_stays(&self, group: &GroupName, plane: &PlaneName) -> (bool, Option<String>) {
-        if self.has_guests(group, plane) && !self.keeps_guests(group) {
-            // Its users go home first, a step at a time.
-            return (true, None);
-        }
-        match self.leaves(group, plane, ("", String::new())) {
-            // It begins, and ends where it began unless the ballots say that the other plane is up.
-            Ok(_) => {
-                let facts = self.facts(group, Evidence::Reports);
-                let unfit = facts.filter(|facts| !facts.target.good());
-                let why =
-                    unfit.map(|facts| RefusalReason::TargetNotUp(facts.target.words()).to_string());
-                (true, why)
-            }
-            Err(Moved::Stays(why)) => (false, Some(why)),
-            Err(Moved::By(_) | Moved::There | Moved::Again) => (true, None),
-        }
-    }
+/// Whether a shift has some users of a group on this plane: they go home a step at a time, for it is drained.
+pub(super) fn has_guests(ledger: &Ledger, group: &GroupName, plane: &PlaneName) -> bool {
+    let shared = ledger.routes().get(group).is_some_and(|it| it.share > 0 && it.plane != *plane);
+    shared && ledger.ruleset() >= MONTHS_SINCE
+}
+
+/// Whether a freeze keeps the users of a shift where they are.
+pub(super) fn keeps_guests(ledger: &Ledger, group: &GroupName) -> bool {
+    let shift = ledger.shifts().live.get(group).and_then(|id| ledger.shifts().kept.get(id));
+    let goes_back = shift.is_some_and(|shift| shift.state == shift::State::Returning);
+    !goes_back && ledger.groups().get(group).is_some_and(|state| state.frozen.is_some())
+}
+
+/// The switchover under way that may still bring a group to a plane.
+fn arriving(ledger: &Ledger, group: &GroupName, plane: &PlaneName) -> Option<SwitchoverId> {
+    let last = ledger.last_switchover(group)?;
+    let comes = !last.state.ended() && [&last.from, &last.to].contains(&plane);
+    comes.then_some(last.id)
 }

@@ -1,119 +1,260 @@
-//! Freeze windows, at apply: the leader says that one has begun, and until it ends nothing moves its groups by itself.
+//! Freezes by operators and by the calendar: no automatic switchover moves a frozen group.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
-use std::time::Duration;
 
-use super::placed::{CALENDAR, Placed};
-use crate::kernel::domain::{FreezeName, GroupName, WallTime};
-use crate::kernel::ledger::outcome::{Applied, RefusalReason, Refused};
-use crate::kernel::ledger::settings::cluster::{Cluster, FreezeWindow};
-use crate::kernel::ledger::since::MONTHS_SINCE;
-use crate::kernel::ledger::state::{Entry, GroupState, Ledger};
+use super::placed::{CALENDAR, FreezeKey, Placed};
+use crate::kernel::domain::{FreezeName, GroupName, LedgerTime, SwitchoverId, WallTime};
+use crate::kernel::ledger::author::{OperatorChange, millis, reason_suffix, shortened};
+use crate::kernel::ledger::question::apply::close_questions;
+use crate::kernel::ledger::state::{Entry, Ledger};
+use crate::kernel::ledger::switchover::apply::advance_switchover;
+use crate::kernel::ledger::switchover::step::Step;
+use crate::kernel::ledger::{
+    ALARMS_SINCE, Applied, Cluster, EventKind, FreezeWindow, GroupState, KINDS_SINCE, MONTHS_SINCE,
+    Outcome, RefusalReason, Refused,
+};
 use crate::kernel::mutants::{self, Mutant};
+use crate::kernel::switchover::{Event, Switchover};
 
-impl Ledger {
-    /// A window has begun at this time, and lasts for so many milliseconds more. Each time is done with once, so that what a person thaws
-    /// in the middle of it stays so.
-    pub(in super::super) fn freeze_window(
-        &mut self,
-        entry: &mut Entry,
-        name: &FreezeName,
-        at: WallTime,
-        left: u64,
-    ) {
-        let window = self.config.as_ref().and_then(|config| config.freezes.get(name)).cloned();
-        let due = self.freeze_windows.get(name).is_some_and(|done| *done < at);
-        let Some(window) = window.filter(|_| due) else {
-            let reason =
-                RefusalReason::Unknown(format!("no freeze window `{name}` is due at {at}"));
-            return entry.applied.push(Applied::Refused(Refused::Command, reason));
-        };
-        self.freeze_windows.insert(name.clone(), at);
-        if left == 0 {
-            return;
-        }
-        let placed = self.placed(CALENDAR, Some(left));
-        let all = window.groups.is_empty();
-        let touched: BTreeSet<GroupName> = self
-            .groups
-            .iter()
-            .filter(|(group, state)| {
-                let shorter = mutants::active(Mutant::M73WindowEndsFreeze);
-                (all || window.groups.contains(*group)) && (shorter || ends_before(state, &placed))
-            })
-            .map(|(group, _)| group.clone())
-            .collect();
-        let reason = frozen_for(name);
-        let named =
-            if touched.len() == self.groups.len() { BTreeSet::new() } else { touched.clone() };
-        if touched.is_empty() {
-            return;
-        }
-        self.tell_frozen(entry, &named, true, CALENDAR, &reason);
-        let groups = Arc::make_mut(&mut self.groups);
-        for (_, state) in groups.iter_mut().filter(|(name, _)| touched.contains(*name)) {
-            state.frozen = Some(reason.clone());
-            state.frozen_by = Some(placed.clone());
-        }
-        self.turn_back(entry, &touched, CALENDAR, false);
-        self.set_timers();
-        entry.applied.push(Applied::Guards);
+/// A window has begun at this time, and lasts for so many milliseconds more. Each time is done with once, so that what a person thaws
+/// in the middle of it stays so.
+pub(crate) fn freeze_window(
+    ledger: &mut Ledger,
+    entry: &mut Entry,
+    name: &FreezeName,
+    at: WallTime,
+    left: u64,
+) {
+    let window = ledger.config().and_then(|config| config.freezes.get(name)).cloned();
+    let due = ledger.freezes.freeze_windows().get(name).is_some_and(|done| *done < at);
+    let Some(window) = window.filter(|_| due) else {
+        let reason = RefusalReason::Unknown(format!("no freeze window `{name}` is due at {at}"));
+        return entry.refuse(Refused::Command, reason);
+    };
+    ledger.freezes.freeze_windows.insert(name.clone(), at);
+    if left == 0 {
+        return;
     }
-
-    /// How many times of a calendar there may be: each group's drill, and each window.
-    pub fn calendars(&self) -> usize {
-        self.groups.len() + self.freeze_windows.len()
+    let placed = placed_now(ledger, CALENDAR, Some(left));
+    let all = window.groups.is_empty();
+    let touched: BTreeSet<GroupName> = ledger
+        .groups()
+        .iter()
+        .filter(|(group, state)| {
+            let shorter = mutants::active(Mutant::M73WindowEndsFreeze);
+            (all || window.groups.contains(*group)) && (shorter || ends_before(state, &placed))
+        })
+        .map(|(group, _)| group.clone())
+        .collect();
+    let reason = frozen_for(name);
+    let named =
+        if touched.len() == ledger.groups().len() { BTreeSet::new() } else { touched.clone() };
+    if touched.is_empty() {
+        return;
     }
-
-    /// When each window last began, as far as that is done with.
-    pub fn freeze_begun(&self, name: &FreezeName) -> Option<WallTime> {
-        self.freeze_windows.get(name).copied()
+    tell_frozen(ledger, entry, &named, true, CALENDAR, &reason);
+    for name in &touched {
+        set_frozen(ledger, name, Some(&reason), Some(&placed));
     }
+    turn_back(ledger, entry, &touched, CALENDAR, false);
+    ledger.set_timers();
+    entry.applied.push(Applied::Guards);
+}
 
-    /// A configuration is in force: a window that is new may have begun before it, and one that stays as it was goes on.
-    pub(in super::super) fn take_freezes(&mut self, old: Option<&Cluster>, new: &Cluster) {
-        self.freeze_windows.retain(|name, _| new.freezes.contains_key(name));
-        let known =
-            |name: &FreezeName| old.and_then(|old| old.freezes.get(name)) == new.freezes.get(name);
-        let gone = old.iter().flat_map(|old| old.freezes.keys()).filter(|name| !known(name));
-        let gone: BTreeSet<String> = gone.map(frozen_for).collect();
-        let ended = |state: &GroupState| {
-            state.frozen_by.as_ref().is_some_and(|by| by.by == CALENDAR)
-                && state.frozen.as_ref().is_some_and(|why| gone.contains(why))
-        };
-        if self.groups.values().any(ended) {
-            for state in Arc::make_mut(&mut self.groups).values_mut().filter(|state| ended(state)) {
-                (state.frozen, state.frozen_by) = (None, None);
-            }
-        }
-        for (name, window) in &new.freezes {
-            if !known(name) {
-                let before = WallTime(self.wall.0.saturating_sub(millis(window.lasts)));
-                self.freeze_windows.insert(name.clone(), before);
-            } else if let Some(old) = old.filter(|_| self.ruleset() >= MONTHS_SINCE) {
-                self.freeze_newcomers(old, new, (name, window));
-            }
+/// How many times of a calendar there may be: each group's drill, and each window.
+pub fn calendars(ledger: &Ledger) -> usize {
+    ledger.groups().len() + ledger.freezes.freeze_windows().len()
+}
+
+/// When each window last began, as far as that is done with.
+pub fn freeze_begun(ledger: &Ledger, name: &FreezeName) -> Option<WallTime> {
+    ledger.freezes.freeze_windows().get(name).copied()
+}
+
+/// A configuration is in force: a window that is new may have begun before it, and one that stays as it was goes on.
+pub(crate) fn configure_freezes(ledger: &mut Ledger, old: Option<&Cluster>, new: &Cluster) {
+    ledger.freezes.freeze_windows.retain(|name, _| new.freezes.contains_key(name));
+    let known =
+        |name: &FreezeName| old.and_then(|old| old.freezes.get(name)) == new.freezes.get(name);
+    let gone = old.iter().flat_map(|old| old.freezes.keys()).filter(|name| !known(name));
+    let gone: BTreeSet<String> = gone.map(frozen_for).collect();
+    let ended = |state: &GroupState| {
+        state.frozen_by.as_ref().is_some_and(|by| by.by == CALENDAR)
+            && state.frozen.as_ref().is_some_and(|why| gone.contains(why))
+    };
+    for name in ledger.groups.select(ended) {
+        set_frozen(ledger, &name, None, None);
+    }
+    for (name, window) in &new.freezes {
+        if !known(name) {
+            let before = WallTime(ledger.wall.0.saturating_sub(millis(window.lasts)));
+            ledger.freezes.freeze_windows.insert(name.clone(), before);
+        } else if let Some(old) = old.filter(|_| ledger.ruleset() >= MONTHS_SINCE) {
+            freeze_newcomers(ledger, old, new, name, window);
         }
     }
+}
 
-    /// A group that is added while a window goes on is frozen like the others.
-    fn freeze_newcomers(
-        &mut self,
-        old: &Cluster,
-        new: &Cluster,
-        (name, window): (&FreezeName, &FreezeWindow),
-    ) {
-        let why = frozen_for(name);
-        let by_it = |state: &&GroupState| state.frozen.as_ref() == Some(&why);
-        let placed = self.groups.values().find(by_it).and_then(|state| state.frozen_by.clone());
-        let Some(placed) = placed.filter(|placed| placed.by == CALENDAR) else { return };
-        let added = new.groups.keys().filter(|group| !old.groups.contains_key(*group));
-        for group in added.filter(|it| window.groups.is_empty() || window.groups.contains(*it)) {
-            if let Some(state) = Arc::make_mut(&mut self.groups).get_mut(group) {
-                (state.frozen, state.frozen_by) = (Some(why.clone()), Some(placed.clone()));
-            }
+/// A group that is added while a window goes on is frozen like the others.
+fn freeze_newcomers(
+    ledger: &mut Ledger,
+    old: &Cluster,
+    new: &Cluster,
+    name: &FreezeName,
+    window: &FreezeWindow,
+) {
+    let why = frozen_for(name);
+    let by_it = |state: &&GroupState| state.frozen.as_ref() == Some(&why);
+    let placed = ledger.groups().values().find(by_it).and_then(|state| state.frozen_by.clone());
+    let Some(placed) = placed.filter(|placed| placed.by == CALENDAR) else { return };
+    let added = new.groups.keys().filter(|group| !old.groups.contains_key(*group));
+    for group in added.filter(|it| window.groups.is_empty() || window.groups.contains(*it)) {
+        set_frozen(ledger, group, Some(&why), Some(&placed));
+    }
+}
+
+pub(crate) fn freeze(
+    ledger: &mut Ledger,
+    entry: &mut Entry,
+    by: String,
+    named: BTreeSet<GroupName>,
+    wish: OperatorChange,
+    abort: bool,
+) -> Outcome {
+    if ledger.config().is_none() {
+        return Outcome::Refused(RefusalReason::NotConfigured);
+    }
+    if let Some(unknown) = named.iter().find(|group| !ledger.groups().contains_key(*group)) {
+        return Outcome::Refused(RefusalReason::NoSuchGroup(unknown.clone()));
+    }
+    let OperatorChange { on, reason, for_ms } = wish;
+    let reason = shortened(reason);
+    tell_frozen(ledger, entry, &named, on, &by, &reason);
+    let known = ledger.ruleset() >= ALARMS_SINCE;
+    let placed = (on && known).then(|| placed_now(ledger, &by, for_ms));
+    let touched: BTreeSet<GroupName> =
+        if named.is_empty() { ledger.groups().keys().cloned().collect() } else { named };
+    let reason = on.then_some(reason);
+    // Of two freezes the longer one stands; who wants it to end thaws.
+    let longest = on && ledger.ruleset() >= KINDS_SINCE;
+    for name in &touched {
+        if let Some(state) = ledger.groups().get(name)
+            && !(longest && placed.as_ref().is_some_and(|placed| !ends_before(state, placed)))
+        {
+            set_frozen(ledger, name, reason.as_deref(), placed.as_ref());
         }
+    }
+    if on && known {
+        turn_back(ledger, entry, &touched, &by, abort);
+    }
+    if !on {
+        forget_ballots_about(ledger, entry, &touched);
+    }
+    ledger.set_timers();
+    entry.applied.push(Applied::Guards);
+    Outcome::Done {}
+}
+
+/// Switchovers of these groups that have changed no route yet end where they began: all, or those of drills.
+fn turn_back(
+    ledger: &mut Ledger,
+    entry: &mut Entry,
+    groups: &BTreeSet<GroupName>,
+    by: &str,
+    all: bool,
+) {
+    let last = groups.iter().filter_map(|group| ledger.groups().get(group)?.switchover);
+    let live: Vec<SwitchoverId> = last
+        .filter(|id| {
+            let switchover = ledger.switchovers().get(id);
+            let wanted = |s: &&Arc<Switchover>| all || s.drill.is_some();
+            switchover.filter(wanted).is_some_and(|s| s.state.next(Event::Abandon).is_ok())
+        })
+        .collect();
+    for id in live {
+        let note = format!("aborted by a freeze of {by}");
+        advance_switchover(
+            ledger,
+            entry,
+            id,
+            Step::without_proof(Event::Abandon),
+            Vec::new(),
+            note,
+        );
+    }
+}
+
+/// One event for each group that was named, or one for all.
+fn tell_frozen(
+    ledger: &mut Ledger,
+    entry: &mut Entry,
+    named: &BTreeSet<GroupName>,
+    on: bool,
+    by: &str,
+    reason: &str,
+) {
+    let what = if on { "frozen" } else { "thawed" };
+    let text = |whose: &str| format!("{whose} {what}, by {by}{}", reason_suffix(reason));
+    if named.is_empty() {
+        ledger.emit(entry, EventKind::Freeze, None, text("all groups"));
+    }
+    for group in named {
+        ledger.emit(entry, EventKind::Freeze, Some(group.clone()), text(group.as_str()));
+    }
+}
+
+pub(crate) fn thaw_the_expired(ledger: &mut Ledger, entry: &mut Entry) {
+    let now = ledger.time;
+    let over = |state: &GroupState| {
+        let until = state.frozen_by.as_ref().and_then(|placed| placed.until);
+        until.is_some_and(|until| until <= now)
+    };
+    let thawed = ledger.groups.select(over);
+    if thawed.is_empty() {
+        return;
+    }
+    for name in &thawed {
+        set_frozen(ledger, name, None, None);
+    }
+    let whose = match thawed.first() {
+        Some(name) if thawed.len() == 1 => name.to_string(),
+        _ => format!("{} groups", thawed.len()),
+    };
+    let group = thawed.first().filter(|_| thawed.len() == 1).cloned();
+    let text = format!("{whose} thawed: the freeze's time is over");
+    ledger.emit(entry, EventKind::Freeze, group, text);
+    forget_ballots_about(ledger, entry, &thawed);
+    entry.applied.push(Applied::Guards);
+}
+
+/// Nothing acts on ballots that were given while a group was frozen: it is asked about anew.
+fn forget_ballots_about(ledger: &mut Ledger, entry: &mut Entry, thawed: &BTreeSet<GroupName>) {
+    if ledger.ruleset() < ALARMS_SINCE {
+        return;
+    }
+    let asked: BTreeSet<_> = thawed
+        .iter()
+        .filter_map(|group| ledger.groups().get(group).and_then(|state| state.question))
+        .collect();
+    close_questions(ledger, entry, |id, _| asked.contains(&id));
+}
+
+/// Of something put in place now, for so many milliseconds.
+pub(super) fn placed_now(ledger: &Ledger, by: &str, for_ms: Option<u64>) -> Placed {
+    Placed {
+        by: by.to_owned(),
+        at: ledger.wall,
+        until: for_ms.map(|ms| LedgerTime(ledger.time.0.saturating_add(ms))),
+        until_wall: for_ms.map(|ms| WallTime(ledger.wall.0.saturating_add(ms))),
+    }
+}
+
+/// Freezes a group, or thaws it if there is no reason.
+fn set_frozen(ledger: &mut Ledger, group: &GroupName, why: Option<&str>, by: Option<&Placed>) {
+    if let Some(state) = ledger.groups.freeze_mut(group, FreezeKey(())) {
+        *state.frozen = why.map(str::to_owned);
+        *state.frozen_by = by.cloned();
     }
 }
 
@@ -122,12 +263,8 @@ fn frozen_for(name: &FreezeName) -> String {
     format!("freeze window {name}")
 }
 
-fn millis(span: Duration) -> u64 {
-    u64::try_from(span.as_millis()).unwrap_or(u64::MAX)
-}
-
 /// Whether a group is not frozen, or no longer than that.
-pub(in super::super) fn ends_before(state: &GroupState, placed: &Placed) -> bool {
+pub(crate) fn ends_before(state: &GroupState, placed: &Placed) -> bool {
     let ends = state.frozen_by.as_ref().and_then(|by| by.until);
     state.frozen.is_none()
         || placed.until.is_none_or(|until| ends.is_some_and(|ends| ends <= until))

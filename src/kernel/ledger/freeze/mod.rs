@@ -1,5 +1,5 @@
-//! Freezes and drains, and what ends by itself.
+//! Freezes and drains.
 
 pub(super) mod apply;
+pub(super) mod drain;
 pub(super) mod placed;
-pub(super) mod timers;

@@ -1,9 +1,12 @@
 //! A freeze or a drain that somebody placed.
 
+use std::collections::BTreeMap;
+
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use crate::kernel::domain::{LedgerTime, WallTime};
+use crate::kernel::domain::{FreezeName, LedgerTime, PlaneName, WallTime};
+use crate::kernel::ledger::store::store;
 
 /// Who freezes then, as `status` says.
 pub const CALENDAR: &str = "calendar";
@@ -40,3 +43,18 @@ impl From<&Placed> for PlacedBy {
         Self { by: placed.by.clone(), at: placed.at, until: placed.until_wall }
     }
 }
+
+store! {
+    /// Freeze windows and drains. The freeze of a group is part of its `GroupState`.
+    FreezeStore {
+        /// The last start of each window that was handled.
+        pub(super) freeze_windows: BTreeMap<FreezeName, WallTime>,
+        /// Who drained each plane, and until when.
+        pub(super) drains: BTreeMap<PlaneName, Placed>,
+        /// Why each plane is drained.
+        pub(super) drained: BTreeMap<PlaneName, String>,
+    }
+}
+
+/// Unlocks this capability's fields of a group. Only this folder can make one.
+pub(crate) struct FreezeKey(pub(super) ());

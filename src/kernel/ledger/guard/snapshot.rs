@@ -1,44 +1,36 @@
 //! What each guard says of a group now, as values.
 
-use std::time::Duration;
-
 use crate::kernel::domain::GroupName;
-use crate::kernel::ledger::facts::Evidence;
-use crate::kernel::ledger::state::Ledger;
+use crate::kernel::ledger::author::millis;
+use crate::kernel::ledger::{Evidence, Ledger};
 use crate::kernel::switchover::Guards;
 
-impl Ledger {
-    /// The guards of a group, from replicated state alone; nothing for an unknown group.
-    pub fn guards(&self, group: &GroupName, evidence: Evidence) -> Option<Guards> {
-        let facts = self.facts(group, evidence)?;
-        let policy = facts.policy;
-        Some(Guards {
-            ruleset: self.ruleset(),
-            config: self.config_version(),
-            mode: facts.mode().as_str().to_owned(),
-            approved: facts.approved,
-            source: facts.source.words(),
-            source_out: facts.source.out(facts.out_when, policy.degraded_is_out),
-            target: facts.target.words(),
-            target_good: facts.target.good(),
-            drained: facts.target_drained.map(str::to_owned),
-            unstable: facts.target_unstable,
-            frozen: facts.frozen.map(str::to_owned),
-            dwell_ms: millis(policy.dwell),
-            dwell_left_ms: facts.dwell_left_ms(),
-            dwell_waived: facts.dwell_waived(),
-            budget: policy.budget.map(|budget| budget.switches),
-            budget_window_ms: policy.budget.map_or(0, |budget| millis(budget.window)),
-            budget_used: policy.budget.map_or(0, |budget| facts.used(budget)),
-            budget_left_ms: facts.budget_left_ms(),
-            forbidden: facts.forbidden(),
-            in_flight: facts.in_flight,
-            sites: u64::try_from(facts.member_sites).unwrap_or(u64::MAX),
-            two_sites_voted: facts.two_sites_voted,
-        })
-    }
-}
-
-fn millis(span: Duration) -> u64 {
-    u64::try_from(span.as_millis()).unwrap_or(u64::MAX)
+/// The guards of a group, from replicated state alone; nothing for an unknown group.
+pub fn guards_of(ledger: &Ledger, group: &GroupName, evidence: Evidence) -> Option<Guards> {
+    let facts = ledger.facts(group, evidence)?;
+    let policy = facts.policy;
+    Some(Guards {
+        ruleset: ledger.ruleset(),
+        config: ledger.config_version(),
+        mode: facts.mode().as_str().to_owned(),
+        approved: facts.approved,
+        source: facts.source.words(),
+        source_out: facts.source.out(facts.out_when, policy.degraded_is_out),
+        target: facts.target.words(),
+        target_good: facts.target.good(),
+        drained: facts.target_drained.map(str::to_owned),
+        unstable: facts.target_unstable,
+        frozen: facts.frozen.map(str::to_owned),
+        dwell_ms: millis(policy.dwell),
+        dwell_left_ms: facts.dwell_left_ms(),
+        dwell_waived: facts.dwell_waived(),
+        budget: policy.budget.map(|budget| budget.switches),
+        budget_window_ms: policy.budget.map_or(0, |budget| millis(budget.window)),
+        budget_used: policy.budget.map_or(0, |budget| facts.used(budget)),
+        budget_left_ms: facts.budget_left_ms(),
+        forbidden: facts.forbidden(),
+        in_flight: facts.in_flight,
+        sites: u64::try_from(facts.member_sites).unwrap_or(u64::MAX),
+        two_sites_voted: facts.two_sites_voted,
+    })
 }

@@ -4,4 +4,5 @@ pub(super) mod device;
 pub(super) mod exclusivity;
 pub(super) mod fence;
 pub(super) mod proof;
+pub(super) mod state;
 pub(super) mod unreturned;

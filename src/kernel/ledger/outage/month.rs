@@ -1,9 +1,12 @@
 //! Outages of one month.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
+
+use crate::kernel::ledger::store::store;
 
 /// The outages of a month: `GET /v1/months`.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
@@ -23,3 +26,13 @@ pub struct Month {
 
 /// By month, as `2026-12`.
 pub type Months = BTreeMap<String, Month>;
+
+store! {
+    /// Outages by month.
+    OutageStore {
+        pub(super) months: Arc<Months>,
+    }
+}
+
+/// Unlocks this capability's fields of a group. Only this folder can make one.
+pub(crate) struct OutageKey(pub(super) ());

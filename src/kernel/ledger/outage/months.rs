@@ -4,93 +4,121 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use super::month::Months;
+use super::month::OutageKey;
 use crate::kernel::domain::{GroupName, Stamp, WallTime};
 use crate::kernel::health::Check;
-use crate::kernel::ledger::limits;
-use crate::kernel::ledger::settings::cluster::Goals;
-use crate::kernel::ledger::since::MONTHS_SINCE;
-use crate::kernel::ledger::state::Ledger;
+use crate::kernel::ledger::{Ledger, MONTHS_SINCE, limits};
+use crate::kernel::switchover::Switchover;
 
 fn month_of(at: WallTime) -> String {
     at.to_string().chars().take(7).collect()
 }
 
-impl Ledger {
-    /// Outages by month.
-    pub fn months(&self) -> &Months {
-        &self.months
-    }
+/// A fault of a critical service of a group is told by an observer within so many milliseconds: until the next check begins, and for as
+/// long as so many in a row take that fail.
+pub fn seen_within_ms(ledger: &Ledger, group: &GroupName) -> Option<u64> {
+    let config = ledger.config()?;
+    let services = config.groups.get(group)?.services.iter();
+    let critical = services.filter_map(|name| config.services.get(name)).filter(|s| s.critical);
+    let met = |check: &Check| {
+        let timeout = check.targets.values().map(|target| target.timeout).max();
+        let timeout = timeout.unwrap_or_default();
+        let each = check.fast_interval.max(timeout);
+        check.interval + timeout + each * check.fall.saturating_sub(1)
+    };
+    // Only one of them may be able to tell.
+    let slowest = critical.flat_map(|service| service.checks.values()).map(met).max()?;
+    u64::try_from(slowest.as_millis()).ok()
+}
 
-    /// A fault of a critical service of a group is told by an observer within so many milliseconds: until the next check begins, and for as
-    /// long as so many in a row take that fail.
-    pub fn seen_within_ms(&self, group: &GroupName) -> Option<u64> {
-        let config = self.config.as_ref()?;
-        let services = config.groups.get(group)?.services.iter();
-        let critical = services.filter_map(|name| config.services.get(name)).filter(|s| s.critical);
-        let met = |check: &Check| {
-            let timeout = check.targets.values().map(|target| target.timeout).max();
-            let timeout = timeout.unwrap_or_default();
-            let each = check.fast_interval.max(timeout);
-            check.interval + timeout + each * check.fall.saturating_sub(1)
-        };
-        // Only one of them may be able to tell.
-        let slowest = critical.flat_map(|service| service.checks.values()).map(met).max()?;
-        u64::try_from(slowest.as_millis()).ok()
-    }
+/// Milliseconds from a fault until now, or until this, at the most: it was there for a while before anybody could see it.
+fn after_fault(ledger: &Ledger, group: &GroupName, detected: Stamp, until: Stamp) -> u64 {
+    let before = seen_within_ms(ledger, group).unwrap_or_default();
+    before.saturating_add(until.at.0.saturating_sub(detected.at.0))
+}
 
-    fn goals(&self) -> Goals {
-        self.config.as_ref().map(|config| config.goals).unwrap_or_default()
+/// A group has to leave its plane, whether it can or not. Whatever is tried for it, it is one outage until its users are served.
+pub(crate) fn begin_outage(
+    ledger: &mut Ledger,
+    group: &GroupName,
+    detected: Stamp,
+    located: Stamp,
+) {
+    let open = ledger.groups().get(group).is_none_or(|state| state.outage.is_some());
+    if open || ledger.ruleset() < MONTHS_SINCE {
+        return;
     }
+    if let Some(state) = ledger.groups.outage_mut(group, OutageKey(())) {
+        *state.outage = Some(detected);
+    }
+    let goals = ledger.settings.goals();
+    let within = |until, goal: Duration| {
+        let took = after_fault(ledger, group, detected, until);
+        u64::from(u128::from(took) <= goal.as_millis())
+    };
+    let (detect, locate) = (within(detected, goals.detect), within(located, goals.locate));
+    let months = Arc::make_mut(&mut ledger.outages.months);
+    let month = months.entry(month_of(detected.wall)).or_default();
+    month.outages += 1;
+    month.detected_in_time += detect;
+    month.located_in_time += locate;
+    while months.len() > limits::MONTHS_KEPT {
+        months.pop_first();
+    }
+}
 
-    /// Milliseconds from a fault until now, or until this, at the most: it was there for a while before anybody could see it.
-    fn after_fault(&self, group: &GroupName, detected: Stamp, until: Stamp) -> u64 {
-        let before = self.seen_within_ms(group).unwrap_or_default();
-        before.saturating_add(until.at.0.saturating_sub(detected.at.0))
+/// The users of a group are served, as far as anybody can say.
+pub(crate) fn end_outage(ledger: &mut Ledger, group: &GroupName) {
+    let Some(detected) = ledger.groups().get(group).and_then(|state| state.outage) else { return };
+    if let Some(state) = ledger.groups.outage_mut(group, OutageKey(())) {
+        *state.outage = None;
     }
+    let now = ledger.stamp();
+    let took = after_fault(ledger, group, detected, now);
+    let in_time = u128::from(took) <= ledger.settings.goals().recover.as_millis();
+    if let Some(month) = Arc::make_mut(&mut ledger.outages.months).get_mut(&month_of(detected.wall))
+    {
+        month.recovered_in_time += u64::from(in_time);
+        month.longest_ms = month.longest_ms.max(Some(took));
+    }
+}
 
-    /// A group has to leave its plane, whether it can or not. Whatever is tried for it, it is one outage until its users are served.
-    pub(in super::super) fn begin_outage(
-        &mut self,
-        group: &GroupName,
-        detected: Stamp,
-        located: Stamp,
-    ) {
-        let open = self.groups.get(group).is_none_or(|state| state.outage.is_some());
-        if open || self.ruleset() < MONTHS_SINCE {
-            return;
+/// When it was first seen that a group had to move, and when the quorum knew what was out: before the question that decides people may
+/// have been asked, or a dwell waited for, and its users have been without service since then.
+pub(crate) fn detection_times(
+    ledger: &Ledger,
+    switchover: &Switchover,
+) -> Option<(Stamp, Option<Stamp>)> {
+    let state = ledger.groups().get(&switchover.group);
+    let out = state.and_then(|state| state.out_since).filter(|_| switchover.drill.is_none());
+    let found = match switchover.question {
+        // A person ends an outage that nobody else has.
+        None => out?,
+        Some(question) => {
+            let asked = ledger.questions().get(&question)?;
+            let asked = Stamp { at: asked.asked_at, wall: asked.asked_wall };
+            out.filter(|out| out.at < asked.at).unwrap_or(asked)
         }
-        if let Some(state) = Arc::make_mut(&mut self.groups).get_mut(group) {
-            state.outage = Some(detected);
-        }
-        let goals = self.goals();
-        let within = |until, goal: Duration| {
-            let took = self.after_fault(group, detected, until);
-            u64::from(u128::from(took) <= goal.as_millis())
-        };
-        let (detect, locate) = (within(detected, goals.detect), within(located, goals.locate));
-        let months = Arc::make_mut(&mut self.months);
-        let month = months.entry(month_of(detected.wall)).or_default();
-        month.outages += 1;
-        month.detected_in_time += detect;
-        month.located_in_time += locate;
-        while months.len() > limits::MONTHS_KEPT {
-            months.pop_first();
-        }
+    };
+    if ledger.ruleset() < MONTHS_SINCE || switchover.drill.is_some() {
+        return Some((found, None));
     }
+    let ill = state.and_then(|state| state.ill_since);
+    let now = ledger.stamp();
+    // Ballots name what is out where the reports do not yet.
+    Some((first_seen(ledger, &switchover.group, ill, found), Some(out.unwrap_or(now))))
+}
 
-    /// The users of a group are served, as far as anybody can say.
-    pub(in super::super) fn end_outage(&mut self, group: &GroupName) {
-        let Some(detected) = self.groups.get(group).and_then(|state| state.outage) else { return };
-        if let Some(state) = Arc::make_mut(&mut self.groups).get_mut(group) {
-            state.outage = None;
-        }
-        let now = Stamp { at: self.time, wall: self.wall };
-        let took = self.after_fault(group, detected, now);
-        let in_time = u128::from(took) <= self.goals().recover.as_millis();
-        if let Some(month) = Arc::make_mut(&mut self.months).get_mut(&month_of(detected.wall)) {
-            month.recovered_in_time += u64::from(in_time);
-            month.longest_ms = month.longest_ms.max(Some(took));
-        }
-    }
+/// When what was found then was first seen: somebody who has seen the plane ill for long saw something else.
+pub(super) fn first_seen(
+    ledger: &Ledger,
+    group: &GroupName,
+    ill: Option<Stamp>,
+    found: Stamp,
+) -> Stamp {
+    // Two observers may tell the same fault so far apart.
+    let apart = Duration::from_millis(seen_within_ms(ledger, group).unwrap_or_default());
+    let long = limits::SEEN_BEFORE.max(apart);
+    let near = |ill: &Stamp| ill.at < found.at && found.at.since(ill.at) <= long;
+    ill.filter(near).unwrap_or(found)
 }

@@ -3,119 +3,117 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use crate::kernel::domain::{Incarnation, MemberId, ServiceName, StatePair};
+use super::verdicts::verdicts;
+use crate::kernel::domain::{GroupName, Incarnation, MemberId, PlaneName, ServiceName, StatePair};
 use crate::kernel::health::Verdict;
-use crate::kernel::ledger::event::EventKind;
-use crate::kernel::ledger::outcome::{Applied, RefusalReason, Refused};
 use crate::kernel::ledger::state::{Entry, Ledger};
+use crate::kernel::ledger::{Applied, EventKind, RefusalReason, Refused};
 
 /// Verdicts of some services on both planes.
 type Verdicts = Vec<(ServiceName, [Verdict; 2])>;
 
-impl Ledger {
-    pub(in super::super) fn report(
-        &mut self,
-        entry: &mut Entry,
-        observer: MemberId,
-        word: (Incarnation, u64),
-        isolated: bool,
-        states: BTreeMap<ServiceName, StatePair>,
-    ) {
-        let Some(config) = self.config.clone() else {
-            return refuse(entry, RefusalReason::NotConfigured);
-        };
-        if !config.is_observer(observer) || !self.is_news(observer, word) {
-            return refuse(entry, RefusalReason::OldNews(observer));
-        }
-        let known = |service: &ServiceName| config.services.contains_key(service);
-        let new_process =
-            self.observers.get(&observer).is_none_or(|state| state.incarnation < word.0);
-        let mut touched: BTreeSet<ServiceName> =
-            states.keys().filter(|s| known(s)).cloned().collect();
-        let was = self.observers.get(&observer);
-        let was_lost = was.is_some_and(|was| was.lost);
-        // All that it reported is forgotten, counts again, or no longer does.
-        if let Some(was) = was.filter(|was| new_process || was.lost || was.isolated != isolated) {
-            touched.extend(was.states.keys().cloned());
-        }
-        let touched: Vec<ServiceName> = touched.into_iter().collect();
-        let verdicts = touched.iter().map(|service| (service.clone(), self.verdicts(service)));
-        let before: Verdicts = verdicts.collect();
-        let state = self.observers.entry(observer).or_default();
-        state.incarnation = word.0;
-        state.seq = word.1;
-        state.lost = false;
-        state.isolated = isolated;
-        let held = Arc::make_mut(&mut state.states);
-        if new_process {
-            held.clear();
-        }
-        held.extend(states.into_iter().filter(|(service, _)| known(service)));
-        self.note_flaps(before);
-        if was_lost {
-            self.tell_observer(entry, observer, "is heard again");
-        }
-        entry.applied.push(Applied::Reported(observer, touched));
+pub(crate) fn report(
+    ledger: &mut Ledger,
+    entry: &mut Entry,
+    observer: MemberId,
+    word: (Incarnation, u64),
+    isolated: bool,
+    states: BTreeMap<ServiceName, StatePair>,
+) {
+    let Some(config) = ledger.config().cloned() else {
+        return entry.refuse(Refused::Report, RefusalReason::NotConfigured);
+    };
+    if !config.is_observer(observer) || !ledger.votes.is_news(observer, word) {
+        return entry.refuse(Refused::Report, RefusalReason::OldNews(observer));
     }
-
-    pub(in super::super) fn observer_lost(
-        &mut self,
-        entry: &mut Entry,
-        observer: MemberId,
-        incarnation: Incarnation,
-    ) {
-        let Some(state) = self.observers.get_mut(&observer) else { return };
-        if state.incarnation == incarnation && !state.lost {
-            state.lost = true;
-            entry.applied.push(Applied::Lost(observer));
-            self.tell_observer(entry, observer, "fell silent");
-        }
+    let known = |service: &ServiceName| config.services.contains_key(service);
+    let new_process =
+        ledger.observers().get(&observer).is_none_or(|state| state.incarnation < word.0);
+    let mut touched: BTreeSet<ServiceName> = states.keys().filter(|s| known(s)).cloned().collect();
+    let was = ledger.observers().get(&observer);
+    let was_lost = was.is_some_and(|was| was.lost);
+    // All that it reported is forgotten, counts again, or no longer does.
+    if let Some(was) = was.filter(|was| new_process || was.lost || was.isolated != isolated) {
+        touched.extend(was.states.keys().cloned());
     }
-
-    pub(in super::super) fn tell_observer(
-        &mut self,
-        entry: &mut Entry,
-        observer: MemberId,
-        what: &str,
-    ) {
-        let name = self.config.as_ref().and_then(|config| config.name_of(observer));
-        let name = name.map_or_else(|| observer.to_string(), ToString::to_string);
-        self.tell(entry, EventKind::Observer, None, format!("{name} {what}"));
+    let touched: Vec<ServiceName> = touched.into_iter().collect();
+    let verdicts = touched.iter().map(|service| (service.clone(), verdicts(ledger, service)));
+    let before: Verdicts = verdicts.collect();
+    let state = ledger.votes.observers.entry(observer).or_default();
+    state.incarnation = word.0;
+    state.seq = word.1;
+    state.lost = false;
+    state.isolated = isolated;
+    let held = Arc::make_mut(&mut state.states);
+    if new_process {
+        held.clear();
     }
-
-    /// Whether (incarnation, seq) is greater than what the observer said before.
-    pub(in super::super) fn is_news(&self, observer: MemberId, word: (Incarnation, u64)) -> bool {
-        self.observers.get(&observer).is_none_or(|state| word > (state.incarnation, state.seq))
+    held.extend(states.into_iter().filter(|(service, _)| known(service)));
+    note_flaps(ledger, before);
+    if was_lost {
+        tell_observer(ledger, entry, observer, "is heard again");
     }
+    entry.applied.push(Applied::Reported(observer, touched));
+}
 
-    /// Notes each service that went down just now: planes that do so too often are unstable. Where nothing was
-    /// known before, nothing went down: it is the observers that came back.
-    fn note_flaps(&mut self, before: Verdicts) {
-        let now = self.time;
-        for (service, was) in before {
-            for (plane, (was, is)) in was.into_iter().zip(self.verdicts(&service)).enumerate() {
-                if matches!(was, Verdict::Down | Verdict::NoData) || is != Verdict::Down {
-                    continue;
-                }
-                let keep = self.flap_times_kept(&service);
-                let flaps = Arc::make_mut(&mut self.flaps);
-                let times = &mut flaps.entry(service.clone()).or_default()[plane];
-                times.push(now);
-                let excess = times.len().saturating_sub(keep);
-                times.drain(..excess);
-            }
-        }
-    }
-
-    fn flap_times_kept(&self, service: &ServiceName) -> usize {
-        let limit = self
-            .group_of
-            .get(service)
-            .and_then(|group| self.config.as_ref()?.groups.get(group)?.policy.flap_limit);
-        limit.map_or(0, |limit| usize::try_from(limit.downs).unwrap_or(usize::MAX))
+pub(crate) fn observer_lost(
+    ledger: &mut Ledger,
+    entry: &mut Entry,
+    observer: MemberId,
+    incarnation: Incarnation,
+) {
+    let Some(state) = ledger.votes.observers.get_mut(&observer) else { return };
+    if state.incarnation == incarnation && !state.lost {
+        state.lost = true;
+        entry.applied.push(Applied::Lost(observer));
+        tell_observer(ledger, entry, observer, "fell silent");
     }
 }
 
-fn refuse(entry: &mut Entry, reason: RefusalReason) {
-    entry.applied.push(Applied::Refused(Refused::Report, reason));
+pub(super) fn tell_observer(
+    ledger: &mut Ledger,
+    entry: &mut Entry,
+    observer: MemberId,
+    what: &str,
+) {
+    let name = ledger.config().and_then(|config| config.name_of(observer));
+    let name = name.map_or_else(|| observer.to_string(), ToString::to_string);
+    ledger.emit(entry, EventKind::Observer, None, format!("{name} {what}"));
+}
+
+/// Notes each service that went down just now: planes that do so too often are unstable. Where nothing was
+/// known before, nothing went down: it is the observers that came back.
+fn note_flaps(ledger: &mut Ledger, before: Verdicts) {
+    let now = ledger.time;
+    for (service, was) in before {
+        for (plane, (was, is)) in was.into_iter().zip(verdicts(ledger, &service)).enumerate() {
+            if matches!(was, Verdict::Down | Verdict::NoData) || is != Verdict::Down {
+                continue;
+            }
+            let keep = flap_times_kept(ledger, &service);
+            let flaps = Arc::make_mut(&mut ledger.votes.flaps);
+            let times = &mut flaps.entry(service.clone()).or_default()[plane];
+            times.push(now);
+            let excess = times.len().saturating_sub(keep);
+            times.drain(..excess);
+        }
+    }
+}
+
+fn flap_times_kept(ledger: &Ledger, service: &ServiceName) -> usize {
+    let limit =
+        ledger.group_of(service).and_then(|group| ledger.settings.group(group)?.policy.flap_limit);
+    limit.map_or(0, |limit| usize::try_from(limit.downs).unwrap_or(usize::MAX))
+}
+
+pub(crate) fn forget_flaps(ledger: &mut Ledger, group: &GroupName, plane: Option<&PlaneName>) {
+    let Some(config) = ledger.config().cloned() else { return };
+    let plane = plane.and_then(|plane| config.plane_index(plane));
+    let (Some(plane), Some(group)) = (plane, config.groups.get(group)) else { return };
+    let flaps = Arc::make_mut(&mut ledger.votes.flaps);
+    for service in &group.services {
+        if let Some(times) = flaps.get_mut(service) {
+            times[plane].clear();
+        }
+    }
 }

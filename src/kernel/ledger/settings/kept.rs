@@ -1,8 +1,14 @@
 //! Configurations that were in force, to be shown and put back.
 
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
 use serde::{Deserialize, Serialize};
 
-use crate::kernel::domain::WallTime;
+use super::cluster::{Cluster, Goals, Group};
+use crate::kernel::domain::{GroupName, PlaneName, ServiceName, WallTime};
+use crate::kernel::ledger::limits;
+use crate::kernel::ledger::store::store;
 
 /// The text of a configuration, as a person wrote it, and who put it in force.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -15,4 +21,71 @@ pub struct KeptConfig {
     pub reason: String,
     /// When, by the wall clock of the leader.
     pub at: WallTime,
+}
+
+store! {
+    /// The active configuration and the texts of recent ones.
+    SettingsStore {
+        pub(super) config: Option<Arc<Cluster>>,
+        pub(super) config_version: u64,
+        pub(super) configs: Arc<BTreeMap<u64, Arc<KeptConfig>>>,
+        /// The group of each service. Derived from `config`.
+        pub(super) group_of: Arc<BTreeMap<ServiceName, GroupName>>,
+        /// Whether any group has a failback. Derived from `config`.
+        pub(super) sends_home: bool,
+    }
+}
+
+impl SettingsStore {
+    /// Makes a configuration the active one, under the next version.
+    pub(super) fn replace(&mut self, cluster: Arc<Cluster>) {
+        self.config = Some(cluster);
+        self.config_version += 1;
+        self.index_services();
+    }
+
+    pub(crate) fn group(&self, name: &GroupName) -> Option<&Group> {
+        self.config.as_ref()?.groups.get(name)
+    }
+
+    pub(crate) fn plane_index(&self, plane: &PlaneName) -> Option<usize> {
+        self.config.as_ref()?.plane_index(plane)
+    }
+
+    pub(crate) fn other_plane(&self, plane: &PlaneName) -> Option<&PlaneName> {
+        self.config.as_ref()?.other_plane(plane)
+    }
+
+    /// Rebuilds what follows from the configuration.
+    pub(crate) fn index_services(&mut self) {
+        let mut group_of = BTreeMap::new();
+        self.sends_home = false;
+        if let Some(config) = &self.config {
+            for (name, group) in &config.groups {
+                self.sends_home |= group.policy.failback.is_some();
+                for service in &group.services {
+                    group_of.insert(service.clone(), name.clone());
+                }
+            }
+        }
+        self.group_of = Arc::new(group_of);
+    }
+
+    pub(super) fn keep(&mut self, kept: KeptConfig) {
+        let configs = Arc::make_mut(&mut self.configs);
+        configs.insert(self.config_version, Arc::new(kept));
+        let bytes = |configs: &BTreeMap<u64, Arc<KeptConfig>>| {
+            configs.values().map(|kept| kept.text.len()).sum::<usize>()
+        };
+        // The one in force stays, however large it is.
+        while configs.len() > 1
+            && (configs.len() > limits::CONFIGS_KEPT || bytes(configs) > limits::CONFIGS_BYTES)
+        {
+            configs.pop_first();
+        }
+    }
+
+    pub(crate) fn goals(&self) -> Goals {
+        self.config.as_ref().map(|config| config.goals).unwrap_or_default()
+    }
 }

@@ -1,14 +1,11 @@
-//! What is said of shifts in the log, and what is kept of them.
-
-use std::collections::BTreeMap;
-use std::sync::Arc;
+//! Commands that begin and steer shifts.
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use crate::kernel::domain::{GroupName, ShiftId};
-use crate::kernel::ledger::author::RequestKey;
-use crate::kernel::shift::Shift;
+use crate::kernel::ledger::RequestKey;
+use crate::kernel::ledger::named::named;
 
 /// A shift that somebody wants.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -52,40 +49,17 @@ pub struct SteerCommand {
     pub reason: String,
 }
 
-/// What a person does to a shift.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-#[serde(rename_all = "kebab-case")]
-pub enum Steer {
-    /// It stays where it is.
-    Pause,
-    /// The planes are compared again.
-    Resume,
-    /// It takes the next step, however the planes compare: the person has looked.
-    Skip,
-    /// Its users go back.
-    Abort,
-}
-
-impl Steer {
-    /// Each of them.
-    pub const ALL: [Self; 4] = [Self::Pause, Self::Resume, Self::Skip, Self::Abort];
-
-    /// Its name, as programs read it.
-    pub const fn as_str(self) -> &'static str {
-        match self {
-            Self::Pause => "pause",
-            Self::Resume => "resume",
-            Self::Skip => "skip",
-            Self::Abort => "abort",
-        }
+named! {
+    /// What a person does to a shift.
+    #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+    pub enum Steer {
+        /// It stays where it is.
+        Pause = "pause",
+        /// The planes are compared again.
+        Resume = "resume",
+        /// It takes the next step, however the planes compare: the person has looked.
+        Skip = "skip",
+        /// Its users go back.
+        Abort = "abort",
     }
-}
-
-/// The shifts that the ledger knows.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Shifts {
-    /// Those that go on, and the newest of the others.
-    pub kept: BTreeMap<ShiftId, Arc<Shift>>,
-    /// Those that go on.
-    pub live: BTreeMap<GroupName, ShiftId>,
 }

@@ -3,3 +3,4 @@
 pub(super) mod apply;
 pub(super) mod command;
 pub(super) mod next;
+pub(super) mod state;

@@ -1,15 +1,15 @@
 //! What comes next of a shift, from what the ledger knows: read-only, the same on every node.
 
 use crate::kernel::domain::Verdict;
-use crate::kernel::ledger::facts::Evidence;
-use crate::kernel::ledger::since::MONTHS_SINCE;
-use crate::kernel::ledger::state::Ledger;
+use crate::kernel::ledger::author::reason_suffix;
+use crate::kernel::ledger::facts::is_out;
+use crate::kernel::ledger::{Evidence, Ledger, MONTHS_SINCE};
 use crate::kernel::shift::{Shift, State};
 use crate::kernel::switchover::{self, Switchover};
 
 /// What comes next.
 #[derive(Debug)]
-pub(in super::super) enum Next {
+pub(crate) enum Next {
     /// The users go back, a step at a time, for this reason; or all at once, where nobody serves them there.
     Back { verdict: Verdict, why: String, at_once: bool },
     /// The next of them go back.
@@ -18,65 +18,60 @@ pub(in super::super) enum Next {
     End(Verdict, String),
 }
 
-impl Ledger {
-    /// What comes next of a shift; nothing while it waits: for time, for the leader's comparison, or for a person.
-    pub(in super::super) fn next_of_shift(&self, shift: &Shift) -> Option<Next> {
-        if shift.state == State::Ended {
-            return None;
-        }
-        let Some(state) = self.groups.get(&shift.group) else {
-            return Some(Next::End(Verdict::Interrupted, "the group is gone".to_owned()));
-        };
-        let last = state.switchover.and_then(|id| self.switchovers.get(&id));
-        if let Some(last) = last.filter(|last| last.id.index >= shift.id.index) {
-            return self.next_of_switched(shift, last);
-        }
-        let to = self.config.as_ref()?.plane_index(&shift.to)?;
-        let sum = |plane| self.sum(&shift.group, plane, Evidence::Reports);
-        let newer = self.ruleset() >= MONTHS_SINCE;
-        // Whatever home is like, it is better than a plane that is down.
-        let home = if newer { !self.is_out(&shift.group) } else { sum(1 - to).good() };
-        if shift.state == State::Returning {
-            if newer && sum(to).down > 0 && home {
-                let (verdict, why) = shift.turned.clone()?;
-                return Some(Next::End(verdict, why));
-            }
-            let due = shift.until.is_none_or(|until| until <= self.time);
-            return due.then_some(Next::Lower);
-        }
-        if state.frozen.is_some() {
-            return None;
-        }
-        if sum(to).down > 0 && home {
-            let why = format!("{} is not well on {}: {}", shift.group, shift.to, sum(to).words());
-            return Some(Next::Back { verdict: Verdict::Failed, why, at_once: true });
-        }
-        let drained = self.drained.contains_key(&shift.to);
-        let why = || format!("{} is drained", shift.to);
-        drained.then(|| Next::Back { verdict: Verdict::Interrupted, why: why(), at_once: false })
+/// What comes next of a shift; nothing while it waits: for time, for the leader's comparison, or for a person.
+pub(super) fn next_of_shift(ledger: &Ledger, shift: &Shift) -> Option<Next> {
+    if shift.state == State::Ended {
+        return None;
     }
-
-    /// A switchover has begun since: the shift's own, or another one, which goes before it.
-    fn next_of_switched(&self, shift: &Shift, last: &Switchover) -> Option<Next> {
-        if last.state.in_flight() || !last.state.ended() {
-            return None;
-        }
-        let own = shift.switchover == Some(last.id);
-        let there = self.routes.get(&shift.group).is_some_and(|route| route.plane == shift.to);
-        if own && last.state == switchover::State::Done && there {
-            return Some(Next::End(Verdict::Succeeded, format!("all users are on {}", shift.to)));
-        }
-        let Switchover { id, kind, state, outcome, .. } = last;
-        let because = crate::kernel::ledger::author::reason_suffix(outcome);
-        if own {
-            let (verdict, why) = shift.turned.clone().unwrap_or_else(|| {
-                (
-                    Verdict::Failed,
-                    format!("{id}, which was to take the last users, {state}{because}"),
-                )
-            });
+    let Some(state) = ledger.groups().get(&shift.group) else {
+        return Some(Next::End(Verdict::Interrupted, "the group is gone".to_owned()));
+    };
+    let last = state.switchover.and_then(|id| ledger.switchovers().get(&id));
+    if let Some(last) = last.filter(|last| last.id.index >= shift.id.index) {
+        return next_of_switched(ledger, shift, last);
+    }
+    let to = ledger.settings.plane_index(&shift.to)?;
+    let sum = |plane| ledger.sum(&shift.group, plane, Evidence::Reports);
+    let newer = ledger.ruleset() >= MONTHS_SINCE;
+    // Whatever home is like, it is better than a plane that is down.
+    let home = if newer { !is_out(ledger, &shift.group) } else { sum(1 - to).good() };
+    if shift.state == State::Returning {
+        if newer && sum(to).down > 0 && home {
+            let (verdict, why) = shift.turned.clone()?;
             return Some(Next::End(verdict, why));
         }
-        Some(Next::End(Verdict::Interrupted, format!("{id} ({kind}) came in between{because}")))
+        let due = shift.until.is_none_or(|until| until <= ledger.time);
+        return due.then_some(Next::Lower);
     }
+    if state.frozen.is_some() {
+        return None;
+    }
+    if sum(to).down > 0 && home {
+        let why = format!("{} is not well on {}: {}", shift.group, shift.to, sum(to).words());
+        return Some(Next::Back { verdict: Verdict::Failed, why, at_once: true });
+    }
+    let drained = ledger.drained().contains_key(&shift.to);
+    let why = || format!("{} is drained", shift.to);
+    drained.then(|| Next::Back { verdict: Verdict::Interrupted, why: why(), at_once: false })
+}
+
+/// A switchover has begun since: the shift's own, or another one, which goes before it.
+fn next_of_switched(ledger: &Ledger, shift: &Shift, last: &Switchover) -> Option<Next> {
+    if last.state.in_flight() || !last.state.ended() {
+        return None;
+    }
+    let own = shift.switchover == Some(last.id);
+    let there = ledger.routes().get(&shift.group).is_some_and(|route| route.plane == shift.to);
+    if own && last.state == switchover::State::Done && there {
+        return Some(Next::End(Verdict::Succeeded, format!("all users are on {}", shift.to)));
+    }
+    let Switchover { id, kind, state, outcome, .. } = last;
+    let because = reason_suffix(outcome);
+    if own {
+        let (verdict, why) = shift.turned.clone().unwrap_or_else(|| {
+            (Verdict::Failed, format!("{id}, which was to take the last users, {state}{because}"))
+        });
+        return Some(Next::End(verdict, why));
+    }
+    Some(Next::End(Verdict::Interrupted, format!("{id} ({kind}) came in between{because}")))
 }

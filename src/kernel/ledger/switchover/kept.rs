@@ -51,3 +51,6 @@ impl KeptBack {
         self.until.unwrap_or(now).0.saturating_sub(self.since.0)
     }
 }
+
+/// Unlocks this capability's fields of a group. Only this folder can make one.
+pub(crate) struct SwitchoverKey(pub(super) ());

@@ -3,6 +3,7 @@
 pub(super) mod admit;
 pub(super) mod apply;
 pub(super) mod budget;
+pub(super) mod checks;
 pub(super) mod command;
 pub(super) mod delay;
 pub(super) mod failback;
@@ -13,4 +14,5 @@ pub(super) mod operator;
 pub(super) mod passed_over;
 pub(super) mod propose;
 pub(super) mod ratify;
+pub(super) mod state;
 pub(super) mod step;

@@ -1,20 +1,34 @@
 //! One step of a switchover, at apply.
 
 use crate::kernel::domain::QuestionId;
-use crate::kernel::ledger::lease::proof::FenceProof;
-use crate::kernel::switchover::Event;
+use crate::kernel::ledger::{FenceProof, RefusalReason};
+use crate::kernel::switchover::{Event, State, Switchover};
 
 /// A step of a switchover, and what it rests on.
 #[derive(Clone, Copy, Debug)]
-pub(in super::super) struct Step {
-    pub(in super::super) event: Event,
-    pub(in super::super) question: Option<QuestionId>,
-    pub(in super::super) proof: Option<FenceProof>,
+pub(crate) struct Step {
+    pub(crate) event: Event,
+    pub(crate) question: Option<QuestionId>,
+    pub(crate) proof: Option<FenceProof>,
 }
 
 impl Step {
     /// One that rests on nothing.
-    pub(in super::super) const fn without_proof(event: Event) -> Self {
+    pub(crate) const fn without_proof(event: Event) -> Self {
         Self { event, question: None, proof: None }
+    }
+}
+
+/// How it ends where it began.
+pub(crate) fn aborted(switchover: &Switchover) -> Result<Event, RefusalReason> {
+    match (switchover.state, switchover.stuck_in) {
+        (State::Prechecking | State::Preparing | State::Paused, _) => Ok(Event::Abandon),
+        (State::Fencing | State::Verifying, _) | (State::Stuck, Some(State::Verifying)) => {
+            Ok(Event::Undo)
+        }
+        (State::Activating, _) | (State::Stuck, Some(State::Activating)) => {
+            Err(RefusalReason::MayHaveWritten(switchover.to.clone()))
+        }
+        (state, _) => Err(RefusalReason::NotNow(state)),
     }
 }

@@ -41,7 +41,7 @@ fn people_are_asked_once_and_only_while_ballots_say_so() {
 #[test]
 fn what_was_approved_is_decided_by_ballots_given_afterwards() {
     let (mut book, question, ask) = Book::asked();
-    book.settle_done(ask, true);
+    settle_done(&mut book, ask, true);
     assert!(matches!(ask_of(&book, ask).state, AskState::Approved { .. }));
     // The ballots that led to the ask count no more.
     let applied = book.decide(question, "shop", "west");
@@ -65,7 +65,7 @@ fn an_approval_overrides_what_only_bars_automation() {
     let (mut book, _, ask) = Book::asked();
     let freeze = book.freeze(true);
     book.log(vec![freeze]);
-    book.settle_done(ask, true);
+    settle_done(&mut book, ask, true);
     let anew = book.ask("shop");
     book.all_vote(anew, "web=du");
     book.decide(anew, "shop", "west");
@@ -73,7 +73,7 @@ fn an_approval_overrides_what_only_bars_automation() {
 
     // But not what makes the move senseless.
     let (mut book, _, ask) = Book::asked();
-    book.settle_done(ask, true);
+    settle_done(&mut book, ask, true);
     let drain = book.drain("west", true);
     book.log(vec![drain]);
     let anew = book.ask("shop");
@@ -112,11 +112,11 @@ fn an_ask_ends_by_time_by_its_cause_and_by_another_move() {
 #[test]
 fn who_denied_is_left_in_peace_until_the_time_is_over() {
     let (mut book, question, ask) = Book::asked();
-    book.settle_done(ask, false);
+    settle_done(&mut book, ask, false);
     let moves = vec![book.to("shop", "west")];
     book.log(vec![Command::Ask { question, moves }]);
     assert_eq!(book.ledger.asks().len(), 1);
-    book.settle_done(ask, false);
+    settle_done(&mut book, ask, false);
     let approve = book.answer(ask, true);
     let late = Outcome::Refused(RefusalReason::AskAnswered(ask, "denied".to_owned()));
     assert_eq!(book.settle(approve), late);
@@ -131,7 +131,7 @@ fn who_denied_is_left_in_peace_until_the_time_is_over() {
 #[test]
 fn an_approval_that_the_ballots_do_not_bear_out_ends_in_time() {
     let (mut book, _, ask) = Book::asked();
-    book.settle_done(ask, true);
+    settle_done(&mut book, ask, true);
     let anew = book.ask("shop");
     book.all_vote(anew, "web=uu");
     book.pass(secs(3600));
@@ -227,9 +227,7 @@ fn a_freeze_lets_what_is_under_way_go_on_unless_it_aborts() {
     assert_eq!((book.state(id), book.on("shop").as_str()), (State::Routing, "west"));
 }
 
-impl Book {
-    fn settle_done(&mut self, ask: AskId, approve: bool) {
-        let answer = self.answer(ask, approve);
-        assert_eq!(self.settle(answer), Outcome::Done {});
-    }
+fn settle_done(book: &mut Book, ask: AskId, approve: bool) {
+    let answer = book.answer(ask, approve);
+    assert_eq!(book.settle(answer), Outcome::Done {});
 }

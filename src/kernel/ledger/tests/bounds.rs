@@ -140,7 +140,7 @@ fn times_of_flaps_are_kept_as_far_as_they_are_counted() {
         book.pass(secs(1));
         book.all_report("web=du");
     }
-    let times = &book.ledger.flaps[&service("web")][0];
+    let times = &book.ledger.votes.flaps()[&service("web")][0];
     assert_eq!(times.len(), downs);
     assert_eq!(times.last(), Some(&book.ledger.time()));
 }

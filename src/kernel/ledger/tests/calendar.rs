@@ -24,41 +24,39 @@ fn guarded() -> Book {
     book
 }
 
-impl Book {
-    fn window(&self, after: u64) -> Command {
-        let begun = self.ledger.freeze_begun(&release()).expect("it is configured");
-        Command::FreezeWindow {
-            name: release(),
-            at: WallTime(begun.0 + after * 1_000),
-            left_ms: after * 1_000,
-        }
+fn window_command(book: &Book, after: u64) -> Command {
+    let begun = book.ledger.freeze_begun(&release()).expect("it is configured");
+    Command::FreezeWindow {
+        name: release(),
+        at: WallTime(begun.0 + after * 1_000),
+        left_ms: after * 1_000,
     }
+}
 
-    fn is_frozen(&self, name: &str) -> Option<&str> {
-        self.ledger.groups()[&group(name)].frozen.as_deref()
-    }
+fn is_frozen<'a>(book: &'a Book, name: &str) -> Option<&'a str> {
+    book.ledger.groups()[&group(name)].frozen.as_deref()
+}
 
-    fn propose(&mut self, by: &str) -> Outcome {
-        let mut command = self.switch_command(Kind::Planned, "shop", "west");
-        command.by = by.to_owned();
-        self.settle(Command::Propose(command))
-    }
+fn propose(book: &mut Book, by: &str) -> Outcome {
+    let mut command = book.switch_command(Kind::Planned, "shop", "west");
+    command.by = by.to_owned();
+    book.settle(Command::Propose(command))
+}
 
-    fn answered(&mut self, ask: AskId, by: &str) -> Outcome {
-        self.counter += 1;
-        let (request, by, reason) = (key(1, self.counter), by.to_owned(), String::new());
-        self.settle(Command::Answer { request, by, ask, approve: true, reason })
-    }
+fn answered(book: &mut Book, ask: AskId, by: &str) -> Outcome {
+    book.counter += 1;
+    let (request, by, reason) = (key(1, book.counter), by.to_owned(), String::new());
+    book.settle(Command::Answer { request, by, ask, approve: true, reason })
 }
 
 #[test]
 fn a_window_freezes_its_groups_until_it_ends_and_once() {
     let mut book = guarded();
     // It began half an hour ago: what is left of it counts.
-    let window = book.window(1_800);
+    let window = window_command(&book, 1_800);
     book.log(vec![window.clone()]);
     assert_eq!(
-        (book.is_frozen("shop"), book.is_frozen("mail")),
+        (is_frozen(&book, "shop"), is_frozen(&book, "mail")),
         (Some("freeze window release"), None)
     );
     let placed = book.ledger.groups()[&group("shop")].frozen_by.clone().expect("somebody did");
@@ -67,15 +65,15 @@ fn a_window_freezes_its_groups_until_it_ends_and_once() {
     book.log(vec![thaw]);
     let applied = book.log(vec![window]);
     assert_eq!(
-        (refused(&applied).len(), book.is_frozen("shop")),
+        (refused(&applied).len(), is_frozen(&book, "shop")),
         (1, None),
         "a person has thawed it"
     );
-    let next = book.window(1_800);
+    let next = window_command(&book, 1_800);
     book.log(vec![next]);
-    assert!(book.is_frozen("shop").is_some());
+    assert!(is_frozen(&book, "shop").is_some());
     book.pass(secs(3_601));
-    assert_eq!(book.is_frozen("shop"), None, "its time is over");
+    assert_eq!(is_frozen(&book, "shop"), None, "its time is over");
 }
 
 #[test]
@@ -83,17 +81,17 @@ fn a_person_who_freezes_for_longer_than_the_window_is_not_overruled_by_it() {
     let mut book = guarded();
     let freeze = book.freeze(true);
     book.log(vec![freeze]);
-    let window = book.window(1_800);
+    let window = window_command(&book, 1_800);
     book.log(vec![window]);
-    assert_eq!(book.is_frozen("shop"), Some("release"));
+    assert_eq!(is_frozen(&book, "shop"), Some("release"));
     book.pass(secs(7_200));
-    assert_eq!(book.is_frozen("shop"), Some("release"));
+    assert_eq!(is_frozen(&book, "shop"), Some("release"));
 }
 
 #[test]
 fn a_shorter_freeze_makes_no_longer_one_shorter_and_a_window_that_is_taken_out_ends() {
     let mut book = guarded();
-    let window = book.window(1_800);
+    let window = window_command(&book, 1_800);
     book.log(vec![window]);
     let Command::Freeze { request, by, groups, on, reason, abort, .. } = book.freeze(true) else {
         panic!("a freeze")
@@ -102,13 +100,13 @@ fn a_shorter_freeze_makes_no_longer_one_shorter_and_a_window_that_is_taken_out_e
     book.log(vec![Command::Freeze { request, by, groups, on, reason, abort, for_ms }]);
     book.pass(secs(3));
     assert_eq!(
-        (book.is_frozen("shop"), book.is_frozen("mail")),
+        (is_frozen(&book, "shop"), is_frozen(&book, "mail")),
         (Some("freeze window release"), None)
     );
     let mut cluster = (**book.ledger.config().expect("there is one")).clone();
     cluster.freezes.clear();
     book.configure(cluster);
-    assert_eq!(book.is_frozen("shop"), None);
+    assert_eq!(is_frozen(&book, "shop"), None);
 }
 
 #[test]
@@ -124,15 +122,15 @@ fn a_group_that_two_persons_move_is_moved_by_one_only_where_it_is_out() {
 #[test]
 fn what_one_person_proposes_begins_when_another_one_approves() {
     let mut book = guarded();
-    let Outcome::Asked(ask) = book.propose("ann") else { panic!("it is asked about") };
-    assert_eq!(book.propose("ann"), Outcome::Asked(ask), "the same word again");
-    assert_eq!(book.propose("bob"), Outcome::Refused(RefusalReason::AskOpen(ask)));
-    assert_eq!(book.answered(ask, "ann"), Outcome::Refused(RefusalReason::SamePerson(ask)));
+    let Outcome::Asked(ask) = propose(&mut book, "ann") else { panic!("it is asked about") };
+    assert_eq!(propose(&mut book, "ann"), Outcome::Asked(ask), "the same word again");
+    assert_eq!(propose(&mut book, "bob"), Outcome::Refused(RefusalReason::AskOpen(ask)));
+    assert_eq!(answered(&mut book, ask, "ann"), Outcome::Refused(RefusalReason::SamePerson(ask)));
     assert_eq!(book.last("shop"), None);
     let mut other = book.switch_command(Kind::Forced, "shop", "west");
     other.by = "ann".to_owned();
     let Outcome::Asked(ask) = book.settle(Command::Propose(other)) else { panic!("in its place") };
-    assert_eq!(book.answered(ask, "bob"), Outcome::Done {});
+    assert_eq!(answered(&mut book, ask, "bob"), Outcome::Done {});
     let id = book.last("shop").expect("it has begun");
     assert_eq!(book.ledger.switchovers()[&id].kind, Kind::Forced, "as it was proposed last");
     assert_eq!(book.ledger.switchovers()[&id].by, "ann, approved by bob");
@@ -146,21 +144,21 @@ fn a_proposal_is_void_when_its_time_is_over_or_the_route_or_the_configuration_ha
         assert!(matches!(state, AskState::Over { why } if why.contains(told)), "{state:?}");
     };
     let mut book = guarded();
-    let Outcome::Asked(ask) = book.propose("ann") else { panic!("it is asked about") };
+    let Outcome::Asked(ask) = propose(&mut book, "ann") else { panic!("it is asked about") };
     book.pass(secs(24 * 3_600));
     is_over(&book, ask, "nobody answered in time");
-    let Outcome::Asked(ask) = book.propose("ann") else { panic!("it is asked about") };
+    let Outcome::Asked(ask) = propose(&mut book, "ann") else { panic!("it is asked about") };
     let mut cluster = (**book.ledger.config().expect("there is one")).clone();
     cluster.timing.verify_timeout += secs(1);
     book.configure(cluster);
     is_over(&book, ask, "the configuration has changed since");
-    let Outcome::Asked(ask) = book.propose("ann") else { panic!("it is asked about") };
+    let Outcome::Asked(ask) = propose(&mut book, "ann") else { panic!("it is asked about") };
     book.all_report("web=du imap=uu");
     let Outcome::Switchover(other, _) = book.switch(Kind::Forced, "shop", "west") else {
         panic!("one is enough in an outage")
     };
     is_over(&book, ask, &other.to_string());
-    assert!(matches!(book.answered(ask, "bob"), Outcome::Refused(_)));
+    assert!(matches!(answered(&mut book, ask, "bob"), Outcome::Refused(_)));
 }
 
 /// Each command, as it stands in files.
@@ -171,7 +169,7 @@ pub(super) fn story_of_freezes(mut each: impl FnMut(&str, Vec<u8>)) {
         each(name, bytes.clone());
         assert_eq!(refused(&book.log_bytes(&bytes)), Vec::<&RefusalReason>::new(), "{name}");
     };
-    let command = book.window(1_800);
+    let command = window_command(&book, 1_800);
     take(&mut book, "freeze-window", command);
     let command = book.switch_command(Kind::Planned, "shop", "west");
     take(&mut book, "propose", Command::Propose(command));
@@ -188,12 +186,12 @@ fn a_group_that_is_added_while_a_window_goes_on_is_frozen_with_the_others() {
         let mail = cluster.groups.remove(&group("mail")).expect("it is there");
         let mut book = Book::with(cluster.clone());
         book.log(vec![Command::Raise { ruleset: MONTHS_SINCE }]);
-        let window = book.window(1_800);
+        let window = window_command(&book, 1_800);
         book.log(vec![window]);
         cluster.groups.insert(group("mail"), mail);
         book.configure(cluster);
-        assert_eq!(book.is_frozen("mail").is_some(), frozen);
+        assert_eq!(is_frozen(&book, "mail").is_some(), frozen);
         book.pass(secs(1_801));
-        assert_eq!((book.is_frozen("mail"), book.is_frozen("shop")), (None, None));
+        assert_eq!((is_frozen(&book, "mail"), is_frozen(&book, "shop")), (None, None));
     }
 }

@@ -51,18 +51,8 @@ impl Book {
         let Outcome::Switchover(id, _) = self.switch(Kind::Forced, "shop", "west") else {
             panic!("accepted")
         };
-        self.step_forced(id, Event::Fence, None);
+        step_forced(self, id, Event::Fence, None);
         self.ledger.index()
-    }
-
-    fn step_forced(
-        &mut self,
-        id: SwitchoverId,
-        event: Event,
-        proof: Option<FenceProof>,
-    ) -> Vec<Applied> {
-        let (switchover, question, converging, note) = (id, None, Vec::new(), String::new());
-        self.log(vec![Command::Advance { switchover, event, question, proof, converging, note }])
     }
 
     pub(super) fn log_command(&mut self, command: Command) -> u64 {
@@ -76,16 +66,26 @@ impl Book {
         let (request, by, reason) = (key(1, self.counter), by.to_owned(), "unplugged".to_owned());
         Command::Certify { request, by, group: group("shop"), plane: plane("east"), fence, reason }
     }
+}
 
-    fn approve_by(&mut self, by: &str, ask: AskId) -> Outcome {
-        self.counter += 1;
-        let (request, by, reason) = (key(1, self.counter), by.to_owned(), String::new());
-        self.settle(Command::Answer { request, by, ask, approve: true, reason })
-    }
+fn step_forced(
+    book: &mut Book,
+    id: SwitchoverId,
+    event: Event,
+    proof: Option<FenceProof>,
+) -> Vec<Applied> {
+    let (switchover, question, converging, note) = (id, None, Vec::new(), String::new());
+    book.log(vec![Command::Advance { switchover, event, question, proof, converging, note }])
+}
 
-    fn newest(&self) -> &crate::kernel::switchover::Switchover {
-        self.ledger.switchovers().values().next_back().expect("there is one")
-    }
+fn approve_by(book: &mut Book, by: &str, ask: AskId) -> Outcome {
+    book.counter += 1;
+    let (request, by, reason) = (key(1, book.counter), by.to_owned(), String::new());
+    book.settle(Command::Answer { request, by, ask, approve: true, reason })
+}
+
+fn newest(book: &Book) -> &crate::kernel::switchover::Switchover {
+    book.ledger.switchovers().values().next_back().expect("there is one")
 }
 
 fn lease_refused(applied: &[Applied]) -> TenureError {
@@ -123,13 +123,13 @@ fn a_device_speaks_for_the_request_that_stands_in_the_log_and_for_no_other() {
     book.log_command(device_failed("east-1", second, fence));
     book.log_command(confirm("east-1", second, fence));
     let proof = Some(FenceProof { fence, proof: Proof::Accounted });
-    let id = book.newest().id;
+    let id = newest(&book).id;
     assert_eq!(
-        refused(&book.step_forced(id, Event::Activate, proof)),
+        refused(&step_forced(&mut book, id, Event::Activate, proof)),
         Vec::<&RefusalReason>::new()
     );
     let told: Vec<(bool, &str)> =
-        book.newest().fencing.iter().map(|fencing| (fencing.well, fencing.said.as_str())).collect();
+        newest(&book).fencing.iter().map(|fencing| (fencing.well, fencing.said.as_str())).collect();
     assert_eq!(told, [(false, "exit status 1"), (true, "chassis power is off")]);
 }
 
@@ -158,13 +158,13 @@ fn a_certificate_counts_by_the_word_of_a_second_person_while_its_fence_stands() 
     assert_eq!(book.settle(again), Outcome::Asked(ask));
     let second = book.certify_command("bob", None);
     assert_eq!(book.settle(second), Outcome::Refused(RefusalReason::AskOpen(ask)));
-    let own = book.approve_by("ann", ask);
+    let own = approve_by(&mut book, "ann", ask);
     assert_eq!(own, Outcome::Refused(RefusalReason::SamePerson(ask)));
     assert!(book.ledger.tenure(&group("shop")).expect("it is there").accounted().is_err());
-    assert_eq!(book.approve_by("bob", ask), Outcome::Done {});
-    assert_eq!(book.approve_by("bob", ask), Outcome::Done {}, "said again");
+    assert_eq!(approve_by(&mut book, "bob", ask), Outcome::Done {});
+    assert_eq!(approve_by(&mut book, "bob", ask), Outcome::Done {}, "said again");
     assert_eq!(book.ledger.tenure(&group("shop")).expect("it is there").accounted(), Ok(()));
-    let fencing = &book.newest().fencing[0];
+    let fencing = &newest(&book).fencing[0];
     let people = FencedBy::People { certified: "ann".to_owned(), approved: "bob".to_owned() };
     assert_eq!((&fencing.host, &fencing.by, fencing.well), (&host("east-1"), &people, true));
 }
@@ -178,11 +178,11 @@ fn a_certificate_that_nobody_answers_expires_and_one_that_is_denied_counts_for_n
     book.pass(crate::kernel::policy::ASK_EXPIRES);
     let over = book.ledger.asks()[&ask].state.clone();
     assert_eq!(over, AskState::Over { why: "nobody answered in time".to_owned() });
-    assert!(matches!(book.approve_by("bob", ask), Outcome::Refused(_)));
+    assert!(matches!(approve_by(&mut book, "bob", ask), Outcome::Refused(_)));
     let command = book.certify_command("ann", Some(fence));
     let Outcome::Asked(ask) = book.settle(command) else { panic!("asked") };
     let deny = book.answer(ask, false);
     assert_eq!(book.settle(deny), Outcome::Done {});
     assert!(book.ledger.tenure(&group("shop")).expect("it is there").accounted().is_err());
-    assert!(matches!(book.approve_by("bob", ask), Outcome::Refused(_)));
+    assert!(matches!(approve_by(&mut book, "bob", ask), Outcome::Refused(_)));
 }

@@ -38,12 +38,6 @@ impl Book {
         }
     }
 
-    pub(super) fn abort_command(&mut self, drill: DrillId) -> Command {
-        self.counter += 1;
-        let (request, by, reason) = (key(1, self.counter), "bob".to_owned(), "enough".to_owned());
-        Command::AbortDrill { request, by, drill, reason }
-    }
-
     pub(super) fn drilled(&self, id: DrillId) -> &Drill {
         &self.ledger.drills().kept[&id]
     }
@@ -67,6 +61,12 @@ impl Book {
         self.log(vec![Command::Tick {}]);
         id
     }
+}
+
+fn abort_command(book: &mut Book, drill: DrillId) -> Command {
+    book.counter += 1;
+    let (request, by, reason) = (key(1, book.counter), "bob".to_owned(), "enough".to_owned());
+    Command::AbortDrill { request, by, drill, reason }
 }
 
 #[test]
@@ -320,23 +320,23 @@ fn who_aborts_a_drill_has_the_group_at_home() {
     // Before anything was moved.
     let mut book = Book::practising();
     let id = book.start(DrillKind::Switch, "shop");
-    let abort = book.abort_command(id);
+    let abort = abort_command(&mut book, id);
     assert_eq!(book.settle(abort), Outcome::Done {});
     assert_eq!(book.verdict(id), (Some(Verdict::Interrupted), "aborted by bob: enough"));
     assert_eq!(book.on("shop"), "east");
     // There.
     let id = book.start(DrillKind::Switch, "shop");
     book.carry_out("web=uu");
-    let abort = book.abort_command(id);
+    let abort = abort_command(&mut book, id);
     book.settle(abort);
     assert_eq!(book.drilled(id).state, drill::State::Returning);
     book.carry_out("web=uu");
     assert_eq!(book.verdict(id), (Some(Verdict::Interrupted), "aborted by bob: enough"));
     assert_eq!(book.on("shop"), "east");
-    let abort = book.abort_command(id);
+    let abort = abort_command(&mut book, id);
     assert_eq!(book.settle(abort), Outcome::Refused(RefusalReason::DrillEnded(id)));
     let none = DrillId { index: 1, nth: 9 };
-    let abort = book.abort_command(none);
+    let abort = abort_command(&mut book, none);
     assert_eq!(book.settle(abort), Outcome::Refused(RefusalReason::NoSuchDrill(none)));
 }
 
@@ -350,7 +350,7 @@ fn a_rehearsed_outage_is_decided_by_the_quorum_and_taken_for_no_real_one() {
     assert!(!refused(&book.decide(question, "shop", "west")).is_empty(), "nobody has voted");
     book.all_vote(question, "web=uu");
     assert_eq!(refused(&book.decide(question, "shop", "west")), Vec::<&RefusalReason>::new());
-    let away = book.carry_out_on(question);
+    let away = carry_out_on(&mut book, question);
     let record = &book.ledger.switchovers()[&away];
     assert_eq!((record.kind, record.drill), (Kind::Automatic, Some(id)));
     assert!(record.cause.contains("an outage is rehearsed"), "{}", record.cause);
@@ -433,21 +433,19 @@ fn a_rehearsed_outage_on_which_nothing_is_decided_has_failed() {
     book.pass(Duration::from_millis(1));
     assert!(book.verdict(id).1.starts_with("nobody was moved"), "{:?}", book.verdict(id));
     let id = book.start(DrillKind::Outage, "shop");
-    let abort = book.abort_command(id);
+    let abort = abort_command(&mut book, id);
     book.settle(abort);
     assert_eq!(book.verdict(id).0, Some(Verdict::Interrupted));
 }
 
-impl Book {
-    /// The same as [`Book::carry_out`], on ballots that were given.
-    fn carry_out_on(&mut self, question: QuestionId) -> SwitchoverId {
-        let id = self.last("shop").expect("a switchover");
-        for event in [Event::Route, Event::Verify, Event::Verified] {
-            let step = advance(id, event, Some(question));
-            assert_eq!(refused(&self.log(vec![step])), Vec::<&RefusalReason>::new(), "{event}");
-        }
-        id
+/// The same as [`Book::carry_out`], on ballots that were given.
+fn carry_out_on(book: &mut Book, question: QuestionId) -> SwitchoverId {
+    let id = book.last("shop").expect("a switchover");
+    for event in [Event::Route, Event::Verify, Event::Verified] {
+        let step = advance(id, event, Some(question));
+        assert_eq!(refused(&book.log(vec![step])), Vec::<&RefusalReason>::new(), "{event}");
     }
+    id
 }
 
 /// Each kind of command of ruleset 5, as it stands in files: a drill, and its end. What makes way for a command is in no file.
@@ -464,7 +462,7 @@ pub(super) fn story_5(mut each: impl FnMut(&str, Vec<u8>)) -> Book {
     book.all_report("web=uu imap=uu");
     let command = book.drill_command(DrillKind::Switch, "shop");
     let index = take(&mut book, "drill", Command::Drill(command));
-    let command = book.abort_command(DrillId { index, nth: 0 });
+    let command = abort_command(&mut book, DrillId { index, nth: 0 });
     take(&mut book, "abort-drill", command);
     let command = book.drill_command(DrillKind::Outage, "mail");
     take(&mut book, "drill-outage", Command::Drill(command));

@@ -6,40 +6,38 @@ use crate::kernel::domain::EvacuationId;
 use crate::kernel::ledger::MONTHS_SINCE;
 use crate::kernel::shift::Found;
 
-impl Book {
-    fn evacuate_command(&mut self, at_once: u32) -> EvacuateCommand {
-        self.counter += 1;
-        let (request, by) = (key(1, self.counter), "ann".to_owned());
-        EvacuateCommand { request, by, plane: plane("east"), at_once, reason: "fire".to_owned() }
-    }
+fn evacuate_command(book: &mut Book, at_once: u32) -> EvacuateCommand {
+    book.counter += 1;
+    let (request, by) = (key(1, book.counter), "ann".to_owned());
+    EvacuateCommand { request, by, plane: plane("east"), at_once, reason: "fire".to_owned() }
+}
 
-    fn evacuate(&mut self, at_once: u32) -> EvacuationId {
-        let command = self.evacuate_command(at_once);
-        match self.settle(Command::Evacuate(command)) {
-            Outcome::Evacuation(id) => id,
-            other => panic!("{other:?}"),
-        }
+fn evacuate(book: &mut Book, at_once: u32) -> EvacuationId {
+    let command = evacuate_command(book, at_once);
+    match book.settle(Command::Evacuate(command)) {
+        Outcome::Evacuation(id) => id,
+        other => panic!("{other:?}"),
     }
+}
 
-    fn abort_evacuation_command(&mut self) -> Command {
-        self.counter += 1;
-        let (request, by, reason) = (key(1, self.counter), "bob".to_owned(), "no fire".to_owned());
-        Command::AbortEvacuation(AbortEvacuationCommand { request, by, reason })
-    }
+fn abort_evacuation_command(book: &mut Book) -> Command {
+    book.counter += 1;
+    let (request, by, reason) = (key(1, book.counter), "bob".to_owned(), "no fire".to_owned());
+    Command::AbortEvacuation(AbortEvacuationCommand { request, by, reason })
+}
 
-    fn evacuation(&self, id: EvacuationId) -> &Evacuation {
-        &self.ledger.evacuations()[&id]
-    }
+fn evacuation_of(book: &Book, id: EvacuationId) -> &Evacuation {
+    &book.ledger.evacuations()[&id]
+}
 
-    /// Drives a group's switchover to its end, as a leader does.
-    fn goes(&mut self, name: &str, said: &str) {
-        let id = self.last(name).expect("a switchover");
-        let question = self.ask(name);
-        self.all_vote(question, said);
-        self.log(vec![advance(id, Event::Route, Some(question))]);
-        self.advance(id, Event::Verify);
-        self.advance(id, Event::Verified);
-    }
+/// Drives a group's switchover to its end, as a leader does.
+fn goes(book: &mut Book, name: &str, said: &str) {
+    let id = book.last(name).expect("a switchover");
+    let question = book.ask(name);
+    book.all_vote(question, said);
+    book.log(vec![advance(id, Event::Route, Some(question))]);
+    book.advance(id, Event::Verify);
+    book.advance(id, Event::Verified);
 }
 
 fn names<'a>(groups: impl IntoIterator<Item = &'a GroupName>) -> Vec<&'a str> {
@@ -49,22 +47,22 @@ fn names<'a>(groups: impl IntoIterator<Item = &'a GroupName>) -> Vec<&'a str> {
 #[test]
 fn all_groups_leave_a_plane_one_after_the_other_and_it_stays_drained() {
     let mut book = Book::practising();
-    let id = book.evacuate(1);
+    let id = evacuate(&mut book, 1);
     assert!(book.ledger.drained().contains_key(&plane("east")));
-    assert_eq!(names(book.evacuation(id).moving.keys()), ["mail"]);
-    assert_eq!(names(&book.evacuation(id).waiting), ["shop"], "one at a time");
-    book.goes("mail", "imap=uu");
-    assert_eq!(names(book.evacuation(id).moving.keys()), ["shop"]);
-    book.goes("shop", "web=uu");
-    let over = book.evacuation(id);
+    assert_eq!(names(evacuation_of(&book, id).moving.keys()), ["mail"]);
+    assert_eq!(names(&evacuation_of(&book, id).waiting), ["shop"], "one at a time");
+    goes(&mut book, "mail", "imap=uu");
+    assert_eq!(names(evacuation_of(&book, id).moving.keys()), ["shop"]);
+    goes(&mut book, "shop", "web=uu");
+    let over = evacuation_of(&book, id);
     assert!(over.ended.is_some() && over.left.is_empty(), "{over:?}");
     assert_eq!(names(&over.moved), ["mail", "shop"]);
     assert_eq!((book.on("mail"), book.on("shop")), ("west".to_owned(), "west".to_owned()));
     assert!(book.ledger.drained().contains_key(&plane("east")));
     let last = book.last("shop").expect("it moved");
     assert_eq!(book.ledger.switchovers()[&last].evacuation, Some(id));
-    let again = book.evacuate(1);
-    assert!(book.evacuation(again).ended.is_some(), "nobody is there any more");
+    let again = evacuate(&mut book, 1);
+    assert!(evacuation_of(&book, again).ended.is_some(), "nobody is there any more");
 }
 
 #[test]
@@ -72,8 +70,8 @@ fn who_cannot_go_stays_with_the_reason_and_holds_nobody_up() {
     let mut book = Book::practising();
     let drain = book.drain("west", true);
     book.log(vec![drain]);
-    let id = book.evacuate(5);
-    let over = book.evacuation(id);
+    let id = evacuate(&mut book, 5);
+    let over = evacuation_of(&book, id);
     assert!(over.ended.is_some() && over.moved.is_empty());
     assert!(over.left[&group("shop")].contains("drained"), "{:?}", over.left);
 }
@@ -81,33 +79,33 @@ fn who_cannot_go_stays_with_the_reason_and_holds_nobody_up() {
 #[test]
 fn a_group_whose_users_may_not_have_followed_has_not_left() {
     let mut book = Book::practising();
-    let id = book.evacuate(5);
+    let id = evacuate(&mut book, 5);
     let last = book.last("shop").expect("a switchover");
     let question = book.ask("shop");
     book.all_vote(question, "web=uu");
     book.log(vec![advance(last, Event::Route, Some(question))]);
     book.advance(last, Event::Verify);
     book.advance(last, Event::Strand);
-    assert!(book.evacuation(id).left[&group("shop")].contains("a person has to act"));
+    assert!(evacuation_of(&book, id).left[&group("shop")].contains("a person has to act"));
 }
 
 #[test]
 fn one_plane_is_left_at_a_time_and_an_abort_lets_nobody_else_go() {
     let mut book = Book::practising();
-    let id = book.evacuate(1);
-    let second = book.evacuate_command(1);
+    let id = evacuate(&mut book, 1);
+    let second = evacuate_command(&mut book, 1);
     assert_eq!(
         book.settle(Command::Evacuate(second)),
         Outcome::Refused(RefusalReason::Evacuating(id))
     );
-    let abort = book.abort_evacuation_command();
+    let abort = abort_evacuation_command(&mut book);
     assert_eq!(book.settle(abort), Outcome::Done {});
-    assert!(book.evacuation(id).ended.is_none(), "mail is on its way");
-    book.goes("mail", "imap=uu");
-    let over = book.evacuation(id);
+    assert!(evacuation_of(&book, id).ended.is_none(), "mail is on its way");
+    goes(&mut book, "mail", "imap=uu");
+    let over = evacuation_of(&book, id);
     assert_eq!((names(&over.moved), over.ended.is_some()), (vec!["mail"], true));
     assert!(over.left[&group("shop")].contains("aborted by bob: no fire"));
-    let abort = book.abort_evacuation_command();
+    let abort = abort_evacuation_command(&mut book);
     assert_eq!(book.settle(abort), Outcome::Refused(RefusalReason::NoEvacuation));
 }
 
@@ -115,15 +113,15 @@ fn one_plane_is_left_at_a_time_and_an_abort_lets_nobody_else_go() {
 fn a_group_that_moves_already_is_waited_for() {
     let mut book = Book::practising();
     book.switch(Kind::Planned, "mail", "west");
-    let id = book.evacuate(5);
-    assert_eq!(names(book.evacuation(id).moving.keys()), ["mail", "shop"]);
+    let id = evacuate(&mut book, 5);
+    assert_eq!(names(evacuation_of(&book, id).moving.keys()), ["mail", "shop"]);
     // It ends where it began: its turn comes once more.
     let other = book.last("mail").expect("it was ordered");
     book.advance(other, Event::Abandon);
     assert_ne!(book.last("mail"), Some(other));
-    book.goes("mail", "imap=uu");
-    book.goes("shop", "web=uu");
-    assert_eq!(names(&book.evacuation(id).moved), ["mail", "shop"]);
+    goes(&mut book, "mail", "imap=uu");
+    goes(&mut book, "shop", "web=uu");
+    assert_eq!(names(&evacuation_of(&book, id).moved), ["mail", "shop"]);
 }
 
 #[test]
@@ -136,17 +134,17 @@ fn so_many_groups_leave_at_a_time_and_so_many_evacuations_are_kept_and_not_one_m
     }
     let mut book = Book::with(cluster);
     book.log(vec![Command::Raise { ruleset: DRILLS_SINCE }]);
-    let first = book.evacuate(u32::MAX);
-    assert_eq!(book.evacuation(first).moving.len(), 500);
+    let first = evacuate(&mut book, u32::MAX);
+    assert_eq!(evacuation_of(&book, first).moving.len(), 500);
     let mut book = Book::practising();
     let drain = book.drain("west", true);
     book.log(vec![drain]);
-    let first = book.evacuate(1);
+    let first = evacuate(&mut book, 1);
     for _ in 1..limits::EVACUATIONS_KEPT {
-        book.evacuate(1);
+        evacuate(&mut book, 1);
     }
     assert!(book.ledger.evacuations().contains_key(&first));
-    book.evacuate(1);
+    evacuate(&mut book, 1);
     assert_eq!(book.ledger.evacuations().len(), limits::EVACUATIONS_KEPT);
     assert!(!book.ledger.evacuations().contains_key(&first));
 }
@@ -159,9 +157,9 @@ pub(super) fn story_of_evacuations(mut each: impl FnMut(&str, Vec<u8>)) {
         each(name, bytes.clone());
         assert_eq!(refused(&book.log_bytes(&bytes)), Vec::<&RefusalReason>::new(), "{name}");
     };
-    let command = book.evacuate_command(1);
+    let command = evacuate_command(&mut book, 1);
     take(&mut book, "evacuate", Command::Evacuate(command));
-    let command = book.abort_evacuation_command();
+    let command = abort_evacuation_command(&mut book);
     take(&mut book, "abort-evacuation", command);
     let bytes = golden("snapshot-evacuation.json", &book.ledger.to_bytes());
     let ledger = Ledger::from_bytes(&bytes).expect("a golden snapshot");
@@ -184,14 +182,19 @@ fn users_whom_a_shift_has_on_the_plane_leave_it_first_and_a_freeze_that_keeps_th
             let freeze = book.freeze(true);
             book.log(vec![freeze]);
         }
-        let command = EvacuateCommand { plane: plane("west"), ..book.evacuate_command(10) };
+        let command = EvacuateCommand { plane: plane("west"), ..evacuate_command(&mut book, 10) };
         let Outcome::Evacuation(id) = book.settle(Command::Evacuate(command)) else {
             panic!("an evacuation")
         };
-        assert_eq!(book.evacuation(id).ended.is_some(), frozen, "{:?}", book.evacuation(id));
+        assert_eq!(
+            evacuation_of(&book, id).ended.is_some(),
+            frozen,
+            "{:?}",
+            evacuation_of(&book, id)
+        );
         book.pass(secs(10));
         book.pass(secs(1));
-        let over = book.evacuation(id);
+        let over = evacuation_of(&book, id);
         assert!(over.ended.is_some(), "{over:?}");
         let named = if frozen { names(over.left.keys()) } else { names(&over.moved) };
         assert_eq!(named, ["shop"]);

@@ -20,36 +20,34 @@ fn names(more: usize) -> Vec<String> {
     (0..more).map(|number| format!("g{number}")).collect()
 }
 
-impl Book {
-    /// All of these leave east by one decision.
-    fn flee(&mut self, names: &[String]) -> Vec<SwitchoverId> {
-        let names: Vec<&str> = names.iter().map(String::as_str).collect();
-        let index = self.ledger.index() + 1;
-        self.log(vec![question(&names)]);
-        let asked = QuestionId { term: 1, index };
-        let said: Vec<String> = names.iter().map(|name| format!("{name}=du")).collect();
-        self.all_vote(asked, &said.join(" "));
-        let moves = names.iter().map(|name| self.to(name, "west")).collect();
-        let applied = self.log(vec![Command::Decide { question: asked, moves }]);
-        assert_eq!(refused(&applied), Vec::<&RefusalReason>::new());
-        names.iter().map(|name| self.last(name).expect("it is decided")).collect()
-    }
+/// All of these leave east by one decision.
+fn flee(book: &mut Book, names: &[String]) -> Vec<SwitchoverId> {
+    let names: Vec<&str> = names.iter().map(String::as_str).collect();
+    let index = book.ledger.index() + 1;
+    book.log(vec![question(&names)]);
+    let asked = QuestionId { term: 1, index };
+    let said: Vec<String> = names.iter().map(|name| format!("{name}=du")).collect();
+    book.all_vote(asked, &said.join(" "));
+    let moves = names.iter().map(|name| book.to(name, "west")).collect();
+    let applied = book.log(vec![Command::Decide { question: asked, moves }]);
+    assert_eq!(refused(&applied), Vec::<&RefusalReason>::new());
+    names.iter().map(|name| book.last(name).expect("it is decided")).collect()
+}
 
-    fn arrive(&mut self, id: SwitchoverId) {
-        for event in [Event::Route, Event::Verify, Event::Verified] {
-            assert!(refused(&self.advance(id, event)).is_empty(), "{event}");
-        }
+fn arrive(book: &mut Book, id: SwitchoverId) {
+    for event in [Event::Route, Event::Verify, Event::Verified] {
+        assert!(refused(&book.advance(id, event)).is_empty(), "{event}");
     }
+}
 
-    /// Notices of failovers: the phase and the text.
-    fn told(&self) -> Vec<(&'static str, String)> {
-        let notices = self.ledger.alarms_kept().notices.iter();
-        let failovers = notices.filter(|notice| notice.alarm.condition.kind == AlarmKind::Failover);
-        let said = |notice: &std::sync::Arc<Notice>| {
-            (notice.phase.as_str(), notice.alarm.condition.text.clone())
-        };
-        failovers.map(said).collect()
-    }
+/// Notices of failovers: the phase and the text.
+fn notices(book: &Book) -> Vec<(&'static str, String)> {
+    let notices = book.ledger.alarms_kept().notices.iter();
+    let failovers = notices.filter(|notice| notice.alarm.condition.kind == AlarmKind::Failover);
+    let said = |notice: &std::sync::Arc<Notice>| {
+        (notice.phase.as_str(), notice.alarm.condition.text.clone())
+    };
+    failovers.map(said).collect()
 }
 
 #[test]
@@ -61,16 +59,16 @@ fn a_failover_is_told_when_it_begins_and_when_it_has_ended() {
     book.log(ballots.to_vec());
     book.decide(question, "shop", "west");
     let begun = "shop fails over from east to west: web is down on east (2 of 3 observers)";
-    assert_eq!(book.told(), [("raised", begun.to_owned())]);
+    assert_eq!(notices(&book), [("raised", begun.to_owned())]);
     let id = book.last("shop").expect("it is decided");
     book.advance(id, Event::Route);
     book.at += 4_000;
     book.advance(id, Event::Verify);
-    assert_eq!(book.told().len(), 1, "it goes on");
+    assert_eq!(notices(&book).len(), 1, "it goes on");
     book.advance(id, Event::Verified);
     let ended =
         "shop has moved from east to west, and is served there, 4.0 s after the fault at the most";
-    assert_eq!(book.told()[1..], [("cleared", ended.to_owned())]);
+    assert_eq!(notices(&book)[1..], [("cleared", ended.to_owned())]);
     assert!(book.ledger.alarms_kept().open.is_empty());
 }
 
@@ -79,34 +77,34 @@ fn what_a_person_wants_is_no_failover_and_older_members_know_of_none() {
     let mut book = crowd(WATCHED_SINCE, 0);
     book.all_report("web=uu imap=uu");
     book.switch(Kind::Planned, "shop", "west");
-    assert_eq!(book.told(), []);
+    assert_eq!(notices(&book), []);
     let mut book = crowd(MONTHS_SINCE, 1);
-    let ids = book.flee(&names(1));
-    book.arrive(ids[0]);
-    assert_eq!(book.told(), []);
+    let ids = flee(&mut book, &names(1));
+    arrive(&mut book, ids[0]);
+    assert_eq!(notices(&book), []);
 }
 
 #[test]
 fn a_few_groups_have_a_notice_each_and_a_crowd_has_one() {
     let few = limits::FAILOVERS_TOLD;
     let mut book = crowd(WATCHED_SINCE, few);
-    for id in book.flee(&names(few)) {
-        book.arrive(id);
+    for id in flee(&mut book, &names(few)) {
+        arrive(&mut book, id);
     }
-    assert_eq!(book.told().len(), 2 * few);
+    assert_eq!(notices(&book).len(), 2 * few);
 
     let mut book = crowd(WATCHED_SINCE, 500);
-    let ids = book.flee(&names(500)[..400]);
-    let [(phase, text)] = &book.told()[..] else { panic!("{:?}", book.told()) };
+    let ids = flee(&mut book, &names(500)[..400]);
+    let [(phase, text)] = &notices(&book)[..] else { panic!("{:?}", notices(&book)) };
     assert!(*phase == "raised" && text.contains("400 groups"), "{text}");
     assert!(text.contains("g0, g1, g2 and 397 more"), "{text}");
     // Those that follow are in it, and it ends with the last of them.
-    let later = book.flee(&names(500)[400..]);
-    ids.iter().for_each(|id| book.arrive(*id));
-    assert_eq!(book.told().len(), 1);
+    let later = flee(&mut book, &names(500)[400..]);
+    ids.iter().for_each(|id| arrive(&mut book, *id));
+    assert_eq!(notices(&book).len(), 1);
     book.advance(later[0], Event::Abandon);
-    later[1..].iter().for_each(|id| book.arrive(*id));
-    let told = book.told();
+    later[1..].iter().for_each(|id| arrive(&mut book, *id));
+    let told = notices(&book);
     let [_, (phase, text)] = &told[..] else { panic!("{told:?}") };
     assert!(*phase == "cleared" && text.starts_with("499 groups have moved from east"), "{text}");
     assert!(text.contains("1 did not move to the end: g400"), "{text}");
@@ -117,22 +115,22 @@ fn a_few_that_come_one_after_the_other_become_a_crowd() {
     let few = limits::FAILOVERS_TOLD;
     let mut book = crowd(WATCHED_SINCE, few + 3);
     for name in names(few + 3) {
-        book.flee(&[name]);
+        flee(&mut book, &[name]);
     }
-    assert_eq!(book.told().len(), few + 1);
+    assert_eq!(notices(&book).len(), few + 1);
 }
 
 #[test]
 fn one_that_is_stuck_says_so_and_what_to_do() {
     let mut book = crowd(WATCHED_SINCE, 1);
-    let id = book.flee(&names(1))[0];
+    let id = flee(&mut book, &names(1))[0];
     book.advance(id, Event::Route);
     book.advance(id, Event::Verify);
     let (proof, converging, question) = (None, Vec::new(), None);
     let note = "no gateway follows: see their logs".to_owned();
     let (switchover, event) = (id, Event::Strand);
     book.log(vec![Command::Advance { switchover, event, question, proof, converging, note }]);
-    let (_, text) = book.told().pop().expect("it has ended");
+    let (_, text) = notices(&book).pop().expect("it has ended");
     assert!(text.contains("is stuck, and a person has to act: no gateway follows"), "{text}");
 }
 
@@ -149,12 +147,13 @@ fn a_group_that_goes_home_by_itself_is_told_too() {
     let question = book.ask("shop");
     book.all_vote(question, "web=du");
     book.decide(question, "shop", "west");
-    book.arrive(book.last("shop").expect("it is decided"));
+    let id = book.last("shop").expect("it is decided");
+    arrive(&mut book, id);
     book.all_report("web=uu");
     book.pass(secs(61));
     let home = book.last("shop").expect("it goes");
     assert_eq!(book.ledger.switchovers()[&home].by, FAILBACK);
-    let (_, text) = book.told().pop().expect("it is told");
+    let (_, text) = notices(&book).pop().expect("it is told");
     assert_eq!(text, "shop goes home from west to east: east has been well for 1 min");
 }
 

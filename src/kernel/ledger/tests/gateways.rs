@@ -16,12 +16,10 @@ fn watched() -> Book {
     book
 }
 
-impl Book {
-    fn remove_gateway(&mut self) -> Command {
-        self.counter += 1;
-        let (request, by) = (key(1, self.counter), "ann".to_owned());
-        Command::RemoveGateway { request, by, name: edge(), reason: "sold".to_owned() }
-    }
+fn remove_gateway(book: &mut Book) -> Command {
+    book.counter += 1;
+    let (request, by) = (key(1, book.counter), "ann".to_owned());
+    Command::RemoveGateway { request, by, name: edge(), reason: "sold".to_owned() }
 }
 
 fn above(epoch: Epoch, by: u64) -> Command {
@@ -37,7 +35,7 @@ fn what_stands_against_a_gateway_is_over_when_it_is_removed() {
         condition(AlarmKind::GatewayLost, "edge-2"),
     ];
     book.log(vec![Command::Alarms { raised, cleared: Vec::new() }]);
-    let remove = book.remove_gateway();
+    let remove = remove_gateway(&mut book);
     assert_eq!(book.settle(remove), Outcome::Done {});
     let open: Vec<String> =
         book.ledger.alarms_kept().open.values().map(|a| a.condition.subject.clone()).collect();
@@ -80,7 +78,7 @@ fn older_rules_know_neither() {
     let mut book = Book::with(cluster());
     book.log(vec![Command::Raise { ruleset: WATCHED_SINCE - 1 }]);
     book.all_report("web=uu imap=uu");
-    let (remove, raise) = (book.remove_gateway(), above(book.epoch("shop"), 4));
+    let (remove, raise) = (remove_gateway(&mut book), above(book.epoch("shop"), 4));
     let digest = |book: &Book| (book.ledger.routes().clone(), book.ledger.events().kept.len());
     let before = digest(&book);
     assert_eq!(refused(&book.log(vec![remove, raise])).len(), 2);
@@ -90,17 +88,10 @@ fn older_rules_know_neither() {
 pub(super) fn story_of_gateways(mut each: impl FnMut(&str, Vec<u8>)) {
     let mut book = watched();
     let raise = above(book.epoch("shop"), 4);
-    let remove = book.remove_gateway();
+    let remove = remove_gateway(&mut book);
     for (name, command) in [("remove-gateway", remove), ("outrank", raise)] {
         let bytes = golden(&format!("{name}.json"), &book.entry(vec![command]));
         each(name, bytes.clone());
         assert_eq!(refused(&book.log_bytes(&bytes)), Vec::<&RefusalReason>::new(), "{name}");
     }
-}
-
-/// Whether some part of apply carries a command out.
-pub(super) fn is_in_its_place(command: Command) -> bool {
-    let mut book = Book::new();
-    book.log(vec![Command::Raise { ruleset: RULESET }]);
-    !book.log(vec![command]).contains(&places::misplaced())
 }

@@ -328,7 +328,6 @@ fn there_is_a_golden_file_for_each_command() {
     assert_eq!(told.len(), 49);
     for (file, command) in all {
         assert!(file.starts_with(name(&command)), "{file}");
-        assert!(gateways::is_in_its_place(command), "{file}");
     }
 }
 

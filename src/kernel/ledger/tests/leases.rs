@@ -77,11 +77,6 @@ impl Book {
         Command::Return { request, holder: holder.clone(), fences, after, resigns }
     }
 
-    fn give_back(&mut self, holder: &Holder, fence: u64) -> Outcome {
-        let command = self.return_command(holder, fence);
-        self.settle(command)
-    }
-
     pub(super) fn started_command(&mut self, holder: &Holder, at: &str, counter: u64) -> Command {
         let request = self.next_key();
         let acts = [(group("shop"), (plane(at), Epoch { generation: 1, counter }))].into();
@@ -149,6 +144,11 @@ impl Book {
     }
 }
 
+fn give_back(book: &mut Book, holder: &Holder, fence: u64) -> Outcome {
+    let command = book.return_command(holder, fence);
+    book.settle(command)
+}
+
 fn lease_refused(outcome: &Outcome) -> Option<&RefusalReason> {
     let Outcome::Leases { refused } = outcome else { return None };
     refused.get(&group("shop"))
@@ -169,7 +169,7 @@ fn one_plane_is_fenced_before_the_other_may_act_and_the_route_follows_who_may() 
         assert!(matches!(refused(&step)[..], [RefusalReason::NoProof | RefusalReason::Lease(_)]));
     }
     assert!(matches!(refused(&book.step(id, Event::Route, None))[..], [RefusalReason::NotNow(_)]));
-    assert_eq!(book.give_back(&east, fence), Outcome::Leases { refused: BTreeMap::new() });
+    assert_eq!(give_back(&mut book, &east, fence), Outcome::Leases { refused: BTreeMap::new() });
     // A proof names its fence.
     let other = FenceProof { fence: fence - 1, ..proof };
     let step = book.step(id, Event::Activate, Some(other));

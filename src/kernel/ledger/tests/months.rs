@@ -15,25 +15,23 @@ fn counting() -> Book {
     book
 }
 
-impl Book {
-    /// Its plane is down; users are on the other one after so long.
-    fn outage(&mut self, said: &str, to: &str, after: u64) -> SwitchoverId {
-        let question = self.ask("shop");
-        self.all_vote(question, said);
-        let applied = self.decide(question, "shop", to);
-        assert_eq!(refused(&applied), Vec::<&RefusalReason>::new());
-        let id = self.last("shop").expect("it was decided");
-        self.advance(id, Event::Route);
-        self.advance(id, Event::Verify);
-        self.at += after * 1_000;
-        self.advance(id, Event::Verified);
-        id
-    }
+/// Its plane is down; users are on the other one after so long.
+fn outage(book: &mut Book, said: &str, to: &str, after: u64) -> SwitchoverId {
+    let question = book.ask("shop");
+    book.all_vote(question, said);
+    let applied = book.decide(question, "shop", to);
+    assert_eq!(refused(&applied), Vec::<&RefusalReason>::new());
+    let id = book.last("shop").expect("it was decided");
+    book.advance(id, Event::Route);
+    book.advance(id, Event::Verify);
+    book.at += after * 1_000;
+    book.advance(id, Event::Verified);
+    id
+}
 
-    fn reached(&self, id: SwitchoverId) -> Vec<(&str, u64)> {
-        let steps = &self.ledger.switchovers()[&id].steps;
-        steps.iter().take(3).map(|step| (step.step.as_str(), step.at.0)).collect()
-    }
+fn reached(book: &Book, id: SwitchoverId) -> Vec<(&str, u64)> {
+    let steps = &book.ledger.switchovers()[&id].steps;
+    steps.iter().take(3).map(|step| (step.step.as_str(), step.at.0)).collect()
 }
 
 #[test]
@@ -44,9 +42,9 @@ fn who_sees_it_first_detects_it_and_when_enough_do_it_is_located() {
     book.pass(secs(2));
     book.report(2, "web=du");
     book.pass(secs(3));
-    let id = book.outage("web=du", "west", 1);
+    let id = outage(&mut book, "web=du", "west", 1);
     let steps = [("detected", 10_000), ("located", 12_000), ("decided", 15_000)];
-    assert_eq!(book.reached(id), steps);
+    assert_eq!(reached(&book, id), steps);
 }
 
 #[test]
@@ -55,15 +53,15 @@ fn who_has_seen_something_else_for_long_has_detected_nothing() {
     book.report(1, "web=du");
     book.pass(secs(61));
     book.report(2, "web=du");
-    let id = book.outage("web=du", "west", 1);
-    assert_eq!(book.reached(id)[0], ("detected", 62_000));
+    let id = outage(&mut book, "web=du", "west", 1);
+    assert_eq!(reached(&book, id)[0], ("detected", 62_000));
 }
 
 #[test]
 fn outages_are_counted_by_month_and_judged_by_the_goals_of_their_day() {
     let mut book = counting();
     book.all_report("web=du");
-    book.outage("web=du", "west", 700);
+    outage(&mut book, "web=du", "west", 700);
     let months = |book: &Book| book.ledger.months().clone().into_iter().collect::<Vec<_>>();
     let [(month, counts)] = months(&book).try_into().expect("one month");
     assert_eq!(month, "2023-11");
@@ -74,7 +72,7 @@ fn outages_are_counted_by_month_and_judged_by_the_goals_of_their_day() {
     cluster.goals.recover = secs(3_600);
     book.configure(cluster);
     book.all_report("web=ud");
-    book.outage("web=ud", "east", 700);
+    outage(&mut book, "web=ud", "east", 700);
     let [(_, counts)] = months(&book).try_into().expect("one month");
     assert_eq!((counts.outages, counts.recovered_in_time), (2, 1));
     // Neither an exercise nor what a person wants is an outage.
@@ -92,7 +90,7 @@ fn so_many_months_are_kept_and_the_oldest_goes() {
         assert_eq!(months(&book).first().map_or("2023-11", String::as_str), "2023-11");
         let (said, to) = if month % 2 == 0 { ("web=du", "west") } else { ("web=ud", "east") };
         book.all_report(said);
-        book.outage(said, to, 1);
+        outage(&mut book, said, to, 1);
         // Longer than the dwell and the budget, and never two of them in one month.
         book.pass(secs(30 * 24 * 3_600 + 12 * 3_600));
     }
@@ -110,7 +108,7 @@ fn a_second_try_at_one_outage_is_no_second_outage() {
     book.advance(first, Event::Abandon);
     assert!(book.state(first).ended(), "{}", book.state(first));
     book.pass(secs(6));
-    book.outage("web=du", "west", 1);
+    outage(&mut book, "web=du", "west", 1);
     assert_ne!(book.last("shop"), Some(first));
     let counts: Vec<u64> = book.ledger.months().values().map(|month| month.outages).collect();
     assert_eq!(counts, [1]);
@@ -172,7 +170,7 @@ pub(super) fn story_of_months(mut each: impl FnMut(&str, Vec<u8>)) {
 fn a_snapshot_of_ruleset_7_reads_and_goes_on() {
     let mut book = counting();
     book.all_report("web=du");
-    book.outage("web=du", "west", 3);
+    outage(&mut book, "web=du", "west", 3);
     let bytes = golden("snapshot-7.json", &book.ledger.to_bytes());
     let ledger = Ledger::from_bytes(&bytes).expect("a golden snapshot");
     assert_eq!((&ledger, ledger.to_bytes()), (&book.ledger, bytes));

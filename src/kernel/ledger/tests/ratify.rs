@@ -84,7 +84,9 @@ fn a_question_of_another_configuration_is_not_asked() {
 #[test]
 fn a_question_of_another_configuration_decides_nothing() {
     let (mut book, question) = Book::ready();
-    book.ledger.config_version = 2;
+    let state = String::from_utf8(book.ledger.to_bytes()).expect("JSON");
+    let state = state.replace(r#""config_version":1"#, r#""config_version":2"#);
+    book.ledger = Ledger::from_bytes(state.as_bytes()).expect("a snapshot");
     let applied = book.decide(question, "shop", "west");
     assert_eq!(refused(&applied), [&RefusalReason::QuestionClosed(question)]);
 }

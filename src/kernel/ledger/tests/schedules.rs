@@ -6,6 +6,7 @@ use crate::kernel::domain::{HolderName, HostName};
 use crate::kernel::drill::{DrillKind, RegularDrill};
 use crate::kernel::lease::Proof;
 use crate::kernel::ledger::SCHEDULE;
+use crate::kernel::ledger::lease::unreturned::{missing_stop_reports, note_silent};
 use crate::kernel::schedule::Written;
 
 pub(super) fn regular() -> RegularDrill {
@@ -67,7 +68,7 @@ fn so_many_agents_that_never_said_that_they_had_stopped_are_remembered_and_fewer
     };
     assert!(refused(&book.step(id, Event::Fence, None)).is_empty());
     let proof = Some(FenceProof { fence: book.ledger.index(), proof: Proof::Waited });
-    let named = book.ledger.unsaid(&shop, proof);
+    let named = missing_stop_reports(&book.ledger, &shop, proof);
     assert_eq!(named.len(), limits::UNSAID_NAMED, "of one more");
     assert_eq!(named[0], "the word of agent-e on east-1 that it had stopped");
     let who = |n: usize| {
@@ -78,7 +79,7 @@ fn so_many_agents_that_never_said_that_they_had_stopped_are_remembered_and_fewer
         [(limits::UNRETURNED_KEPT, limits::UNRETURNED_KEPT), (1, limits::UNRETURNED_KEPT)]
     {
         let from = book.ledger.unreturned().len();
-        book.ledger.note_silent(&shop, &east, (from..from + count).map(who).collect());
+        note_silent(&mut book.ledger, &shop, &east, (from..from + count).map(who).collect());
         assert_eq!(book.ledger.unreturned().len(), kept);
     }
 }

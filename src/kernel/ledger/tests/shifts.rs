@@ -23,66 +23,66 @@ impl Book {
         }
     }
 
-    fn shift(&mut self, name: &str) -> ShiftId {
-        let command = self.shift_command(name);
-        match self.settle(Command::Shift(command)) {
-            Outcome::Shift(id) => id,
-            other => panic!("{other:?}"),
-        }
-    }
-
-    fn steer_command(&mut self, shift: ShiftId, what: Steer) -> Command {
-        self.counter += 1;
-        let (request, by, reason) = (key(1, self.counter), "bob".to_owned(), "a look".to_owned());
-        Command::Steer(SteerCommand { request, by, shift, what, reason })
-    }
-
-    fn compared_command(&self, shift: ShiftId, found: Found) -> Command {
-        let why = if found == Found::Fit { String::new() } else { "9 of 600 failed".to_owned() };
-        let compared = Compared { found, why, home: Seen::default(), to: Seen::default() };
-        let epoch = self.ledger.routes()[&self.shifted(shift).group].epoch;
-        Command::Compared { shift, epoch, compared }
-    }
-
     /// The leader says how the planes compare, after so long.
     pub(super) fn compare(&mut self, shift: ShiftId, found: Found, after: u64) {
         self.at += after * 1_000;
-        let command = self.compared_command(shift, found);
+        let command = compared_command(self, shift, found);
         self.log(vec![command]);
     }
+}
 
-    fn shifted(&self, id: ShiftId) -> &Shift {
-        &self.ledger.shifts().kept[&id]
+fn start_shift(book: &mut Book, name: &str) -> ShiftId {
+    let command = book.shift_command(name);
+    match book.settle(Command::Shift(command)) {
+        Outcome::Shift(id) => id,
+        other => panic!("{other:?}"),
     }
+}
 
-    /// Where `shop` is, and the share of its users that is on the other plane.
-    fn share(&self) -> (&str, u8) {
-        let route = &self.ledger.routes()[&group("shop")];
-        (route.plane.as_str(), route.share)
-    }
+fn steer_command(book: &mut Book, shift: ShiftId, what: Steer) -> Command {
+    book.counter += 1;
+    let (request, by, reason) = (key(1, book.counter), "bob".to_owned(), "a look".to_owned());
+    Command::Steer(SteerCommand { request, by, shift, what, reason })
+}
 
-    fn shares(&self, id: ShiftId) -> Vec<u8> {
-        self.shifted(id).rungs.iter().map(|rung| rung.share).collect()
-    }
+fn compared_command(book: &Book, shift: ShiftId, found: Found) -> Command {
+    let why = if found == Found::Fit { String::new() } else { "9 of 600 failed".to_owned() };
+    let compared = Compared { found, why, home: Seen::default(), to: Seen::default() };
+    let epoch = book.ledger.routes()[&shifted(book, shift).group].epoch;
+    Command::Compared { shift, epoch, compared }
+}
+
+fn shifted(book: &Book, id: ShiftId) -> &Shift {
+    &book.ledger.shifts().kept[&id]
+}
+
+/// Where `shop` is, and the share of its users that is on the other plane.
+fn share_of(book: &Book) -> (&str, u8) {
+    let route = &book.ledger.routes()[&group("shop")];
+    (route.plane.as_str(), route.share)
+}
+
+fn shares_of(book: &Book, id: ShiftId) -> Vec<u8> {
+    shifted(book, id).rungs.iter().map(|rung| rung.share).collect()
 }
 
 #[test]
 fn a_shift_goes_up_step_by_step_and_ends_with_a_switchover() {
     let mut book = Book::practising();
-    let id = book.shift("shop");
-    assert_eq!(book.share(), ("east", 5));
+    let id = start_shift(&mut book, "shop");
+    assert_eq!(share_of(&book), ("east", 5));
     let first = book.ledger.routes()[&group("shop")].epoch;
     book.compare(id, Found::Fit, 59);
-    assert_eq!(book.share(), ("east", 5), "the step is not over");
+    assert_eq!(share_of(&book), ("east", 5), "the step is not over");
     book.compare(id, Found::Fit, 1);
-    assert_eq!(book.share(), ("east", 50));
+    assert_eq!(share_of(&book), ("east", 50));
     assert!(book.ledger.routes()[&group("shop")].epoch > first, "gateways count anew");
     book.compare(id, Found::Fit, 60);
-    assert_eq!(book.shifted(id).state, shift::State::Switching);
+    assert_eq!(shifted(&book, id).state, shift::State::Switching);
     let switchover = book.carry_out("web=uu");
     assert_eq!(book.ledger.switchovers()[&switchover].shift, Some(id));
-    assert_eq!(book.share(), ("west", 0));
-    let shift = book.shifted(id);
+    assert_eq!(share_of(&book), ("west", 0));
+    let shift = shifted(&book, id);
     assert_eq!(
         (shift.verdict, shift.why.as_str()),
         (Some(Verdict::Succeeded), "all users are on west")
@@ -93,16 +93,16 @@ fn a_shift_goes_up_step_by_step_and_ends_with_a_switchover() {
 #[test]
 fn where_the_other_plane_is_worse_its_users_come_back_a_step_at_a_time() {
     let mut book = Book::practising();
-    let id = book.shift("shop");
+    let id = start_shift(&mut book, "shop");
     book.compare(id, Found::Fit, 60);
     book.compare(id, Found::Worse, 1);
-    assert_eq!(book.share(), ("east", 5), "the first of them at once");
+    assert_eq!(share_of(&book), ("east", 5), "the first of them at once");
     assert!(book.ledger.next_timer().is_some(), "the rest has its time");
     book.pass(secs(9));
-    assert_eq!(book.share(), ("east", 5));
+    assert_eq!(share_of(&book), ("east", 5));
     book.pass(secs(1));
-    assert_eq!((book.share(), book.shares(id)), (("east", 0), vec![5, 50, 5, 0]));
-    let shift = book.shifted(id);
+    assert_eq!((share_of(&book), shares_of(&book, id)), (("east", 0), vec![5, 50, 5, 0]));
+    let shift = shifted(&book, id);
     assert_eq!(shift.verdict, Some(Verdict::Failed));
     assert_eq!(shift.why, "west is worse: 9 of 600 failed");
     assert_eq!(book.last("shop"), None, "nobody was switched");
@@ -111,73 +111,76 @@ fn where_the_other_plane_is_worse_its_users_come_back_a_step_at_a_time() {
 #[test]
 fn what_cannot_be_told_waits_for_a_person_who_lets_it_go_on_or_takes_it_back() {
     let mut book = Book::practising();
-    let id = book.shift("shop");
+    let id = start_shift(&mut book, "shop");
     book.compare(id, Found::Unsure, 60);
-    assert_eq!((book.shifted(id).state, book.share()), (shift::State::Paused, ("east", 5)));
+    assert_eq!((shifted(&book, id).state, share_of(&book)), (shift::State::Paused, ("east", 5)));
     book.compare(id, Found::Fit, 60);
-    assert_eq!(book.share(), ("east", 5), "it waits");
+    assert_eq!(share_of(&book), ("east", 5), "it waits");
     for (what, state) in [
         (Steer::Resume, shift::State::Comparing),
         (Steer::Pause, shift::State::Paused),
         (Steer::Skip, shift::State::Comparing),
     ] {
-        let command = book.steer_command(id, what);
+        let command = steer_command(&mut book, id, what);
         assert_eq!(book.settle(command), Outcome::Done {});
-        assert_eq!(book.shifted(id).state, state, "{what:?}");
+        assert_eq!(shifted(&book, id).state, state, "{what:?}");
     }
-    assert_eq!(book.share(), ("east", 50), "a person has looked");
-    let resume = book.steer_command(id, Steer::Resume);
+    assert_eq!(share_of(&book), ("east", 50), "a person has looked");
+    let resume = steer_command(&mut book, id, Steer::Resume);
     let is = RefusalReason::ShiftIs(id, shift::State::Comparing);
     assert_eq!(book.settle(resume), Outcome::Refused(is));
-    let abort = book.steer_command(id, Steer::Abort);
+    let abort = steer_command(&mut book, id, Steer::Abort);
     book.log(vec![abort]);
-    assert_eq!(book.share(), ("east", 5));
+    assert_eq!(share_of(&book), ("east", 5));
     book.pass(secs(10));
-    assert_eq!((book.share(), book.shifted(id).verdict), (("east", 0), Some(Verdict::Interrupted)));
+    assert_eq!(
+        (share_of(&book), shifted(&book, id).verdict),
+        (("east", 0), Some(Verdict::Interrupted))
+    );
 }
 
 #[test]
 fn a_plane_that_goes_down_gives_its_share_back_at_once() {
     let mut book = Book::practising();
-    let id = book.shift("shop");
+    let id = start_shift(&mut book, "shop");
     book.compare(id, Found::Fit, 60);
     book.all_report("web=ud");
-    assert_eq!((book.share(), book.shifted(id).verdict), (("east", 0), Some(Verdict::Failed)));
+    assert_eq!((share_of(&book), shifted(&book, id).verdict), (("east", 0), Some(Verdict::Failed)));
     assert!(book.ledger.groups()[&group("shop")].cut, "nobody serves who is still there");
 }
 
 #[test]
 fn a_drained_plane_gives_its_share_back_and_a_frozen_group_stays_where_it_is() {
     let mut book = Book::practising();
-    let id = book.shift("shop");
+    let id = start_shift(&mut book, "shop");
     let freeze = book.freeze(true);
     book.log(vec![freeze]);
     book.compare(id, Found::Fit, 60);
     book.all_report("web=ud");
-    assert_eq!(book.share(), ("east", 5), "nothing moves in a freeze");
+    assert_eq!(share_of(&book), ("east", 5), "nothing moves in a freeze");
     book.all_report("web=uu");
     let thaw = book.freeze(false);
     book.log(vec![thaw]);
     let drain = book.drain("west", true);
     book.log(vec![drain]);
-    assert_eq!(book.share(), ("east", 0));
-    assert_eq!(book.shifted(id).why, "west is drained");
+    assert_eq!(share_of(&book), ("east", 0));
+    assert_eq!(shifted(&book, id).why, "west is drained");
 }
 
 #[test]
 fn an_outage_of_its_home_goes_before_a_shift() {
     let mut book = Book::practising();
-    let id = book.shift("shop");
+    let id = start_shift(&mut book, "shop");
     let question = book.ask("shop");
     book.all_vote(question, "web=du");
     book.decide(question, "shop", "west");
-    assert_eq!(book.share(), ("east", 5), "nobody is sent to the dead plane meanwhile");
+    assert_eq!(share_of(&book), ("east", 5), "nobody is sent to the dead plane meanwhile");
     let id_of = book.last("shop").expect("it was decided");
     book.log(vec![advance(id_of, Event::Route, Some(question))]);
-    assert_eq!(book.share(), ("west", 0));
+    assert_eq!(share_of(&book), ("west", 0));
     book.advance(id_of, Event::Verify);
     book.advance(id_of, Event::Verified);
-    let shift = book.shifted(id);
+    let shift = shifted(&book, id);
     assert_eq!(shift.verdict, Some(Verdict::Interrupted));
     assert!(shift.why.contains("(automatic) came in between"), "{}", shift.why);
 }
@@ -188,12 +191,12 @@ fn a_trial_brings_everybody_home_after_its_last_step_and_says_that_it_went_well(
     let command = ShiftCommand { trial: true, ..book.shift_command("shop") };
     let Outcome::Shift(id) = book.settle(Command::Shift(command)) else { panic!("it begins") };
     book.compare(id, Found::Fit, 60);
-    assert_eq!(book.share(), ("east", 50));
+    assert_eq!(share_of(&book), ("east", 50));
     book.compare(id, Found::Fit, 60);
-    assert_eq!(book.share(), ("east", 5), "they go home a step at a time");
+    assert_eq!(share_of(&book), ("east", 5), "they go home a step at a time");
     book.pass(secs(10));
-    let shift = book.shifted(id);
-    assert_eq!((book.share(), shift.verdict), (("east", 0), Some(Verdict::Succeeded)));
+    let shift = shifted(&book, id);
+    assert_eq!((share_of(&book), shift.verdict), (("east", 0), Some(Verdict::Succeeded)));
     assert_eq!(shift.why, "50 % of the users were served by west as at home");
     assert_eq!(book.last("shop"), None, "nobody was switched");
 }
@@ -201,44 +204,50 @@ fn a_trial_brings_everybody_home_after_its_last_step_and_says_that_it_went_well(
 #[test]
 fn a_person_steers_no_shift_whose_users_another_switchover_moves() {
     let mut book = Book::practising();
-    let id = book.shift("shop");
+    let id = start_shift(&mut book, "shop");
     let Outcome::Switchover(forced, _) = book.switch(Kind::Forced, "shop", "west") else {
         panic!("accepted")
     };
     book.advance(forced, Event::Route);
     book.advance(forced, Event::Verify);
     for what in [Steer::Skip, Steer::Abort, Steer::Pause] {
-        let command = book.steer_command(id, what);
+        let command = steer_command(&mut book, id, what);
         let held = Outcome::Refused(RefusalReason::Held(vec![Hold::InFlight]));
         assert_eq!(book.settle(command), held, "{what:?}");
     }
-    assert_eq!(book.share(), ("west", 0), "nobody is sent back by the share of a shift");
+    assert_eq!(share_of(&book), ("west", 0), "nobody is sent back by the share of a shift");
     book.advance(forced, Event::Verified);
-    assert_eq!(book.shifted(id).verdict, Some(Verdict::Interrupted));
+    assert_eq!(shifted(&book, id).verdict, Some(Verdict::Interrupted));
 }
 
 #[test]
 fn a_last_step_that_is_aborted_leaves_everybody_at_home() {
     let mut book = Book::practising();
-    let id = book.shift("shop");
+    let id = start_shift(&mut book, "shop");
     book.compare(id, Found::Fit, 60);
     book.compare(id, Found::Fit, 60);
-    let abort = book.steer_command(id, Steer::Abort);
+    let abort = steer_command(&mut book, id, Steer::Abort);
     assert_eq!(book.settle(abort), Outcome::Done {});
-    assert_eq!((book.share(), book.shifted(id).verdict), (("east", 0), Some(Verdict::Interrupted)));
+    assert_eq!(
+        (share_of(&book), shifted(&book, id).verdict),
+        (("east", 0), Some(Verdict::Interrupted))
+    );
 }
 
 #[test]
 fn a_shift_that_cannot_begin_is_refused_with_every_reason() {
     let mut book = Book::practising();
     book.start(DrillKind::Switch, "shop");
-    let id = book.shift("shop");
-    assert_eq!((book.shifted(id).verdict, book.share()), (Some(Verdict::Refused), ("east", 0)));
-    assert!(book.shifted(id).why.contains("goes on"), "{}", book.shifted(id).why);
+    let id = start_shift(&mut book, "shop");
+    assert_eq!(
+        (shifted(&book, id).verdict, share_of(&book)),
+        (Some(Verdict::Refused), ("east", 0))
+    );
+    assert!(shifted(&book, id).why.contains("goes on"), "{}", shifted(&book, id).why);
     for steps in [vec![], vec![5, 5], vec![50, 5], vec![0], vec![100], (1..=21).collect()] {
         let command = ShiftCommand { steps, ..book.shift_command("mail") };
         let Outcome::Shift(id) = book.settle(Command::Shift(command)) else { panic!("it is kept") };
-        assert!(book.shifted(id).why.contains("do not climb"), "{}", book.shifted(id).why);
+        assert!(shifted(&book, id).why.contains("do not climb"), "{}", shifted(&book, id).why);
     }
     let command = book.shift_command("nothing");
     let refused = Outcome::Refused(RefusalReason::NoSuchGroup(group("nothing")));
@@ -258,12 +267,12 @@ fn one_group_has_one_shift_and_so_many_go_on_at_once_and_not_one_more() {
     let said: Vec<String> = names.iter().map(|name| format!("{name}=uu")).collect();
     book.all_report(&said.join(" "));
     for (count, name) in names.iter().enumerate() {
-        let id = book.shift(name);
-        let begun = book.shifted(id).verdict.is_none();
-        assert_eq!(begun, count < limits::SHIFTS_AT_ONCE, "{}", book.shifted(id).why);
+        let id = start_shift(&mut book, name);
+        let begun = shifted(&book, id).verdict.is_none();
+        assert_eq!(begun, count < limits::SHIFTS_AT_ONCE, "{}", shifted(&book, id).why);
     }
-    let again = book.shift(&names[0]);
-    assert!(book.shifted(again).why.contains("goes on"));
+    let again = start_shift(&mut book, &names[0]);
+    assert!(shifted(&book, again).why.contains("goes on"));
     assert_eq!(book.ledger.routes()[&group(&names[0])].share, 5, "the one that goes on stays");
 }
 
@@ -271,12 +280,12 @@ fn one_group_has_one_shift_and_so_many_go_on_at_once_and_not_one_more() {
 fn shifts_that_are_over_are_kept_up_to_the_limit() {
     let mut book = Book::practising();
     book.all_report("web=ud");
-    let first = book.shift("shop");
+    let first = start_shift(&mut book, "shop");
     for _ in 1..limits::SHIFTS_KEPT {
-        book.shift("shop");
+        start_shift(&mut book, "shop");
     }
     assert!(book.ledger.shifts().kept.contains_key(&first));
-    book.shift("shop");
+    start_shift(&mut book, "shop");
     assert_eq!(book.ledger.shifts().kept.len(), limits::SHIFTS_KEPT);
     assert!(!book.ledger.shifts().kept.contains_key(&first));
 }
@@ -292,9 +301,9 @@ pub(super) fn story_of_shifts(mut each: impl FnMut(&str, Vec<u8>)) -> Book {
     let command = book.shift_command("shop");
     take(&mut book, "shift", Command::Shift(command));
     let id = book.ledger.shifts().live[&group("shop")];
-    let command = book.compared_command(id, Found::Unsure);
+    let command = compared_command(&book, id, Found::Unsure);
     take(&mut book, "compared", command);
-    let command = book.steer_command(id, Steer::Skip);
+    let command = steer_command(&mut book, id, Steer::Skip);
     take(&mut book, "steer", command);
     book
 }
@@ -330,8 +339,13 @@ fn a_trial_that_a_person_hurries_on_has_shown_nothing() {
     let mut command = book.shift_command("shop");
     (command.trial, command.steps) = (true, vec![5]);
     let Outcome::Shift(id) = book.settle(Command::Shift(command)) else { panic!("a shift") };
-    let skip = book.steer_command(id, Steer::Skip);
+    let skip = steer_command(&mut book, id, Steer::Skip);
     book.log(vec![skip]);
-    assert_eq!(book.shifted(id).verdict, Some(Verdict::Interrupted), "{}", book.shifted(id).why);
+    assert_eq!(
+        shifted(&book, id).verdict,
+        Some(Verdict::Interrupted),
+        "{}",
+        shifted(&book, id).why
+    );
     assert_eq!(book.ledger.groups()[&group("shop")].tried, None);
 }

@@ -1,0 +1,104 @@
+//! Applies one entry of the log: advances time, runs its commands, then lets each capability react.
+
+use std::sync::Arc;
+
+use super::alarm::failover::tell_failovers;
+use super::approval::apply::expire_asks;
+use super::author::millis;
+use super::dispatch::apply_command;
+use super::drill::apply::follow_drills;
+use super::evacuation::apply::follow_evacuation;
+use super::freeze::apply::thaw_the_expired;
+use super::freeze::drain::expire_drains;
+use super::outage::track::look_at_planes;
+use super::question::apply::{close_questions, time_for_many};
+use super::shift::apply::follow_shifts;
+use super::state::{Entry, Ledger};
+use super::switchover::failback::send_home;
+use super::{Applied, Envelope, RefusalReason, Refused, limits};
+use crate::kernel::domain::LedgerTime;
+
+impl Ledger {
+    /// Applies one committed entry. Total: what cannot be done is refused with a reason.
+    ///
+    /// # Panics
+    /// When entries come out of order: that is a bug of consensus, and going on would lose history.
+    pub fn apply(&mut self, index: u64, term: u64, data: &[u8]) -> Vec<Applied> {
+        assert_eq!(index, self.index + 1, "entries are applied in order, without gaps");
+        assert!(term >= self.term, "terms never go back along the log");
+        let mut entry = Entry { index, term, ..Entry::default() };
+        self.index = index;
+        if term > self.term {
+            self.term = term;
+            close_questions(self, &mut entry, |_, _| true);
+            self.switchovers.mark_change_of_leader(self.time, self.wall, term);
+        }
+        if data.is_empty() {
+            return entry.applied;
+        }
+        self.audit.chain(index, term, data);
+        match Envelope::decode(data) {
+            Ok((envelope, unknown)) => apply_envelope(self, &mut entry, envelope, unknown),
+            Err(why) => {
+                let reason = RefusalReason::Unknown(why);
+                entry.refuse(Refused::Entry, reason);
+            }
+        }
+        self.routing.raise_serials(&entry.routed, self.settings.config().as_deref(), index);
+        forget_the_old(self);
+        entry.applied
+    }
+}
+
+fn apply_envelope(
+    ledger: &mut Ledger,
+    entry: &mut Entry,
+    envelope: Envelope,
+    unknown: Vec<(usize, String)>,
+) {
+    ledger.time = ledger.time.max(envelope.at);
+    ledger.wall = ledger.wall.max(envelope.wall);
+    #[cfg(any(feature = "mutants", debug_assertions))]
+    super::planted_faults::look_at_own_clock(ledger);
+    let (now, more) = (ledger.time, time_for_many(ledger));
+    close_questions(ledger, entry, |_, question| question.until + more <= now);
+    pass_time(ledger, entry);
+    for (_, why) in unknown {
+        entry.refuse(Refused::Command, RefusalReason::Unknown(why));
+    }
+    for command in envelope.commands {
+        apply_command(ledger, entry, command);
+    }
+    if !ledger.drills().live.is_empty() {
+        follow_drills(ledger, entry);
+    }
+    follow_evacuation(ledger, entry);
+    if !ledger.shifts().live.is_empty() {
+        follow_shifts(ledger, entry);
+        // Whose users went home with it has left the plane.
+        follow_evacuation(ledger, entry);
+    }
+    look_at_planes(ledger, entry);
+    tell_failovers(ledger, entry);
+}
+
+/// Time has passed: what is over ends.
+fn pass_time(ledger: &mut Ledger, entry: &mut Entry) {
+    if ledger.next_timer.is_none_or(|timer| timer > ledger.time) {
+        return;
+    }
+    expire_asks(ledger, entry);
+    thaw_the_expired(ledger, entry);
+    send_home(ledger, entry);
+    expire_drains(ledger, entry);
+    ledger.set_timers();
+}
+
+fn forget_the_old(ledger: &mut Ledger) {
+    ledger.votes.forget_old();
+    ledger.switchovers.forget_old(ledger.groups.all());
+    let oldest = LedgerTime(ledger.time.0.saturating_sub(millis(limits::OUTCOMES_KEPT_FOR)));
+    if ledger.settled.is_due(oldest) {
+        Arc::make_mut(&mut ledger.settled).forget(oldest);
+    }
+}

@@ -1,0 +1,113 @@
+//! A person approves or denies a request.
+
+use std::sync::Arc;
+
+use super::apply::end_ask;
+use super::ask::AskState;
+use crate::kernel::domain::AskId;
+use crate::kernel::ledger::author::{Done, reason_suffix, shortened};
+use crate::kernel::ledger::lease::device::approve_certificate;
+use crate::kernel::ledger::question::apply::close_questions;
+use crate::kernel::ledger::state::{Entry, Ledger};
+use crate::kernel::ledger::switchover::admit::{By, admit_switch};
+use crate::kernel::ledger::switchover::apply::begin_switchover;
+use crate::kernel::ledger::{Applied, EventKind, Outcome, Proposal, RefusalReason};
+use crate::kernel::mutants::{self, Mutant};
+
+pub(crate) fn answer(
+    ledger: &mut Ledger,
+    entry: &mut Entry,
+    by: String,
+    id: AskId,
+    approve: bool,
+    reason: String,
+) -> Outcome {
+    match ledger.asks().get(&id).map(|ask| &ask.state) {
+        None => Outcome::Refused(RefusalReason::NoSuchAsk(id)),
+        Some(AskState::Open {}) => take_answer(ledger, entry, id, by, approve, shortened(reason)),
+        // The same word again, by a person who did not see the answer.
+        Some(AskState::Approved { .. } | AskState::Certified { .. }) if approve => Outcome::Done {},
+        Some(AskState::Denied { .. }) if !approve => Outcome::Done {},
+        Some(state) => Outcome::Refused(RefusalReason::AskAnswered(id, state.word().to_owned())),
+    }
+}
+
+fn take_answer(
+    ledger: &mut Ledger,
+    entry: &mut Entry,
+    id: AskId,
+    by: String,
+    approve: bool,
+    reason: String,
+) -> Outcome {
+    let Some(ask) = ledger.asks().get(&id).cloned() else {
+        return Outcome::Refused(RefusalReason::NoSuchAsk(id));
+    };
+    let word = if approve { "approved" } else { "denied" };
+    let text = format!("{id} {word} by {by}{}", reason_suffix(&reason));
+    let done = Done { by, at: ledger.wall };
+    if let Some(certifies) = ask.certifies.as_ref().filter(|_| approve) {
+        return approve_certificate(ledger, entry, &ask, certifies, done, &reason);
+    }
+    if let Some(proposal) = ask.proposes.as_ref().filter(|_| approve) {
+        return approve_proposal(ledger, entry, id, proposal, &done);
+    }
+    let window = ledger.config().map(|config| config.timing.question_window);
+    let now = ledger.time;
+    let asks = Arc::make_mut(&mut ledger.approvals.asks);
+    if let Some(ask) = asks.get_mut(&id).map(Arc::make_mut) {
+        ask.state = if approve {
+            // Time for a question, and for another one when the leader changes in between.
+            ask.until = now + window.unwrap_or_default() * 2;
+            AskState::Approved { done, index: entry.index }
+        } else {
+            AskState::Denied { done }
+        };
+    }
+    if approve {
+        // What was said before the answer is not what the person approved of.
+        let question = ledger.groups().get(&ask.group).and_then(|state| state.question);
+        close_questions(ledger, entry, |open, _| Some(open) == question);
+    }
+    entry.applied.push(Applied::Ask(id));
+    ledger.emit(entry, EventKind::Ask, Some(ask.group.clone()), text);
+    ledger.set_timers();
+    Outcome::Done {}
+}
+
+/// A second person approves of what another one proposes: it begins at once, as it was proposed, or never.
+fn approve_proposal(
+    ledger: &mut Ledger,
+    entry: &mut Entry,
+    id: AskId,
+    proposal: &Proposal,
+    done: &Done,
+) -> Outcome {
+    let Proposal { switch, config } = proposal;
+    if switch.by == done.by && !mutants::active(Mutant::M68SamePersonTwice) {
+        return Outcome::Refused(RefusalReason::SamePerson(id));
+    }
+    let current = ledger.config_version();
+    let begun = if *config == current {
+        admit_switch(ledger, switch, By::Two)
+    } else {
+        Err(RefusalReason::StaleConfiguration { base: *config, current })
+    };
+    match begun {
+        Ok(mut switchover) => {
+            switchover.by = format!("{}, approved by {}", switch.by, done.by);
+            let asks = Arc::make_mut(&mut ledger.approvals.asks);
+            if let Some(ask) = asks.get_mut(&id).map(Arc::make_mut) {
+                ask.state = AskState::Approved { done: done.clone(), index: entry.index };
+            }
+            // The ask ends as the switchover begins.
+            begin_switchover(ledger, entry, switchover);
+            Outcome::Done {}
+        }
+        Err(why) => {
+            end_ask(ledger, entry, id, AskState::Over { why: why.to_string() });
+            ledger.set_timers();
+            Outcome::Refused(why)
+        }
+    }
+}

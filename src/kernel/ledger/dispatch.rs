@@ -1,0 +1,183 @@
+//! Passes each command to the capability that carries it out.
+
+use std::sync::Arc;
+
+use super::access::apply::{change_token, logins_failed};
+use super::alarm::apply::{acknowledge, notified, update_alarms};
+use super::approval::answer::answer;
+use super::approval::apply::{ask_over, request_approval};
+use super::author::{OperatorChange, RequestKey};
+use super::drill::apply::{abort_drill, cut_drill_short, start_drill};
+use super::drill::schedule::run_schedule;
+use super::evacuation::apply::{abort_evacuation, begin_evacuation};
+use super::freeze::apply::{freeze, freeze_window};
+use super::freeze::drain::drain;
+use super::gateway::{outrank, remove_gateway};
+use super::lease::device::{DeviceWord, ask_device, certify, confirm, device_failed};
+use super::lease::fence::{
+    Process, dissolve, forget_seats, register, remove_holder, returned, started,
+};
+use super::question::apply::{open_question, vote};
+use super::question::reports::{observer_lost, report};
+use super::settings::apply::{configure, keep_text, reconfigure};
+use super::shift::apply::{begin_shift, shift_compared, steer_shift};
+use super::state::{Entry, Ledger};
+use super::switchover::apply::advance_switchover;
+use super::switchover::hooks::{hook_ended, note_lag};
+use super::switchover::operator::{intervene, switch};
+use super::switchover::propose::propose;
+use super::switchover::ratify::decide;
+use super::switchover::step::Step;
+use super::{
+    ALARMS_SINCE, Applied, Command, LEASES_SINCE, Outcome, RECONFIGURE_SINCE, RefusalReason,
+    Refused, TOKENS_SINCE, WATCHED_SINCE,
+};
+
+/// Carries out one command. The match is a table with one line for each command.
+#[rustfmt::skip]
+pub(super) fn apply_command(l: &mut Ledger, e: &mut Entry, command: Command) {
+    if let Some(reason) = unknown_in(l.ruleset(), &command) {
+        return e.refuse(Refused::Command, reason);
+    }
+    match command {
+        Command::Tick {} => {}
+        Command::Raise { ruleset } => l.ruleset = l.ruleset.max(ruleset),
+        Command::Configure(cluster) => configure(l, e, *cluster),
+        Command::Reconfigure(it) => once(l, e, it.request, |l, e| reconfigure(l, e, it)),
+        Command::ConfigText { version, text } => keep_text(l, e, version, text),
+        Command::Token { request, by, name, change } => once(l, e, request, |l, e| change_token(l, e, by, name, change)),
+        Command::LoginsFailed { member, incarnation, seq, count, from } => logins_failed(l, e, member, (incarnation, seq), count, &from),
+
+        Command::Report { observer, incarnation, seq, isolated, states } => report(l, e, observer, (incarnation, seq), isolated, states),
+        Command::ObserverLost { observer, incarnation } => observer_lost(l, e, observer, incarnation),
+        Command::Question { groups, config, why } => open_question(l, e, groups, config, why),
+        Command::Ballot { question, observer, incarnation, seq, isolated, states } =>
+            vote(l, e, question, observer, (incarnation, seq), isolated, states),
+
+        Command::Decide { question, moves } => decide(l, e, question, moves),
+        Command::Switch(it) => once(l, e, it.request, |l, e| switch(l, e, it)),
+        Command::Propose(it) => once(l, e, it.request, |l, e| propose(l, e, it).map(Outcome::Asked)),
+        Command::Intervene(it) => once(l, e, it.request, |l, e| intervene(l, e, it)),
+        Command::Advance { switchover, event, question, proof, converging, note } =>
+            advance_switchover(l, e, switchover, Step { event, question, proof }, converging, note),
+        Command::HookEnded { switchover, receipt } => hook_ended(l, e, switchover, receipt),
+        Command::Lag { group, plane, lag_ms } => note_lag(l, &group, plane, lag_ms),
+        Command::Lost { switchover, connections } => l.switchovers.note_lost(switchover, connections),
+
+        Command::Freeze { request, by, groups, on, reason, for_ms, abort } =>
+            once(l, e, request, |l, e| freeze(l, e, by, groups, OperatorChange { on, reason, for_ms }, abort)),
+        Command::FreezeWindow { name, at, left_ms } => freeze_window(l, e, &name, at, left_ms),
+        Command::Drain { request, by, plane, on, reason, for_ms } =>
+            once(l, e, request, |l, e| drain(l, e, by, plane, OperatorChange { on, reason, for_ms })),
+
+        Command::Ask { question, moves } => request_approval(l, e, question, moves),
+        Command::AskOver { ask, why } => ask_over(l, e, ask, why),
+        Command::Answer { request, by, ask, approve, reason } => once(l, e, request, |l, e| answer(l, e, by, ask, approve, reason)),
+
+        Command::Alarms { raised, cleared } => update_alarms(l, e, raised, cleared),
+        Command::Acknowledge { request, by, alarm, reason } => once(l, e, request, |l, e| acknowledge(l, e, by, alarm, reason)),
+        Command::Notified { target, notice } => notified(l, target, notice),
+        Command::RemoveGateway { request, by, name, reason } => once(l, e, request, |l, e| remove_gateway(l, e, &by, name, reason)),
+        Command::Outrank { group, above } => outrank(l, e, &group, above),
+
+        Command::Drill(it) => once(l, e, it.request, |l, e| start_drill(l, e, it)),
+        Command::AbortDrill { request, by, drill, reason } => once(l, e, request, |l, e| abort_drill(l, e, by, drill, reason)),
+        Command::Scheduled { group, at, skip } => run_schedule(l, e, &group, at, skip),
+        Command::CutShort { drill, why } => cut_drill_short(l, e, drill, why),
+        Command::Shift(it) => once(l, e, it.request, |l, e| begin_shift(l, e, it).map(Outcome::Shift)),
+        Command::Compared { shift, epoch, compared } => shift_compared(l, e, shift, epoch, compared),
+        Command::Steer(it) => once(l, e, it.request, |l, e| steer_shift(l, e, it)),
+        Command::Evacuate(it) => once(l, e, it.request, |l, e| begin_evacuation(l, e, it).map(Outcome::Evacuation)),
+        Command::AbortEvacuation(it) => once(l, e, it.request, |l, _| abort_evacuation(l, it)),
+
+        Command::Register { request, holder, host, planes, groups, after, gateway } =>
+            once(l, e, request, |l, e| register(l, e, &holder, Process { host, after, gateway }, &planes, groups)),
+        Command::Started { request, holder, acts, unwell } => once(l, e, request, |l, e| started(l, e, &holder, acts, unwell)),
+        Command::Return { request, holder, fences, after, resigns } =>
+            once(l, e, request, |l, e| returned(l, e, &holder, &after, &resigns, fences)),
+        Command::RemoveHolder { request, by, name, reason } => once(l, e, request, |l, e| remove_holder(l, e, &by, &name, reason)),
+        Command::ForgetSeats { group, seats } => forget_seats(l, e, &group, &seats),
+        Command::Dissolve { group, proof } => dissolve(l, e, &group, proof),
+        Command::AskDevice { device, host, fences } => ask_device(l, e, device, host, fences),
+        Command::Confirm { device, host, asked, fences, said } => confirm(l, e, DeviceWord { device, host, asked, fences, said }),
+        Command::DeviceFailed { device, host, asked, fences, why: said } =>
+            device_failed(l, e, DeviceWord { device, host, asked, fences, said }),
+        Command::Certify { request, by, group, plane, fence, reason } =>
+            once(l, e, request, |l, e| certify(l, e, &by, &group, &plane, fence, reason).map(Outcome::Asked)),
+    }
+}
+
+/// A request is carried out once, and answered as often as it comes.
+fn once<T: Into<Outcome>>(
+    ledger: &mut Ledger,
+    entry: &mut Entry,
+    request: RequestKey,
+    how: impl FnOnce(&mut Ledger, &mut Entry) -> T,
+) {
+    if let Some(outcome) = ledger.settled.outcome(&request).cloned() {
+        return entry.applied.push(Applied::Settled(request, outcome));
+    }
+    let outcome = how(ledger, entry).into();
+    if outcome.is_kept() {
+        Arc::make_mut(&mut ledger.settled).settle(request, ledger.time, outcome.clone());
+    }
+    entry.applied.push(Applied::Settled(request, outcome));
+}
+
+/// The refusal that a member of an older version gives for a command that its ruleset lacks.
+fn unknown_in(ruleset: u32, command: &Command) -> Option<RefusalReason> {
+    let (since, why) = match command {
+        Command::Reconfigure(_) => (RECONFIGURE_SINCE, "unknown variant `reconfigure`"),
+        Command::Token { .. } => (TOKENS_SINCE, "unknown variant `token`"),
+        Command::Ask { .. } => (ALARMS_SINCE, "unknown variant `ask`"),
+        Command::AskOver { .. } => (ALARMS_SINCE, "unknown variant `ask-over`"),
+        Command::Answer { .. } => (ALARMS_SINCE, "unknown variant `answer`"),
+        Command::Alarms { .. } => (ALARMS_SINCE, "unknown variant `alarms`"),
+        Command::Acknowledge { .. } => (ALARMS_SINCE, "unknown variant `acknowledge`"),
+        Command::Notified { .. } => (ALARMS_SINCE, "unknown variant `notified`"),
+        Command::LoginsFailed { .. } => (ALARMS_SINCE, "unknown variant `logins-failed`"),
+        Command::RemoveGateway { .. } | Command::Outrank { .. } => {
+            (WATCHED_SINCE, "gateways are not known yet")
+        }
+        Command::Register { .. }
+        | Command::Started { .. }
+        | Command::Return { .. }
+        | Command::RemoveHolder { .. }
+        | Command::ForgetSeats { .. }
+        | Command::Dissolve { .. }
+        | Command::AskDevice { .. }
+        | Command::Confirm { .. }
+        | Command::DeviceFailed { .. }
+        | Command::Certify { .. } => (LEASES_SINCE, "exclusive groups are not known yet"),
+        // Every ruleset has these, or their capability checks the ruleset itself.
+        Command::Configure(_)
+        | Command::ConfigText { .. }
+        | Command::Tick { .. }
+        | Command::Raise { .. }
+        | Command::Report { .. }
+        | Command::ObserverLost { .. }
+        | Command::Question { .. }
+        | Command::Ballot { .. }
+        | Command::Decide { .. }
+        | Command::Switch(_)
+        | Command::Advance { .. }
+        | Command::Freeze { .. }
+        | Command::Drain { .. }
+        | Command::HookEnded { .. }
+        | Command::Lag { .. }
+        | Command::Intervene(_)
+        | Command::Drill(_)
+        | Command::AbortDrill { .. }
+        | Command::Scheduled { .. }
+        | Command::FreezeWindow { .. }
+        | Command::Propose(_)
+        | Command::Lost { .. }
+        | Command::CutShort { .. }
+        | Command::Shift(_)
+        | Command::Evacuate(_)
+        | Command::AbortEvacuation(_)
+        | Command::Compared { .. }
+        | Command::Steer(_) => return None,
+    };
+    (ruleset < since).then(|| RefusalReason::Unknown(why.to_owned()))
+}

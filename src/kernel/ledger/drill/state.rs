@@ -1,0 +1,70 @@
+//! The drills that the ledger keeps.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use serde::{Deserialize, Serialize};
+
+use crate::kernel::domain::{DrillId, GroupName, LedgerTime, SwitchoverId};
+use crate::kernel::drill::{self, Drill, Event, State};
+use crate::kernel::ledger::limits;
+use crate::kernel::ledger::store::store;
+
+/// The drills that the ledger knows.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Drills {
+    /// Those that go on, and the newest of the others.
+    pub kept: BTreeMap<DrillId, Arc<Drill>>,
+    /// Those that go on.
+    pub live: BTreeMap<GroupName, DrillId>,
+}
+
+store! {
+    /// Running and recent drills.
+    DrillStore {
+        pub(super) drills: Arc<Drills>,
+    }
+}
+
+impl DrillStore {
+    pub(super) fn change(&mut self, id: DrillId, how: impl FnOnce(&mut Drill)) {
+        if let Some(drill) = Arc::make_mut(&mut self.drills).kept.get_mut(&id) {
+            how(Arc::make_mut(drill));
+        }
+    }
+
+    pub(super) fn advance(&mut self, id: DrillId, event: Event) {
+        self.change(id, |drill| {
+            drill.state = drill.state.next(event).expect("what comes next was found by its state");
+        });
+    }
+
+    /// A switchover of a drill stands in the ledger.
+    pub(crate) fn note_switchover(&mut self, drill: DrillId, switchover: SwitchoverId) {
+        self.change(drill, |drill| match drill.state {
+            State::Leaving => drill.away = Some(switchover),
+            State::Away | State::Returning | State::Ended => drill.back = Some(switchover),
+        });
+    }
+
+    /// Ended ones are kept for who looks back, and at most so many; the one that has just ended in any case.
+    pub(super) fn forget_old(&mut self, just: DrillId) {
+        let drills = Arc::make_mut(&mut self.drills);
+        while drills.kept.len() > limits::DRILLS_KEPT + drills.live.len() {
+            let mut ended = drills.kept.values().filter(|drill| drill.state == State::Ended);
+            let oldest = ended.find(|drill| drill.id != just);
+            let Some(oldest) = oldest.map(|drill| drill.id) else { return };
+            drills.kept.remove(&oldest);
+        }
+    }
+
+    /// When the ledger has to look at its drills again though nothing else happens.
+    pub(crate) fn next_timer(&self, now: LedgerTime) -> Option<LedgerTime> {
+        let live = self.drills.live.values().filter_map(|id| self.drills.kept.get(id)?.until);
+        // What is late waits for a thaw.
+        live.map(|until| if until > now { until } else { now + drill::limits::HOME_PAUSE }).min()
+    }
+}
+
+/// Unlocks this capability's fields of a group. Only this folder can make one.
+pub(crate) struct DrillKey(pub(super) ());

@@ -1,0 +1,68 @@
+//! Drains: a drained plane is not chosen as a target.
+
+use super::apply::placed_now;
+use super::placed::Placed;
+use crate::kernel::domain::PlaneName;
+use crate::kernel::ledger::author::{OperatorChange, reason_suffix, shortened};
+use crate::kernel::ledger::state::{Entry, Ledger};
+use crate::kernel::ledger::{ALARMS_SINCE, Applied, EventKind, Outcome, RefusalReason};
+
+pub(crate) fn drain(
+    ledger: &mut Ledger,
+    entry: &mut Entry,
+    by: String,
+    plane: PlaneName,
+    wish: OperatorChange,
+) -> Outcome {
+    let known = ledger.config().is_some_and(|c| c.plane_index(&plane).is_some());
+    if !known {
+        return Outcome::Refused(RefusalReason::NoSuchPlane(plane));
+    }
+    place_drain(ledger, entry, &by, &plane, wish);
+    Outcome::Done {}
+}
+
+/// A plane is not to be chosen any more, or may be again.
+pub(crate) fn place_drain(
+    ledger: &mut Ledger,
+    entry: &mut Entry,
+    by: &str,
+    plane: &PlaneName,
+    wish: OperatorChange,
+) {
+    let OperatorChange { on, reason, for_ms } = wish;
+    let reason = shortened(reason);
+    let what = if on { "drained" } else { "may be chosen again" };
+    let text = format!("{plane} {what}, by {by}{}", reason_suffix(&reason));
+    ledger.emit(entry, EventKind::Drain, None, text);
+    ledger.freezes.drains.remove(plane);
+    if on {
+        if ledger.ruleset() >= ALARMS_SINCE {
+            let placed = placed_now(ledger, by, for_ms);
+            ledger.freezes.drains.insert(plane.clone(), placed);
+        }
+        ledger.freezes.drained.insert(plane.clone(), reason);
+    } else {
+        ledger.freezes.drained.remove(plane);
+    }
+    ledger.set_timers();
+    entry.applied.push(Applied::Guards);
+}
+
+/// Lifts the drains whose time is over.
+pub(crate) fn expire_drains(ledger: &mut Ledger, entry: &mut Entry) {
+    let over = |placed: &Placed| placed.until.is_some_and(|until| until <= ledger.time);
+    let drains: Vec<PlaneName> = ledger
+        .drains()
+        .iter()
+        .filter(|(_, placed)| over(placed))
+        .map(|(plane, _)| plane.clone())
+        .collect();
+    for plane in drains {
+        ledger.freezes.drained.remove(&plane);
+        ledger.freezes.drains.remove(&plane);
+        let text = format!("{plane} may be chosen again: the drain's time is over");
+        ledger.emit(entry, EventKind::Drain, None, text);
+        entry.applied.push(Applied::Guards);
+    }
+}

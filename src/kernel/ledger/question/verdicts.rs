@@ -1,0 +1,105 @@
+//! Counts reports or ballots into verdicts. Read-only.
+
+use std::collections::BTreeMap;
+
+use crate::kernel::domain::{GroupName, HealthState, MemberId, QuestionId, ServiceName, StatePair};
+use crate::kernel::health::{Verdict, verdict};
+use crate::kernel::ledger::Ledger;
+use crate::kernel::mutants::{self, Mutant};
+use crate::kernel::policy::PlaneSum;
+
+/// What is counted.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Evidence {
+    /// Live reports: for people, between questions.
+    Reports,
+    /// The ballots for this question: for decisions.
+    Ballots(QuestionId),
+}
+
+impl Ledger {
+    /// What one observer says of a service on a plane; unknown when it says nothing that counts.
+    pub fn voice(
+        &self,
+        observer: MemberId,
+        service: &ServiceName,
+        plane: usize,
+        evidence: Evidence,
+    ) -> HealthState {
+        voices(self, observer, service, evidence).0[plane]
+    }
+
+    /// What the quorum says of a service on a plane.
+    pub fn verdict(&self, service: &ServiceName, plane: usize, evidence: Evidence) -> Verdict {
+        let Some(config) = self.config() else { return Verdict::NoData };
+        let votes = config.all_observers().map(|(id, ..)| self.voice(id, service, plane, evidence));
+        if mutants::active(Mutant::M26OneBallotSwitches) {
+            let known = votes.into_iter().find(|state| *state != HealthState::Unknown);
+            return verdict(crate::kernel::domain::Quorum::of(1), known);
+        }
+        if let (true, Evidence::Ballots(_)) = (mutants::active(Mutant::M28CountedTwice), evidence) {
+            let voted = |id| self.voice(id, service, plane, evidence) != HealthState::Unknown;
+            let again = config.all_observers().filter(|(id, ..)| voted(*id));
+            let again = again.map(|(id, ..)| self.voice(id, service, plane, Evidence::Reports));
+            return verdict(config.observing(), votes.chain(again));
+        }
+        verdict(config.observing(), votes)
+    }
+
+    /// A group's critical services on a plane.
+    pub fn sum(&self, group: &GroupName, plane: usize, evidence: Evidence) -> PlaneSum {
+        let mut sum = PlaneSum::default();
+        let Some(config) = self.config() else { return sum };
+        let Some(settings) = config.groups.get(group) else { return sum };
+        for name in &settings.services {
+            if config.services.get(name).is_some_and(|service| service.critical) {
+                sum.add(name, self.verdict(name, plane, evidence));
+            }
+        }
+        sum
+    }
+}
+
+/// The same on both planes.
+fn voices(
+    ledger: &Ledger,
+    observer: MemberId,
+    service: &ServiceName,
+    evidence: Evidence,
+) -> StatePair {
+    let heard = ledger.observers().get(&observer).filter(|state| !state.lost);
+    let pair = heard.and_then(|state| match evidence {
+        Evidence::Reports if state.isolated => None,
+        Evidence::Reports => state.states.get(service).copied(),
+        Evidence::Ballots(question) => ledger.votes.ballot_states(question, observer, service),
+    });
+    pair.unwrap_or_default()
+}
+
+/// What the quorum says of a service on both planes, by the live reports.
+pub(crate) fn verdicts(ledger: &Ledger, service: &ServiceName) -> [Verdict; 2] {
+    let Some(config) = ledger.config() else { return [Verdict::NoData; 2] };
+    let voices =
+        config.all_observers().map(|(id, ..)| voices(ledger, id, service, Evidence::Reports));
+    let voices: Vec<StatePair> = voices.collect();
+    [0, 1].map(|plane| verdict(config.observing(), voices.iter().map(|pair| pair.0[plane])))
+}
+
+pub(crate) fn ballots_about(
+    ledger: &Ledger,
+    question: QuestionId,
+    group: &GroupName,
+) -> BTreeMap<MemberId, BTreeMap<ServiceName, StatePair>> {
+    let services = ledger.settings.group(group).map_or(&[][..], |group| &group.services);
+    let Some(question) = ledger.questions().get(&question) else { return BTreeMap::new() };
+    let about = |states: &BTreeMap<ServiceName, StatePair>| {
+        let pair = |service: &ServiceName| states.get(service).map(|p| (service.clone(), *p));
+        services.iter().filter_map(pair).collect()
+    };
+    question
+        .ballots
+        .iter()
+        .filter(|(_, ballot)| !ballot.isolated)
+        .map(|(member, ballot)| (*member, about(&ballot.states)))
+        .collect()
+}

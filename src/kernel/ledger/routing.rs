@@ -1,0 +1,97 @@
+//! What DNS servers and gateways follow. Switchovers, shifts and configurations change it.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use super::Cluster;
+use super::store::store;
+use crate::kernel::domain::{Epoch, GroupName, Route};
+use crate::kernel::mutants::{self, Mutant};
+use crate::kernel::zone::next_serial;
+
+store! {
+    /// The route of each group and the serial of each zone.
+    RouteStore {
+        generation: u32,
+        revision: u64,
+        routes: Arc<BTreeMap<GroupName, Route>>,
+        serials: BTreeMap<String, u32>,
+    }
+}
+
+impl RouteStore {
+    /// Routes each group of the first configuration to its home.
+    pub(crate) fn start(&mut self, cluster: &Cluster) {
+        self.generation = 1;
+        self.configure_groups(cluster, 1);
+        self.serials = cluster.zones.keys().map(|origin| (origin.clone(), 1)).collect();
+    }
+
+    /// Notes that the entry at `index` changed something that gateways or agents follow.
+    pub(crate) const fn revise(&mut self, index: u64) {
+        self.revision = index;
+    }
+
+    pub(crate) fn set(&mut self, group: GroupName, route: Route) {
+        Arc::make_mut(&mut self.routes).insert(group, route);
+    }
+
+    /// A caller that changes the route must raise its epoch.
+    pub(crate) fn route_mut(&mut self, group: &GroupName) -> Option<&mut Route> {
+        Arc::make_mut(&mut self.routes).get_mut(group)
+    }
+
+    pub(super) const fn first_epoch(&self) -> Epoch {
+        Epoch { generation: self.generation, counter: 1 }
+    }
+
+    /// A zone's serial grows by one when its rendered content changes: when a route that it shows does.
+    pub(super) fn raise_serials(
+        &mut self,
+        routed: &BTreeSet<GroupName>,
+        config: Option<&Cluster>,
+        index: u64,
+    ) {
+        if routed.is_empty() {
+            return;
+        }
+        self.revision = index;
+        let Some(config) = config else { return };
+        for (origin, zone) in &config.zones {
+            if zone.names.iter().any(|name| routed.contains(&name.group)) {
+                let serial = self.serials.entry(origin.clone()).or_insert(0);
+                *serial = next_serial(*serial);
+            }
+        }
+    }
+
+    /// A new group starts at its home. Its counter starts at the index of the log, which is above every counter that a
+    /// group of the same name ever had: an epoch is never used twice.
+    pub(super) fn configure_groups(&mut self, new: &Cluster, index: u64) {
+        let generation = self.generation;
+        let routes = Arc::make_mut(&mut self.routes);
+        routes.retain(|name, _| new.groups.contains_key(name));
+        for (name, group) in &new.groups {
+            let first = mutants::active(Mutant::M53CreatedAtFirstEpoch);
+            let epoch = Epoch { generation, counter: if first { 1 } else { index } };
+            let home = || Route::whole(group.home.clone(), epoch);
+            routes.entry(name.clone()).or_insert_with(home);
+        }
+    }
+
+    /// A zone's serial grows with its settings. A new zone starts at the index of the log, above every serial that a
+    /// zone of the same name ever had.
+    pub(super) fn configure_zones(&mut self, old: &Cluster, new: &Cluster, index: u64) {
+        self.serials.retain(|origin, _| new.zones.contains_key(origin));
+        for (origin, zone) in &new.zones {
+            match self.serials.get_mut(origin) {
+                Some(_) if old.zones.get(origin) == Some(zone) => {}
+                Some(serial) => *serial = next_serial(*serial),
+                None => {
+                    let low = u32::try_from(index & u64::from(u32::MAX)).unwrap_or(u32::MAX);
+                    self.serials.insert(origin.clone(), low.max(1));
+                }
+            }
+        }
+    }
+}

@@ -1,0 +1,128 @@
+//! The conditions that a step of a switchover must meet. Read-only.
+
+use super::command::Move;
+use super::hooks::prepared;
+use crate::kernel::domain::{GroupName, QuestionId};
+use crate::kernel::ledger::{Evidence, Ledger, RefusalReason};
+use crate::kernel::mutants::{self, Mutant};
+use crate::kernel::policy::{Facts, Hold};
+use crate::kernel::switchover::{Kind, Switchover};
+
+/// What a switchover moves.
+pub(super) fn moved(switchover: &Switchover) -> Move {
+    let Switchover { group, to, base, .. } = switchover;
+    Move { group: group.clone(), to: to.clone(), base: *base }
+}
+
+pub(crate) fn check_base(ledger: &Ledger, moved: &Move) -> Result<(), RefusalReason> {
+    match ledger.routes().get(&moved.group) {
+        None => Err(RefusalReason::NoSuchGroup(moved.group.clone())),
+        Some(route) if route.epoch != moved.base => {
+            Err(RefusalReason::StaleEpoch { base: moved.base, current: route.epoch })
+        }
+        Some(_) => Ok(()),
+    }
+}
+
+pub(crate) fn check_question(
+    ledger: &Ledger,
+    id: QuestionId,
+    group: &GroupName,
+) -> Result<(), RefusalReason> {
+    let any = mutants::active(Mutant::M63OldQuestionStays);
+    let current = |config: u64| config == ledger.config_version() || any;
+    ledger
+        .questions()
+        .get(&id)
+        .filter(|q| q.open && current(q.config) && q.groups.contains(group))
+        .map(|_| ())
+        .ok_or(RefusalReason::QuestionClosed(id))
+}
+
+pub(super) fn check_prepared(
+    ledger: &Ledger,
+    switchover: &Switchover,
+) -> Result<(), RefusalReason> {
+    if prepared(ledger, switchover) { Ok(()) } else { Err(RefusalReason::NotPrepared) }
+}
+
+/// Whether the route may change now: the base is current and, unless forced, the ballots suffice.
+pub(super) fn check_route(
+    ledger: &Ledger,
+    switchover: &Switchover,
+    question: Option<QuestionId>,
+) -> Result<(), RefusalReason> {
+    let Switchover { kind, .. } = switchover;
+    check_base(ledger, &moved(switchover))?;
+    let Some(facts) = check_target(ledger, switchover, question)? else { return Ok(()) };
+    let out = facts.source.out(facts.out_when, facts.policy.degraded_is_out);
+    if kind.by_ballots() && !out {
+        return Err(RefusalReason::Held(vec![Hold::NotEnoughDown]));
+    }
+    if *kind == Kind::Automatic && !facts.two_sites_voted {
+        return Err(RefusalReason::Held(vec![Hold::OneSiteVoted]));
+    }
+    Ok(())
+}
+
+/// What the ballots say, where they say that the target is up; by force they are not asked.
+pub(super) fn check_target<'a>(
+    ledger: &'a Ledger,
+    switchover: &Switchover,
+    question: Option<QuestionId>,
+) -> Result<Option<Facts<'a>>, RefusalReason> {
+    let Switchover { group, kind, .. } = switchover;
+    if *kind == Kind::Forced {
+        return Ok(None);
+    }
+    let none = QuestionId { term: 0, index: 0 };
+    let question = question.ok_or(RefusalReason::QuestionClosed(none))?;
+    check_question(ledger, question, group)?;
+    let facts = ledger
+        .facts(group, Evidence::Ballots(question))
+        .ok_or_else(|| RefusalReason::NoSuchGroup(group.clone()))?;
+    if facts.target.good() {
+        Ok(Some(facts))
+    } else {
+        Err(RefusalReason::TargetNotUp(facts.target.words()))
+    }
+}
+
+/// The way back is open only to a plane whose verdict is `up`, and while nothing newer moved the route.
+pub(super) fn check_way_back(
+    ledger: &Ledger,
+    switchover: &Switchover,
+) -> Result<(), RefusalReason> {
+    let current = ledger.routes().get(&switchover.group).map(|route| route.epoch);
+    let own = match ledger.tenure(&switchover.group) {
+        // It may be the target that was fenced: a switchover before this one had opened it.
+        Some(tenure)
+            if switchover.epoch.is_some()
+                || tenure.fence_standing().is_none_or(|fence| fence.plane != switchover.from) =>
+        {
+            return Err(RefusalReason::MayHaveWritten(switchover.to.clone()));
+        }
+        Some(_) => {
+            let to = ledger.routes().get(&switchover.group).map(|route| &route.plane);
+            if to.is_some_and(|to| *to != switchover.from) {
+                // A switchover before this one had opened a plane on which nobody acted.
+                return Err(RefusalReason::NoWayBack(switchover.from.clone()));
+            }
+            Some(switchover.base)
+        }
+        None => switchover.epoch,
+    };
+    if current != own {
+        let base = switchover.epoch.unwrap_or(switchover.base);
+        let current = current.unwrap_or(base);
+        return Err(RefusalReason::StaleEpoch { base, current });
+    }
+    let back = ledger.settings.plane_index(&switchover.from);
+    let back = back.ok_or_else(|| RefusalReason::NoSuchPlane(switchover.from.clone()))?;
+    let sum = ledger.sum(&switchover.group, back, Evidence::Reports);
+    if sum.good() || mutants::active(Mutant::M80WayBackNotLookedAt) {
+        Ok(())
+    } else {
+        Err(RefusalReason::TargetNotUp(sum.words()))
+    }
+}

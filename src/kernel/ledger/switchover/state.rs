@@ -1,0 +1,70 @@
+//! The records of switchovers that the ledger keeps.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use crate::kernel::domain::{GroupName, LedgerTime, SwitchoverId, WallTime};
+use crate::kernel::ledger::store::store;
+use crate::kernel::ledger::{GroupState, limits};
+use crate::kernel::switchover::{Fencing, Switchover};
+
+store! {
+    /// Running and recent switchovers.
+    SwitchoverStore {
+        pub(super) switchovers: Arc<BTreeMap<SwitchoverId, Arc<Switchover>>>,
+    }
+}
+
+impl SwitchoverStore {
+    /// Records an attempt to cut off a host.
+    pub(crate) fn note_fencing(&mut self, id: SwitchoverId, fencing: Fencing) {
+        self.change(id, |s| s.note_fencing(fencing));
+    }
+
+    /// Records how many connections the gateways lost.
+    pub(crate) fn note_lost(&mut self, id: SwitchoverId, connections: u64) {
+        self.change(id, |s| s.connections_lost = Some(connections));
+    }
+
+    pub(super) fn change(&mut self, id: SwitchoverId, how: impl FnOnce(&mut Switchover)) {
+        let switchovers = Arc::make_mut(&mut self.switchovers);
+        if let Some(switchover) = switchovers.get_mut(&id) {
+            how(Arc::make_mut(switchover));
+        }
+    }
+
+    pub(crate) fn forget_old(&mut self, groups: &BTreeMap<GroupName, GroupState>) {
+        // The last of each group stays in any case. Room for as many again as are kept, so that not every entry of a
+        // move of thousands looks through all of them.
+        let kept = limits::SWITCHOVERS_KEPT + groups.len();
+        if self.switchovers.len() <= kept + limits::SWITCHOVERS_KEPT {
+            return;
+        }
+        let excess = self.switchovers.len() - kept;
+        let last: BTreeSet<SwitchoverId> =
+            groups.values().filter_map(|group| group.switchover).collect();
+        let old: Vec<SwitchoverId> = self
+            .switchovers
+            .iter()
+            .filter(|(id, switchover)| switchover.state.ended() && !last.contains(id))
+            .map(|(id, _)| *id)
+            .take(excess)
+            .collect();
+        for id in old {
+            Arc::make_mut(&mut self.switchovers).remove(&id);
+        }
+    }
+
+    /// A new leader found these under way: a route that its predecessor logged may have been committed late.
+    pub(crate) fn mark_change_of_leader(&mut self, now: LedgerTime, wall: WallTime, term: u64) {
+        let live: Vec<SwitchoverId> = self
+            .switchovers
+            .values()
+            .filter(|s| !s.state.ended() && s.steps.len() < limits::STEPS_BEFORE_MARKS)
+            .map(|s| s.id)
+            .collect();
+        for id in live {
+            self.change(id, |s| s.note("leader-changed", now, wall, term));
+        }
+    }
+}

@@ -1,0 +1,24 @@
+//! When the next freeze, drain, approval request, failback or step of a drill or shift is due.
+
+use super::{GroupState, Ledger};
+
+impl Ledger {
+    /// Finds the next timer anew: after whatever sets or ends one.
+    pub(super) fn set_timers(&mut self) {
+        let of_group = |state: &GroupState| {
+            let ask = state.ask.and_then(|id| self.asks().get(&id)).map(|ask| ask.until);
+            let freeze = state.frozen_by.as_ref().and_then(|placed| placed.until);
+            let home = state.home_well.map(|well| well.due);
+            [ask, freeze, home].into_iter().flatten().min()
+        };
+        let groups = self.groups().values().filter_map(of_group);
+        let drains = self.drains().values().filter_map(|placed| placed.until);
+        let certificates = self.approvals.live_certificates().map(|ask| ask.until);
+        let proposals = self.approvals.live_proposals().map(|(ask, _)| ask.until);
+        let drills = self.drills.next_timer(self.time);
+        let shifts = self.shifts.next_timer(self.time);
+        let all =
+            groups.chain(drains).chain(certificates).chain(proposals).chain(drills).chain(shifts);
+        self.next_timer = all.min();
+    }
+}
