@@ -8,19 +8,25 @@
 //! input → consensus → applied commands → observe (probes, reports, ballots) → lead (questions,
 //!         decisions, switchovers) → propose → consensus → reads, requests → publish → wait-until
 //! ```
+//!
+//! Each part is a small type with private state. It reads the ledger and the time from a `Context`, and puts commands and effects into a
+//! `Sink`. Its signatures name the other parts that it uses. `SoftState` holds parts of every member, `Leader` those of the leader.
 
 mod alarm;
+mod context;
 mod digest;
 mod drill;
+mod events;
 mod following;
 mod gateway;
 mod ids;
 mod input;
 mod lead;
-mod leader_state;
+mod leader;
 mod lease;
 pub mod limits;
 mod member;
+mod observe;
 mod observer;
 mod on_applied;
 mod on_input;
@@ -30,55 +36,37 @@ mod publish;
 mod publish_state;
 mod question;
 mod request;
+mod retry;
 mod saved;
 mod shift;
+mod sink;
+mod soft_state;
 mod switchover;
 mod view;
 
 #[cfg(test)]
 mod tests;
 
+pub(crate) use context::Context;
 pub use digest::OutputDigest;
 pub use drill::next::NextDrill;
 pub use drill::report::{DrillPlan, DrillReport};
 pub use following::{Following, Offer, SerialQuestion, Served};
-pub use ids::EffectId;
-pub use ids::RequestId;
+pub use ids::{EffectId, RequestId};
 pub use input::{
     Action, ClientRequest, ConfigRequest, DataPlaneHint, DrillRequest, GatewayReport, Input,
     Receipt, ReceiptOutcome, ShiftRequest, SwitchKind, SwitchRequest,
 };
-pub use lease::state::HoldersHeard;
+pub use lease::heard::HoldersHeard;
 pub use member::sizes::Size;
 pub use observer::machine::{Observer, ObserverBoot, ObserverInput, ObserverOutput};
+pub use output::HookOrder;
 pub use output::{
     ConfigPlan, Effect, EffectOrder, Event, FenceOrder, Level, Measure, Output, OutputKind, Plan,
     Refusal, RefusalKind, Response, Traffic,
 };
 pub use shift::shown::{ShiftPlan, ShiftReport, SoFar};
-use std::collections::{BTreeMap, BTreeSet, VecDeque};
-use std::sync::Arc;
-use std::time::Duration;
-
-use alarm::state::Notifying;
-use drill::state::Watching;
-use gateway::state::GatewayHeard;
-use leader_state::LeaderState;
-use lease::state::{Devices, Holders, Lags, Leases};
-use member::state::{Agreement, Cards, FurthestMember};
-use observer::state::{Briefs, Explaining, Unmade};
-use publish_state::Publishing;
-use request::state::{Logins, Reads, Requests};
-use serde::{Deserialize, Serialize};
-use shift::state::Shifting;
-use switchover::state::{DnsBehind, Losses, RunningHooks, Verifying};
-
-use crate::kernel::consensus::{Consensus, ConsensusSettings, Recovered};
-use crate::kernel::domain::{GatewayName, Incarnation, MemberId, Moment, Timer, WallTime, packed};
-use crate::kernel::health::Prober;
-use crate::kernel::ledger::{Cluster, Ledger};
-
-pub use output::HookOrder;
+pub(crate) use sink::Sink;
 pub use view::leases::{FenceStatus, FencingRecord, HolderStatus, LeaseStatus, UnreturnedStatus};
 pub use view::names::NameTable;
 pub use view::published::{GatewaysShown, MemberCard, RouteEntry, RouteTable, View};
@@ -88,6 +76,26 @@ pub use view::status::{
     StepRecord, SwitchoverRecord,
 };
 pub use view::waiting::{AlarmStatus, AskStatus, CertifiesStatus};
+
+use std::collections::VecDeque;
+use std::sync::Arc;
+use std::time::Duration;
+
+use leader::Leader;
+use member::participation::Participation;
+use member::proposals::Committed;
+use observer::collect::Explaining;
+use observer::remote::Briefs;
+use publish_state::Publishing;
+use request::clients::Requests;
+use request::logins::Logins;
+use request::reads::Reads;
+use serde::{Deserialize, Serialize};
+use soft_state::SoftState;
+
+use crate::kernel::consensus::{Consensus, ConsensusSettings, Recovered};
+use crate::kernel::domain::{MemberId, Moment, Timer, WallTime, packed};
+use crate::kernel::ledger::{Cluster, Ledger};
 
 /// What a controller is started with.
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -109,70 +117,26 @@ pub struct Boot {
     pub log_entries: usize,
 }
 
-/// The one machine.
+/// One member of a cluster. It owns the parts, and passes each input to those that it concerns.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Controller {
-    me: MemberId,
-    file: Arc<Cluster>,
-    file_text: Arc<str>,
-    /// The cluster file as it is now, where it was changed since this process started.
-    file_now: Option<Arc<Cluster>>,
-    certificate_until: Option<WallTime>,
-    cards: Cards,
-    incarnation: Incarnation,
-    now: Moment,
-    /// The last wall clock told, and when.
-    wall: (WallTime, Moment),
+    cx: Context,
+    out: Sink,
     consensus: Consensus,
-    #[serde(deserialize_with = "Ledger::deserialize_indexed")]
-    ledger: Ledger,
-    prober: Prober,
-    tick_due: Moment,
-    heartbeat_due: Moment,
-    /// Persists under way: number and when they were ordered.
-    persists: VecDeque<(u64, Moment)>,
-    /// What is committed and not applied, since when.
-    committed: member::proposals::Committed,
-    /// Why this node left consensus, if it did: from then on it only shows what it knows.
-    left: Option<String>,
-    /// Whether a write has been under way for so long that this node stands apart until it ends.
-    disk_stuck: bool,
-    /// The other members that said of themselves that they stand apart.
-    apart: BTreeSet<MemberId>,
-    ahead: FurthestMember,
-    observing: observer::own_reports::OwnReports,
+    participation: Participation,
+    soft: SoftState,
+    leader: Leader,
     briefs: Briefs,
-    leading: LeaderState,
-    agreement: Agreement,
+    explaining: Explaining,
     reads: Reads,
     requests: Requests,
-    verifying: Verifying,
-    notifying: Notifying,
-    explaining: Explaining,
-    unmade: Unmade,
     logins: Logins,
-    leases: Leases,
-    hooks: RunningHooks,
-    lags: Lags,
-    dns_behind: DnsBehind,
-    devices: Devices,
-    holders: Holders,
-    gateways: BTreeMap<GatewayName, GatewayHeard>,
-    /// Gateways of which an alarm speaks, and that have said farewell since.
-    farewells: BTreeSet<GatewayName>,
-    losses: Losses,
-    watching: Watching,
-    shifting: Shifting,
-    /// When each other member was last heard by this process.
-    heard: BTreeMap<MemberId, Moment>,
-    started: Moment,
+    publishing: Publishing,
+    committed: Committed,
+    tick_due: Moment,
+    heartbeat_due: Moment,
     /// The log up to here was committed before this process started: applying it again is no news.
     history: u64,
-    /// Whether an entry of that history is being applied.
-    replaying: bool,
-    publishing: Publishing,
-    #[serde(skip)]
-    outputs: VecDeque<Output>,
     log_entries: usize,
 }
 
@@ -202,55 +166,24 @@ impl Controller {
             None => Ledger::default(),
         };
         let consensus = Consensus::start(settings, &recovered).map_err(|e| e.to_string())?;
+        let (incarnation, wall) = (recovered.incarnation, (WallTime::default(), now));
         let mut controller = Self {
-            me,
-            file: cluster,
-            file_text: text,
-            file_now: None,
-            certificate_until,
-            cards: Cards::default(),
-            incarnation: recovered.incarnation,
-            now,
-            wall: (WallTime::default(), now),
+            cx: Context { me, incarnation, file: cluster, started: now, now, wall, ledger },
+            out: Sink::default(),
             consensus,
-            ledger,
-            prober: Prober::new(seed ^ me.0),
-            tick_due: now,
-            heartbeat_due: now,
-            persists: VecDeque::new(),
-            committed: member::proposals::Committed::default(),
-            left: None,
-            disk_stuck: false,
-            apart: BTreeSet::new(),
-            ahead: FurthestMember::default(),
-            observing: observer::own_reports::OwnReports::default(),
+            participation: Participation::default(),
+            soft: SoftState::new(text, certificate_until, seed ^ me.0),
+            leader: Leader::default(),
             briefs: Briefs::default(),
-            leading: LeaderState::default(),
-            agreement: Agreement::default(),
+            explaining: Explaining::default(),
             reads: Reads::default(),
             requests: Requests::beginning(seed),
-            verifying: Verifying::default(),
-            notifying: Notifying::default(),
-            hooks: RunningHooks::default(),
-            lags: Lags::default(),
-            dns_behind: DnsBehind::default(),
-            explaining: Explaining::default(),
-            unmade: Unmade::default(),
             logins: Logins::default(),
-            leases: Leases::default(),
-            devices: Devices::default(),
-            holders: Holders::default(),
-            gateways: BTreeMap::new(),
-            farewells: BTreeSet::new(),
-            losses: Losses::default(),
-            watching: Watching::default(),
-            shifting: Shifting::default(),
-            heard: BTreeMap::new(),
-            started: now,
-            history: recovered.hard_state.commit,
-            replaying: false,
             publishing: Publishing::since(now),
-            outputs: VecDeque::new(),
+            committed: Committed::default(),
+            tick_due: now,
+            heartbeat_due: now,
+            history: recovered.hard_state.commit,
             log_entries,
         };
         controller.take_over_ledger();
@@ -259,40 +192,42 @@ impl Controller {
 
     /// Takes one input, then runs one turn.
     pub fn handle(&mut self, now: Moment, input: Input) {
-        assert!(now >= self.now, "one process's clock never goes back");
-        self.now = now;
+        assert!(now >= self.cx.now, "one process's clock never goes back");
+        self.cx.now = now;
         self.on_input(input);
         self.watch_disk();
         self.tick();
         self.run_consensus();
         self.observe();
-        self.tell_logins();
-        self.leader_turn();
+        self.lead();
         self.run_consensus();
         self.serve_reads();
         self.serve_explained();
         self.serve_requests();
         self.run_consensus();
         self.compact();
-        self.send_briefs();
+        // The ledger of a member that stands apart is stale.
+        if !self.participation.stands_apart() {
+            self.briefs.send(&self.cx, &mut self.out, &self.soft.peers);
+        }
         self.publish();
         let (moment, timer) = self.next_wake();
-        self.outputs.push_back(Output::WaitUntil(moment, timer));
+        self.out.push(Output::WaitUntil(moment, timer));
     }
 
     /// The next output; `None` after the `WaitUntil` that ends a turn.
     pub fn poll(&mut self) -> Option<Output> {
-        self.outputs.pop_front()
+        self.out.outputs().pop_front()
     }
 
     /// All that [`Self::poll`] would return, at once. The next turn fills the room of `spare`, an empty list.
     pub const fn take_outputs(&mut self, spare: VecDeque<Output>) -> VecDeque<Output> {
-        std::mem::replace(&mut self.outputs, spare)
+        std::mem::replace(self.out.outputs(), spare)
     }
 
     /// What the cluster has agreed, as far as this node knows.
     pub const fn ledger(&self) -> &Ledger {
-        &self.ledger
+        &self.cx.ledger
     }
 
     /// Whether it leads.
@@ -308,7 +243,7 @@ impl Controller {
     /// A copy to start a replay from: this kernel in mid-life. None while something of consensus is under way, or an
     /// output is still to be polled; it comes many times a second.
     pub fn copy(&self) -> Option<Self> {
-        (self.outputs.is_empty() && self.consensus.is_quiet()).then(|| self.clone())
+        (self.out.is_drained() && self.consensus.is_quiet()).then(|| self.clone())
     }
 
     /// What this node says of itself.
@@ -316,49 +251,17 @@ impl Controller {
         self.make_view(None)
     }
 
-    fn timing(&self) -> &crate::kernel::ledger::Timing {
-        self.ledger.config().map_or(&self.file.timing, |cluster| &cluster.timing)
-    }
-
-    fn wall_now(&self) -> WallTime {
-        let (wall, at) = self.wall;
-        let since = u64::try_from(self.now.since(at).as_millis()).unwrap_or(u64::MAX);
-        WallTime(wall.0.saturating_add(since))
-    }
-
-    fn emit_event(
-        &mut self,
-        level: Level,
-        kind: &'static str,
-        group: Option<crate::kernel::domain::GroupName>,
-        text: String,
-    ) {
-        // What was told when it happened is not told again as if it happened now.
-        if self.replaying && kind != "config" {
-            return;
-        }
-        self.outputs.push_back(Output::Event(Event { level, kind, text, group }));
-    }
-
     /// Every wake-up has its reason.
     fn next_wake(&self) -> (Moment, Timer) {
         let timers = [
             (self.tick_due, Timer::ConsensusTick),
             (self.heartbeat_due, Timer::Heartbeat),
-            (self.prober.next_due(), Timer::Probe),
-            (self.observing.next_due(), Timer::Heartbeat),
-            (self.leading.next_due(), Timer::LedgerTick),
+            self.soft.local.next_wake(),
+            self.leader.next_wake(&self.out),
             (self.reads.next_due(), Timer::Request),
             (self.requests.next_due(), Timer::Request),
-            (self.verifying.next_due(), Timer::SwitchoverStep),
-            (self.notifying.next_due(), Timer::Notify),
             (self.logins.next_due(), Timer::Notify),
             (self.explaining.next_due(), Timer::Request),
-            (self.leases.next_due(), Timer::SwitchoverStep),
-            (self.hooks.next_due(), Timer::SwitchoverStep),
-            (self.lags.next_due(), Timer::SwitchoverStep),
-            (self.dns_behind.next_due(), Timer::SwitchoverStep),
-            (self.devices.next_due(), Timer::SwitchoverStep),
         ];
         let first = timers.into_iter().min();
         first.expect("the list of timers is not empty")

@@ -2,12 +2,13 @@
 
 use bytes::Bytes;
 
-use super::peer::PeerMessage;
-use super::{
-    Controller, DataPlaneHint, GatewayHeard, GatewayReport, Input, Level, Output, Traffic, limits,
-};
+use super::gateway::registry::of_known_groups;
+use super::observer::seen::seen_frame;
+use super::observer::unmade::UNASKED;
+use super::peer::{PeerMessage, Present};
+use super::{Controller, DataPlaneHint, GatewayReport, Input, Level, Sink};
 use crate::kernel::consensus::{FORGOTTEN, SnapshotRecord, WireError, is_answer};
-use crate::kernel::domain::{MemberId, read_json};
+use crate::kernel::domain::{MemberId, ServiceName, read_json};
 use crate::kernel::ledger::{Command, Ledger};
 
 /// Whether a leader's snapshot can take the place of this node's ledger.
@@ -26,46 +27,45 @@ impl Controller {
             Input::Peer { from, frame } => self.on_peer(from, &frame),
             Input::PeerUnreachable(member) => self.consensus.unreachable(member),
             Input::BulkSent { to, delivered } => self.consensus.snapshot_sent(to, delivered),
-            Input::Persisted { number } => self.on_persisted(number),
-            Input::DiskFailed(why) => self.on_disk_failed(why),
-            Input::Probed(result) => self.on_probed(result),
-            Input::Receipt(receipt) => {
-                if !self.on_notice_receipt(&receipt)
-                    && !self.on_device(&receipt)
-                    && !self.on_hook_receipt(&receipt)
-                    && !self.on_lag(&receipt)
-                    && !self.on_late_dns(&receipt)
-                    && !self.on_abort_check(&receipt)
-                {
-                    self.on_receipt(receipt);
-                }
+            Input::Persisted { number } => {
+                self.participation.on_persisted(number);
+                self.consensus.persisted(number);
             }
-            Input::LoginsFailed { count, from } => self.on_logins_failed(count, from),
+            Input::DiskFailed(why) => self.leave_consensus("disk", why),
+            Input::Probed(result) => {
+                let suspects = self.soft.local.on_probed(&self.cx, result);
+                self.tell_suspects(suspects);
+            }
+            Input::Receipt(receipt) => self.leader.on_receipt(&self.cx, &mut self.out, receipt),
+            Input::LoginsFailed { count, from } => self.logins.on_failed(&self.cx, count, from),
             Input::Request(request) => self.on_request(request),
             Input::Hint(hint) => {
-                self.broadcast(&PeerMessage::Hint(hint.clone()));
+                self.out.broadcast(&self.cx, &PeerMessage::Hint(hint.clone()));
                 self.on_hint(&hint);
             }
             Input::Gateway(report) => {
-                let report = self.about_what_is(report);
-                self.broadcast(&PeerMessage::Gateway(report.clone().into()));
-                self.pass_losses_on(&report);
-                self.pass_traffic_on(&report);
+                let report = of_known_groups(&self.cx.ledger, report);
+                self.out.broadcast(&self.cx, &PeerMessage::Gateway(report.clone().into()));
+                self.soft.losses.pass_on(&self.cx, &mut self.out, &report);
+                self.soft.shifting.pass_on(&self.cx, &mut self.out, &report);
                 self.on_gateway(report);
             }
-            Input::ClusterFile(cluster) => self.on_cluster_file(cluster),
-            Input::WallClock(wall) => self.wall = (wall, self.now),
+            Input::ClusterFile(cluster) => {
+                self.soft.file.on_changed(&mut self.out, cluster);
+                self.soft.file.compare(&self.cx, &mut self.out, self.publishing.in_quorum());
+            }
+            Input::WallClock(wall) => self.cx.wall = (wall, self.cx.now),
             Input::Stopping => {
                 if self.consensus.transfer_leadership() {
                     let text = "asked to stop: handing leadership over".to_owned();
-                    self.emit_event(Level::Info, "leader", None, text);
+                    self.out.event(Level::Info, "leader", None, text);
                 }
             }
         }
     }
 
     fn on_peer(&mut self, from: MemberId, frame: &Bytes) {
-        if !self.file.members.contains_key(&from) {
+        if !self.cx.file.members.contains_key(&from) {
             return self.on_visitor(from, frame);
         }
         if let Some(message) = PeerMessage::raft_in(frame) {
@@ -74,10 +74,10 @@ impl Controller {
         }
         let Some(message) = PeerMessage::decode(frame) else {
             let text = format!("member {from} sent a frame that this version cannot read");
-            return self.emit_event(Level::Warn, "peer", None, text);
+            return self.out.event(Level::Warn, "peer", None, text);
         };
         if let PeerMessage::Heartbeat { apart, .. } = &message {
-            self.on_apart(from, *apart);
+            self.soft.peers.on_apart(&mut self.out, from, *apart);
         }
         self.hears(from);
         match message {
@@ -89,52 +89,62 @@ impl Controller {
                 ));
             }
             PeerMessage::Heartbeat { applied, ruleset, .. } => {
-                self.leading.applied_at(from, applied);
-                if !self.apart.contains(&from) {
-                    self.on_applied_elsewhere(from, applied);
+                self.soft.peers.on_heartbeat(from, applied, ruleset);
+                if !self.soft.peers.apart().contains(&from) {
+                    let by_leader = self.consensus.leader() == Some(from);
+                    self.participation.on_applied_elsewhere(&self.cx, applied, by_leader);
                 }
-                self.on_ruleset(from, ruleset);
             }
             PeerMessage::Card { wall, certificate_until } => {
-                self.on_card(from, wall, certificate_until);
+                self.soft.cards.on_card(&self.cx, &mut self.out, from, wall, certificate_until);
             }
-            PeerMessage::Holders(holders) => self.on_holders(holders),
-            PeerMessage::WantSeen { ask, group } => self.on_want_seen(from, ask, &group),
+            PeerMessage::Holders(holders) => self.soft.holders.on_holders(&self.cx, holders),
+            PeerMessage::WantSeen { ask, group } => {
+                self.out.send(from, seen_frame(ask, &self.soft.local.seen(&self.cx, &group)));
+            }
             PeerMessage::Seen { ask, seen } => self.on_seen(from, ask, &seen),
-            PeerMessage::Digest { index, digest } => self.on_digest(from, index, digest),
-            PeerMessage::Forward(commands) => self.on_forwarded(from, commands),
-            PeerMessage::Suspect(services) => {
-                for (service, plane) in services {
-                    self.suspect(&service, usize::from(plane), "an observer's probe failed");
+            PeerMessage::Digest { index, digest } => {
+                let agreed =
+                    self.soft.agreement.on_digest(&self.cx, &mut self.out, from, index, digest);
+                agreed.unwrap_or_else(|why| self.leave_consensus("state", why));
+            }
+            PeerMessage::Forward(commands) => {
+                if self.leader.leads() {
+                    take_forwarded(&mut self.out, from, commands);
                 }
             }
-            PeerMessage::Gateway(word) => self.on_gateway(self.about_what_is(word.into())),
-            PeerMessage::Losses(gateway, incarnation, lost) => {
-                self.on_losses(gateway, incarnation, lost);
+            PeerMessage::Suspect(services) => self.on_suspects(services),
+            PeerMessage::Gateway(word) => {
+                self.on_gateway(of_known_groups(&self.cx.ledger, word.into()))
             }
-            PeerMessage::Traffic(gateway, traffic) => self.on_traffic(gateway, traffic),
+            PeerMessage::Losses(gateway, incarnation, lost) => {
+                self.soft.losses.on_losses(&self.cx, gateway, incarnation, lost);
+            }
+            PeerMessage::Traffic(gateway, traffic) => {
+                self.soft.shifting.on_traffic(&self.cx, gateway, traffic)
+            }
             PeerMessage::Hint(hint) => self.on_hint(&hint),
             // Members tell each other neither.
             PeerMessage::Present(_) | PeerMessage::Brief(_) => {}
         }
     }
 
-    /// A member lives.
+    /// A member or an observer lives.
     fn hears(&mut self, from: MemberId) {
-        self.heard.insert(from, self.now);
+        self.soft.peers.hear(from, self.cx.now);
         // As an observer, who stands apart is silent: it does not hear what it is asked.
-        if !self.apart.contains(&from) {
-            self.leading.heard(from, self.now);
+        if !self.soft.peers.apart().contains(&from) {
+            self.leader.on_observer_heard(from, self.cx.now);
         }
     }
 
     fn on_raft(&mut self, from: MemberId, message: &Bytes) {
-        if self.stands_apart() {
+        if self.participation.stands_apart() {
             return;
         }
         let Err(error) = self.consensus.step(from, message, readable) else {
             if is_answer(message) {
-                self.leading.reach.answered(from, self.now);
+                self.leader.on_raft_answer(from, self.cx.now);
             }
             return;
         };
@@ -145,164 +155,133 @@ impl Controller {
             error => {
                 if let WireError::Ahead { committed, last } = error {
                     let frame = PeerMessage::Ahead { committed, last }.encode();
-                    self.outputs.push_back(Output::Send {
-                        to: from,
-                        frame,
-                        traffic: Traffic::Normal,
-                    });
+                    self.out.send(from, frame);
                 }
                 let text = format!("member {from} sent a consensus message: {error}");
-                self.emit_event(Level::Warn, "peer", None, text);
+                self.out.event(Level::Warn, "peer", None, text);
             }
         }
     }
 
-    /// Commands of another member: it may speak for itself only.
-    fn on_forwarded(&mut self, from: MemberId, commands: Vec<Vec<u8>>) {
-        if !self.leads() {
+    /// A frame from somebody who is no member: an observer of the configuration in force, or nobody.
+    fn on_visitor(&mut self, from: MemberId, frame: &Bytes) {
+        if !self.briefs.knows(from) {
             return;
         }
-        for bytes in commands {
-            let Ok(command) = read_json::<Command>(&bytes) else { continue };
-            let own = match &command {
-                Command::Report { observer, .. } | Command::Ballot { observer, .. } => {
-                    *observer == from
+        match PeerMessage::decode(frame) {
+            Some(PeerMessage::Present(present)) => {
+                self.hears(from);
+                self.briefs.on_present(from, present);
+                let Present { wall, certificate_until, .. } = present;
+                self.soft.cards.on_card(&self.cx, &mut self.out, from, wall, certificate_until);
+            }
+            Some(PeerMessage::Forward(commands)) => {
+                if self.leader.leads() {
+                    self.briefs.on_words(&mut self.out, from, &commands);
                 }
-                Command::LoginsFailed { member, .. } => *member == from,
-                Command::Switch(switch) | Command::Propose(switch) => switch.request.member == from,
-                Command::Reconfigure(config) => config.request.member == from,
-                Command::Intervene(intervene) => intervene.request.member == from,
-                Command::Drill(drill) => drill.request.member == from,
-                Command::Shift(shift) => shift.request.member == from,
-                Command::Evacuate(it) => it.request.member == from,
-                Command::AbortEvacuation(it) => it.request.member == from,
-                Command::Steer(steer) => steer.request.member == from,
-                Command::Freeze { request, .. }
-                | Command::Drain { request, .. }
-                | Command::AbortDrill { request, .. }
-                | Command::Answer { request, .. }
-                | Command::Acknowledge { request, .. }
-                | Command::Register { request, .. }
-                | Command::Started { request, .. }
-                | Command::Return { request, .. }
-                | Command::RemoveHolder { request, .. }
-                | Command::RemoveGateway { request, .. }
-                | Command::Certify { request, .. }
-                | Command::Token { request, .. } => request.member == from,
-                Command::Configure(_)
-                | Command::ConfigText { .. }
-                | Command::Tick {}
-                | Command::ObserverLost { .. }
-                | Command::Question { .. }
-                | Command::Decide { .. }
-                | Command::Advance { .. }
-                | Command::HookEnded { .. }
-                | Command::Scheduled { .. }
-                | Command::FreezeWindow { .. }
-                | Command::Lag { .. }
-                | Command::Lost { .. }
-                | Command::CutShort { .. }
-                | Command::Compared { .. }
-                | Command::Ask { .. }
-                | Command::AskOver { .. }
-                | Command::Alarms { .. }
-                | Command::Notified { .. }
-                | Command::ForgetSeats { .. }
-                | Command::Dissolve { .. }
-                | Command::Outrank { .. }
-                | Command::AskDevice { .. }
-                | Command::Confirm { .. }
-                | Command::DeviceFailed { .. }
-                | Command::Raise { .. } => false,
-            };
-            if own {
-                self.leading.push(command);
             }
+            Some(PeerMessage::Suspect(services)) => self.on_suspects(services),
+            Some(PeerMessage::Seen { ask, seen }) => self.on_seen(from, ask, &seen),
+            Some(_) => self.briefs.turn_away(&mut self.out, from, "it speaks as only members may"),
+            None => self.briefs.turn_away(
+                &mut self.out,
+                from,
+                "it sent a frame that this version cannot read",
+            ),
         }
-    }
-
-    /// What it says of groups that there are not is nobody's business, and would be kept without bound.
-    fn about_what_is(&self, mut report: GatewayReport) -> GatewayReport {
-        report.groups.retain(|group, _| self.ledger.routes().contains_key(group));
-        report
-    }
-
-    fn on_gateway(&mut self, report: GatewayReport) {
-        let now = self.now;
-        self.publishing.gateways = None;
-        let known = self.gateways.get_mut(&report.gateway);
-        let mut twin_at = None;
-        if let Some(known) = known {
-            // Incarnations come from a wall clock, which may have stepped back: only while the newer one speaks.
-            if known.report.incarnation > report.incarnation
-                && now.since(known.at) < limits::GATEWAY_SILENCE
-            {
-                if known.twin_at.replace(now).is_none() {
-                    let name = report.gateway;
-                    let text = format!(
-                        "two processes use the gateway name `{name}`, and only the newer one counts: give each its own name"
-                    );
-                    self.emit_event(Level::Warn, "gateway", None, text);
-                }
-                return;
-            }
-            twin_at = known.twin_at;
-            // It carried something and carries nothing any more: it is leaving, and nobody needs to wait for it.
-            if report.groups.is_empty() && !known.report.groups.is_empty() {
-                return self.on_farewell(report.gateway);
-            }
-        } else if self.gateways.len() >= limits::GATEWAYS {
-            self.gateways.retain(|_, heard| now.since(heard.at) < limits::GATEWAY_FORGOTTEN);
-            if self.gateways.len() >= limits::GATEWAYS {
-                return;
-            }
-        }
-        let name = report.gateway.clone();
-        let (behind, newer) = (self.behind(&report), self.newer(&report));
-        let heard = GatewayHeard { report, at: now, twin_at, behind, newer };
-        self.farewells.remove(&name);
-        let before = self.gateways.insert(name.clone(), heard);
-        self.verify_gateway(&name, before.as_ref());
     }
 
     /// A hint asks; it never votes: every observer probes the group's services at once.
     fn on_hint(&mut self, hint: &DataPlaneHint) {
-        let Some(config) = self.ledger.config().cloned() else { return };
+        let Some(config) = self.cx.ledger.config().cloned() else { return };
         let Some(route) = config.routes.get(&hint.route) else { return };
         let Some(group) = config.groups.get(&route.group) else { return };
         let services = group.services.iter().cloned().collect();
-        self.prober.hasten(self.now, &services);
+        self.soft.local.hasten(self.cx.now, &services);
         let Some(plane) = config.plane_index(&hint.plane) else { return };
         let critical = |name: &&_| config.services.get(*name).is_some_and(|s| s.critical);
         if let Some(service) = group.services.iter().find(critical) {
-            self.suspect(service, plane, "a gateway could not connect");
+            self.leader.suspect(&self.cx, service, plane, "a gateway could not connect");
         }
     }
 
-    /// Sends to every other member.
-    pub(super) fn broadcast(&mut self, message: &PeerMessage) {
-        let frame = message.encode();
-        for member in self.file.members.keys().filter(|id| **id != self.me) {
-            let (to, frame) = (*member, frame.clone());
-            self.outputs.push_back(Output::Send { to, frame, traffic: Traffic::Normal });
+    fn on_suspects(&mut self, services: Vec<(ServiceName, u8)>) {
+        for (service, plane) in services {
+            self.leader.suspect(&self.cx, &service, plane.into(), "an observer's probe failed");
         }
     }
 
-    /// Logs commands if this node leads, or sends them to the leader. False when there is nobody to send to.
-    pub(super) fn submit_to_leader(&mut self, commands: Vec<Command>) -> bool {
-        if self.leads() {
-            for command in commands {
-                self.leading.push(command);
+    fn on_seen(&mut self, from: MemberId, ask: u64, seen: &str) {
+        if ask == UNASKED {
+            self.soft.unmade.on_told(&self.cx, &mut self.out, from, seen);
+        } else {
+            self.explaining.on_seen(from, ask, seen);
+        }
+    }
+
+    fn on_gateway(&mut self, report: GatewayReport) {
+        let changed = self.soft.gateways.on_report(&self.cx, &mut self.out, report);
+        self.leader.on_gateway(&self.cx.ledger, &changed);
+    }
+}
+
+/// Commands of another member: it may speak for itself only.
+fn take_forwarded(out: &mut Sink, from: MemberId, commands: Vec<Vec<u8>>) {
+    for bytes in commands {
+        let Ok(command) = read_json::<Command>(&bytes) else { continue };
+        let own = match &command {
+            Command::Report { observer, .. } | Command::Ballot { observer, .. } => {
+                *observer == from
             }
-            return true;
-        }
-        let Some(leader) = self.consensus.leader().filter(|leader| *leader != self.me) else {
-            return false;
+            Command::LoginsFailed { member, .. } => *member == from,
+            Command::Switch(switch) | Command::Propose(switch) => switch.request.member == from,
+            Command::Reconfigure(config) => config.request.member == from,
+            Command::Intervene(intervene) => intervene.request.member == from,
+            Command::Drill(drill) => drill.request.member == from,
+            Command::Shift(shift) => shift.request.member == from,
+            Command::Evacuate(it) => it.request.member == from,
+            Command::AbortEvacuation(it) => it.request.member == from,
+            Command::Steer(steer) => steer.request.member == from,
+            Command::Freeze { request, .. }
+            | Command::Drain { request, .. }
+            | Command::AbortDrill { request, .. }
+            | Command::Answer { request, .. }
+            | Command::Acknowledge { request, .. }
+            | Command::Register { request, .. }
+            | Command::Started { request, .. }
+            | Command::Return { request, .. }
+            | Command::RemoveHolder { request, .. }
+            | Command::RemoveGateway { request, .. }
+            | Command::Certify { request, .. }
+            | Command::Token { request, .. } => request.member == from,
+            Command::Configure(_)
+            | Command::ConfigText { .. }
+            | Command::Tick {}
+            | Command::ObserverLost { .. }
+            | Command::Question { .. }
+            | Command::Decide { .. }
+            | Command::Advance { .. }
+            | Command::HookEnded { .. }
+            | Command::Scheduled { .. }
+            | Command::FreezeWindow { .. }
+            | Command::Lag { .. }
+            | Command::Lost { .. }
+            | Command::CutShort { .. }
+            | Command::Compared { .. }
+            | Command::Ask { .. }
+            | Command::AskOver { .. }
+            | Command::Alarms { .. }
+            | Command::Notified { .. }
+            | Command::ForgetSeats { .. }
+            | Command::Dissolve { .. }
+            | Command::Outrank { .. }
+            | Command::AskDevice { .. }
+            | Command::Confirm { .. }
+            | Command::DeviceFailed { .. }
+            | Command::Raise { .. } => false,
         };
-        for message in PeerMessage::forward(&commands) {
-            let frame = message.encode();
-            self.outputs.push_back(Output::Send { to: leader, frame, traffic: Traffic::Normal });
+        if own {
+            out.offer(command);
         }
-        true
     }
 }

@@ -5,32 +5,76 @@ use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 
-use super::view::published::GatewaysShown;
 use crate::kernel::domain::{GroupName, Moment};
-use crate::kernel::zone::Zone;
+use crate::kernel::ledger::Ledger;
+use crate::kernel::zone::{Zone, render, render_changed};
 
 /// What was published last, and what is new since.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub(crate) struct Publishing {
-    pub(crate) dirty: bool,
-    pub(crate) all_zones: bool,
-    pub(crate) routed: BTreeSet<GroupName>,
-    pub(crate) zones: Arc<BTreeMap<String, Arc<Zone>>>,
-    pub(crate) in_quorum: bool,
+    all_zones: bool,
+    routed: BTreeSet<GroupName>,
+    zones: Arc<BTreeMap<String, Arc<Zone>>>,
+    in_quorum: bool,
     /// Since when it is not.
-    pub(crate) cut_off_since: Moment,
-    /// The gateways as they are shown, until one says something.
-    #[serde(skip)]
-    pub(crate) gateways: Option<Arc<GatewaysShown>>,
-    /// Whether the settings in force are not this node's file. Comparing them in every turn would cost too much.
-    pub(crate) file_differs: bool,
-    /// Whether people were told so.
-    pub(crate) file_told: bool,
+    cut_off_since: Moment,
 }
 
 impl Publishing {
     /// Of a process that starts: in touch with nobody.
     pub(crate) fn since(now: Moment) -> Self {
         Self { cut_off_since: now, ..Self::default() }
+    }
+
+    pub(crate) const fn in_quorum(&self) -> bool {
+        self.in_quorum
+    }
+
+    /// When this node last lost touch with a quorum, or else when it started.
+    pub(crate) const fn cut_off_since(&self) -> Moment {
+        self.cut_off_since
+    }
+
+    pub(crate) const fn set_in_quorum(&mut self, in_quorum: bool, now: Moment) {
+        if self.in_quorum && !in_quorum {
+            self.cut_off_since = now;
+        }
+        self.in_quorum = in_quorum;
+    }
+
+    pub(crate) fn zones(&self) -> Arc<BTreeMap<String, Arc<Zone>>> {
+        Arc::clone(&self.zones)
+    }
+
+    pub(crate) fn on_routed(&mut self, group: &GroupName) {
+        self.routed.insert(group.clone());
+    }
+
+    pub(crate) const fn on_configured(&mut self) {
+        self.all_zones = true;
+    }
+
+    pub(crate) fn render_zones(&mut self, ledger: &Ledger) {
+        let Some(config) = ledger.config().cloned() else { return };
+        let routed = std::mem::take(&mut self.routed);
+        let all = std::mem::take(&mut self.all_zones);
+        if routed.is_empty() && !all {
+            return;
+        }
+        let routes = Arc::clone(ledger.routes());
+        let mut zones = BTreeMap::new();
+        for (origin, settings) in &config.zones {
+            let serial = ledger.serials().get(origin).copied().unwrap_or(1);
+            let before = self.zones.get(origin).filter(|_| !all);
+            let zone = match before {
+                Some(zone) if zone.serial == serial => Arc::clone(zone),
+                Some(zone) => Arc::new(render_changed(zone, settings, serial, &routed, |group| {
+                    routes.get(group)
+                })),
+                None => Arc::new(render(settings, serial, |group| routes.get(group))),
+            };
+            zones.insert(origin.clone(), zone);
+        }
+        self.zones = Arc::new(zones);
     }
 }

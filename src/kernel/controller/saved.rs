@@ -37,8 +37,19 @@ impl Controller {
     ///
     /// # Errors
     ///
-    /// Says what is wrong, and where.
+    /// Says what is wrong, and where. The layout belongs to one build: a checkpoint of another may be unreadable.
     pub fn from_json(bytes: &[u8]) -> Result<Self, String> {
-        read_json(bytes)
+        read_json(bytes).map_err(|why| { format!("this build cannot read the checkpoint ({why}): replay it with the build that wrote it") })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_checkpoint_with_another_layout_is_refused_with_advice() {
+        let why = Controller::from_json(br#"{"me":1,"leading":{}}"#).unwrap_err();
+        assert!(why.contains("missing field") && why.contains("the build that wrote it"), "{why}");
     }
 }

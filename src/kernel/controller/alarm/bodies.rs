@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use serde::Serialize;
 
-use crate::kernel::controller::Controller;
+use crate::kernel::controller::Context;
 use crate::kernel::domain::{AlarmId, EventId, GroupName, MemberName, PlaneName, WallTime};
 use crate::kernel::ledger::{Alarm, AlarmKind, Cluster, Done, Notice, Phase};
 
@@ -89,28 +89,31 @@ pub(crate) fn bundle(config: &Cluster, notices: &[Arc<Notice>]) -> String {
     json(&Bundle { messages, alive: None })
 }
 
-impl Controller {
-    fn sign<'a>(&self, config: &'a Cluster) -> Alive<'a> {
-        let node = config.members.get(&self.me).map(|member| member.name.to_string());
-        Alive {
-            cluster: &config.name,
-            phase: "alive",
-            at: self.wall_now(),
-            node: node.unwrap_or_else(|| self.me.to_string()),
-            open_alarms: self.ledger.alarms_kept().open.len(),
-        }
+fn sign_of<'a>(cx: &Context, config: &'a Cluster) -> Alive<'a> {
+    let node = config.members.get(&cx.me).map(|member| member.name.to_string());
+    Alive {
+        cluster: &config.name,
+        phase: "alive",
+        at: cx.wall_now(),
+        node: node.unwrap_or_else(|| cx.me.to_string()),
+        open_alarms: cx.ledger.alarms_kept().open.len(),
     }
+}
 
-    pub(crate) fn alive(&self, config: &Cluster) -> String {
-        json(&self.sign(config))
-    }
+pub(crate) fn alive(cx: &Context, config: &Cluster) -> String {
+    json(&sign_of(cx, config))
+}
 
-    /// The same with these open alarms, for a receiver that forgets what it does not hear again; `sign`: whether it wants the sign of
-    /// life as well.
-    pub(crate) fn still_open(&self, config: &Cluster, alarms: &[Arc<Alarm>], sign: bool) -> String {
-        let at = self.wall_now();
-        let still = |alarm| Message::new(config, alarm, Phase::Raised, at);
-        let messages = alarms.iter().map(|alarm| still(alarm.as_ref())).collect();
-        json(&Bundle { messages, alive: sign.then(|| self.sign(config)) })
-    }
+/// The same with these open alarms, for a receiver that forgets what it does not hear again; `sign`: whether it wants the sign of
+/// life as well.
+pub(crate) fn still_open(
+    cx: &Context,
+    config: &Cluster,
+    alarms: &[Arc<Alarm>],
+    sign: bool,
+) -> String {
+    let at = cx.wall_now();
+    let still = |alarm| Message::new(config, alarm, Phase::Raised, at);
+    let messages = alarms.iter().map(|alarm| still(alarm.as_ref())).collect();
+    json(&Bundle { messages, alive: sign.then(|| sign_of(cx, config)) })
 }

@@ -1,8 +1,8 @@
 //! Alarms: what raises one, and how receivers are told.
 
 pub(super) mod bodies;
-pub(super) mod limits;
+pub(super) mod conditions;
+pub(super) mod raise;
 pub(super) mod receiver;
 pub(super) mod send;
-pub(super) mod state;
 pub(super) mod watch;

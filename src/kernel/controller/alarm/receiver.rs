@@ -7,12 +7,20 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
-use crate::kernel::controller::{EffectId, Level, ReceiptOutcome, limits};
+use super::bodies::{alive, bundle, message, still_open};
+use crate::kernel::controller::retry::backoff;
+use crate::kernel::controller::{
+    Context, Effect, EffectId, Level, Receipt, ReceiptOutcome, Sink, limits,
+};
 use crate::kernel::domain::{AlarmId, EventId, Moment, NotifyName};
-use crate::kernel::ledger::Alarm;
+use crate::kernel::ledger::{Alarm, AlarmKind, Cluster, Command, Format, Ledger, Notice, Notify};
+use crate::kernel::mutants::{self, Mutant};
 
 /// What is worth a line in the log, after the receiver's name.
 type News = Option<(Level, String)>;
+
+/// What is to be sent: the newest notice in it, if there is any; its body; and whether it tells of several.
+type Letter = (Option<EventId>, String, bool);
 
 /// A message that a receiver will never take.
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -24,45 +32,220 @@ struct PassedOver {
     takes: bool,
 }
 
-/// How it goes with one of them.
+/// The state of delivery to one receiver.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
-pub(crate) struct Telling {
+pub(crate) struct Receiver {
     /// What is on its way: a notice, or a sign of life.
-    pub(crate) under_way: Option<(EffectId, Option<EventId>, Moment)>,
+    under_way: Option<(EffectId, Option<EventId>, Moment)>,
     /// Whether that tells of several notices.
-    #[serde(default)]
-    pub(crate) several: bool,
+    several: bool,
     /// One of several was refused: until none waits each goes by itself.
-    #[serde(default)]
-    pub(crate) one_by_one: bool,
+    one_by_one: bool,
     /// Delivered, and not in the log yet.
-    pub(crate) delivered: Option<EventId>,
+    delivered: Option<EventId>,
     /// When it was proposed to be logged.
-    pub(crate) logged_at: Option<Moment>,
+    logged_at: Option<Moment>,
     /// Not before this.
-    pub(crate) not_before: Moment,
+    not_before: Moment,
     /// Messages that failed in a row, and the last one's words.
     failures: u32,
-    pub(crate) why: String,
+    why: String,
     /// Of them, those that the receiver answered.
-    #[serde(default)]
     answered: u32,
     /// When the next sign of life is due.
-    pub(crate) alive_due: Moment,
+    alive_due: Moment,
     /// Signs of life that failed in a row, and the last one's words.
-    #[serde(default)]
     unseen: u32,
-    #[serde(default)]
     unseen_why: String,
     /// The open alarm that was repeated last, while not all were.
-    #[serde(default)]
-    pub(crate) repeated: Option<AlarmId>,
+    repeated: Option<AlarmId>,
     /// The last message that was passed over.
-    #[serde(default)]
     passed_over: Option<PassedOver>,
 }
 
-impl Telling {
+impl Receiver {
+    pub(crate) fn awaits(&self, receipt: &Receipt) -> bool {
+        self.under_way.is_some_and(|(effect, ..)| effect == receipt.id)
+    }
+
+    pub(crate) const fn has_unlogged(&self) -> bool {
+        self.delivered.is_some()
+    }
+
+    /// Ends the sleep of an idle receiver. A pause after a failure goes on.
+    pub(crate) fn wake(&mut self, now: Moment) {
+        if self.not_before == Moment::NEVER {
+            self.not_before = now;
+        }
+    }
+
+    /// A delivery is logged, and logged again until it stands there.
+    pub(crate) fn log_delivered(&mut self, cx: &Context, out: &mut Sink, name: &NotifyName) {
+        let told = cx.ledger.alarms_kept().told.get(name).copied();
+        let Some(delivered) = self.delivered else { return };
+        if told.is_some_and(|told| told >= delivered) {
+            self.delivered = None;
+            self.logged_at = None;
+            return;
+        }
+        let waits = self.logged_at.is_some_and(|at| cx.now.since(at) < limits::RESEND);
+        if !waits {
+            self.logged_at = Some(cx.now);
+            let target = name.clone();
+            let newest = cx.ledger.alarms_kept().notices.back().map(|notice| notice.id);
+            let newest = newest.filter(|_| mutants::active(Mutant::M84NewestCountsAsTold));
+            let notice = newest.unwrap_or(delivered);
+            out.propose(Command::Notified { target, notice });
+        }
+    }
+
+    pub(crate) fn send_next(
+        &mut self,
+        cx: &Context,
+        out: &mut Sink,
+        config: &Arc<Cluster>,
+        name: &NotifyName,
+        settings: &Notify,
+    ) {
+        let now = cx.now;
+        if self.under_way.is_some_and(|(_, _, lost)| lost <= now) {
+            self.under_way = None;
+        }
+        if self.under_way.is_some() {
+            return;
+        }
+        let format = settings.wording(name).format;
+        let signs = settings.signs(&format);
+        match signs {
+            None => self.alive_due = Moment::NEVER,
+            // The settings are new.
+            Some(_) if self.alive_due == Moment::NEVER => self.alive_due = now,
+            Some(_) => {}
+        }
+        let (ready, sign_due) = (self.not_before <= now, self.alive_due <= now);
+        let waits = self.next_notice(&cx.ledger, name).is_some();
+        let letter = if waits && ready {
+            self.letter(&cx.ledger, config, name, &format)
+        } else if let Some(every) = signs.filter(|_| sign_due) {
+            self.sign_of_life(cx, config, settings, &format, every)
+        } else {
+            if !waits {
+                self.sleep(cx);
+            }
+            return;
+        };
+        let (id, body, several) = letter;
+        self.several = several;
+        let (target, settings) = (name.clone(), settings.clone());
+        let timeout = settings.timeout;
+        let effect = Effect::Notify { target, settings, id, body };
+        // A receipt that was lost is not waited for without end.
+        self.under_way = Some((out.perform(effect, timeout), id, now + timeout * 2));
+    }
+
+    /// The next notice. Where one message can tell of many, a crowd of them goes together.
+    fn letter(
+        &self,
+        ledger: &Ledger,
+        config: &Cluster,
+        name: &NotifyName,
+        format: &Format,
+    ) -> Letter {
+        let waiting = ledger.alarms_kept().notices.range(self.first_waiting(ledger, name)..);
+        let aside = self.steps_aside() && waiting.len() > 1;
+        let together = format.takes_many() && !self.one_by_one;
+        let most = if together { limits::NOTICES_TOGETHER } else { 1 };
+        let notices: Vec<Arc<Notice>> =
+            waiting.skip(usize::from(aside)).take(most).cloned().collect();
+        let id = notices.last().map(|notice| notice.id);
+        let body = match (format, &notices[..]) {
+            (Format::Biplane, [notice, ..]) => message(config, notice),
+            _ => bundle(config, &notices),
+        };
+        (id, body, notices.len() > 1)
+    }
+
+    /// The sign of life, or what stands for it.
+    fn sign_of_life(
+        &mut self,
+        cx: &Context,
+        config: &Cluster,
+        settings: &Notify,
+        format: &Format,
+        every: Duration,
+    ) -> Letter {
+        let open = Arc::clone(cx.ledger.alarms_kept());
+        self.alive_due = cx.now + every;
+        let body = match format {
+            Format::Alertmanager => {
+                let alarms = self.repeats(&open.open);
+                still_open(cx, config, &alarms, settings.alive.is_some())
+            }
+            Format::Template(_) => still_open(cx, config, &[], true),
+            _ => alive(cx, config),
+        };
+        (None, body, false)
+    }
+
+    /// Nothing to tell now: no timer of it is due before there is.
+    fn sleep(&mut self, cx: &Context) {
+        self.one_by_one = false;
+        self.not_before =
+            if self.delivered.is_some() { cx.now + limits::RESEND } else { Moment::NEVER };
+    }
+
+    fn first_waiting(&self, ledger: &Ledger, name: &NotifyName) -> usize {
+        let kept = ledger.alarms_kept();
+        let told = kept.told.get(name).copied().unwrap_or_default();
+        let told = self.delivered.map_or(told, |delivered| delivered.max(told));
+        kept.notices.partition_point(|notice| notice.id <= told)
+    }
+
+    fn next_notice<'a>(&self, ledger: &'a Ledger, name: &NotifyName) -> Option<&'a Arc<Notice>> {
+        ledger.alarms_kept().notices.get(self.first_waiting(ledger, name))
+    }
+
+    /// Takes the receipt that this receiver awaits.
+    pub(crate) fn on_receipt(
+        &mut self,
+        cx: &Context,
+        name: &NotifyName,
+        receipt: &Receipt,
+    ) -> News {
+        let oldest = self.next_notice(&cx.ledger, name).cloned();
+        let now = cx.now;
+        let notice = self.under_way.take().and_then(|(_, notice, _)| notice);
+        let Some(notice) = notice else {
+            return self.sign_answered(&receipt.outcome, now);
+        };
+        // It was told of a later one, because it could never take the oldest.
+        let aside = oldest.filter(|oldest| oldest.id < notice && self.steps_aside());
+        match &receipt.outcome {
+            Ok(ReceiptOutcome::Refused(_)) if self.several => {
+                self.one_by_one = true;
+                self.not_before = now;
+                None
+            }
+            Ok(ReceiptOutcome::Refused(why)) => {
+                let both = aside.map(|oldest| oldest.id).into_iter().chain([notice]);
+                let words = both.filter_map(|id| notice_in_words(&cx.ledger, name, id));
+                let of = words.reduce(|one, other| format!("{one}, and {other}"));
+                self.refused(notice, of, why, now)
+            }
+            Ok(ReceiptOutcome::Busy { why, after_ms }) => {
+                self.busy(why, after_ms.map(Duration::from_millis), now)
+            }
+            Ok(_) => {
+                let of = aside.as_ref().and_then(|it| notice_in_words(&cx.ledger, name, it.id));
+                let why = self.why.clone();
+                let given_up = aside.and_then(|_| self.passed_over(of, &why, now));
+                let recovered = self.taken(notice, now);
+                given_up.or(recovered)
+            }
+            Err(why) => self.failed(why, now),
+        }
+    }
+
     pub(crate) fn due(&self) -> Moment {
         match self.under_way {
             Some((_, _, lost)) => lost,
@@ -89,12 +272,12 @@ impl Telling {
     }
 
     /// Whether the oldest message is left out this time: a receiver that answers it with an error each time may take the next one.
-    pub(crate) const fn steps_aside(&self) -> bool {
+    const fn steps_aside(&self) -> bool {
         self.answered >= limits::NOTIFY_ASIDE && self.answered.is_multiple_of(2)
     }
 
     /// The open alarms that are said again this time: after those of the last time, and from the first one on when all were.
-    pub(crate) fn repeats(&mut self, open: &BTreeMap<AlarmId, Arc<Alarm>>) -> Vec<Arc<Alarm>> {
+    fn repeats(&mut self, open: &BTreeMap<AlarmId, Arc<Alarm>>) -> Vec<Arc<Alarm>> {
         let after = self.repeated.map_or(Bound::Unbounded, Bound::Excluded);
         let rest = open.range((after, Bound::Unbounded)).map(|(_, alarm)| Arc::clone(alarm));
         let alarms: Vec<Arc<Alarm>> = rest.take(limits::REPEATED).collect();
@@ -104,7 +287,7 @@ impl Telling {
     }
 
     /// It took a message.
-    pub(crate) fn taken(&mut self, notice: EventId, now: Moment) -> News {
+    fn taken(&mut self, notice: EventId, now: Moment) -> News {
         let recovered = self.failures >= limits::NOTIFY_FAILS;
         (self.failures, self.answered) = (0, 0);
         self.done_with(notice, now);
@@ -121,20 +304,14 @@ impl Telling {
     }
 
     /// It will never take a message.
-    pub(crate) fn refused(
-        &mut self,
-        notice: EventId,
-        of: Option<String>,
-        why: &str,
-        now: Moment,
-    ) -> News {
+    fn refused(&mut self, notice: EventId, of: Option<String>, why: &str, now: Moment) -> News {
         (self.failures, self.answered) = (0, 0);
         self.done_with(notice, now);
         self.passed_over(of, why, now)
     }
 
     /// Notes that a message was given up; of one about this receiver's own trouble it is only told.
-    pub(crate) fn passed_over(&mut self, of: Option<String>, why: &str, now: Moment) -> News {
+    fn passed_over(&mut self, of: Option<String>, why: &str, now: Moment) -> News {
         let what = match of {
             Some(of) => {
                 let what = format!("{of}: {why}");
@@ -147,7 +324,7 @@ impl Telling {
     }
 
     /// It answered that it cannot take a message now.
-    pub(crate) fn busy(&mut self, why: &str, after: Option<Duration>, now: Moment) -> News {
+    fn busy(&mut self, why: &str, after: Option<Duration>, now: Moment) -> News {
         let news = self.failed(why, now);
         self.answered = self.answered.saturating_add(1);
         if let Some(after) = after {
@@ -159,20 +336,17 @@ impl Telling {
     }
 
     /// There is no receipt of a message.
-    pub(crate) fn failed(&mut self, why: &str, now: Moment) -> News {
+    fn failed(&mut self, why: &str, now: Moment) -> News {
         self.failures = self.failures.saturating_add(1);
         why.clone_into(&mut self.why);
-        self.not_before = now + pause(self.failures);
+        let (first, max) = (limits::NOTIFY_PAUSE, limits::NOTIFY_PAUSE_MAX);
+        self.not_before = now + backoff(self.failures, first, limits::NOTIFY_DOUBLINGS, max);
         (self.failures == limits::NOTIFY_FAILS)
             .then(|| (Level::Warn, format!("cannot receive alarms: {why}")))
     }
 
     /// What came of a sign of life. It says nothing of messages, and messages say nothing of it.
-    pub(crate) fn sign_answered(
-        &mut self,
-        outcome: &Result<ReceiptOutcome, String>,
-        now: Moment,
-    ) -> News {
+    fn sign_answered(&mut self, outcome: &Result<ReceiptOutcome, String>, now: Moment) -> News {
         let why = match outcome {
             Ok(ReceiptOutcome::Refused(why)) | Err(why) => why,
             Ok(ReceiptOutcome::Busy { why, after_ms }) => {
@@ -194,10 +368,15 @@ impl Telling {
     }
 }
 
-/// Between two attempts.
-fn pause(failures: u32) -> Duration {
-    let doublings = failures.saturating_sub(1).min(limits::NOTIFY_DOUBLINGS);
-    (limits::NOTIFY_PAUSE * 2_u32.pow(doublings)).min(limits::NOTIFY_PAUSE_MAX)
+/// What a notice is about; nothing of one that says that this very receiver cannot be told: it would be news for ever.
+fn notice_in_words(ledger: &Ledger, name: &NotifyName, id: EventId) -> Option<String> {
+    let notices = &ledger.alarms_kept().notices;
+    let at = notices.binary_search_by_key(&id, |notice| notice.id).ok()?;
+    let Notice { phase, alarm, .. } = notices[at].as_ref();
+    let (kind, subject) = (alarm.condition.kind, &alarm.condition.subject);
+    let own = kind == AlarmKind::Notify && subject == name.as_str();
+    let words = || format!("{} {}: {} of {subject}", alarm.id, phase.as_str(), kind.as_str());
+    (!own).then(words)
 }
 
 #[cfg(test)]
@@ -217,8 +396,8 @@ mod tests {
         };
         let count = u32::try_from(limits::REPEATED).expect("not that many") + 1;
         let open: BTreeMap<AlarmId, Arc<Alarm>> = (0..count).map(alarm).collect();
-        let mut telling = Telling::default();
-        let sizes = [(); 3].map(|()| telling.repeats(&open).len());
+        let mut receiver = Receiver::default();
+        let sizes = [(); 3].map(|()| receiver.repeats(&open).len());
         assert_eq!(sizes, [limits::REPEATED, 1, limits::REPEATED]);
     }
 }

@@ -2,51 +2,102 @@
 
 use std::collections::{BTreeMap, VecDeque};
 
-use super::state::Watched;
-use crate::kernel::controller::{Controller, Effect, EffectOrder, Output, Receipt, limits};
-use crate::kernel::domain::{DrillId, GroupName, ProbeTarget};
+use serde::{Deserialize, Serialize};
+
+use crate::kernel::controller::retry::Retry;
+use crate::kernel::controller::shift::compare::Shifting;
+use crate::kernel::controller::switchover::losses::Losses;
+use crate::kernel::controller::{Context, Effect, Receipt, Sink, limits};
+use crate::kernel::domain::{DrillId, GroupName, Moment};
 use crate::kernel::drill::{AbortRule, State};
 use crate::kernel::ledger::Command;
 
-impl Controller {
-    /// Looks at each drill that is away and has conditions.
-    pub(crate) fn watch_drills(&mut self) {
-        let drills = self.ledger.drills();
-        if drills.live.is_empty() {
-            return self.watching.clear();
+/// What a leader remembers of one drill that is away.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+struct Watched {
+    /// What gateways had lost of its group when it was first seen there.
+    lost: u64,
+    /// How many connections had failed there, and how many there had been, at moments of the last ten seconds.
+    failed: VecDeque<(Moment, u64, u64)>,
+    /// The runs of its check.
+    retry: Retry,
+    /// What speaks against it; proposed once.
+    against: Option<String>,
+    told: bool,
+}
+
+impl Watched {
+    /// How many connections failed, and how many there were, since ten seconds before now.
+    fn lately(&mut self, now: Moment, failed: u64, all: u64) -> (u64, u64) {
+        let last = self.failed.back().map(|(at, ..)| *at);
+        if last.is_none_or(|last| now.since(last) >= limits::LOSSES_STEP) {
+            self.failed.push_back((now, failed, all));
         }
-        let rule = |group: &GroupName| self.ledger.config()?.groups.get(group)?.abort.clone();
+        // One that is older than all that is asked about says how many there were before.
+        let old = |(at, ..): &(Moment, u64, u64)| now.since(*at) >= limits::LOSSES_BEFORE;
+        while self.failed.get(1).is_some_and(old) {
+            self.failed.pop_front();
+        }
+        // What was there before this leader looked for the first time may be old.
+        let (_, then, there) = self.failed.front().copied().unwrap_or_default();
+        (failed.saturating_sub(then), all.saturating_sub(there))
+    }
+}
+
+/// The drills that are away and have abort conditions.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+pub(crate) struct Watching(BTreeMap<DrillId, Watched>);
+
+impl Watching {
+    /// How many drills are watched.
+    pub(crate) fn size(&self) -> usize {
+        self.0.len()
+    }
+
+    /// Looks at each drill that is away and has conditions.
+    pub(crate) fn watch(
+        &mut self,
+        cx: &Context,
+        out: &mut Sink,
+        losses: &Losses,
+        shifting: &Shifting,
+    ) {
+        let drills = cx.ledger.drills();
+        if drills.live.is_empty() {
+            return self.0.clear();
+        }
+        let rule = |group: &GroupName| cx.ledger.config()?.groups.get(group)?.abort.clone();
         let live = drills.live.values().filter_map(|id| drills.kept.get(id));
         let away = live.filter(|drill| drill.state == State::Away);
         let away: BTreeMap<DrillId, (GroupName, AbortRule)> = away
             .filter_map(|drill| Some((drill.id, (drill.group.clone(), rule(&drill.group)?))))
             .collect();
-        self.watching.0.retain(|id, _| away.contains_key(id));
+        self.0.retain(|id, _| away.contains_key(id));
         for (id, (group, rule)) in away {
-            self.watch_drill(id, &group, &rule);
+            self.watch_drill(cx, out, losses, shifting, id, &group, &rule);
         }
     }
 
-    fn watch_drill(&mut self, id: DrillId, group: &GroupName, rule: &AbortRule) {
-        let (now, lost) = (self.now, self.losses.so_far(group));
-        let recent = self.losses.before(now, group);
-        let watched = self.watching.0.entry(id).or_insert(Watched {
-            lost,
-            failed: VecDeque::new(),
-            under_way: None,
-            again: now,
-            failures: 0,
-            against: None,
-            told: false,
-        });
+    fn watch_drill(
+        &mut self,
+        cx: &Context,
+        out: &mut Sink,
+        losses: &Losses,
+        shifting: &Shifting,
+        id: DrillId,
+        group: &GroupName,
+        rule: &AbortRule,
+    ) {
+        let (now, lost) = (cx.now, losses.so_far(group));
+        let recent = losses.before(now, group);
+        let watched = self.0.entry(id).or_insert_with(|| Watched { lost, ..Watched::default() });
         // What was lost on the way there is the switchover's.
         let new = lost.saturating_sub(recent.max(watched.lost));
         if rule.losses.is_some_and(|most| new > most) {
             let span = limits::LOSSES_BEFORE.as_secs();
             watched.against = Some(format!("gateways lost {new} connections within {span} s"));
         }
-        let there =
-            self.ledger.routes().get(group).map(|route| self.shifting.tally_of(group, route));
+        let there = cx.ledger.routes().get(group).map(|route| shifting.tally_of(group, route));
         if let (Some(most), Some(there)) = (rule.failed, there) {
             let (failed, all) = watched.lately(now, there.failed, there.all());
             if all >= limits::ABORT_COUNTED
@@ -57,48 +108,31 @@ impl Controller {
                 watched.against = Some(why);
             }
         }
-        if watched.under_way.is_some_and(|(_, lost)| lost <= now) {
-            watched.under_way = None;
-        }
+        watched.retry.expire(now);
         if let Some(why) = watched.against.clone().filter(|_| !watched.told) {
             watched.told = true;
-            self.leading.push_own(Command::CutShort { drill: id, why });
+            out.propose(Command::CutShort { drill: id, why });
         } else if let Some(check) = &rule.check
-            && watched.under_way.is_none()
-            && watched.again <= now
+            && watched.retry.due() <= now
         {
-            self.run_abort_check(id, check.clone());
+            // The check keeps its own time, and says then how far it came.
+            let timeout = check.timeout + limits::ABORT_PAUSE;
+            watched.retry.wait_until(now + limits::ABORT_PAUSE);
+            watched.retry.order(cx, out, Effect::Check(check.clone()), timeout);
         }
-    }
-
-    fn run_abort_check(&mut self, id: DrillId, check: ProbeTarget) {
-        let effect = self.verifying.next_effect();
-        // The check keeps its own time, and says then how far it came.
-        let timeout = check.timeout + limits::ABORT_PAUSE;
-        if let Some(watched) = self.watching.0.get_mut(&id) {
-            watched.again = self.now + limits::ABORT_PAUSE;
-            watched.under_way = Some((effect, self.now + timeout + limits::RECEIPT_LOST));
-        }
-        let order = EffectOrder { id: effect, effect: Effect::Check(check), timeout };
-        self.outputs.push_back(Output::Perform(order));
     }
 
     /// Takes the receipt of such a check; false when it is not one.
-    pub(crate) fn on_abort_check(&mut self, receipt: &Receipt) -> bool {
-        let is_it =
-            |watched: &Watched| watched.under_way.is_some_and(|(effect, _)| effect == receipt.id);
-        let Some(watched) = self.watching.0.values_mut().find(|watched| is_it(watched)) else {
+    pub(crate) fn on_receipt(&mut self, receipt: &Receipt) -> bool {
+        let Some(watched) = self.0.values_mut().find(|watched| watched.retry.awaits(receipt))
+        else {
             return false;
         };
-        watched.under_way = None;
-        match &receipt.outcome {
-            Ok(_) => watched.failures = 0,
-            Err(why) => {
-                watched.failures += 1;
-                if watched.failures >= limits::ABORT_FAILURES {
-                    watched.against = Some(format!("the check of `abort` fails: {why}"));
-                }
-            }
+        watched.retry.finish(receipt.outcome.is_ok());
+        if let Err(why) = &receipt.outcome
+            && watched.retry.failures() >= limits::ABORT_FAILURES
+        {
+            watched.against = Some(format!("the check of `abort` fails: {why}"));
         }
         true
     }
@@ -109,20 +143,11 @@ mod tests {
     use std::time::Duration;
 
     use super::*;
-    use crate::kernel::domain::Moment;
-
+    use crate::kernel::controller::tests::fixture::*;
     #[test]
     fn what_failed_before_a_leader_looked_or_long_ago_does_not_count() {
         let at = |seconds| Moment::ZERO + Duration::from_secs(100 + seconds);
-        let mut watched = Watched {
-            lost: 0,
-            failed: VecDeque::new(),
-            under_way: None,
-            again: at(0),
-            failures: 0,
-            against: None,
-            told: false,
-        };
+        let mut watched = Watched::default();
         assert_eq!(watched.lately(at(0), 400, 2_000), (0, 0), "nobody knows when that was");
         assert_eq!(watched.lately(at(5), 410, 2_100), (10, 100));
         for second in 6..=16 {
@@ -130,5 +155,24 @@ mod tests {
         }
         assert_eq!(watched.lately(at(16), 410, 2_116), (0, 10));
         assert!(watched.failed.len() <= 12, "{}", watched.failed.len());
+    }
+
+    #[test]
+    fn a_check_that_keeps_failing_ends_the_drill() {
+        let (mut f, mut watching) = (Fixture::new(shared()), Watching::default());
+        let (losses, shifting) = (Losses::default(), Shifting::default());
+        let targets = &f.cx.file.services[&web()].checks.values().next().unwrap().targets;
+        let check = Some(targets[&plane("west")].as_ref().clone());
+        let rule = AbortRule { within: None, losses: None, failed: None, check };
+        let id = DrillId { index: 9, nth: 0 };
+        for _ in 0..limits::ABORT_FAILURES {
+            watching.watch_drill(&f.cx, &mut f.out, &losses, &shifting, id, &shop(), &rule);
+            let [effect] = f.effects();
+            assert!(watching.on_receipt(&failed(effect)));
+            f.pass(limits::ABORT_PAUSE);
+        }
+        assert_eq!(f.out.commands(), []);
+        watching.watch_drill(&f.cx, &mut f.out, &losses, &shifting, id, &shop(), &rule);
+        assert!(matches!(f.out.commands(), [Command::CutShort { .. }]));
     }
 }

@@ -4,4 +4,3 @@ pub(super) mod abort;
 pub(super) mod next;
 pub(super) mod report;
 pub(super) mod schedule;
-pub(super) mod state;

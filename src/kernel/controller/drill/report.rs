@@ -6,13 +6,12 @@ use std::sync::Arc;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use crate::kernel::controller::view::published::View;
-use crate::kernel::controller::{Controller, Level, SwitchoverRecord};
+use crate::kernel::controller::{Context, SwitchoverRecord, View};
 use crate::kernel::domain::{
     DrillId, GroupName, PlaneName, RuleName, SwitchoverId, Verdict, span_words,
 };
 use crate::kernel::drill::{Drill, DrillKind, State};
-use crate::kernel::ledger::{Group, Mode};
+use crate::kernel::ledger::{Group, Ledger, Mode};
 use crate::kernel::switchover::Switchover;
 
 /// What a drill would do now.
@@ -55,118 +54,80 @@ pub struct DrillReport {
     pub instead: Option<SwitchoverRecord>,
 }
 
-impl Controller {
-    /// A drill took a step.
-    pub(crate) fn on_drill(&mut self, id: DrillId) {
-        let Some(drill) = self.ledger.drills().kept.get(&id).cloned() else { return };
-        let Drill { kind, group, state, verdict, why, .. } = drill.as_ref();
-        let word = verdict.map_or_else(|| state.to_string(), |verdict| verdict.to_string());
-        let mut text = format!("{id} ({kind}): {word}");
-        if !why.is_empty() {
-            text.push_str(": ");
-            text.push_str(why);
-        }
-        self.emit_event(Level::Info, "drill", Some(group.clone()), text);
-        if self.leads() && self.ledger.rehearsed(group).is_some() {
-            self.ask_soon(group);
-        }
-    }
-
-    /// A drill wants this leader to hand over. It is tried again for as long as nobody takes over.
-    pub(crate) fn hand_over_for_drills(&mut self) {
-        let drills = self.ledger.drills();
-        let mut live = drills.live.values().filter_map(|id| drills.kept.get(id));
-        let term = self.ledger.term();
-        let wanted = live.any(|drill| drill.state == State::Leaving && drill.term == Some(term));
-        if wanted && self.consensus.transfer_leadership() {
-            self.emit_event(
-                Level::Info,
-                "drill",
-                None,
-                "handing leadership over for a drill".to_owned(),
-            );
-        }
-    }
+/// Groups whose licence has run out, in words.
+pub(crate) fn overdue_drills(cx: &Context) -> Vec<(GroupName, String)> {
+    let Some(config) = cx.ledger.config() else { return Vec::new() };
+    let wall = cx.wall_now();
+    let regular = failed_by_schedule(&cx.ledger);
+    let words = |(name, group): (&GroupName, &Group)| {
+        let license = group.policy.license.filter(|_| group.policy.mode == Mode::Auto);
+        let text = if let Some(license) = license.filter(|_| !cx.ledger.licensed_at(name, wall)) {
+            let within = span_words(license);
+            format!(
+                "no drill of {name} has succeeded within {within}, so a failover needs a person's approval; run \
+                 `biplane drill start {name}`"
+            )
+        } else if let Some(goal) =
+            config.goals.drill.filter(|_| !cx.ledger.drilled_lately(name, wall))
+        {
+            let within = span_words(goal);
+            format!(
+                "no drill of {name} has succeeded within {within}; run `biplane drill start {name}`"
+            )
+        } else {
+            let Drill { id, verdict, why, .. } = regular.get(name)?.as_ref();
+            let verdict = verdict.map_or("not over", Verdict::as_str);
+            format!(
+                "scheduled drill {id} {verdict}: {why}; `biplane drill plan {name}` shows what prevents another one"
+            )
+        };
+        Some((name.clone(), text))
+    };
+    config.groups.iter().filter_map(words).collect()
 }
 
-impl Controller {
-    /// Groups whose licence has run out, in words.
-    pub(crate) fn overdue_drills(&self) -> Vec<(GroupName, String)> {
-        let Some(config) = self.ledger.config() else { return Vec::new() };
-        let wall = self.wall_now();
-        let regular = self.failed_by_schedule();
-        let words = |(name, group): (&GroupName, &Group)| {
-            let license = group.policy.license.filter(|_| group.policy.mode == Mode::Auto);
-            let text = if let Some(license) =
-                license.filter(|_| !self.ledger.licensed_at(name, wall))
-            {
-                let within = span_words(license);
-                format!(
-                    "no drill of {name} has succeeded within {within}, so a failover needs a person's approval; run \
-                     `biplane drill start {name}`"
-                )
-            } else if let Some(goal) =
-                config.goals.drill.filter(|_| !self.ledger.drilled_lately(name, wall))
-            {
-                let within = span_words(goal);
-                format!(
-                    "no drill of {name} has succeeded within {within}; run `biplane drill start {name}`"
-                )
-            } else {
-                let Drill { id, verdict, why, .. } = regular.get(name)?.as_ref();
-                let verdict = verdict.map_or("not over", Verdict::as_str);
-                format!(
-                    "scheduled drill {id} {verdict}: {why}; `biplane drill plan {name}` shows what prevents another one"
-                )
-            };
-            Some((name.clone(), text))
-        };
-        config.groups.iter().filter_map(words).collect()
-    }
-
-    /// The last drill by the calendar of each group, where it did not succeed and none has since.
-    fn failed_by_schedule(&self) -> BTreeMap<&GroupName, &Arc<Drill>> {
-        let mut last = BTreeMap::new();
-        for drill in self.ledger.drills().kept.values() {
-            match drill.verdict {
-                Some(Verdict::Failed | Verdict::Refused) if drill.scheduled.is_some() => {
-                    last.insert(&drill.group, drill);
-                }
-                Some(Verdict::Succeeded) if drill.kind != DrillKind::DryRun => {
-                    last.remove(&drill.group);
-                }
-                _ => {}
+/// The last drill by the calendar of each group, where it did not succeed and none has since.
+fn failed_by_schedule(ledger: &Ledger) -> BTreeMap<&GroupName, &Arc<Drill>> {
+    let mut last = BTreeMap::new();
+    for drill in ledger.drills().kept.values() {
+        match drill.verdict {
+            Some(Verdict::Failed | Verdict::Refused) if drill.scheduled.is_some() => {
+                last.insert(&drill.group, drill);
             }
+            Some(Verdict::Succeeded) if drill.kind != DrillKind::DryRun => {
+                last.remove(&drill.group);
+            }
+            _ => {}
         }
-        last
     }
+    last
+}
 
-    /// Groups that a drill took away and did not bring home, in words, until they are moved again.
-    pub(crate) fn left_away(&self) -> Vec<(GroupName, String)> {
-        let mut newest = BTreeMap::new();
-        for drill in self.ledger.drills().kept.values().filter(|drill| drill.away.is_some()) {
-            newest.insert(&drill.group, drill);
-        }
-        let is_away = |drill: &&Arc<Drill>| {
-            let route = self.ledger.routes().get(&drill.group);
-            let there = route.is_some_and(|route| route.plane == drill.to);
-            // The last one that moved it, whoever wanted another one since.
-            let made = |s: &&Arc<Switchover>| {
-                let until = route.map(|route| route.epoch);
-                s.group == drill.group && s.epoch.is_some() && s.epoch <= until
-            };
-            let by = self.ledger.switchovers().values().rev().find(made);
-            drill.state == State::Ended && there && by.is_none_or(|by| by.drill == Some(drill.id))
-        };
-        let words = |drill: &Arc<Drill>| {
-            let Drill { id, group, home, to, .. } = drill.as_ref();
-            let text = format!(
-                "{id} has left {group} on {to}: `biplane switch {group} --to {home}` switches it back"
-            );
-            (group.clone(), text)
-        };
-        newest.into_values().filter(is_away).map(words).collect()
+/// Groups that a drill took away and did not bring home, in words, until they are moved again.
+pub(crate) fn left_away(ledger: &Ledger) -> Vec<(GroupName, String)> {
+    let mut newest = BTreeMap::new();
+    for drill in ledger.drills().kept.values().filter(|drill| drill.away.is_some()) {
+        newest.insert(&drill.group, drill);
     }
+    let is_away = |drill: &&Arc<Drill>| {
+        let route = ledger.routes().get(&drill.group);
+        let there = route.is_some_and(|route| route.plane == drill.to);
+        // The last one that moved it, whoever wanted another one since.
+        let made = |s: &&Arc<Switchover>| {
+            let until = route.map(|route| route.epoch);
+            s.group == drill.group && s.epoch.is_some() && s.epoch <= until
+        };
+        let by = ledger.switchovers().values().rev().find(made);
+        drill.state == State::Ended && there && by.is_none_or(|by| by.drill == Some(drill.id))
+    };
+    let words = |drill: &Arc<Drill>| {
+        let Drill { id, group, home, to, .. } = drill.as_ref();
+        let text = format!(
+            "{id} has left {group} on {to}: `biplane switch {group} --to {home}` switches it back"
+        );
+        (group.clone(), text)
+    };
+    newest.into_values().filter(is_away).map(words).collect()
 }
 
 impl View {

@@ -1,5 +1,5 @@
 //! Gateways that fell silent, or follow a newer route than the cluster knows.
 
 pub(super) mod newer;
+pub(super) mod registry;
 pub(super) mod silent;
-pub(super) mod state;

@@ -3,18 +3,69 @@
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
-use std::time::Duration;
 
-use super::state::{Fences, Key, Request, Stage};
-use crate::kernel::controller::output::FenceOrder;
+use serde::{Deserialize, Serialize};
+
+use super::waits::LeaseWaits;
+use crate::kernel::controller::question::standby::is_up_by_reports;
+use crate::kernel::controller::retry::backoff;
 use crate::kernel::controller::{
-    Controller, Effect, EffectOrder, Output, Receipt, ReceiptOutcome, limits,
+    Context, Effect, EffectId, FenceOrder, Receipt, ReceiptOutcome, Sink, limits,
 };
-use crate::kernel::domain::{HostName, Moment, PlaneName};
+use crate::kernel::domain::{DeviceName, GroupName, HostName, Moment, PlaneName, pairs};
 use crate::kernel::lease::{Standing, Tenure};
 use crate::kernel::ledger::{Command, Device, Ledger};
 use crate::kernel::mutants::{self, Mutant};
 use crate::kernel::switchover::{Kind, State, Switchover};
+
+/// The entries that fenced, by group.
+type Fences = BTreeMap<GroupName, u64>;
+
+/// Which device is to cut off which host.
+type Key = (DeviceName, HostName);
+
+/// How far a request is.
+#[derive(Clone, Copy, Debug, Default, Serialize, Deserialize)]
+enum Stage {
+    /// Nothing is under way.
+    #[default]
+    Idle,
+    /// A command about it was proposed then, and is not applied.
+    Proposed(Moment),
+    /// The device was asked.
+    UnderWay {
+        effect: EffectId,
+        /// The entry that says so.
+        asked: u64,
+        /// What it says later counts for nothing.
+        until: Moment,
+    },
+}
+
+/// One host that a device is to cut off.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+struct Request {
+    fences: Fences,
+    stage: Stage,
+    not_before: Moment,
+    failures: u32,
+    why: String,
+}
+
+/// The leader's requests to fencing devices.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub(crate) struct Devices {
+    #[serde(with = "pairs")]
+    by_host: BTreeMap<Key, Request>,
+    /// When the leader looks again.
+    due: Moment,
+}
+
+impl Default for Devices {
+    fn default() -> Self {
+        Self { by_host: BTreeMap::new(), due: Moment::NEVER }
+    }
+}
 
 /// A plane that is not fenced, of which an agent says that it runs on this host: whoever cuts that off may cut off the target.
 fn needed_on(ledger: &Ledger, host: &HostName, fences: &Fences) -> Option<PlaneName> {
@@ -28,116 +79,80 @@ fn needed_on(ledger: &Ledger, host: &HostName, fences: &Fences) -> Option<PlaneN
     needed.map(|(seat, _)| seat.plane.clone())
 }
 
-impl Controller {
+impl Devices {
+    pub(crate) const fn next_due(&self) -> Moment {
+        self.due
+    }
+
+    /// How many hosts are to be cut off.
+    pub(crate) fn size(&self) -> usize {
+        self.by_host.len()
+    }
+
+    /// How many requests stand in the log, or are about to.
+    pub(crate) fn under_way(&self) -> usize {
+        let busy = |request: &&Request| !matches!(request.stage, Stage::Idle);
+        self.by_host.values().filter(busy).count()
+    }
+
+    /// Hosts that a device did not cut off when it was asked: which, for which groups, and why.
+    pub(crate) fn failing(
+        &self,
+    ) -> impl Iterator<Item = (&DeviceName, &HostName, Vec<&GroupName>, &str)> {
+        let failing = self.by_host.iter().filter(|(_, request)| request.failures > 0);
+        failing.map(|((device, host), request)| {
+            (device, host, request.fences.keys().collect(), request.why.as_str())
+        })
+    }
+
     /// Something changed that devices may be asked for.
-    pub(crate) const fn look_at_devices(&mut self) {
-        if self.leads() {
-            self.devices.due = self.now;
-        }
+    pub(crate) const fn wake(&mut self, cx: &Context) {
+        self.due = cx.now;
     }
 
     /// The leader's look, when it is due: writes into the log whom it is about to ask.
-    pub(crate) fn ask_devices(&mut self) {
-        if self.now < self.devices.due {
+    pub(crate) fn ask(&mut self, cx: &Context, out: &mut Sink, waits: &LeaseWaits) {
+        if cx.now < self.due {
             return;
         }
-        let (wanted, mut due) = self.devices_wanted();
-        self.end_late_requests();
+        let (wanted, mut due) = devices_wanted(cx, waits);
+        self.end_late_requests(cx, out);
         let busy = |request: &Request| matches!(request.stage, Stage::UnderWay { .. });
-        self.devices.by_host.retain(|key, request| wanted.contains_key(key) || busy(request));
-        let mut free = limits::DEVICES_AT_ONCE.saturating_sub(self.devices.under_way());
+        self.by_host.retain(|key, request| wanted.contains_key(key) || busy(request));
+        let mut free = limits::DEVICES_AT_ONCE.saturating_sub(self.under_way());
         for (key, fences) in wanted {
-            let request = self.devices.by_host.entry(key.clone()).or_default();
+            let request = self.by_host.entry(key.clone()).or_default();
             if !matches!(request.stage, Stage::Idle) {
                 continue;
             }
             request.fences.clone_from(&fences);
-            if let Some(plane) = needed_on(&self.ledger, &key.1, &fences) {
+            if let Some(plane) = needed_on(&cx.ledger, &key.1, &fences) {
                 request.failures = request.failures.max(1);
                 request.why = format!(
                     "an agent of plane {plane} runs there too, as `host` in its agent.toml says: one of the two is wrong"
                 );
-                due = due.min(self.now + limits::DEVICE_PAUSE);
-            } else if request.not_before > self.now {
+                due = due.min(cx.now + limits::DEVICE_PAUSE);
+            } else if request.not_before > cx.now {
                 due = due.min(request.not_before);
             } else if free > 0 {
                 free -= 1;
-                request.stage = Stage::Proposed(self.now);
+                request.stage = Stage::Proposed(cx.now);
                 let (device, host) = key;
-                self.leading.push_own(Command::AskDevice { device, host, fences });
+                out.propose(Command::AskDevice { device, host, fences });
             }
         }
-        let ends = self.devices.by_host.values().map(|request| match request.stage {
+        let ends = self.by_host.values().map(|request| match request.stage {
             Stage::Idle => Moment::NEVER,
             Stage::Proposed(at) => at + limits::RECEIPT_LOST,
             Stage::UnderWay { until, .. } => until + limits::DEVICE_LOST,
         });
-        self.devices.due = ends.min().unwrap_or(Moment::NEVER).min(due);
-    }
-
-    /// Whom to ask now, for which fences, and when the next of those comes that are not due yet.
-    fn devices_wanted(&self) -> (BTreeMap<Key, Fences>, Moment) {
-        let (mut wanted, mut due) = (BTreeMap::<Key, Fences>::new(), Moment::NEVER);
-        let Some(config) = self.ledger.config().filter(|config| !config.devices.is_empty()) else {
-            return (wanted, due);
-        };
-        for (group, tenure) in self.ledger.tenures() {
-            let Some(fence) = tenure.fence_standing() else { continue };
-            // A switchover of one that is shared now waits for nobody.
-            if self.ledger.tenure(group).is_none() {
-                continue;
-            }
-            let state = self.ledger.groups().get(group).and_then(|state| state.switchover);
-            let switchover = state.and_then(|id| self.ledger.switchovers().get(&id));
-            // On the way back a host may be needed: it is cut off only where no time would ever end the wait for it.
-            let asks = |s: &&Arc<Switchover>| match s.state {
-                State::Fencing => true,
-                State::Undoing => tenure.keeps(),
-                _ => false,
-            };
-            let Some(switchover) = switchover.filter(asks) else { continue };
-            for host in tenure.hosts_waited_for() {
-                let Some((name, device)) = config.device_for(group, host) else { continue };
-                match self.device_due(switchover, tenure, device) {
-                    at if at <= self.now => {
-                        let key = (name.clone(), host.clone());
-                        wanted.entry(key).or_default().insert(group.clone(), fence.index);
-                    }
-                    at => due = due.min(at),
-                }
-            }
-        }
-        (wanted, due)
-    }
-
-    /// When a device is asked to cut off the hosts of this switchover's source. A holder has its time to stop and say so; what a
-    /// person has planned waits for as long as leases do, so that nobody's host is cut off for a move that had time. Nor is any
-    /// when every lease has ended, if that is enough, or while the target is not up: the source may be needed.
-    fn device_due(&self, switchover: &Switchover, tenure: &Tenure, device: &Device) -> Moment {
-        let Some(fence) = tenure.fence_standing() else { return Moment::NEVER };
-        let Switchover { group, kind, to, .. } = switchover;
-        let grace = tenure.terms().stop + device.after;
-        let patient = switchover.graceful() || switchover.state == State::Undoing;
-        let grace = if patient { grace.max(tenure.wait()) } else { grace };
-        let (due, ended) = (
-            self.lease_due(group, fence.index, grace),
-            self.lease_due(group, fence.index, tenure.wait()),
-        );
-        if !tenure.keeps() && self.now.max(due) >= ended {
-            return Moment::NEVER;
-        }
-        let to = if switchover.state == State::Undoing { &switchover.from } else { to };
-        if due <= self.now && *kind != Kind::Forced && !self.is_up_by_reports(group, to) {
-            return self.now + limits::RESEND;
-        }
-        due
+        self.due = ends.min().unwrap_or(Moment::NEVER).min(due);
     }
 
     /// What was proposed and got lost, or was asked and is not answered.
-    fn end_late_requests(&mut self) {
-        let now = self.now;
+    fn end_late_requests(&mut self, cx: &Context, out: &mut Sink) {
+        let now = cx.now;
         let late: Vec<(Key, u64)> = self
-            .devices
             .by_host
             .iter_mut()
             .filter_map(|(key, request)| match request.stage {
@@ -152,38 +167,33 @@ impl Controller {
             })
             .collect();
         for (key, asked) in late {
-            self.device_has_failed(&key, asked, "it gave no answer before its deadline".to_owned());
+            self.failed(cx, out, &key, asked, "it gave no answer before its deadline".to_owned());
         }
     }
 
     /// The request stands in the log, and this leader has written it: now the device is asked.
-    pub(crate) fn on_device_asked(&mut self, key: Key, fences: &Fences) {
-        if !self.leads() {
-            return;
-        }
-        let device = self.ledger.config().and_then(|config| config.devices.get(&key.0));
+    pub(crate) fn on_asked(&mut self, cx: &Context, out: &mut Sink, key: Key, fences: &Fences) {
+        let device = cx.ledger.config().and_then(|config| config.devices.get(&key.0));
         let Some(timeout) = device.map(|device| device.timeout) else { return };
         let orders = fences.iter().filter_map(|(group, index)| {
-            let fence = self.ledger.last_tenure(group)?.fence_standing()?;
+            let fence = cx.ledger.last_tenure(group)?.fence_standing()?;
             let (group, plane, fence, epoch) =
                 (group.clone(), fence.plane.clone(), *index, fence.epoch);
             Some(FenceOrder { group, plane, epoch, fence })
         });
         let orders: Vec<FenceOrder> = orders.collect();
-        let (asked, until) = (self.ledger.index(), self.now + timeout);
-        let effect = self.verifying.next_effect();
-        let request = self.devices.by_host.entry(key.clone()).or_default();
+        let (asked, until) = (cx.ledger.index(), cx.now + timeout);
+        let (device, host) = key.clone();
+        let effect = out.perform(Effect::CutOff { device, host, orders }, timeout);
+        let request = self.by_host.entry(key).or_default();
         request.fences.clone_from(fences);
         request.stage = Stage::UnderWay { effect, asked, until };
-        self.look_at_devices();
-        let (device, host) = key;
-        let order = Effect::CutOff { device, host, orders };
-        self.outputs.push_back(Output::Perform(EffectOrder { id: effect, effect: order, timeout }));
+        self.wake(cx);
     }
 
     /// Takes a device's answer; false when it is none that is waited for.
-    pub(crate) fn on_device(&mut self, receipt: &Receipt) -> bool {
-        let by_host = self.devices.by_host.iter();
+    pub(crate) fn on_receipt(&mut self, cx: &Context, out: &mut Sink, receipt: &Receipt) -> bool {
+        let by_host = self.by_host.iter();
         let mut known = by_host.filter_map(|(key, request)| match request.stage {
             Stage::UnderWay { effect, asked, until } if effect == receipt.id => {
                 Some((key.clone(), asked, until))
@@ -191,56 +201,172 @@ impl Controller {
             _ => None,
         });
         let Some((key, asked, until)) = known.next() else {
-            return mutants::active(Mutant::M55AnyAnswerOfDevice) && self.take_any_answer(receipt);
+            return mutants::active(Mutant::M55AnyAnswerOfDevice)
+                && self.take_any_answer(cx, out, receipt);
         };
         match &receipt.outcome {
-            Ok(ReceiptOutcome::CutOff { said, .. }) if self.now <= until => {
-                self.device_has_confirmed(key, asked, said.clone());
+            Ok(ReceiptOutcome::CutOff { said, .. }) if cx.now <= until => {
+                self.confirmed(cx, out, key, asked, said.clone());
             }
             Ok(_) => {
                 let why = "it confirmed after its deadline, so the time of the cut-off is unknown"
                     .to_owned();
-                self.device_has_failed(&key, asked, why);
+                self.failed(cx, out, &key, asked, why);
             }
-            Err(why) => self.device_has_failed(&key, asked, why.clone()),
+            Err(why) => self.failed(cx, out, &key, asked, why.clone()),
         }
         true
     }
 
     /// Under M55 alone: whatever says that this host was cut off, at any time.
-    fn take_any_answer(&mut self, receipt: &Receipt) -> bool {
+    fn take_any_answer(&mut self, cx: &Context, out: &mut Sink, receipt: &Receipt) -> bool {
         let Ok(ReceiptOutcome::CutOff { host, said }) = &receipt.outcome else { return false };
-        let key = self.devices.by_host.keys().find(|(_, of)| of == host).cloned();
+        let key = self.by_host.keys().find(|(_, of)| of == host).cloned();
         if let Some(key) = key {
-            self.device_has_confirmed(key, 0, said.clone());
+            self.confirmed(cx, out, key, 0, said.clone());
         }
         true
     }
 
-    fn device_has_confirmed(&mut self, key: Key, asked: u64, said: String) {
-        let Some(request) = self.devices.by_host.get_mut(&key) else { return };
-        (request.failures, request.stage) = (0, Stage::Proposed(self.now));
+    fn confirmed(&mut self, cx: &Context, out: &mut Sink, key: Key, asked: u64, said: String) {
+        let Some(request) = self.by_host.get_mut(&key) else { return };
+        (request.failures, request.stage) = (0, Stage::Proposed(cx.now));
         let fences = request.fences.clone();
         let (device, host) = key;
-        self.leading.push_own(Command::Confirm { device, host, asked, fences, said });
-        self.look_at_devices();
+        out.propose(Command::Confirm { device, host, asked, fences, said });
+        self.wake(cx);
     }
 
-    fn device_has_failed(&mut self, key: &Key, asked: u64, why: String) {
-        let now = self.now;
-        let Some(request) = self.devices.by_host.get_mut(key) else { return };
+    fn failed(&mut self, cx: &Context, out: &mut Sink, key: &Key, asked: u64, why: String) {
+        let now = cx.now;
+        let Some(request) = self.by_host.get_mut(key) else { return };
         request.stage = Stage::Idle;
         request.failures = request.failures.saturating_add(1);
-        request.not_before = now + pause(request.failures);
+        let (first, max) = (limits::DEVICE_PAUSE, limits::DEVICE_PAUSE_MAX);
+        request.not_before = now + backoff(request.failures, first, limits::DEVICE_DOUBLINGS, max);
         request.why.clone_from(&why);
         let (fences, (device, host)) = (request.fences.clone(), key.clone());
-        self.leading.push_own(Command::DeviceFailed { device, host, asked, fences, why });
-        self.look_at_devices();
+        out.propose(Command::DeviceFailed { device, host, asked, fences, why });
+        self.wake(cx);
     }
 }
 
-/// Between two requests to a device that has not done it.
-fn pause(failures: u32) -> Duration {
-    let doublings = failures.saturating_sub(1).min(limits::DEVICE_DOUBLINGS);
-    (limits::DEVICE_PAUSE * 2_u32.pow(doublings)).min(limits::DEVICE_PAUSE_MAX)
+/// Whom to ask now, for which fences, and when the next of those comes that are not due yet.
+fn devices_wanted(cx: &Context, waits: &LeaseWaits) -> (BTreeMap<Key, Fences>, Moment) {
+    let (mut wanted, mut due) = (BTreeMap::<Key, Fences>::new(), Moment::NEVER);
+    let Some(config) = cx.ledger.config().filter(|config| !config.devices.is_empty()) else {
+        return (wanted, due);
+    };
+    for (group, tenure) in cx.ledger.tenures() {
+        let Some(fence) = tenure.fence_standing() else { continue };
+        // A switchover of one that is shared now waits for nobody.
+        if cx.ledger.tenure(group).is_none() {
+            continue;
+        }
+        let state = cx.ledger.groups().get(group).and_then(|state| state.switchover);
+        let switchover = state.and_then(|id| cx.ledger.switchovers().get(&id));
+        // On the way back a host may be needed: it is cut off only where no time would ever end the wait for it.
+        let asks = |s: &&Arc<Switchover>| match s.state {
+            State::Fencing => true,
+            State::Undoing => tenure.keeps(),
+            _ => false,
+        };
+        let Some(switchover) = switchover.filter(asks) else { continue };
+        for host in tenure.hosts_waited_for() {
+            let Some((name, device)) = config.device_for(group, host) else { continue };
+            match device_due(cx, waits, switchover, tenure, device) {
+                at if at <= cx.now => {
+                    let key = (name.clone(), host.clone());
+                    wanted.entry(key).or_default().insert(group.clone(), fence.index);
+                }
+                at => due = due.min(at),
+            }
+        }
+    }
+    (wanted, due)
+}
+
+/// When a device is asked to cut off the hosts of this switchover's source. A holder has its time to stop and say so; what a
+/// person has planned waits for as long as leases do, so that nobody's host is cut off for a move that had time. Nor is any
+/// when every lease has ended, if that is enough, or while the target is not up: the source may be needed.
+fn device_due(
+    cx: &Context,
+    waits: &LeaseWaits,
+    switchover: &Switchover,
+    tenure: &Tenure,
+    device: &Device,
+) -> Moment {
+    let Some(fence) = tenure.fence_standing() else { return Moment::NEVER };
+    let Switchover { group, kind, to, .. } = switchover;
+    let grace = tenure.terms().stop + device.after;
+    let patient = switchover.graceful() || switchover.state == State::Undoing;
+    let grace = if patient { grace.max(tenure.wait()) } else { grace };
+    let (due, ended) = (
+        waits.lease_due(group, fence.index, grace),
+        waits.lease_due(group, fence.index, tenure.wait()),
+    );
+    if !tenure.keeps() && cx.now.max(due) >= ended {
+        return Moment::NEVER;
+    }
+    let to = if switchover.state == State::Undoing { &switchover.from } else { to };
+    if due <= cx.now && *kind != Kind::Forced && !is_up_by_reports(&cx.ledger, group, to) {
+        return cx.now + limits::RESEND;
+    }
+    due
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::kernel::controller::tests::fixture::*;
+
+    fn host() -> HostName {
+        HostName::new("host-1").unwrap()
+    }
+
+    /// A request that is in the log and has been made. The device has a second to answer.
+    fn asked() -> (Fixture, Devices, EffectId) {
+        let (mut cluster, rack) = (exclusive(), DeviceName::new("rack").unwrap());
+        let device =
+            Device { hosts: [host()].into(), groups: [].into(), timeout: MS * 1_000, after: MS };
+        cluster.devices.insert(rack.clone(), device);
+        let (mut f, mut devices, mut waits) =
+            (Fixture::new(cluster), Devices::default(), LeaseWaits::default());
+        f.register();
+        f.switch(Kind::Forced, State::Fencing);
+        waits.on_restored(&f.cx);
+        devices.wake(&f.cx);
+        devices.ask(&f.cx, &mut f.out, &waits);
+        assert_eq!(f.out.commands(), [], "the holder has time to stop");
+        f.cx.now = devices.next_due();
+        devices.ask(&f.cx, &mut f.out, &waits);
+        assert_eq!(f.effects(), [], "the request is logged first");
+        let Command::AskDevice { fences, .. } = f.out.commands()[0].clone() else {
+            panic!("a request")
+        };
+        f.commit();
+        devices.on_asked(&f.cx, &mut f.out, (rack, host()), &fences);
+        let [id] = f.effects();
+        (f, devices, id)
+    }
+
+    #[test]
+    fn a_confirmation_counts_only_until_the_deadline() {
+        for (millis, counts) in [(1_000, true), (1_001, false)] {
+            let (mut f, mut devices, id) = asked();
+            f.pass(MS * millis);
+            let done = ReceiptOutcome::CutOff { host: host(), said: String::new() };
+            assert!(devices.on_receipt(&f.cx, &mut f.out, &passed(id, done)));
+            assert_eq!(matches!(f.out.commands(), [Command::Confirm { .. }]), counts);
+        }
+    }
+
+    #[test]
+    fn a_failure_is_logged_once_and_shown() {
+        let (mut f, mut devices, id) = asked();
+        assert!(devices.on_receipt(&f.cx, &mut f.out, &failed(id)));
+        assert!(!devices.on_receipt(&f.cx, &mut f.out, &failed(id)));
+        assert!(matches!(f.out.commands(), [Command::DeviceFailed { .. }]));
+        assert_eq!(devices.failing().next().unwrap().3, "broken");
+    }
 }

@@ -1,109 +1,109 @@
-//! When agents were heard last, by any member: for people, and so that nobody takes a name that lives. Nothing else is decided by it.
+//! When agents were heard last, by any member: for people, and so that nobody takes a name that lives.
+//! Also the answers to their requests.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
-use std::time::Duration;
 
-use super::state::HoldersHeard;
+use serde::{Deserialize, Serialize};
+
+use super::heard::Listener;
+use crate::kernel::controller::member::peers::Peers;
 use crate::kernel::controller::peer::PeerMessage;
 use crate::kernel::controller::{
-    Action, Controller, Output, Refusal, RefusalKind, Traffic, limits,
+    Action, Context, HoldersHeard, Refusal, RefusalKind, Sink, limits,
 };
 use crate::kernel::domain::{GroupName, Moment};
-use crate::kernel::lease::limits::STANDS_BY;
-use crate::kernel::lease::{Holder, Registration, Renewal, Run, Seat, Standing, Tenure};
-use crate::kernel::ledger::DRILLS_SINCE;
+use crate::kernel::lease::limits::{GROUPS_TOGETHER, RUNS_TOGETHER};
+use crate::kernel::lease::{
+    Answer, Holder, Registration, Renewal, Run, Seat, Standing, Tenure, answer,
+};
+use crate::kernel::ledger::{DRILLS_SINCE, Ledger};
 
-/// Who judges by that whether an agent is silent, and when.
-#[derive(Clone, Copy, Debug)]
-pub(crate) struct Listener<'a> {
-    pub(crate) heard: &'a HoldersHeard,
-    /// Since when it listens.
-    pub(crate) since: Moment,
-    pub(crate) now: Moment,
+/// The holders that were heard, and those of them that the other members have yet to learn of.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+pub(crate) struct Holders {
+    heard: Arc<HoldersHeard>,
+    untold: BTreeSet<Holder>,
 }
 
-impl Listener<'_> {
-    /// Whether one was heard so lately that it has not ended, as far as anybody can say.
-    fn lives(&self, tenure: &Tenure, seat: &Seat) -> bool {
-        let heard = self.heard.0.get(&seat.holder);
-        heard.is_some_and(|at| self.now.since(*at) <= limits::NAME_HELD + pace(tenure, seat))
+impl Holders {
+    pub(crate) const fn heard(&self) -> &Arc<HoldersHeard> {
+        &self.heard
     }
 
-    /// For how long nobody has heard an agent that asks every so often, if that is long.
-    pub(crate) fn silence(&self, tenure: &Tenure, seat: &Seat) -> Option<Duration> {
-        let heard = self.heard.0.get(&seat.holder).copied().unwrap_or(self.since);
-        let silent = self.now.since(heard);
-        (silent > limits::AGENT_SILENT + pace(tenure, seat)).then_some(silent)
+    pub(crate) fn size(&self) -> usize {
+        self.heard.0.len().max(self.untold.len())
     }
-}
 
-impl Controller {
+    fn note(&mut self, holder: &Holder, now: Moment) {
+        let at = &mut Arc::make_mut(&mut self.heard).0;
+        if let Some(known) = at.get_mut(holder) {
+            *known = now;
+        } else if at.len() < limits::HOLDERS_HEARD {
+            at.insert(holder.clone(), now);
+        }
+    }
+
     /// A holder asks to go on. Only who has a seat is remembered: anybody with a token may make up names.
-    pub(crate) fn hear_holder(&mut self, renewals: &[Renewal]) {
+    pub(crate) fn hear(&mut self, cx: &Context, renewals: &[Renewal]) {
         let Some(Renewal { holder, plane, group, .. }) = renewals.first() else { return };
         let seat = Seat { plane: plane.clone(), holder: holder.clone() };
-        if self.ledger.last_tenure(group).is_some_and(|tenure| tenure.seats().contains_key(&seat)) {
-            self.holders.note(holder, self.now);
-            if self.holders.untold.len() < limits::HOLDERS_HEARD {
-                self.holders.untold.insert(holder.clone());
+        if cx.ledger.last_tenure(group).is_some_and(|tenure| tenure.seats().contains_key(&seat)) {
+            self.note(holder, cx.now);
+            if self.untold.len() < limits::HOLDERS_HEARD {
+                self.untold.insert(holder.clone());
             }
         }
     }
 
     /// With every card.
-    pub(crate) fn tell_holders(&mut self) {
-        let untold = std::mem::take(&mut self.holders.untold);
-        if self.holders.heard.0.is_empty() {
+    pub(crate) fn tell(&mut self, cx: &Context, out: &mut Sink, peers: &Peers) {
+        let untold = std::mem::take(&mut self.untold);
+        if self.heard.0.is_empty() {
             return;
         }
-        let seats = self.ledger.tenures().values().flat_map(|tenure| tenure.seats().keys());
+        let seats = cx.ledger.tenures().values().flat_map(|tenure| tenure.seats().keys());
         let seated: BTreeSet<&Holder> = seats.map(|seat| &seat.holder).collect();
-        if self.holders.heard.0.keys().any(|holder| !seated.contains(holder)) {
-            let heard = Arc::make_mut(&mut self.holders.heard);
+        if self.heard.0.keys().any(|holder| !seated.contains(holder)) {
+            let heard = Arc::make_mut(&mut self.heard);
             heard.0.retain(|holder, _| seated.contains(holder));
         }
         if untold.is_empty() {
             return;
         }
         let frame = PeerMessage::Holders(untold.into_iter().collect()).encode();
-        for member in self.file.members.keys().filter(|id| **id != self.me) {
-            if self.agreement.known_by(*member) >= DRILLS_SINCE {
-                let (to, frame) = (*member, frame.clone());
-                self.outputs.push_back(Output::Send { to, frame, traffic: Traffic::Normal });
-            }
-        }
+        peers.broadcast_since(cx, out, DRILLS_SINCE, &frame);
     }
 
     /// The lease of a group changed: who is new there has just been heard, whoever heard it.
-    pub(crate) fn meet_holders(&mut self, group: &GroupName) {
-        let Some(tenure) = self.ledger.last_tenure(group) else { return };
-        let unmet = |seat: &&Seat| !self.holders.heard.0.contains_key(&seat.holder);
+    pub(crate) fn meet(&mut self, cx: &Context, group: &GroupName) {
+        let Some(tenure) = cx.ledger.last_tenure(group) else { return };
+        let unmet = |seat: &&Seat| !self.heard.0.contains_key(&seat.holder);
         let new: Vec<Holder> =
             tenure.seats().keys().filter(unmet).map(|seat| seat.holder.clone()).collect();
-        self.on_holders(new);
+        self.on_holders(cx, new);
     }
 
-    pub(crate) fn on_holders(&mut self, holders: Vec<Holder>) {
-        let now = self.now;
-        holders.iter().for_each(|holder| self.holders.note(holder, now));
+    pub(crate) fn on_holders(&mut self, cx: &Context, holders: Vec<Holder>) {
+        let now = cx.now;
+        holders.iter().for_each(|holder| self.note(holder, now));
     }
 
-    pub(crate) fn listener(&self) -> Listener<'_> {
-        Listener { heard: &self.holders.heard, since: self.started, now: self.now }
+    pub(crate) fn listener(&self, cx: &Context) -> Listener<'_> {
+        Listener { heard: &self.heard, since: cx.started, now: cx.now }
     }
 
     /// Two processes of one name would take each other's seat for ever, and each time what acts is stopped. So who has not the disk of
     /// one that acts, and does not know that it has ended, waits until it is silent.
-    pub(crate) fn name_lives(&self, action: &Action) -> Option<Refusal> {
+    pub(crate) fn name_lives(&self, cx: &Context, action: &Action) -> Option<Refusal> {
         let Action::Register { holder, groups, after, gateway: false, .. } = action else {
             return None;
         };
         groups.iter().find_map(|group| {
-            let tenure = self.ledger.last_tenure(group)?;
+            let tenure = cx.ledger.last_tenure(group)?;
             let mut rivals = tenure.seats().iter();
             let (seat, known) =
-                rivals.find(|(seat, known)| self.is_rival(tenure, (seat, known), (holder, after)))?;
+                rivals.find(|(seat, known)| self.is_rival(cx, tenure, seat, known, holder, after))?;
             let (name, plane) = (&holder.name, &seat.plane);
             Some(Refusal {
                 kind: RefusalKind::Conflict,
@@ -117,9 +117,12 @@ impl Controller {
 
     fn is_rival(
         &self,
+        cx: &Context,
         tenure: &Tenure,
-        (seat, known): (&Seat, &Registration),
-        (holder, after): (&Holder, &BTreeSet<Run>),
+        seat: &Seat,
+        known: &Registration,
+        holder: &Holder,
+        after: &BTreeSet<Run>,
     ) -> bool {
         let acts = tenure.active().filter(|(plane, _)| **plane == seat.plane);
         // Who stands by loses nothing, and the seat of one that is gone has to be taken before its plane is opened.
@@ -129,13 +132,46 @@ impl Controller {
             && !known.gateway
             && known.standing == (Standing::Live {})
             && !after.contains(&seat.holder.run)
-            && self.listener().lives(tenure, seat)
+            && self.listener(cx).lives(tenure, seat)
     }
 }
 
-/// Between two renewals.
-fn pace(tenure: &Tenure, seat: &Seat) -> Duration {
-    let renew = tenure.terms().renew;
-    let acts = tenure.active().is_some_and(|(plane, _)| *plane == seat.plane);
-    if acts { renew } else { renew * STANDS_BY }
+/// Why a holder's request is not taken at all: it speaks of too many groups at once.
+pub(crate) fn too_many_groups(action: &Action) -> Option<Refusal> {
+    let groups = match action {
+        Action::Register { after, .. } | Action::Return { after, .. }
+            if after.len() > RUNS_TOGETHER =>
+        {
+            return Some(Refusal {
+                kind: RefusalKind::Unprocessable,
+                why: format!("it speaks for {} processes before it", after.len()),
+                next: format!("speak for {RUNS_TOGETHER} at the most"),
+            });
+        }
+        Action::Register { groups, .. } => groups.len(),
+        Action::Started { acts, unwell, .. } => acts.len() + unwell.len(),
+        Action::Return { fences, resigns, .. } => fences.len() + resigns.len(),
+        Action::Renew(renewals) => renewals.len(),
+        _ => 0,
+    };
+    (groups > GROUPS_TOGETHER).then(|| Refusal {
+        kind: RefusalKind::Unprocessable,
+        why: format!("it speaks of {groups} groups"),
+        next: format!("speak of {GROUPS_TOGETHER} at a time"),
+    })
+}
+
+/// What holders are answered, from a state that a quorum confirmed after they had asked.
+pub(crate) fn answer_renewals(ledger: &Ledger, renewals: &[Renewal]) -> Vec<Answer> {
+    let tenures = ledger.tenures();
+    let mut next = tenures.range::<GroupName, _>(..);
+    // Who holds many groups asks in the order of their names: then the next one is it, and none is searched for.
+    let mut find = |group: &GroupName| {
+        let found = next.next().filter(|(name, _)| *name == group);
+        found.or_else(|| {
+            next = tenures.range::<GroupName, _>(group..);
+            next.next().filter(|(name, _)| *name == group)
+        })
+    };
+    answer(renewals.iter().cloned(), |group| find(group).map(|(_, tenure)| &**tenure))
 }

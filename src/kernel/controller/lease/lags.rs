@@ -1,63 +1,84 @@
 //! How far the other plane of an exclusive group is behind, asked while no switchover is under way: when the source has died
 //! nobody may be able to say it any more, and what was said last is all that a person has to go by.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
-use super::state::Asked;
+use serde::{Deserialize, Serialize};
+
+use crate::kernel::controller::retry::Retry;
 use crate::kernel::controller::switchover::hooks::receipt_of;
-use crate::kernel::controller::{
-    Controller, Effect, EffectOrder, HookOrder, Output, Receipt, limits,
-};
-use crate::kernel::domain::{GroupName, PlaneName};
-use crate::kernel::ledger::Command;
+use crate::kernel::controller::{Context, Effect, HookOrder, Receipt, Sink, limits};
+use crate::kernel::domain::{GroupName, Moment, PlaneName};
+use crate::kernel::ledger::{Command, Ledger};
 use crate::kernel::switchover::{Hook, Replication, lag_in_words};
 
-impl Controller {
+/// What a leader remembers of one group.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+struct Asked {
+    retry: Retry,
+    /// The plane that the current run asks about.
+    plane: Option<PlaneName>,
+    /// What came of the last run that failed; empty when the last one ended well.
+    why: String,
+}
+
+/// Polls the replication lag of each group that has a program for it.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+pub(crate) struct Lags {
+    by_group: BTreeMap<GroupName, Asked>,
+    look_at: Moment,
+}
+
+impl Lags {
+    pub(crate) fn next_due(&self) -> Moment {
+        // Where nobody is to be asked nothing has to wake for it: another turn sees when that has changed.
+        if self.by_group.is_empty() { Moment::NEVER } else { self.look_at }
+    }
+
+    /// How many groups are asked from time to time.
+    pub(crate) fn size(&self) -> usize {
+        self.by_group.len()
+    }
+
+    /// How many are asked now.
+    pub(crate) fn under_way(&self) -> usize {
+        self.by_group.values().filter(|asked| asked.retry.is_under_way()).count()
+    }
+
     /// Asks about the groups whose time has come, so many at once.
-    pub(crate) fn ask_lags(&mut self) {
-        if self.now < self.lags.look_at {
+    pub(crate) fn ask(&mut self, cx: &Context, out: &mut Sink) {
+        if cx.now < self.look_at {
             return;
         }
-        let groups = self.groups_with_replication();
+        let groups = groups_with_replication(&cx.ledger);
         let asked: BTreeSet<&GroupName> = groups.iter().map(|(name, ..)| name).collect();
-        self.lags.by_group.retain(|group, _| asked.contains(group));
-        self.lags.look_at = self.now + limits::LAG_LOOK;
-        let mut room = limits::LAGS_AT_ONCE.saturating_sub(self.lags.under_way());
+        self.by_group.retain(|group, _| asked.contains(group));
+        self.look_at = cx.now + limits::LAG_LOOK;
+        let mut room = limits::LAGS_AT_ONCE.saturating_sub(self.under_way());
         for (group, from, to) in groups {
-            let asked = self.lags.by_group.entry(group.clone()).or_default();
-            if asked.under_way.as_ref().is_some_and(|(.., lost)| *lost <= self.now) {
-                asked.under_way = None;
-                room += 1;
-            }
-            if room == 0 || asked.under_way.is_some() || self.now < asked.again {
+            let asked = self.by_group.entry(group.clone()).or_default();
+            room += usize::from(asked.retry.expire(cx.now));
+            if room == 0 || cx.now < asked.retry.due() {
                 continue;
             }
             // While one is under way the switchover asks.
-            if !self.ledger.in_flight(&group) {
+            if !cx.ledger.in_flight(&group) {
                 room -= 1;
-                self.ask_lag(&group, from, to);
+                self.ask_one(cx, out, &group, from, to);
             }
         }
     }
 
-    /// Each with the plane that acts and the one that may be behind.
-    fn groups_with_replication(&self) -> Vec<(GroupName, PlaneName, PlaneName)> {
-        let Some(config) = self.ledger.config() else { return Vec::new() };
-        let with = config.groups.iter().filter(|(_, group)| group.hooks.replication.is_some());
-        let planes = with.filter_map(|(name, _)| {
-            let from = &self.ledger.routes().get(name)?.plane;
-            Some((name.clone(), from.clone(), config.other_plane(from)?.clone()))
-        });
-        planes.collect()
-    }
-
-    fn replication(&self, group: &GroupName) -> Option<&Replication> {
-        self.ledger.config()?.groups.get(group)?.hooks.replication.as_ref()
-    }
-
-    fn ask_lag(&mut self, group: &GroupName, from: PlaneName, to: PlaneName) {
-        let Some(settings) = self.replication(group).cloned() else { return };
-        let Some(route) = self.ledger.routes().get(group) else { return };
+    fn ask_one(
+        &mut self,
+        cx: &Context,
+        out: &mut Sink,
+        group: &GroupName,
+        from: PlaneName,
+        to: PlaneName,
+    ) {
+        let Some(settings) = replication(&cx.ledger, group).cloned() else { return };
+        let Some(route) = cx.ledger.routes().get(group) else { return };
         let order = HookOrder {
             hook: Hook::Replication,
             program: settings.program.program,
@@ -70,49 +91,46 @@ impl Controller {
             reason: String::new(),
             drill: None,
         };
-        let (id, timeout) = (self.verifying.next_effect(), settings.program.timeout);
-        let lost = self.now + timeout + limits::RECEIPT_LOST;
-        let asked = self.lags.by_group.entry(group.clone()).or_default();
-        asked.under_way = Some((id, to, lost));
-        asked.again = self.now + settings.every;
-        let effect = Effect::Hook(Box::new(order));
-        self.outputs.push_back(Output::Perform(EffectOrder { id, effect, timeout }));
+        let asked = self.by_group.entry(group.clone()).or_default();
+        asked.plane = Some(to);
+        asked.retry.wait_until(cx.now + settings.every);
+        asked.retry.order(cx, out, Effect::Hook(Box::new(order)), settings.program.timeout);
     }
 
     /// Takes the receipt of such a run; false when it is not one.
-    pub(crate) fn on_lag(&mut self, receipt: &Receipt) -> bool {
-        let is_it = |asked: &Asked| {
-            asked.under_way.as_ref().is_some_and(|(effect, ..)| *effect == receipt.id)
-        };
-        let Some((group, asked)) = self.lags.by_group.iter_mut().find(|(_, asked)| is_it(asked))
-        else {
-            return false;
-        };
-        let Some((_, plane, _)) = asked.under_way.take() else { return false };
+    pub(crate) fn on_receipt(
+        &mut self,
+        ledger: &Ledger,
+        out: &mut Sink,
+        receipt: &Receipt,
+    ) -> bool {
+        let found = self.by_group.iter_mut().find(|(_, asked)| asked.retry.awaits(receipt));
+        let Some((group, asked)) = found else { return false };
+        let Some(plane) = asked.plane.take() else { return false };
         let group = group.clone();
         let said = receipt_of(Hook::Replication, None, &receipt.outcome);
+        asked.retry.finish(said.lag_ms.is_some());
         let Some(lag_ms) = said.lag_ms else {
-            asked.failures = asked.failures.saturating_add(1);
             asked.why = said.text;
             return true;
         };
-        (asked.failures, asked.why) = (0, String::new());
-        let known = self.ledger.known_lag(&group);
+        asked.why.clear();
+        let known = ledger.known_lag(&group);
         let fresh = known.is_some_and(|known| {
             (known.lag_ms, &known.plane) == (lag_ms, &plane)
-                && self.ledger.time().since(known.at) < limits::LAG_KEPT
+                && ledger.time().since(known.at) < limits::LAG_KEPT
         });
         if !fresh {
-            self.leading.push_own(Command::Lag { group, plane, lag_ms });
+            out.propose(Command::Lag { group, plane, lag_ms });
         }
         true
     }
 
     /// What people are told of it: that nobody can say it, or that a switch would wait for longer than a planned one waits.
-    pub(crate) fn lags_to_tell(&self) -> Vec<(GroupName, String)> {
-        let told = self.lags.by_group.iter().filter_map(|(group, asked)| {
-            let settings = self.replication(group)?;
-            if asked.failures >= limits::LAG_FAILURES {
+    pub(crate) fn troubles(&self, ledger: &Ledger) -> Vec<(GroupName, String)> {
+        let told = self.by_group.iter().filter_map(|(group, asked)| {
+            let settings = replication(ledger, group)?;
+            if asked.retry.failures() >= limits::LAG_FAILURES {
                 let why = &asked.why;
                 let text = format!(
                     "the replication lag of {group} is unknown: {why}: a switchover would wait; check the program of its \
@@ -120,7 +138,7 @@ impl Controller {
                 );
                 return Some((group.clone(), text));
             }
-            let known = self.ledger.known_lag(group)?;
+            let known = ledger.known_lag(group)?;
             let most = settings.max_lag + settings.within;
             (u128::from(known.lag_ms) > most.as_millis()).then(|| {
                 let text = format!(
@@ -134,5 +152,60 @@ impl Controller {
             })
         });
         told.collect()
+    }
+}
+
+/// Each with the plane that acts and the one that may be behind.
+fn groups_with_replication(ledger: &Ledger) -> Vec<(GroupName, PlaneName, PlaneName)> {
+    let Some(config) = ledger.config() else { return Vec::new() };
+    let with = config.groups.iter().filter(|(_, group)| group.hooks.replication.is_some());
+    let planes = with.filter_map(|(name, _)| {
+        let from = &ledger.routes().get(name)?.plane;
+        Some((name.clone(), from.clone(), config.other_plane(from)?.clone()))
+    });
+    planes.collect()
+}
+
+fn replication<'a>(ledger: &'a Ledger, group: &GroupName) -> Option<&'a Replication> {
+    ledger.config()?.groups.get(group)?.hooks.replication.as_ref()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::kernel::controller::ReceiptOutcome;
+    use crate::kernel::controller::tests::fixture::*;
+
+    fn poll(f: &mut Fixture, lags: &mut Lags, text: &str) {
+        f.pass(MS * 2_000);
+        lags.ask(&f.cx, &mut f.out);
+        let [id] = f.effects();
+        assert!(lags.on_receipt(
+            &f.cx.ledger,
+            &mut f.out,
+            &passed(id, ReceiptOutcome::Hook(text.into()))
+        ));
+    }
+
+    #[test]
+    fn an_unchanged_lag_is_not_logged_again() {
+        let (mut f, mut lags) = (Fixture::new(hooked(exclusive(), true)), Lags::default());
+        for (text, logged) in [("10ms", 1), ("10ms", 0), ("20ms", 1)] {
+            poll(&mut f, &mut lags, text);
+            assert_eq!(f.out.commands().len(), logged);
+            f.commit();
+        }
+    }
+
+    #[test]
+    fn failures_in_a_row_are_trouble_until_a_run_passes() {
+        let (mut f, mut lags) = (Fixture::new(hooked(exclusive(), true)), Lags::default());
+        for _ in 0..limits::LAG_FAILURES {
+            assert_eq!(lags.troubles(&f.cx.ledger), []);
+            poll(&mut f, &mut lags, "no time");
+        }
+        assert_eq!(lags.troubles(&f.cx.ledger).len(), 1);
+        poll(&mut f, &mut lags, "10ms");
+        assert_eq!(lags.troubles(&f.cx.ledger), []);
     }
 }

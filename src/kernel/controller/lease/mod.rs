@@ -2,6 +2,7 @@
 
 pub(super) mod devices;
 pub(super) mod fence;
+pub(super) mod heard;
 pub(super) mod holders;
 pub(super) mod lags;
-pub(super) mod state;
+pub(super) mod waits;

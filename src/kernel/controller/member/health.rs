@@ -1,69 +1,123 @@
 //! What members tell each other of themselves now and then, for people: their clocks and their certificates. Nothing is
 //! decided by it.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 
+use serde::{Deserialize, Serialize};
+
+use super::peers::Peers;
 use crate::kernel::controller::peer::PeerMessage;
-use crate::kernel::controller::{Controller, MemberCard, Output, Traffic, limits};
-use crate::kernel::domain::{MemberId, WallTime};
+use crate::kernel::controller::{Context, MemberCard, Sink, limits};
+use crate::kernel::domain::{MemberId, Moment, WallTime};
 
 /// The ruleset from which on members understand cards.
 const CARDS_SINCE: u32 = 2;
 
-impl Controller {
-    /// Tells the others. Part of every sign of life; most of them carry none.
-    pub(crate) fn show_card(&mut self) {
-        let known = self.wall.0 != WallTime::default();
-        if self.now < self.cards.due || !known {
-            return;
+/// What one member told of itself.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+struct Told {
+    /// The smallest difference of clocks in each of the last spans of time, and when the span began.
+    clocks: VecDeque<(Moment, i64)>,
+    certificate_until: Option<WallTime>,
+}
+
+impl Told {
+    /// What makes a message late, on its way or at either end, makes clocks seem to differ, and nothing makes them seem to
+    /// agree: so the smallest difference of several messages is the one to go by.
+    fn note(&mut self, now: Moment, clock_ms: i64) {
+        match self.clocks.back_mut().filter(|(since, _)| now.since(*since) < limits::CARD) {
+            Some((_, best)) if clock_ms.unsigned_abs() < best.unsigned_abs() => *best = clock_ms,
+            Some(_) => {}
+            None => self.clocks.push_back((now, clock_ms)),
         }
-        self.cards.due = self.now + limits::CARD;
-        let wall = self.wall_now();
+        while self.clocks.len() > limits::CLOCK_SPANS {
+            self.clocks.pop_front();
+        }
+    }
+
+    fn card(&self) -> MemberCard {
+        let differences = self.clocks.iter().map(|(_, clock_ms)| *clock_ms);
+        MemberCard {
+            // People who look see what was heard last; nobody is woken by one late message.
+            clock_ms: differences.clone().next_back().unwrap_or_default(),
+            clock_least_ms: differences.min_by_key(|ms| ms.unsigned_abs()).unwrap_or_default(),
+            clock_sure: self.clocks.len() >= limits::CLOCK_SPANS,
+            certificate_until: self.certificate_until,
+        }
+    }
+}
+
+/// What was told, and when to tell next.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+pub(crate) struct Cards {
+    /// When this member's own certificate expires.
+    certificate_until: Option<WallTime>,
+    due: Moment,
+    told: BTreeMap<MemberId, Told>,
+    /// As they are shown, until one changes.
+    #[serde(skip)]
+    shown: Option<Arc<BTreeMap<MemberId, MemberCard>>>,
+}
+
+impl Cards {
+    pub(crate) fn new(certificate_until: Option<WallTime>) -> Self {
+        Self { certificate_until, ..Self::default() }
+    }
+
+    /// Whether the next heartbeat comes with a card. Most do not.
+    pub(crate) fn is_due(&self, cx: &Context) -> bool {
+        cx.now >= self.due && cx.wall.0 != WallTime::default()
+    }
+
+    /// Tells the others.
+    pub(crate) fn tell(&mut self, cx: &Context, out: &mut Sink, peers: &Peers) {
+        self.due = cx.now + limits::CARD;
+        let wall = cx.wall_now();
         let until = self.certificate_until.unwrap_or_default();
-        self.tell_holders();
-        self.tell_unmade();
         let frame = PeerMessage::Card { wall: wall.0, certificate_until: until.0 }.encode();
-        for member in self.file.members.keys().filter(|id| **id != self.me) {
-            if self.agreement.known_by(*member) >= CARDS_SINCE {
-                let (to, frame) = (*member, frame.clone());
-                self.outputs.push_back(Output::Send { to, frame, traffic: Traffic::Normal });
-            }
-        }
+        peers.broadcast_since(cx, out, CARDS_SINCE, &frame);
     }
 
     /// Another member told of itself. Its way here counts as a difference of clocks: milliseconds.
-    pub(crate) fn on_card(&mut self, from: MemberId, wall: u64, certificate_until: u64) {
+    pub(crate) fn on_card(
+        &mut self,
+        cx: &Context,
+        out: &mut Sink,
+        from: MemberId,
+        wall: u64,
+        certificate_until: u64,
+    ) {
         // One of the two has only begun, and does not know the time yet.
-        if self.wall.0 == WallTime::default() || wall == 0 {
+        if cx.wall.0 == WallTime::default() || wall == 0 {
             return;
         }
         let signed = |at: u64| i64::try_from(at).unwrap_or(i64::MAX);
-        let clock_ms = signed(wall).saturating_sub(signed(self.wall_now().0));
-        self.cards.shown = None;
-        let told = self.cards.told.entry(from).or_default();
-        told.note(self.now, clock_ms);
+        let clock_ms = signed(wall).saturating_sub(signed(cx.wall_now().0));
+        self.shown = None;
+        let told = self.told.entry(from).or_default();
+        told.note(cx.now, clock_ms);
         told.certificate_until = Some(WallTime(certificate_until)).filter(|until| until.0 > 0);
         // In a quiet cluster nothing else would show it: metrics are made from what was published.
-        self.publishing.dirty = true;
+        out.view_changed();
     }
 
     /// Makes those that are shown, if any has changed: each state that is published has them.
-    pub(crate) fn gather_cards(&mut self) {
-        if self.cards.shown.is_none() {
-            self.cards.shown = Some(self.all_cards());
+    pub(crate) fn cache_shown(&mut self, cx: &Context) {
+        if self.shown.is_none() {
+            self.shown = Some(self.shown(cx));
         }
     }
 
     /// Those of all members that were heard of, and this one's own.
-    pub(crate) fn all_cards(&self) -> Arc<BTreeMap<MemberId, MemberCard>> {
-        if let Some(shown) = &self.cards.shown {
+    pub(crate) fn shown(&self, cx: &Context) -> Arc<BTreeMap<MemberId, MemberCard>> {
+        if let Some(shown) = &self.shown {
             return Arc::clone(shown);
         }
         let certificate_until = self.certificate_until;
         let own =
             MemberCard { clock_ms: 0, clock_least_ms: 0, clock_sure: true, certificate_until };
-        let told = self.cards.told.iter().map(|(id, told)| (*id, told.card()));
-        Arc::new(told.chain([(self.me, own)]).collect())
+        let told = self.told.iter().map(|(id, told)| (*id, told.card()));
+        Arc::new(told.chain([(cx.me, own)]).collect())
     }
 }

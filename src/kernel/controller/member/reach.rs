@@ -1,23 +1,45 @@
 //! Members that are heard and take no part in consensus: nothing that the leader sends gets to them, or they stay behind the log.
 //! They look alive, and the loss of one more member may end the quorum.
 
-use super::state::Reached;
-use crate::kernel::controller::{Controller, limits};
+use std::collections::BTreeMap;
+
+use serde::{Deserialize, Serialize};
+
+use super::peers::Peers;
+use crate::kernel::controller::{Context, limits};
 use crate::kernel::domain::{MemberId, Moment};
 
-impl Controller {
+/// What the leader remembers of a member that it hears.
+#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
+struct Reached {
+    /// When it last answered a message of consensus.
+    answered: Moment,
+    /// An index of the log that it has still to apply, and since when this leader had applied it.
+    mark: (u64, Moment),
+}
+
+/// The progress of each member that the leader hears.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+pub(crate) struct Reach(BTreeMap<MemberId, Reached>);
+
+impl Reach {
+    /// A member answered this leader.
+    pub(crate) fn answered(&mut self, member: MemberId, now: Moment) {
+        if let Some(reached) = self.0.get_mut(&member) {
+            reached.answered = now;
+        }
+    }
+
     /// Looks how far each member is that is heard. One that is silent, or says that it stands apart, is told of as that.
-    pub(crate) fn watch_reach(&mut self) {
-        let (now, index) = (self.now, self.ledger.index());
-        let silence = self.timing().observer_silence;
-        for member in self.file.members.keys().filter(|id| **id != self.me) {
-            let heard = self.heard.get(member).is_some_and(|at| now.since(*at) <= silence);
-            let known = &mut self.leading.reach.0;
-            if !heard || self.apart.contains(member) {
+    pub(crate) fn watch(&mut self, cx: &Context, peers: &Peers) {
+        let (now, index) = (cx.now, cx.ledger.index());
+        for member in cx.file.members.keys().filter(|id| **id != cx.me) {
+            let known = &mut self.0;
+            if peers.is_silent(cx, *member) || peers.apart().contains(member) {
                 known.remove(member);
                 continue;
             }
-            let applied = self.leading.applied.get(member).copied().unwrap_or_default();
+            let applied = peers.applied().get(member).copied().unwrap_or_default();
             let fresh = Reached { answered: now, mark: (index, now) };
             let reached = known.entry(*member).or_insert(fresh);
             if applied >= reached.mark.0 {
@@ -27,13 +49,18 @@ impl Controller {
     }
 
     /// What is wrong with a member that is heard and takes no part, in words.
-    pub(crate) fn out_of_touch(&self, member: MemberId) -> Option<String> {
-        let reached = self.leading.reach.0.get(&member)?;
-        let name = &self.file.members.get(&member)?.name;
-        let me = &self.file.members.get(&self.me)?.name;
-        let long = |since: Moment| self.now.since(since) >= limits::UNREACHED;
+    pub(crate) fn out_of_touch(
+        &self,
+        cx: &Context,
+        peers: &Peers,
+        member: MemberId,
+    ) -> Option<String> {
+        let reached = self.0.get(&member)?;
+        let name = &cx.file.members.get(&member)?.name;
+        let me = &cx.file.members.get(&cx.me)?.name;
+        let long = |since: Moment| cx.now.since(since) >= limits::UNREACHED;
         if long(reached.answered) {
-            let address = &self.file.members.get(&member)?.member_address;
+            let address = &cx.file.members.get(&member)?.member_address;
             return Some(format!(
                 "{me} receives messages from controller {name}, but cannot reach it at {address}: it takes no part in \
                  consensus, and the loss of one more controller may end the quorum. Check that {name} listens there \
@@ -41,14 +68,36 @@ impl Controller {
                  {me}"
             ));
         }
-        let applied = self.leading.applied.get(&member).copied().unwrap_or_default();
+        let applied = peers.applied().get(&member).copied().unwrap_or_default();
         long(reached.mark.1).then(|| {
-            let lag = self.ledger.index().saturating_sub(applied);
+            let lag = cx.ledger.index().saturating_sub(applied);
             format!(
                 "controller {name} answers, but stays {lag} entries behind the log: until it has caught up, the loss of one \
                  more controller may end the quorum. Check its disk and its load, and whether large packets from {me} reach \
                  it (`ping -M do -s 1400`)"
             )
         })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::kernel::controller::tests::fixture::*;
+
+    #[test]
+    fn a_member_that_is_heard_must_also_answer_and_catch_up() {
+        let (mut f, member) = (Fixture::new(shared()), MemberId(2));
+        let (mut reach, mut peers) = (Reach::default(), Peers::default());
+        peers.hear(member, f.cx.now);
+        reach.watch(&f.cx, &peers);
+        f.pass(limits::UNREACHED);
+        assert!(reach.out_of_touch(&f.cx, &peers, member).unwrap().contains("cannot reach"));
+        reach.answered(member, f.cx.now);
+        assert!(reach.out_of_touch(&f.cx, &peers, member).unwrap().contains("entries behind"));
+        peers.hear(member, f.cx.now);
+        peers.on_heartbeat(member, f.cx.ledger.index(), 1);
+        reach.watch(&f.cx, &peers);
+        assert_eq!(reach.out_of_touch(&f.cx, &peers, member), None);
     }
 }

@@ -30,67 +30,44 @@ impl Controller {
 
     /// Tells those of what may have grown in any turn. Who wants to know of what is too large alone has no list made of them.
     pub fn own_sizes(&self, mut tell: impl FnMut(Size)) {
-        let groups = self.ledger.groups().len();
-        let members = self.file.members.len() + self.file.observers.len();
+        let groups = self.cx.ledger.groups().len();
+        let members = self.cx.file.members.len() + self.cx.file.observers.len();
         let switchovers = 2 * ledger::SWITCHOVERS_KEPT + groups;
-        let (leading, state) = (&self.leading, &self.ledger);
+        let state = &self.cx.ledger;
         let seats: usize = state.tenures().values().map(|tenure| tenure.seats().len()).sum();
         let groups_waited = seats + state.tenures().len();
         let (requests, keys) = self.requests.sizes();
         let (readies, messages) = self.consensus.waiting();
         // A receipt may begin a compaction, and no more than so many receipts come before the oldest of these is done.
         let writes = 2 * consensus::PERSISTS + 1;
-        let (lost, counted) = self.losses.sizes();
+        let (lost, counted) = self.soft.losses.sizes();
         let counts = 2 + (limits::LOSSES_BEFORE.as_secs() / limits::LOSSES_STEP.as_secs()) as usize;
         let digests = usize::try_from(limits::DIGESTS_KEPT).unwrap_or(usize::MAX);
         tell(size("requests", requests, limits::REQUESTS));
         tell(size("keys of requests", keys, limits::REQUESTS));
         tell(size("reads", self.reads.size(), limits::REQUESTS));
-        tell(size("writes under way", self.persists.len(), writes));
+        tell(size("writes under way", self.participation.writes(), writes));
         tell(size("readies that wait for the disk", readies, consensus::READIES));
         tell(size("messages held", messages, consensus::HELD_MESSAGES + consensus::MEMBERS));
-        tell(size("commands to propose", leading.outbox.len(), limits::OUTBOX));
-        tell(size("times of proposals", leading.proposals_under_way(), limits::PROPOSED));
-        tell(size("groups to ask about", leading.ask_at.len(), groups));
-        tell(size("pauses between questions", leading.backoff.len(), groups));
-        tell(size("suspected groups", leading.suspected.len(), groups));
-        tell(size("groups in a proposed question", leading.asking.len(), groups));
-        tell(size("groups in a proposed ask", leading.asking_people.len(), groups));
-        tell(size("groups in a proposed decision", leading.deciding.len(), groups));
-        tell(size("groups with a schedule", leading.regular.size(), state.calendars()));
-        tell(size("groups held or without standby", leading.not_safe(), 2 * groups));
-        tell(size("switchovers with a proposed step", leading.stepping.len(), switchovers));
-        tell(size("prechecks", leading.prechecks.len(), switchovers));
-        tell(size("verifications", self.verifying.size(), switchovers));
-        tell(size("programs of switchovers", self.hooks.size(), switchovers));
-        tell(size("groups asked for their lag", self.lags.size(), groups));
-        tell(size(
-            "groups asked at once for their lag",
-            self.lags.under_way(),
-            limits::LAGS_AT_ONCE,
-        ));
-        tell(size("DNS servers that have not followed", self.dns_behind.size(), members));
-        tell(size("effects under way", self.verifying.effects(), limits::EFFECTS));
-        tell(size("questions that are answered", self.observing.size(), groups));
-        tell(size("notes of waits for leases", self.leases.size(), groups_waited));
-        tell(size("hosts to be cut off", self.devices.size(), seats + limits::DEVICES_AT_ONCE));
-        tell(size("devices that are asked", self.devices.under_way(), limits::DEVICES_AT_ONCE));
-        tell(size("holders heard", self.holders.size(), limits::HOLDERS_HEARD));
-        tell(size("gateways", self.gateways.len(), limits::GATEWAYS));
+        tell(size("commands to propose", self.out.commands().len(), limits::OUTBOX));
+        self.leader.sizes(&self.cx, seats, |of, is, at_most| tell(size(of, is, at_most)));
+        tell(size("questions that are answered", self.soft.local.size(), groups));
+        tell(size("notes of waits for leases", self.soft.waits.size(), groups_waited));
+        tell(size("holders heard", self.soft.holders.size(), limits::HOLDERS_HEARD));
+        tell(size("gateways", self.soft.gateways.heard().len(), limits::GATEWAYS));
         tell(size("groups of which connections were lost", lost, groups));
-        tell(size("counts of them of one group", self.losses.longest(), counts));
+        tell(size("counts of them of one group", self.soft.losses.longest(), counts));
         tell(size("switchovers whose losses are counted", counted, 2 * switchovers));
-        tell(size("drills that are watched", self.watching.size(), ledger::DRILLS_AT_ONCE));
-        tell(size("gateways that count for shifts", self.shifting.size(), limits::GATEWAYS));
-        tell(size("members heard", self.heard.len(), members));
-        tell(size("digests", self.agreement.digests.len(), digests));
+        tell(size("gateways that count for shifts", self.soft.shifting.size(), limits::GATEWAYS));
+        tell(size("members heard", self.soft.peers.heard().len(), members));
+        tell(size("digests", self.soft.agreement.size(), digests));
     }
 
     /// Those of the ledger: they are as they were until another entry is applied.
     pub fn ledger_sizes(&self) -> [Size; 14] {
-        let state = &self.ledger;
+        let state = &self.cx.ledger;
         let groups = state.groups().len();
-        let members = self.file.members.len() + self.file.observers.len();
+        let members = self.cx.file.members.len() + self.cx.file.observers.len();
         let switchovers = 2 * ledger::SWITCHOVERS_KEPT + groups;
         let alarms = state.alarms_kept();
         let unreturned = state.unreturned().values().map(std::collections::BTreeMap::len).sum();

@@ -4,56 +4,69 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use super::seen::{seen_frame, seen_of};
-use super::state::{UNASKED, Wanted};
+use serde::{Deserialize, Serialize};
+
+use super::turn::LocalObserver;
+use crate::kernel::controller::member::peers::Peers;
 use crate::kernel::controller::peer::PeerMessage;
-use crate::kernel::controller::{Controller, Output, RequestId, Response, Traffic, limits};
-use crate::kernel::domain::{GroupName, MemberId};
+use crate::kernel::controller::{Context, RequestId, Sink, limits};
+use crate::kernel::domain::{GroupName, MemberId, Moment};
 use crate::kernel::health::Seen;
 use crate::kernel::ledger::ALARMS_SINCE;
 
-impl Controller {
+/// One group that is being explained.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+struct Wanted {
+    request: RequestId,
+    waiting: BTreeSet<MemberId>,
+    #[serde(with = "crate::kernel::domain::as_text")]
+    seen: BTreeMap<MemberId, Arc<Seen>>,
+    until: Moment,
+}
+
+/// Requests for an explanation that wait for other observers.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+pub(crate) struct Explaining {
+    counter: u64,
+    wanted: BTreeMap<u64, Wanted>,
+}
+
+impl Explaining {
+    pub(crate) fn next_due(&self) -> Moment {
+        self.wanted.values().map(|wanted| wanted.until).min().unwrap_or(Moment::NEVER)
+    }
+
     /// The state is as fresh as the request demands: ask the others what they have seen.
-    pub(crate) fn begin_explain(&mut self, request: RequestId, group: &GroupName) {
+    pub(crate) fn begin(
+        &mut self,
+        cx: &Context,
+        out: &mut Sink,
+        peers: &Peers,
+        local: &LocalObserver,
+        request: RequestId,
+        group: &GroupName,
+    ) {
         let mut seen = BTreeMap::new();
-        seen.insert(self.me, Arc::new(self.own_seen(group)));
-        self.explaining.counter += 1;
-        let ask = self.explaining.counter;
-        let members = self.file.members.keys().copied().filter(|member| *member != self.me);
-        let members = members.filter(|member| self.agreement.known_by(*member) >= ALARMS_SINCE);
-        let observers = self.ledger.config().map(|config| config.observers.keys().copied());
+        seen.insert(cx.me, Arc::new(local.seen(cx, group)));
+        self.counter += 1;
+        let ask = self.counter;
+        let members = cx.others().filter(|member| peers.known_by(*member) >= ALARMS_SINCE);
+        let observers = cx.ledger.config().map(|config| config.observers.keys().copied());
         let waiting: BTreeSet<MemberId> = members
             .chain(observers.into_iter().flatten())
-            .filter(|observer| !self.is_silent(*observer))
+            .filter(|observer| !peers.is_silent(cx, *observer))
             .collect();
         let frame = PeerMessage::WantSeen { ask, group: group.clone() }.encode();
         for to in waiting.iter().copied() {
-            let (frame, traffic) = (frame.clone(), Traffic::Normal);
-            self.outputs.push_back(Output::Send { to, frame, traffic });
+            out.send(to, frame.clone());
         }
-        let until = self.now + limits::EXPLAIN_WAITS;
-        self.explaining.wanted.insert(ask, Wanted { request, waiting, seen, until });
-        self.serve_explained();
-    }
-
-    /// What this observer has seen of a group's services, as many as one answer holds.
-    fn own_seen(&self, group: &GroupName) -> Seen {
-        let config = self.ledger.config();
-        config.map(|config| seen_of(&self.prober, config, group, self.now)).unwrap_or_default()
-    }
-
-    /// Another member wants to know.
-    pub(crate) fn on_want_seen(&mut self, from: MemberId, ask: u64, group: &GroupName) {
-        let frame = seen_frame(ask, &self.own_seen(group));
-        self.outputs.push_back(Output::Send { to: from, frame, traffic: Traffic::Normal });
+        let until = cx.now + limits::EXPLAIN_WAITS;
+        self.wanted.insert(ask, Wanted { request, waiting, seen, until });
     }
 
     /// Another observer answers.
     pub(crate) fn on_seen(&mut self, from: MemberId, ask: u64, seen: &str) {
-        if ask == UNASKED {
-            return self.on_unmade(from, seen);
-        }
-        let Some(wanted) = self.explaining.wanted.get_mut(&ask) else { return };
+        let Some(wanted) = self.wanted.get_mut(&ask) else { return };
         if !wanted.waiting.remove(&from) {
             return;
         }
@@ -63,34 +76,13 @@ impl Controller {
         }
     }
 
-    /// Answers what everybody has answered, or what has waited for long enough.
-    pub(crate) fn serve_explained(&mut self) {
-        if self.explaining.wanted.is_empty() {
-            return;
-        }
-        let now = self.now;
-        let ready: Vec<u64> = self
-            .explaining
-            .wanted
-            .iter()
-            .filter(|(_, wanted)| wanted.waiting.is_empty() || wanted.until <= now)
-            .map(|(ask, _)| *ask)
-            .collect();
-        for ask in ready {
-            let Some(wanted) = self.explaining.wanted.remove(&ask) else { continue };
-            // Its time may have run out meanwhile, and it has been answered.
-            if !self.requests.waits(wanted.request) {
-                continue;
-            }
-            let mut view = self.make_view(Some(Arc::new(self.prober.clone())));
-            view.seen = wanted.seen;
-            self.reply(wanted.request, Response::Read(Arc::new(view)));
-        }
-    }
-
-    /// Whether a member was not heard for so long that nobody waits for it.
-    fn is_silent(&self, member: MemberId) -> bool {
-        let silence = self.timing().observer_silence;
-        self.heard.get(&member).is_none_or(|at| self.now.since(*at) > silence)
+    /// Takes the oldest request that every observer has answered, or that has waited long enough.
+    pub(crate) fn take_ready(
+        &mut self,
+        now: Moment,
+    ) -> Option<(RequestId, BTreeMap<MemberId, Arc<Seen>>)> {
+        let (&ask, _) =
+            self.wanted.iter().find(|(_, it)| it.waiting.is_empty() || it.until <= now)?;
+        self.wanted.remove(&ask).map(|wanted| (wanted.request, wanted.seen))
     }
 }

@@ -11,8 +11,8 @@ use bytes::Bytes;
 
 use super::own_reports::{ObserverView, OwnReports};
 use super::seen::{seen_frame, seen_of};
-use super::state::Telling;
 use super::turn::references_of;
+use super::unmade::Telling;
 use crate::kernel::controller::peer::{Brief, PeerMessage, Present};
 use crate::kernel::controller::{Event, Level, limits};
 use crate::kernel::domain::{

@@ -1,11 +1,11 @@
 //! What one observer sees, says and is asked.
 
 pub(super) mod collect;
+pub(super) mod liveness;
 pub(super) mod machine;
 pub(super) mod own_reports;
 pub(super) mod remote;
 pub(super) mod retransmit;
 pub(super) mod seen;
-pub(super) mod state;
 pub(super) mod turn;
 pub(super) mod unmade;

@@ -4,47 +4,101 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use super::seen::unmade_of;
-use super::state::{Gathered, Which};
-use crate::kernel::controller::alarm::state::Conditions;
-use crate::kernel::controller::{Controller, Output, Traffic, limits};
-use crate::kernel::domain::{MemberId, MemberName, Moment};
-use crate::kernel::health::{CheckSeen, Seen};
-use crate::kernel::ledger::{ALARMS_SINCE, AlarmKind};
+use bytes::Bytes;
+use serde::{Deserialize, Serialize};
 
-impl Controller {
-    /// Tells the other members.
-    pub(crate) fn tell_unmade(&mut self) {
-        let Some(config) = self.ledger.config() else { return };
-        let Some(frame) = self.unmade.telling.frame(self.now, &self.prober, config) else { return };
-        for member in self.file.members.keys().filter(|id| **id != self.me) {
-            if self.agreement.known_by(*member) >= ALARMS_SINCE {
-                let (to, frame) = (*member, frame.clone());
-                self.outputs.push_back(Output::Send { to, frame, traffic: Traffic::Normal });
-            }
+use super::seen::{seen_frame, unmade_of};
+use super::turn::LocalObserver;
+use crate::kernel::controller::alarm::conditions::Conditions;
+use crate::kernel::controller::member::peers::Peers;
+use crate::kernel::controller::{Context, Sink, limits};
+use crate::kernel::domain::{CheckName, MemberId, MemberName, Moment, PlaneName, ServiceName};
+use crate::kernel::health::{CheckSeen, Prober, Seen};
+use crate::kernel::ledger::{ALARMS_SINCE, AlarmKind, Cluster, Ledger};
+
+/// The number of an answer that nobody has asked for. Questions count from 1, so versions that do not know this one pass over it.
+pub(crate) const UNASKED: u64 = 0;
+
+/// When an observer tells it.
+#[derive(Clone, Copy, Debug, Default, Serialize, Deserialize)]
+pub(crate) struct Telling {
+    due: Moment,
+    /// Whether something could not be made when it was told last.
+    some: bool,
+}
+
+impl Telling {
+    /// What is to be told now: again and again while there is something, and once that there is nothing any more.
+    pub(crate) fn frame(
+        &mut self,
+        now: Moment,
+        prober: &Prober,
+        config: &Cluster,
+    ) -> Option<Bytes> {
+        if now < self.due {
+            return None;
         }
+        self.due = now + limits::CARD;
+        let unmade = unmade_of(prober, config, now);
+        let before = std::mem::replace(&mut self.some, !unmade.is_empty());
+        (before || self.some).then(|| seen_frame(UNASKED, &unmade))
+    }
+}
+
+/// One check on one plane.
+type Which = (ServiceName, PlaneName, CheckName);
+
+/// Who cannot make what.
+#[derive(Default)]
+struct Gathered {
+    /// By check: who, and why, as the first of them says.
+    checks: BTreeMap<Which, (Vec<MemberName>, String)>,
+    /// Observers that can make hardly any, and why not the first.
+    blind: Vec<(MemberName, String)>,
+}
+
+/// What the observers told.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+pub(crate) struct Unmade {
+    #[serde(with = "crate::kernel::domain::as_text")]
+    told: BTreeMap<MemberId, (Moment, Arc<Seen>)>,
+    telling: Telling,
+}
+
+impl Unmade {
+    /// Tells the other members.
+    pub(crate) fn tell(
+        &mut self,
+        cx: &Context,
+        out: &mut Sink,
+        peers: &Peers,
+        local: &LocalObserver,
+    ) {
+        let Some(config) = cx.ledger.config() else { return };
+        let Some(frame) = self.telling.frame(cx.now, local.prober(), config) else { return };
+        peers.broadcast_since(cx, out, ALARMS_SINCE, &frame);
     }
 
     /// Another observer tells which of its checks it cannot make.
-    pub(crate) fn on_unmade(&mut self, from: MemberId, seen: &str) {
+    pub(crate) fn on_told(&mut self, cx: &Context, out: &mut Sink, from: MemberId, seen: &str) {
         // What a newer version tells and this one cannot read is left out.
         let Ok(seen) = serde_json::from_str::<Seen>(seen) else { return };
-        self.publishing.dirty = true;
+        out.view_changed();
         if seen.is_empty() {
-            self.unmade.told.remove(&from);
+            self.told.remove(&from);
         } else {
-            self.unmade.told.insert(from, (self.now, Arc::new(seen)));
+            self.told.insert(from, (cx.now, Arc::new(seen)));
         }
     }
 
-    fn gather_unmade(&self) -> Gathered {
+    fn gather(&self, cx: &Context, local: &LocalObserver) -> Gathered {
         let mut all = Gathered::default();
-        let Some(config) = self.ledger.config() else { return all };
-        let fresh = |at: Moment| self.now.since(at) <= limits::CARD * limits::UNMADE_CARDS;
-        let told = self.unmade.told.iter().filter(|(_, (at, _))| fresh(*at));
+        let Some(config) = cx.ledger.config() else { return all };
+        let fresh = |at: Moment| cx.now.since(at) <= limits::CARD * limits::UNMADE_CARDS;
+        let told = self.told.iter().filter(|(_, (at, _))| fresh(*at));
         let mut told: BTreeMap<MemberId, Arc<Seen>> =
             told.map(|(id, (_, seen))| (*id, Arc::clone(seen))).collect();
-        told.insert(self.me, Arc::new(unmade_of(&self.prober, config, self.now)));
+        told.insert(cx.me, Arc::new(unmade_of(local.prober(), config, cx.now)));
         for (id, name, _) in config.all_observers() {
             let Some(seen) = told.get(&id) else { continue };
             let mut found: Vec<(Which, String)> = Vec::new();
@@ -71,14 +125,14 @@ impl Controller {
     }
 
     /// One alarm for each check, and one for an observer that can make hardly any.
-    pub(crate) fn conditions_of_checks(&self, all: &mut Conditions) {
-        let Gathered { checks, blind } = self.gather_unmade();
+    pub(crate) fn conditions(&self, cx: &Context, local: &LocalObserver, all: &mut Conditions) {
+        let Gathered { checks, blind } = self.gather(cx, local);
         for (which, (who, why)) in checks {
-            let text = self.unmade_in_words(&which, &who, &why);
+            let text = unmade_in_words(&cx.ledger, &which, &who, &why);
             let (service, plane, check) = which;
             let subject = format!("{check} of {service} on {plane}");
             let condition = all.add(AlarmKind::Check, &subject, text);
-            condition.group = self.ledger.group_of(&service).cloned();
+            condition.group = cx.ledger.group_of(&service).cloned();
             condition.plane = Some(plane);
         }
         for (name, why) in blind {
@@ -87,14 +141,16 @@ impl Controller {
     }
 
     /// The same for `status`: the first ones, and how many more there are.
-    pub(crate) fn unmade_warnings(&self) -> Vec<String> {
-        if self.unmade.told.is_empty() && self.prober.unmade(self.now, 1).is_empty() {
+    pub(crate) fn warnings(&self, cx: &Context, local: &LocalObserver) -> Vec<String> {
+        if self.told.is_empty() && local.prober().unmade(cx.now, 1).is_empty() {
             return Vec::new();
         }
-        let Gathered { checks, blind } = self.gather_unmade();
+        let Gathered { checks, blind } = self.gather(cx, local);
         let mut all: Vec<String> =
             blind.iter().map(|(name, why)| blind_in_words(name, why)).collect();
-        all.extend(checks.iter().map(|(which, (who, why))| self.unmade_in_words(which, who, why)));
+        all.extend(
+            checks.iter().map(|(which, (who, why))| unmade_in_words(&cx.ledger, which, who, why)),
+        );
         let more = all.len().saturating_sub(limits::UNMADE_SHOWN);
         all.truncate(limits::UNMADE_SHOWN);
         if more > 0 {
@@ -102,27 +158,24 @@ impl Controller {
         }
         all
     }
+}
 
-    fn unmade_in_words(&self, which: &Which, who: &[MemberName], why: &str) -> String {
-        let (service, plane, check) = which;
-        let config = self.ledger.config();
-        let observers: BTreeSet<&MemberName> = config
-            .iter()
-            .flat_map(|config| config.all_observers())
-            .map(|(_, name, _)| name)
-            .collect();
-        let names: Vec<&str> = who.iter().map(|name| name.as_str()).collect();
-        let names = names.join(", ");
-        if who.len() == observers.len() {
-            return format!(
-                "no observer can run check `{check}` of {service} on {plane} ({names}), so its health there is unknown: \
-                 {why}"
-            );
-        }
-        format!(
-            "check `{check}` of {service} on {plane} cannot run on {names}, so no result from there counts: {why}"
-        )
+fn unmade_in_words(ledger: &Ledger, which: &Which, who: &[MemberName], why: &str) -> String {
+    let (service, plane, check) = which;
+    let config = ledger.config();
+    let observers: BTreeSet<&MemberName> =
+        config.iter().flat_map(|config| config.all_observers()).map(|(_, name, _)| name).collect();
+    let names: Vec<&str> = who.iter().map(|name| name.as_str()).collect();
+    let names = names.join(", ");
+    if who.len() == observers.len() {
+        return format!(
+            "no observer can run check `{check}` of {service} on {plane} ({names}), so its health there is unknown: \
+             {why}"
+        );
     }
+    format!(
+        "check `{check}` of {service} on {plane} cannot run on {names}, so no result from there counts: {why}"
+    )
 }
 
 fn blind_in_words(name: &MemberName, why: &str) -> String {

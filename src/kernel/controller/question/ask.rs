@@ -2,185 +2,285 @@
 
 use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
 
-use crate::kernel::controller::leader_state::Backoff;
-use crate::kernel::controller::{Controller, Level, limits};
-use crate::kernel::domain::{GroupName, HealthState, MemberId, QuestionId, ServiceName};
-use crate::kernel::ledger::{Command, Evidence};
+use serde::{Deserialize, Serialize};
 
-impl Controller {
+use super::times::AskTimes;
+use crate::kernel::controller::{Context, Sink, limits};
+use crate::kernel::domain::{GroupName, HealthState, MemberId, Moment, ServiceName};
+use crate::kernel::ledger::{Command, Evidence, Ledger};
+
+/// Pauses between questions about one group.
+#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
+pub(crate) struct Backoff {
+    /// When the last question closed.
+    closed: Moment,
+    not_before: Moment,
+    step: Duration,
+}
+
+/// Which groups the leader asks the observers about, and when.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+pub(crate) struct Questions {
+    ask_at: AskTimes,
+    backoff: BTreeMap<GroupName, Backoff>,
+    /// The last failed probe or hint against each group's route. The ledger holds neither.
+    suspected: BTreeMap<GroupName, (Moment, Cow<'static, str>)>,
+    /// Groups in a question that was proposed and is not applied.
+    asking: BTreeSet<GroupName>,
+}
+
+impl Questions {
+    pub(crate) fn next_due(&self) -> Moment {
+        self.ask_at.next()
+    }
+
+    pub(crate) fn sizes(&self) -> [(&'static str, usize); 4] {
+        [
+            ("groups to ask about", self.ask_at.len()),
+            ("pauses between questions", self.backoff.len()),
+            ("suspected groups", self.suspected.len()),
+            ("groups in a proposed question", self.asking.len()),
+        ]
+    }
+
+    pub(crate) fn is_asking(&self, group: &GroupName) -> bool {
+        self.asking.contains(group)
+    }
+
+    /// Groups whose last question ended without a move.
+    pub(crate) const fn paused(&self) -> &BTreeMap<GroupName, Backoff> {
+        &self.backoff
+    }
+
     /// Something speaks against a service on a plane. Only the plane that serves it matters.
-    pub(crate) fn suspect(&mut self, service: &ServiceName, plane: usize, why: &'static str) {
-        if !self.leads() {
-            return;
-        }
-        let Some(group) = self.ledger.group_of(service).cloned() else { return };
-        if self.carries_users(&group, service, plane) {
-            self.leading.suspected.insert(group.clone(), (self.now, Cow::Borrowed(why)));
+    pub(crate) fn suspect(
+        &mut self,
+        cx: &Context,
+        service: &ServiceName,
+        plane: usize,
+        why: &'static str,
+    ) {
+        let Some(group) = cx.ledger.group_of(service).cloned() else { return };
+        if carries_users(&cx.ledger, &group, service, plane) {
+            self.suspected.insert(group.clone(), (cx.now, Cow::Borrowed(why)));
             self.cut_backoff(&group);
-            self.ask_soon(&group);
+            self.ask_soon(cx, &group);
         }
     }
 
-    fn carries_users(&self, group: &GroupName, service: &ServiceName, plane: usize) -> bool {
-        let Some(config) = self.ledger.config() else { return false };
-        let active = self.ledger.routes().get(group).and_then(|r| config.plane_index(&r.plane));
-        active == Some(plane) && config.services.get(service).is_some_and(|s| s.critical)
-    }
-
-    /// Reports of an observer changed: see whether they speak against a route.
-    pub(crate) fn suspect_reported(&mut self, observer: MemberId, services: &[ServiceName]) {
-        if !self.leads() {
-            return;
-        }
+    /// Reports of an observer changed: see whether they speak against a route. Returns the groups of these services.
+    pub(crate) fn on_reported(
+        &mut self,
+        cx: &Context,
+        observer: MemberId,
+        services: &[ServiceName],
+    ) -> BTreeSet<GroupName> {
         let mut seen = BTreeSet::new();
         for service in services {
-            let Some(group) = self.ledger.group_of(service).cloned() else { continue };
-            let says = |plane| self.ledger.voice(observer, service, plane, Evidence::Reports);
+            let Some(group) = cx.ledger.group_of(service).cloned() else { continue };
+            let says = |plane| cx.ledger.voice(observer, service, plane, Evidence::Reports);
             let against = |plane| matches!(says(plane), HealthState::Down | HealthState::Degraded);
-            if (0..2).any(|plane| against(plane) && self.carries_users(&group, service, plane)) {
+            if (0..2)
+                .any(|plane| against(plane) && carries_users(&cx.ledger, &group, service, plane))
+            {
                 self.cut_backoff(&group);
             }
-            if !seen.insert(group.clone()) {
-                continue;
+            if seen.insert(group.clone()) {
+                self.ask_if_suspect(cx, &group);
             }
-            if self.evidence_against_route(&group).is_some() {
-                self.ask_soon(&group);
-            }
-            self.look_at_standby(&group);
         }
-    }
-
-    /// Notes whether an outage would find the group nowhere to go: by the quorum's word on its other plane.
-    pub(crate) fn look_at_standby(&mut self, group: &GroupName) {
-        if self.standby_in_words(group).is_some() {
-            self.leading.no_standby.insert(group.clone());
-        } else {
-            self.leading.no_standby.remove(group);
-        }
-    }
-
-    /// What is not well on the plane to which a group would go; nothing while the group is not well where it is: then it is held.
-    pub(crate) fn standby_in_words(&self, group: &GroupName) -> Option<String> {
-        let config = self.ledger.config()?;
-        let active = config.plane_index(&self.ledger.routes().get(group)?.plane)?;
-        let other = &config.planes[1 - active].name;
-        let standby = self.ledger.sum(group, 1 - active, Evidence::Reports);
-        let well = self.ledger.sum(group, active, Evidence::Reports).good();
-        let wanted = !self.ledger.drained().contains_key(other);
-        (standby.down > 0 && well && wanted)
-            .then(|| format!("{group} could not fail over now: on {other} {}", standby.words()))
+        seen
     }
 
     /// Something new speaks against a group's route: the pause that old, inconclusive words have earned is not
     /// for it.
     fn cut_backoff(&mut self, group: &GroupName) {
-        if let Some(backoff) = self.leading.backoff.get_mut(group) {
+        if let Some(backoff) = self.backoff.get_mut(group) {
             backoff.not_before = backoff.not_before.min(backoff.closed + limits::ASK_BACKOFF_MIN);
         }
     }
 
-    pub(crate) fn ask_soon(&mut self, group: &GroupName) {
-        let not_before = self.leading.backoff.get(group).map_or(self.now, |b| b.not_before);
-        self.leading.ask_at.add(group, not_before.max(self.now));
+    pub(crate) fn ask_soon(&mut self, cx: &Context, group: &GroupName) {
+        let not_before = self.backoff.get(group).map_or(cx.now, |b| b.not_before);
+        self.ask_at.add(group, not_before.max(cx.now));
     }
 
     /// What speaks against a group's route now; nothing if nothing does.
-    pub(crate) fn evidence_against_route(&self, group: &GroupName) -> Option<Cow<'static, str>> {
-        let window = self.ledger.config()?.timing.question_window;
-        if let Some((at, why)) = self.leading.suspected.get(group)
-            && self.now.since(*at) < window
+    pub(crate) fn evidence_against_route(
+        &self,
+        cx: &Context,
+        group: &GroupName,
+    ) -> Option<Cow<'static, str>> {
+        let window = cx.ledger.config()?.timing.question_window;
+        if let Some((at, why)) = self.suspected.get(group)
+            && cx.now.since(*at) < window
         {
             return Some(why.clone());
         }
-        if self.ledger.rehearsed(group).is_some() {
+        if cx.ledger.rehearsed(group).is_some() {
             return Some(Cow::Borrowed("an outage is rehearsed"));
         }
-        self.is_reported(group).then_some(Cow::Borrowed("a report is not up"))
-    }
-
-    /// Whether a standing report speaks against the plane that serves a group.
-    fn is_reported(&self, group: &GroupName) -> bool {
-        let Some(config) = self.ledger.config() else { return false };
-        let Some(settings) = config.groups.get(group) else { return false };
-        let route = self.ledger.routes().get(group);
-        let Some(active) = route.and_then(|route| config.plane_index(&route.plane)) else {
-            return false;
-        };
-        settings.services.iter().any(|service| {
-            config.services.get(service).is_some_and(|s| s.critical)
-                && config.all_observers().any(|(observer, ..)| {
-                    let says = self.ledger.voice(observer, service, active, Evidence::Reports);
-                    matches!(says, HealthState::Down | HealthState::Degraded)
-                })
-        })
+        is_reported(&cx.ledger, group).then_some(Cow::Borrowed("a report is not up"))
     }
 
     /// Asks about every group that is due, in as few questions as the batch allows.
-    pub(crate) fn propose_due_questions(&mut self) {
+    pub(crate) fn ask_due(&mut self, cx: &Context, out: &mut Sink) {
         let mut by_reason: BTreeMap<Cow<'static, str>, BTreeSet<GroupName>> = BTreeMap::new();
-        while let Some(group) = self.leading.ask_at.take_due(self.now) {
-            let open = self.ledger.groups().get(&group).is_none_or(|g| g.question.is_some());
-            if open || self.leading.asking.contains(&group) || self.ledger.in_flight(&group) {
+        while let Some(group) = self.ask_at.take_due(cx.now) {
+            let open = cx.ledger.groups().get(&group).is_none_or(|g| g.question.is_some());
+            if open || self.asking.contains(&group) || cx.ledger.in_flight(&group) {
                 continue;
             }
-            match self.evidence_against_route(&group) {
+            match self.evidence_against_route(cx, &group) {
                 Some(why) => {
                     by_reason.entry(why).or_default().insert(group);
                 }
                 None => {
-                    self.leading.backoff.remove(&group);
-                    self.leading.suspected.remove(&group);
+                    self.backoff.remove(&group);
+                    self.suspected.remove(&group);
                 }
             }
         }
         for (why, groups) in by_reason {
-            self.ask_about(groups, &why);
+            self.ask_about(&cx.ledger, out, groups, &why);
         }
     }
 
-    pub(crate) fn ask_about(&mut self, groups: BTreeSet<GroupName>, why: &str) {
-        let config = self.ledger.config_version();
+    pub(crate) fn ask_about(
+        &mut self,
+        ledger: &Ledger,
+        out: &mut Sink,
+        groups: BTreeSet<GroupName>,
+        why: &str,
+    ) {
+        let config = ledger.config_version();
         let groups: Vec<GroupName> = groups.into_iter().collect();
         for chunk in groups.chunks(limits::ENTRY_WEIGHT) {
             let groups: BTreeSet<GroupName> = chunk.iter().cloned().collect();
-            self.leading.asking.extend(groups.iter().cloned());
-            self.leading.push_own(Command::Question { groups, config, why: why.to_owned() });
+            self.asking.extend(groups.iter().cloned());
+            out.propose(Command::Question { groups, config, why: why.to_owned() });
         }
     }
 
-    /// A question was applied.
-    pub(crate) fn lead_asked(&mut self, id: QuestionId) {
-        let Some(question) = self.ledger.questions().get(&id) else { return };
-        let text = format!("{id} asked about {} group(s): {}", question.groups.len(), question.why);
-        for group in question.groups.iter() {
-            self.leading.asking.remove(group);
-            self.leading.dirty.insert(group.clone());
+    pub(crate) fn ask_if_suspect(&mut self, cx: &Context, group: &GroupName) {
+        if self.evidence_against_route(cx, group).is_some() {
+            self.ask_soon(cx, group);
         }
-        self.emit_event(Level::Info, "question", None, text);
+    }
+
+    /// Asks without a pause, unless a question is proposed already.
+    pub(crate) fn ask_now(
+        &mut self,
+        ledger: &Ledger,
+        out: &mut Sink,
+        group: &GroupName,
+        why: &str,
+    ) {
+        self.backoff.remove(group);
+        self.ask_at.remove(group);
+        if !self.asking.contains(group) {
+            self.ask_about(ledger, out, [group.clone()].into(), why);
+        }
+    }
+
+    pub(crate) fn on_asked(&mut self, group: &GroupName) {
+        self.asking.remove(group);
+    }
+
+    pub(crate) fn on_refused(&mut self) {
+        self.asking.clear();
+    }
+
+    /// The group has left the plane that was suspected.
+    pub(crate) fn on_routed(&mut self, group: &GroupName) {
+        self.suspected.remove(group);
     }
 
     /// A question was closed without a switch: ask again, ever more slowly, while something still speaks
     /// against the route.
-    pub(crate) fn lead_closed(&mut self, groups: &BTreeSet<GroupName>) {
-        for group in groups {
-            self.leading.held.remove(group);
-            self.leading.dirty.remove(group);
-            self.leading.asking.remove(group);
-            self.leading.deciding.remove(group);
-            self.leading.asking_people.remove(group);
-            if let Some(last) = self.ledger.groups().get(group).and_then(|state| state.switchover) {
-                self.leading.drive.insert(last);
-            }
-            if self.evidence_against_route(group).is_none() {
-                continue;
-            }
-            let first = limits::ASK_BACKOFF_MIN;
-            let step = self.leading.backoff.get(group).map_or(first, |b| b.step * 2);
-            let step = step.min(limits::ASK_BACKOFF_MAX);
-            let (closed, not_before) = (self.now, self.now + step);
-            self.leading.backoff.insert(group.clone(), Backoff { closed, not_before, step });
-            self.ask_soon(group);
+    pub(crate) fn on_closed(&mut self, cx: &Context, group: &GroupName) {
+        self.asking.remove(group);
+        if self.evidence_against_route(cx, group).is_none() {
+            return;
         }
+        let first = limits::ASK_BACKOFF_MIN;
+        let step = self.backoff.get(group).map_or(first, |b| b.step * 2);
+        let step = step.min(limits::ASK_BACKOFF_MAX);
+        let (closed, not_before) = (cx.now, cx.now + step);
+        self.backoff.insert(group.clone(), Backoff { closed, not_before, step });
+        self.ask_soon(cx, group);
+    }
+
+    pub(crate) fn retain(&mut self, exists: impl Fn(&GroupName) -> bool) {
+        self.ask_at.retain(&exists);
+        self.backoff.retain(|group, _| exists(group));
+        self.suspected.retain(|group, _| exists(group));
+        self.asking.retain(exists);
+    }
+}
+
+fn carries_users(ledger: &Ledger, group: &GroupName, service: &ServiceName, plane: usize) -> bool {
+    let Some(config) = ledger.config() else { return false };
+    let active = ledger.routes().get(group).and_then(|r| config.plane_index(&r.plane));
+    active == Some(plane) && config.services.get(service).is_some_and(|s| s.critical)
+}
+
+/// Whether a standing report speaks against the plane that serves a group.
+fn is_reported(ledger: &Ledger, group: &GroupName) -> bool {
+    let Some(config) = ledger.config() else { return false };
+    let Some(settings) = config.groups.get(group) else { return false };
+    let route = ledger.routes().get(group);
+    let Some(active) = route.and_then(|route| config.plane_index(&route.plane)) else {
+        return false;
+    };
+    settings.services.iter().any(|service| {
+        config.services.get(service).is_some_and(|s| s.critical)
+            && config.all_observers().any(|(observer, ..)| {
+                let says = ledger.voice(observer, service, active, Evidence::Reports);
+                matches!(says, HealthState::Down | HealthState::Degraded)
+            })
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::kernel::controller::tests::fixture::*;
+
+    #[test]
+    fn only_a_suspicion_of_the_active_plane_is_asked_about_and_only_once() {
+        let (mut f, mut questions) = (Fixture::new(shared()), Questions::default());
+        for (plane, asked) in [(1, 0), (0, 1), (0, 1)] {
+            questions.suspect(&f.cx, &web(), plane, "a probe failed");
+            questions.ask_due(&f.cx, &mut f.out);
+            assert_eq!(f.out.commands().len(), asked);
+        }
+    }
+
+    #[test]
+    fn the_pause_doubles_after_each_question_without_a_move() {
+        let (mut f, mut questions) = (Fixture::new(shared()), Questions::default());
+        f.report([Down, Down]);
+        for pause in [limits::ASK_BACKOFF_MIN, limits::ASK_BACKOFF_MIN * 2] {
+            questions.on_closed(&f.cx, &shop());
+            assert_eq!(questions.next_due(), f.cx.now + pause);
+            f.pass(pause);
+            questions.ask_due(&f.cx, &mut f.out);
+        }
+    }
+
+    #[test]
+    fn a_question_is_about_so_many_groups_and_one_more_is_asked_about_in_another() {
+        let mut out = Sink::default();
+        let groups = (0..=limits::ENTRY_WEIGHT).map(|at| group(&format!("g-{at}"))).collect();
+        Questions::default().ask_about(&Ledger::default(), &mut out, groups, "a test");
+        let of = |command: &Command| match command {
+            Command::Question { groups, .. } => Some(groups.len()),
+            _ => None,
+        };
+        let asked: Vec<usize> = out.commands().iter().filter_map(of).collect();
+        assert_eq!(asked, [limits::ENTRY_WEIGHT, 1]);
     }
 }

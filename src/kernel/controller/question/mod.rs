@@ -1,4 +1,5 @@
 //! When observers are asked about a group.
 
 pub(super) mod ask;
+pub(super) mod standby;
 pub(super) mod times;

@@ -1,70 +1,100 @@
 //! Clients' requests: read, or become a command that is sent to the leader until it is settled. A request whose
 //! command may have been logged is never answered "failed": it is *unknown*, with the URL that settles it.
 
-use std::sync::Arc;
-use std::time::Duration;
+use std::collections::BTreeMap;
+use std::ops::ControlFlow;
 
+use serde::{Deserialize, Serialize};
 use sha2::{Digest as _, Sha256};
 
-use super::action::needs;
-use super::configure::resend_after;
-use super::state::Pending;
+use super::configure::{configure_command, resend_after};
+use super::reads::Reads;
+use super::refusals::refusal;
+use crate::kernel::controller::lease::holders::Holders;
+use crate::kernel::controller::sink::LeaderAt;
+use crate::kernel::controller::switchover::plan::plan;
 use crate::kernel::controller::{
-    Action, ClientRequest, Controller, Output, Refusal, RefusalKind, RequestId, Response,
-    SwitchKind, SwitchRequest, View, limits,
+    Action, ClientRequest, ConfigRequest, Context, Output, Refusal, RefusalKind, RequestId,
+    Response, Sink, SwitchKind, SwitchRequest,
 };
+use crate::kernel::domain::{Moment, pairs};
 use crate::kernel::ledger::{
-    AbortEvacuationCommand, By, Command, EvacuateCommand, InterveneCommand, Move, Outcome,
+    AbortEvacuationCommand, By, Command, EvacuateCommand, InterveneCommand, Ledger, Move, Outcome,
     RefusalReason, RequestKey, SteerCommand, SwitchCommand,
 };
 use crate::kernel::switchover::Kind;
 
-impl Controller {
-    pub(crate) fn on_request(&mut self, request: ClientRequest) {
-        let ClientRequest { id, principal, action } = request;
-        if action == Action::Look {
-            let view = Arc::new(self.make_view(Some(Arc::new(self.prober.clone()))));
-            return self.reply(id, Response::Read(view));
-        }
-        if let Some(why) = self.why_apart() {
-            let next =
-                "ask another controller; the reason above and this node's log say what to do here"
-                    .to_owned();
-            return self.refuse(id, RefusalKind::Unavailable, why, next);
-        }
-        if self.requests.pending.len() >= limits::REQUESTS {
-            let why = format!("{} requests are under way already", limits::REQUESTS);
-            return self.refuse(id, RefusalKind::Unavailable, why, "try again soon".to_owned());
-        }
-        if let Err(refusal) = self.all_know(needs(&action)) {
-            return self.reply(id, Response::Refused(refusal));
-        }
-        let refusal = Self::too_many_groups(&action).or_else(|| self.name_lives(&action));
-        if let Some(refusal) = refusal.or_else(|| self.gateway_lives(&action)) {
-            return self.reply(id, Response::Refused(refusal));
-        }
-        let deadline = self.now + self.patience();
-        let direct = self.command_of(&principal, &action);
-        let pending = Pending { principal, action, deadline, sent: None, risked: false };
-        self.requests.pending.insert(id, pending);
-        match direct {
-            Some((key, command)) => self.submit(id, key, command),
-            None => self.read_soon(id),
-        }
+/// One request under way.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+struct Pending {
+    principal: String,
+    action: Action,
+    deadline: Moment,
+    /// Once it has become a command: its key, the command, and when to send it again.
+    sent: Option<(RequestKey, Command, Moment)>,
+    /// Whether it ever left this node's hands: from then on its outcome is unknown until settled.
+    risked: bool,
+}
+
+/// The requests that wait for their answer.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+pub(crate) struct Requests {
+    counter: u64,
+    pending: BTreeMap<RequestId, Pending>,
+    #[serde(with = "pairs")]
+    by_key: BTreeMap<RequestKey, RequestId>,
+}
+
+impl Requests {
+    /// Of a process that starts. Its numbers begin anywhere: a data directory that is put back from a copy gives the same incarnation
+    /// again, and a request with a known name would be taken for one that was answered.
+    pub(crate) fn beginning(seed: u64) -> Self {
+        Self { counter: seed >> 16, ..Self::default() }
     }
 
-    /// How long a request waits for an answer. Where there has been no quorum for all that time already, it is for as long as
-    /// two elections take.
-    fn patience(&self) -> Duration {
-        let timing = self.timing();
-        let most = timing.request_timeout;
-        let lost = !self.consensus.quorum_recently_active()
-            && self.cut_off_since().is_some_and(|since| self.now.since(since) >= most);
-        if lost { most.min(timing.election_max * 2) } else { most }
+    /// How many requests there are, and how many of their keys.
+    pub(crate) fn sizes(&self) -> (usize, usize) {
+        (self.pending.len(), self.by_key.len())
+    }
+
+    pub(crate) fn next_due(&self) -> Moment {
+        let due = |pending: &Pending| {
+            pending.sent.as_ref().map_or(pending.deadline, |(_, _, at)| (*at).min(pending.deadline))
+        };
+        self.pending.values().map(due).min().unwrap_or(Moment::NEVER)
+    }
+
+    /// What a client asked for, while it waits for the answer.
+    pub(crate) fn action(&self, id: RequestId) -> Option<&Action> {
+        self.pending.get(&id).map(|pending| &pending.action)
+    }
+
+    /// Takes an admitted request: submits its command, or queues it for a read.
+    pub(crate) fn accept(
+        &mut self,
+        cx: &Context,
+        out: &mut Sink,
+        leader_at: LeaderAt,
+        reads: &mut Reads,
+        request: ClientRequest,
+        deadline: Moment,
+    ) {
+        let ClientRequest { id, principal, action } = request;
+        let direct = self.command_of(cx, &principal, &action);
+        self.pending.insert(id, Pending { principal, action, deadline, sent: None, risked: false });
+        match direct {
+            Some((key, command)) => self.submit(cx, out, leader_at, id, key, command),
+            None => reads.add(id),
+        }
     }
 
     /// The command that a request becomes at once; nothing where the state is read first.
-    fn command_of(&mut self, principal: &str, action: &Action) -> Option<(RequestKey, Command)> {
+    fn command_of(
+        &mut self,
+        cx: &Context,
+        principal: &str,
+        action: &Action,
+    ) -> Option<(RequestKey, Command)> {
         let by = principal.to_owned();
         let request = match action {
             Action::Look
@@ -73,7 +103,7 @@ impl Controller {
             | Action::Explain(_)
             | Action::Switch(_)
             | Action::Configure(_) => return None,
-            _ => self.next_key(),
+            _ => self.next_key(cx),
         };
         let command = match action.clone() {
             Action::Token { name, change } => Command::Token { request, by, name, change },
@@ -137,74 +167,39 @@ impl Controller {
         Some((request, command))
     }
 
-    pub(crate) const fn next_key(&mut self) -> RequestKey {
-        self.requests.counter += 1;
-        RequestKey {
-            member: self.me,
-            incarnation: self.incarnation,
-            counter: self.requests.counter,
-        }
+    const fn next_key(&mut self, cx: &Context) -> RequestKey {
+        self.counter += 1;
+        RequestKey { member: cx.me, incarnation: cx.incarnation, counter: self.counter }
     }
 
-    pub(crate) fn submit(&mut self, id: RequestId, key: RequestKey, command: Command) {
-        let sent = self.submit_to_leader(vec![command.clone()]);
-        let again = self.now + resend_after(&command);
-        if let Some(pending) = self.requests.pending.get_mut(&id) {
+    fn submit(
+        &mut self,
+        cx: &Context,
+        out: &mut Sink,
+        leader_at: LeaderAt,
+        id: RequestId,
+        key: RequestKey,
+        command: Command,
+    ) {
+        let sent = out.submit(leader_at, vec![command.clone()]);
+        let again = cx.now + resend_after(&command);
+        if let Some(pending) = self.pending.get_mut(&id) {
             pending.risked |= sent;
             pending.sent = Some((key, command, again));
-            self.requests.by_key.insert(key, id);
+            self.by_key.insert(key, id);
         }
     }
 
-    /// The state is as fresh as these requests demand: answer the reads, make commands of the rest.
-    pub(crate) fn answer_reads(&mut self, ids: &[RequestId]) {
-        let mut view: Option<Arc<View>> = None;
-        for id in ids {
-            let Some(pending) = self.requests.pending.get(id) else { continue };
-            match pending.action.clone() {
-                Action::Read => {
-                    let view = view.get_or_insert_with(|| {
-                        Arc::new(self.make_view(Some(Arc::new(self.prober.clone()))))
-                    });
-                    let response = Response::Read(Arc::clone(view));
-                    self.reply(*id, response);
-                }
-                Action::Explain(group) => self.begin_explain(*id, &group),
-                Action::Switch(switch) => self.begin_switch(*id, &switch),
-                Action::Configure(wish) => {
-                    let by = pending.principal.clone();
-                    self.begin_configure(*id, by, &wish);
-                }
-                Action::Renew(renewals) => {
-                    self.hear_holder(&renewals);
-                    let answers = self.answer_renewals(&renewals);
-                    self.reply(*id, Response::Renewed(answers));
-                }
-                Action::Look
-                | Action::Intervene { .. }
-                | Action::Drill(_)
-                | Action::AbortDrill { .. }
-                | Action::Shift(_)
-                | Action::Evacuate { .. }
-                | Action::AbortEvacuation { .. }
-                | Action::Steer { .. }
-                | Action::Answer { .. }
-                | Action::Acknowledge { .. }
-                | Action::Token { .. }
-                | Action::Freeze { .. }
-                | Action::Register { .. }
-                | Action::Started { .. }
-                | Action::Return { .. }
-                | Action::RemoveHolder { .. }
-                | Action::RemoveGateway { .. }
-                | Action::Certify { .. }
-                | Action::Drain { .. } => {}
-            }
-        }
-    }
-
-    fn begin_switch(&mut self, id: RequestId, switch: &SwitchRequest) {
-        let by = match self.requests.pending.get(&id) {
+    pub(crate) fn begin_switch(
+        &mut self,
+        cx: &Context,
+        out: &mut Sink,
+        leader_at: LeaderAt,
+        holders: &Holders,
+        id: RequestId,
+        switch: &SwitchRequest,
+    ) {
+        let by = match self.pending.get(&id) {
             Some(pending) => pending.principal.clone(),
             None => return,
         };
@@ -213,19 +208,19 @@ impl Controller {
             SwitchKind::Forced => Kind::Forced,
         };
         let (Some(config), Some(route)) =
-            (self.ledger.config(), self.ledger.routes().get(&switch.group))
+            (cx.ledger.config(), cx.ledger.routes().get(&switch.group))
         else {
             let reason = RefusalReason::NoSuchGroup(switch.group.clone());
-            return self.reply(id, Response::Refused(self.refusal(&reason)));
+            return self.reply(out, id, Response::Refused(refusal(&cx.ledger, &reason)));
         };
         let to = switch.to.clone().or_else(|| config.other_plane(&route.plane).cloned());
         let Some(to) = to else {
             let reason = RefusalReason::NoSuchPlane(route.plane.clone());
-            return self.reply(id, Response::Refused(self.refusal(&reason)));
+            return self.reply(out, id, Response::Refused(refusal(&cx.ledger, &reason)));
         };
         let base = switch.epoch.unwrap_or(route.epoch);
         let moved = Move { group: switch.group.clone(), to, base };
-        let key = self.next_key();
+        let key = self.next_key(cx);
         let idempotency =
             switch.idempotency_key.clone().map(|idempotency| (idempotency, body_hash(switch)));
         let command = SwitchCommand {
@@ -240,17 +235,43 @@ impl Controller {
         };
         if switch.dry_run {
             let by = if switch.proposed { By::Two } else { By::One };
-            let response = self.plan(&command, by);
-            return self.reply(id, response);
+            let response = plan(cx, holders, &command, by);
+            return self.reply(out, id, response);
         }
         let proposed = switch.proposed;
         let command = if proposed { Command::Propose(command) } else { Command::Switch(command) };
-        self.submit(id, key, command);
+        self.submit(cx, out, leader_at, id, key, command);
+    }
+
+    pub(crate) fn begin_configure(
+        &mut self,
+        cx: &Context,
+        out: &mut Sink,
+        leader_at: LeaderAt,
+        id: RequestId,
+        wish: &ConfigRequest,
+    ) {
+        let Some(by) = self.pending.get(&id).map(|it| it.principal.clone()) else { return };
+        let Some(config) = cx.ledger.config() else {
+            let refusal = refusal(&cx.ledger, &RefusalReason::NotConfigured);
+            return self.reply(out, id, Response::Refused(refusal));
+        };
+        let key = self.next_key(cx);
+        match configure_command(&cx.ledger, config, key, by, wish) {
+            ControlFlow::Continue(command) => self.submit(cx, out, leader_at, id, key, command),
+            ControlFlow::Break(response) => self.reply(out, id, response),
+        }
     }
 
     /// A request of some node was settled by an applied command.
-    pub(crate) fn on_settled(&mut self, key: RequestKey, outcome: &Outcome) {
-        let Some(id) = self.requests.by_key.get(&key).copied() else { return };
+    pub(crate) fn on_settled(
+        &mut self,
+        ledger: &Ledger,
+        out: &mut Sink,
+        key: RequestKey,
+        outcome: &Outcome,
+    ) {
+        let Some(id) = self.by_key.get(&key).copied() else { return };
         let response = match outcome {
             Outcome::Switchover(switchover, repeated) => {
                 Response::Accepted { switchover: switchover.to_string(), repeated: *repeated }
@@ -264,71 +285,61 @@ impl Controller {
             Outcome::Evacuation(id) => Response::Evacuation { evacuation: *id },
             Outcome::Shift(shift) => Response::Shift { shift: *shift },
             Outcome::Leases { refused } => Response::Leases { refused: refused.clone() },
-            Outcome::Refused(reason) => Response::Refused(self.refusal(reason)),
+            Outcome::Refused(reason) => Response::Refused(refusal(ledger, reason)),
         };
-        self.reply(id, response);
+        self.reply(out, id, response);
     }
 
-    /// Sends again what is not settled; ends what ran out of time.
-    pub(crate) fn serve_requests(&mut self) {
-        if self.requests.pending.is_empty() {
-            return self.propose_now();
-        }
-        let now = self.now;
-        let again: Vec<(RequestId, Command)> = self
-            .requests
-            .pending
-            .iter()
-            .filter_map(|(id, pending)| match &pending.sent {
-                Some((_, command, at)) if *at <= now => Some((*id, command.clone())),
-                _ => None,
-            })
-            .collect();
-        for (id, command) in again {
-            let sent = self.submit_to_leader(vec![command]);
-            if let Some(pending) = self.requests.pending.get_mut(&id) {
-                pending.risked |= sent;
-                if let Some((_, command, at)) = &mut pending.sent {
-                    *at = now + resend_after(command);
-                }
+    /// The ledger came as a snapshot: requests may have been settled in what was skipped.
+    pub(crate) fn settle_from_ledger(&mut self, ledger: &Ledger, out: &mut Sink) {
+        let keys: Vec<RequestKey> = self.by_key.keys().copied().collect();
+        for key in keys {
+            if let Some(outcome) = ledger.outcome(&key).cloned() {
+                self.on_settled(ledger, out, key, &outcome);
             }
         }
-        self.propose_now();
-        let late: Vec<RequestId> = self
-            .requests
-            .pending
-            .iter()
-            .filter(|(_, pending)| pending.deadline <= now)
-            .map(|(id, _)| *id)
-            .collect();
-        for id in late {
-            self.time_out(id);
+    }
+
+    /// Sends the commands again that were not settled in time.
+    pub(crate) fn resend(&mut self, cx: &Context, out: &mut Sink, leader_at: LeaderAt) {
+        for pending in self.pending.values_mut() {
+            if let Some((_, command, at)) = &mut pending.sent
+                && *at <= cx.now
+            {
+                pending.risked |= out.submit(leader_at, vec![command.clone()]);
+                *at = cx.now + resend_after(command);
+            }
         }
     }
 
-    fn time_out(&mut self, id: RequestId) {
-        self.reads.forget(id);
-        let Some(pending) = self.requests.pending.get(&id) else { return };
+    /// Answers the requests whose deadline has passed.
+    pub(crate) fn expire(&mut self, cx: &Context, out: &mut Sink, reads: &mut Reads) {
+        let late = self.pending.iter().filter(|(_, pending)| pending.deadline <= cx.now);
+        for id in late.map(|(id, _)| *id).collect::<Vec<_>>() {
+            self.time_out(out, reads, id);
+        }
+    }
+
+    fn time_out(&mut self, out: &mut Sink, reads: &mut Reads, id: RequestId) {
+        reads.forget(id);
+        let Some(pending) = self.pending.get(&id) else { return };
         if pending.risked {
             let settle = pending.action.settled_by();
-            return self.reply(id, Response::Unknown { settle });
+            return self.reply(out, id, Response::Unknown { settle });
         }
         let why = "no quorum: no leader confirmed the request in time; nothing was changed";
         let next = "get a majority of the controllers running and connected: `biplane status` shows which are unreachable";
-        self.refuse(id, RefusalKind::Unavailable, why.to_owned(), next.to_owned());
+        let (kind, why, next) = (RefusalKind::Unavailable, why.to_owned(), next.to_owned());
+        self.reply(out, id, Response::Refused(Refusal { kind, why, next }));
     }
 
-    fn refuse(&mut self, id: RequestId, kind: RefusalKind, why: String, next: String) {
-        self.reply(id, Response::Refused(Refusal { kind, why, next }));
-    }
-
-    pub(crate) fn reply(&mut self, id: RequestId, response: Response) {
-        if let Some(pending) = self.requests.pending.remove(&id)
+    pub(crate) fn reply(&mut self, out: &mut Sink, id: RequestId, response: Response) {
+        if let Some(pending) = self.pending.remove(&id)
             && let Some((key, _, _)) = pending.sent
         {
-            self.requests.by_key.remove(&key);
+            self.by_key.remove(&key);
         }
-        self.outputs.push_back(Output::Reply { id, response });
+        out.push(Output::Reply { id, response });
     }
 }
 
@@ -349,23 +360,4 @@ fn body_hash(switch: &SwitchRequest) -> String {
         let _ = write!(text, "{byte:02x}");
         text
     })
-}
-
-impl Controller {
-    /// Commands of clients came after the leader's part of the turn: log them in the same turn.
-    fn propose_now(&mut self) {
-        if self.leads() {
-            self.propose();
-        }
-    }
-
-    /// The ledger came as a snapshot: requests may have been settled in what was skipped.
-    pub(crate) fn settle_from_ledger(&mut self) {
-        let keys: Vec<RequestKey> = self.requests.by_key.keys().copied().collect();
-        for key in keys {
-            if let Some(outcome) = self.ledger.outcome(&key).cloned() {
-                self.on_settled(key, &outcome);
-            }
-        }
-    }
 }

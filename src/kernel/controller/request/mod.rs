@@ -6,4 +6,4 @@ pub(super) mod configure;
 pub(super) mod logins;
 pub(super) mod reads;
 pub(super) mod refusals;
-pub(super) mod state;
+pub(super) mod serve;

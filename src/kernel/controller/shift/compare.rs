@@ -5,118 +5,196 @@
 
 use std::collections::BTreeMap;
 
-use super::shown::SoFar;
-use super::state::{Sampled, Shifting};
+use serde::{Deserialize, Serialize};
+
 use crate::kernel::controller::peer::PeerMessage;
-use crate::kernel::controller::{Controller, GatewayReport, limits};
-use crate::kernel::domain::{Epoch, GatewayName, GroupName, Moment, ShiftId};
-use crate::kernel::ledger::{Command, DRILLS_SINCE};
+use crate::kernel::controller::{Context, GatewayReport, Sink, SoFar, limits};
+use crate::kernel::domain::{Epoch, GatewayName, GroupName, LedgerTime, Moment, Route, ShiftId};
+use crate::kernel::ledger::{Command, DRILLS_SINCE, Ledger};
 use crate::kernel::shift::{
     Compared, Found, Look, Seen, Shift, State, Tally, Traffic, Windows, limits as of_shifts,
     needed, worse,
 };
 
-impl Controller {
-    /// A gateway's counts go to the other members, too.
-    pub(crate) fn pass_traffic_on(&mut self, report: &GatewayReport) {
-        if report.traffic.is_empty() && !self.shifting.heard.contains_key(&report.gateway) {
+/// What each gateway said last of the groups that are shifted.
+type Heard = BTreeMap<GatewayName, BTreeMap<GroupName, Traffic>>;
+
+/// The windows of one step.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+struct Sampled {
+    epoch: Epoch,
+    /// When the last window ended.
+    at: Moment,
+    /// What had been counted by then: all connections and the failed ones, of the plane that users come from, and of the other one.
+    seen: [(u64, u64); 2],
+    windows: Windows,
+}
+
+impl Sampled {
+    fn new(epoch: Epoch, at: Moment) -> Self {
+        Self { epoch, at, seen: <[(u64, u64); 2]>::default(), windows: Windows::default() }
+    }
+
+    fn take(&mut self, now: Moment, home: &Tally, to: &Tally) {
+        if now.since(self.at) < of_shifts::WINDOW {
             return;
         }
-        if self.ledger.ruleset() >= DRILLS_SINCE {
-            let traffic = PeerMessage::Traffic(report.gateway.clone(), report.traffic.clone());
-            self.broadcast(&traffic);
+        let seen = [home, to].map(|tally| (tally.all(), tally.failed));
+        // A gateway that was started anew counts from nothing.
+        let more = |plane: usize| {
+            let ((all, failed), before) = (seen[plane], self.seen[plane]);
+            (all.saturating_sub(before.0), failed.saturating_sub(before.1))
+        };
+        self.windows.add(more(0), more(1));
+        (self.at, self.seen) = (now, seen);
+    }
+}
+
+/// What is known of the traffic of shifted groups.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+pub(crate) struct Shifting {
+    heard: Heard,
+    /// Of which step this leader has said how the planes compare, and when.
+    told: BTreeMap<ShiftId, (Epoch, Moment)>,
+    /// What was counted of each step, window by window.
+    sampled: BTreeMap<ShiftId, Sampled>,
+}
+
+impl Shifting {
+    /// How many gateways have counted something.
+    pub(crate) fn size(&self) -> usize {
+        self.heard.len()
+    }
+
+    /// What only a leader remembers.
+    pub(crate) fn forget_told(&mut self) {
+        self.told.clear();
+    }
+
+    /// What all gateways counted of the plane on which a group is, since its route has this epoch.
+    pub(crate) fn tally_of(&self, group: &GroupName, route: &Route) -> Tally {
+        let mut all = Tally::default();
+        let said = self.heard.values().filter_map(|groups| groups.get(group));
+        let counted = said.filter(|traffic| traffic.epoch == route.epoch);
+        counted.filter_map(|it| it.planes.get(&route.plane)).for_each(|tally| all.add(tally));
+        all
+    }
+
+    /// What all gateways counted of a group since its route has this epoch: of the plane it comes from, and of the other one.
+    fn of(&self, shift: &Shift, epoch: Epoch) -> (Tally, Tally) {
+        let (mut home, mut to) = (Tally::default(), Tally::default());
+        let said = self.heard.values().filter_map(|groups| groups.get(&shift.group));
+        for traffic in said.filter(|traffic| traffic.epoch == epoch) {
+            traffic.planes.get(&shift.home).into_iter().for_each(|tally| home.add(tally));
+            traffic.planes.get(&shift.to).into_iter().for_each(|tally| to.add(tally));
         }
-        self.on_traffic(report.gateway.clone(), report.traffic.clone());
+        (home, to)
+    }
+
+    /// A gateway's counts go to the other members, too.
+    pub(crate) fn pass_on(&mut self, cx: &Context, out: &mut Sink, report: &GatewayReport) {
+        if report.traffic.is_empty() && !self.heard.contains_key(&report.gateway) {
+            return;
+        }
+        if cx.ledger.ruleset() >= DRILLS_SINCE {
+            let traffic = PeerMessage::Traffic(report.gateway.clone(), report.traffic.clone());
+            out.broadcast(cx, &traffic);
+        }
+        self.on_traffic(cx, report.gateway.clone(), report.traffic.clone());
     }
 
     /// Only of groups that are shifted or drilled, and of the two planes: the rest would be kept without bound.
     pub(crate) fn on_traffic(
         &mut self,
+        cx: &Context,
         gateway: GatewayName,
         mut traffic: BTreeMap<GroupName, Traffic>,
     ) {
-        let (shifts, drills) = (&self.ledger.shifts().live, &self.ledger.drills().live);
+        let (shifts, drills) = (&cx.ledger.shifts().live, &cx.ledger.drills().live);
         traffic.retain(|group, _| shifts.contains_key(group) || drills.contains_key(group));
-        if let Some(config) = self.ledger.config() {
+        if let Some(config) = cx.ledger.config() {
             for traffic in traffic.values_mut() {
                 traffic.planes.retain(|plane, _| config.plane_index(plane).is_some());
             }
         }
-        let known = self.shifting.heard.contains_key(&gateway);
+        let known = self.heard.contains_key(&gateway);
         if traffic.is_empty() {
-            self.shifting.heard.remove(&gateway);
-        } else if known || self.shifting.heard.len() < limits::GATEWAYS {
-            self.shifting.heard.insert(gateway, traffic);
+            self.heard.remove(&gateway);
+        } else if known || self.heard.len() < limits::GATEWAYS {
+            self.heard.insert(gateway, traffic);
         }
-        self.sample_shifts();
+        self.sample(cx);
     }
 
     /// Every member notes what is new of each step, second by second: any of them may lead next.
-    fn sample_shifts(&mut self) {
-        let (shifts, now) = (self.ledger.shifts(), self.now);
-        self.shifting.sampled.retain(|id, _| {
+    fn sample(&mut self, cx: &Context) {
+        let (shifts, now) = (cx.ledger.shifts(), cx.now);
+        self.sampled.retain(|id, _| {
             shifts.kept.get(id).is_some_and(|shift| shifts.live.get(&shift.group) == Some(id))
         });
         for shift in shifts.live.values().filter_map(|id| shifts.kept.get(id)) {
-            let Some(route) = self.ledger.routes().get(&shift.group) else { continue };
-            let (home, to) = self.shifting.of(shift, route.epoch);
+            let Some(route) = cx.ledger.routes().get(&shift.group) else { continue };
+            let (home, to) = self.of(shift, route.epoch);
             let of_step = || Sampled::new(route.epoch, now);
-            let sampled = self.shifting.sampled.entry(shift.id).or_insert_with(of_step);
+            let sampled = self.sampled.entry(shift.id).or_insert_with(of_step);
             if sampled.epoch != route.epoch {
                 *sampled = of_step();
             }
-            sampled.take(now, (&home, &to));
+            sampled.take(now, &home, &to);
         }
     }
 
     /// Says of each step that is over, or goes wrong, how the planes compare.
-    pub(crate) fn watch_shifts(&mut self) {
-        self.sample_shifts();
-        let shifts = self.ledger.shifts();
+    pub(crate) fn watch(&mut self, cx: &Context, out: &mut Sink, ledger_now: Option<LedgerTime>) {
+        self.sample(cx);
+        let shifts = cx.ledger.shifts();
         if shifts.live.is_empty() {
-            if self.ledger.drills().live.is_empty() {
-                self.shifting = Shifting::default();
+            if cx.ledger.drills().live.is_empty() {
+                *self = Self::default();
             }
             return;
         }
         let live = shifts.live.values().filter_map(|id| shifts.kept.get(id));
         let compared: Vec<(ShiftId, Epoch, Compared)> = live
             .filter(|shift| shift.state == State::Comparing)
-            .filter_map(|shift| self.compared(shift))
+            .filter_map(|shift| self.compared(cx, shift, ledger_now?))
             .collect();
-        let kept = &self.ledger.shifts().kept;
-        self.shifting.told.retain(|id, _| kept.get(id).is_some_and(|s| s.state != State::Ended));
+        let kept = &cx.ledger.shifts().kept;
+        self.told.retain(|id, _| kept.get(id).is_some_and(|s| s.state != State::Ended));
         for (shift, epoch, compared) in compared {
-            self.shifting.told.insert(shift, (epoch, self.now));
-            self.leading.push_own(Command::Compared { shift, epoch, compared });
+            self.told.insert(shift, (epoch, cx.now));
+            out.propose(Command::Compared { shift, epoch, compared });
         }
     }
 
     /// What was counted since each shift's last step.
-    pub(crate) fn counted_so_far(&self) -> BTreeMap<ShiftId, SoFar> {
-        let shifts = self.ledger.shifts();
+    pub(crate) fn counted_so_far(&self, ledger: &Ledger) -> BTreeMap<ShiftId, SoFar> {
+        let shifts = ledger.shifts();
         let live = shifts.live.values().filter_map(|id| shifts.kept.get(id));
         let so_far = live.filter_map(|shift| {
-            let (home, to) = self.shifting.of(shift, self.ledger.routes().get(&shift.group)?.epoch);
+            let (home, to) = self.of(shift, ledger.routes().get(&shift.group)?.epoch);
             let wanted = needed(shift.answers, &home);
             Some((shift.id, SoFar { home: Seen::from(&home), to: Seen::from(&to), wanted }))
         });
         so_far.collect()
     }
 
-    fn compared(&self, shift: &Shift) -> Option<(ShiftId, Epoch, Compared)> {
-        let (since, time) = self.leading.base?;
-        let now = time + self.now.since(since);
-        let epoch = self.ledger.routes().get(&shift.group)?.epoch;
-        let frozen = self.ledger.groups().get(&shift.group)?.frozen.is_some();
-        let told = self.shifting.told.get(&shift.id);
-        let again = |at: &Moment| self.now.since(*at) >= limits::COMPARED_AGAIN;
+    fn compared(
+        &self,
+        cx: &Context,
+        shift: &Shift,
+        now: LedgerTime,
+    ) -> Option<(ShiftId, Epoch, Compared)> {
+        let epoch = cx.ledger.routes().get(&shift.group)?.epoch;
+        let frozen = cx.ledger.groups().get(&shift.group)?.frozen.is_some();
+        let told = self.told.get(&shift.id);
+        let again = |at: &Moment| cx.now.since(*at) >= limits::COMPARED_AGAIN;
         if frozen || told.is_some_and(|(of, at)| *of == epoch && !again(at)) {
             return None;
         }
-        let (home, to) = self.shifting.of(shift, epoch);
+        let (home, to) = self.of(shift, epoch);
         let none = Windows::default();
-        let sampled = self.shifting.sampled.get(&shift.id).filter(|it| it.epoch == epoch);
+        let sampled = self.sampled.get(&shift.id).filter(|it| it.epoch == epoch);
         let windows = sampled.map_or(&none, |sampled| &sampled.windows);
         let until = shift.until?;
         let wanted = needed(shift.answers, &home);
@@ -179,4 +257,43 @@ fn too_few_samples(shift: &Shift, wanted: u64, home: &Tally, to: &Tally) -> Stri
     format!(
         "{what}; `biplane shift resume {id}` waits for more, with `--next` it takes the next step"
     )
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::kernel::controller::ShiftRequest;
+    use crate::kernel::controller::tests::fixture::*;
+
+    #[test]
+    fn a_step_is_judged_once_by_what_gateways_counted() {
+        for (answered, failed, found) in
+            [(9_000, 0, Found::Fit), (0, 0, Found::Unsure), (9_000, 9_000, Found::Worse)]
+        {
+            let (mut f, mut shifting) = (Fixture::new(shared()), Shifting::default());
+            let shift = ShiftRequest {
+                group: shop(),
+                steps: vec![10],
+                bake_ms: 10_000,
+                answers: 1_000,
+                admit_permille: None,
+                trial: false,
+                reason: String::new(),
+            };
+            f.log(Command::Shift(shift.command(f.key(), "ann".to_owned())));
+            let tally = |failed| Tally { answered, failed, ..Tally::default() };
+            let planes = [(plane("east"), tally(0)), (plane("west"), tally(failed))].into();
+            let traffic = Traffic { epoch: f.cx.ledger.routes()[&shop()].epoch, planes };
+            shifting.on_traffic(
+                &f.cx,
+                GatewayName::new("edge").unwrap(),
+                [(shop(), traffic)].into(),
+            );
+            for _ in 0..2 {
+                shifting.watch(&f.cx, &mut f.out, Some(f.cx.ledger.time() + MS * 10_000));
+            }
+            let [Command::Compared { compared, .. }] = f.out.commands() else { panic!("one") };
+            assert_eq!(compared.found, found);
+        }
+    }
 }

@@ -3,4 +3,3 @@
 pub(super) mod compare;
 pub(super) mod report;
 pub(super) mod shown;
-pub(super) mod state;

@@ -1,24 +1,10 @@
 //! Shifts, as people see them: what one would do, and how it goes.
 
-use super::shown::{ShiftPlan, ShiftReport};
-use crate::kernel::controller::view::published::View;
-use crate::kernel::controller::{Controller, Level};
+use crate::kernel::controller::{ShiftPlan, ShiftReport, View};
 use crate::kernel::domain::{GroupName, ShiftId};
-use crate::kernel::ledger::Evidence;
+use crate::kernel::ledger::{Evidence, Ledger};
 use crate::kernel::mutants::{self, Mutant};
 use crate::kernel::shift::{Shift, State};
-
-impl Controller {
-    /// A shift took a step.
-    pub(crate) fn on_shift(&mut self, id: ShiftId) {
-        let Some(shift) = self.ledger.shifts().kept.get(&id).cloned() else { return };
-        let Shift { group, state, verdict, why, to, .. } = shift.as_ref();
-        let word = verdict.map_or_else(|| state.to_string(), |verdict| verdict.to_string());
-        let because = if why.is_empty() { String::new() } else { format!(": {why}") };
-        let text = format!("{id}: {word}, {} % on {to}{because}", shift.share());
-        self.emit_event(Level::Info, "shift", Some(group.clone()), text);
-    }
-}
 
 impl View {
     /// What a shift of this group would do now; nothing for an unknown group.
@@ -64,42 +50,40 @@ impl View {
     }
 }
 
-impl Controller {
-    /// That a freeze holds users where nobody serves them.
-    fn left_on_a_dead_plane(&self, shift: &Shift) -> Option<String> {
-        let Shift { id, group, to, .. } = shift;
-        let plane = self.ledger.config()?.plane_index(to)?;
-        let down = self.ledger.sum(group, plane, Evidence::Reports).down > 0;
-        let frozen = self.ledger.groups().get(group)?.frozen.is_some();
-        (down && frozen && shift.share() > 0).then(|| {
-            format!(
-                "{} % of {group} are on {to}, which is down, and the group is frozen: `biplane shift abort {id}` sends them \
-                 back",
-                shift.share()
-            )
-        })
-    }
+/// That a freeze holds users where nobody serves them.
+fn left_on_a_dead_plane(ledger: &Ledger, shift: &Shift) -> Option<String> {
+    let Shift { id, group, to, .. } = shift;
+    let plane = ledger.config()?.plane_index(to)?;
+    let down = ledger.sum(group, plane, Evidence::Reports).down > 0;
+    let frozen = ledger.groups().get(group)?.frozen.is_some();
+    (down && frozen && shift.share() > 0).then(|| {
+        format!(
+            "{} % of {group} are on {to}, which is down, and the group is frozen: `biplane shift abort {id}` sends them \
+             back",
+            shift.share()
+        )
+    })
+}
 
-    /// Shifts that go no further without a person.
-    pub(crate) fn waiting_shifts(&self) -> Vec<(GroupName, String)> {
-        let live = self.ledger.shifts().live.values();
-        let live = live.filter_map(|id| self.ledger.shifts().kept.get(id));
-        let waiting = live.filter_map(|shift| {
-            if let Some(text) = self.left_on_a_dead_plane(shift) {
-                return Some((shift.group.clone(), text));
-            }
-            let Shift { id, group, state: State::Paused, to, paused: Some(why), .. } = &**shift else {
-                return None;
-            };
-            if mutants::active(Mutant::M82WaitingShiftSilent) {
-                return None;
-            }
-            let text = format!(
-                "{id} waits for a person, with {} % of {group} on {to}: {why}; `biplane shift resume`, or `abort`",
-                shift.share()
-            );
-            Some((group.clone(), text))
-        });
-        waiting.collect()
-    }
+/// Shifts that go no further without a person.
+pub(crate) fn waiting_shifts(ledger: &Ledger) -> Vec<(GroupName, String)> {
+    let live = ledger.shifts().live.values();
+    let live = live.filter_map(|id| ledger.shifts().kept.get(id));
+    let waiting = live.filter_map(|shift| {
+        if let Some(text) = left_on_a_dead_plane(ledger, shift) {
+            return Some((shift.group.clone(), text));
+        }
+        let Shift { id, group, state: State::Paused, to, paused: Some(why), .. } = &**shift else {
+            return None;
+        };
+        if mutants::active(Mutant::M82WaitingShiftSilent) {
+            return None;
+        }
+        let text = format!(
+            "{id} waits for a person, with {} % of {group} on {to}: {why}; `biplane shift resume`, or `abort`",
+            shift.share()
+        );
+        Some((group.clone(), text))
+    });
+    waiting.collect()
 }

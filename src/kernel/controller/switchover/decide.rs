@@ -1,228 +1,316 @@
 //! When the leader decides: ballots changed, or time passed for a decision that is held.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
-use crate::kernel::controller::leader_state::Held;
-use crate::kernel::controller::{Controller, Level, Measure, Output, limits};
-use crate::kernel::domain::{GroupName, LedgerTime, QuestionId, ServiceName, SwitchoverId};
-use crate::kernel::ledger::{ALARMS_SINCE, Command, Evidence, Move, RefusalReason, Refused};
+use serde::{Deserialize, Serialize};
+
+use super::steps::Steps;
+use crate::kernel::controller::{Level, Sink, limits};
+use crate::kernel::domain::{GroupName, LedgerTime, QuestionId, ServiceName};
+use crate::kernel::ledger::{ALARMS_SINCE, Command, Evidence, Ledger, Move};
 use crate::kernel::policy::{Decision, Hold};
-use crate::kernel::switchover::{State, Switchover};
 
-impl Controller {
+/// A decision that is held.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) enum Held {
+    /// Ballots are on their way: only they, or the end of the time for them, change anything.
+    Voting(LedgerTime),
+    /// Looked at again whenever the ledger's time moves; what was said of it.
+    Told(String),
+}
+
+/// Turns ballots into moves, approval requests or holds.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+pub(crate) struct Decisions {
+    /// Groups whose ballots changed.
+    dirty: BTreeSet<GroupName>,
+    /// Groups with an open question whose decision is held.
+    held: BTreeMap<GroupName, Held>,
+    /// When they were last checked because the ledger's time moved.
+    held_looked_at: LedgerTime,
+    /// Groups in an approval request that was proposed and is not applied.
+    asking_people: BTreeSet<GroupName>,
+    /// Moves that need an approval request in this turn.
+    to_ask: BTreeMap<QuestionId, Vec<Move>>,
+    /// Groups in a decision that was proposed and is not applied.
+    deciding: BTreeSet<GroupName>,
+}
+
+impl Decisions {
+    pub(crate) const fn held(&self) -> &BTreeMap<GroupName, Held> {
+        &self.held
+    }
+
+    /// Whether a decision needs the ledger's time to move.
+    pub(crate) fn is_waiting(&self) -> bool {
+        !self.held.is_empty() || !self.deciding.is_empty()
+    }
+
+    pub(crate) fn sizes(&self) -> [(&'static str, usize); 2] {
+        [
+            ("groups in a proposed ask", self.asking_people.len()),
+            ("groups in a proposed decision", self.deciding.len()),
+        ]
+    }
+
+    pub(crate) fn on_asked(&mut self, group: &GroupName) {
+        self.dirty.insert(group.clone());
+    }
+
     /// Ballots changed for these services.
-    pub(crate) fn lead_voted(&mut self, question: QuestionId, services: &[ServiceName]) {
-        let Some(asked) = self.ledger.questions().get(&question) else { return };
+    pub(crate) fn on_voted(
+        &mut self,
+        ledger: &Ledger,
+        question: QuestionId,
+        services: &[ServiceName],
+    ) {
+        let Some(asked) = ledger.questions().get(&question) else { return };
         for service in services {
-            if let Some(group) = self.ledger.group_of(service)
+            if let Some(group) = ledger.group_of(service)
                 && asked.groups.contains(group)
             {
-                self.leading.dirty.insert(group.clone());
+                self.dirty.insert(group.clone());
             }
         }
     }
 
     /// The ledger's time moved: what is held may be free now. Where thousands are held it moves with every entry, and they
     /// are looked at now and then.
-    pub(crate) fn recheck_held_by_time(&mut self) {
-        let now = self.ledger.time();
-        let many = self.leading.held.len() > limits::HELD_LOOKED_AT;
-        if !many || now >= self.leading.held_looked_at + limits::HELD_PAUSE {
-            self.leading.held_looked_at = now;
-            self.recheck_held();
+    pub(crate) fn recheck_held_by_time(&mut self, ledger: &Ledger) {
+        let now = ledger.time();
+        let many = self.held.len() > limits::HELD_LOOKED_AT;
+        if !many || now >= self.held_looked_at + limits::HELD_PAUSE {
+            self.held_looked_at = now;
+            self.recheck_held(ledger);
         }
     }
 
     /// What is held may be free now.
-    pub(crate) fn recheck_held(&mut self) {
-        let now = self.ledger.time();
+    pub(crate) fn recheck_held(&mut self, ledger: &Ledger) {
+        let now = ledger.time();
         let voting = |held: &Held| matches!(held, Held::Voting(until) if now < *until);
-        let held = self.leading.held.iter().filter(|(_, held)| !voting(held));
-        self.leading.dirty.extend(held.map(|(group, _)| group.clone()));
+        let held = self.held.iter().filter(|(_, held)| !voting(held));
+        self.dirty.extend(held.map(|(group, _)| group.clone()));
     }
 
-    pub(crate) fn decide_dirty(&mut self) {
-        let dirty = std::mem::take(&mut self.leading.dirty);
+    pub(crate) fn decide(&mut self, ledger: &Ledger, out: &mut Sink, steps: &mut Steps) {
+        let dirty = std::mem::take(&mut self.dirty);
         let mut moves: BTreeMap<QuestionId, Vec<Move>> = BTreeMap::new();
         for group in dirty {
-            if let Some((question, moved)) = self.decide_group(&group) {
-                self.leading.deciding.insert(group);
+            if let Some((question, moved)) = self.decide_group(ledger, out, steps, &group) {
+                self.deciding.insert(group);
                 moves.entry(question).or_default().push(moved);
             }
         }
         for (question, moves) in moves {
             for chunk in moves.chunks(limits::BATCH) {
-                self.leading.push_own(Command::Decide { question, moves: chunk.to_vec() });
+                out.propose(Command::Decide { question, moves: chunk.to_vec() });
             }
         }
-        for (question, moves) in std::mem::take(&mut self.leading.to_ask) {
+        for (question, moves) in std::mem::take(&mut self.to_ask) {
             for chunk in moves.chunks(limits::BATCH) {
-                self.leading.push_own(Command::Ask { question, moves: chunk.to_vec() });
+                out.propose(Command::Ask { question, moves: chunk.to_vec() });
             }
         }
     }
 
-    fn decide_group(&mut self, group: &GroupName) -> Option<(QuestionId, Move)> {
-        let state = self.ledger.groups().get(group)?;
+    fn decide_group(
+        &mut self,
+        ledger: &Ledger,
+        out: &mut Sink,
+        steps: &mut Steps,
+        group: &GroupName,
+    ) -> Option<(QuestionId, Move)> {
+        let state = ledger.groups().get(group)?;
         let question = state.question?;
         if let Some(last) = state.switchover
-            && self.ledger.in_flight(group)
+            && ledger.in_flight(group)
         {
             // Its ballots decide on a switchover under way.
-            self.leading.drive.insert(last);
+            steps.wake(last);
             return None;
         }
-        if self.leading.deciding.contains(group) {
+        if self.deciding.contains(group) {
             return None;
         }
-        let decision = self.ledger.decision(group, Evidence::Ballots(question))?;
+        let decision = ledger.decision(group, Evidence::Ballots(question))?;
         match &decision {
             Decision::Switch => {
-                self.leading.held.remove(group);
-                let route = self.ledger.routes().get(group)?;
-                let to = self.ledger.config()?.other_plane(&route.plane)?.clone();
+                self.held.remove(group);
+                let route = ledger.routes().get(group)?;
+                let to = ledger.config()?.other_plane(&route.plane)?.clone();
                 Some((question, Move { group: group.clone(), to, base: route.epoch }))
             }
             Decision::Hold(_) | Decision::Ask => {
                 if decision == Decision::Ask {
-                    self.request_approval(group, question);
+                    self.request_approval(ledger, group, question);
                 }
-                match self.voting_until(question, &decision) {
+                match voting_until(ledger, question, &decision) {
                     Some(until) => {
-                        self.leading.held.entry(group.clone()).or_insert(Held::Voting(until));
+                        self.held.entry(group.clone()).or_insert(Held::Voting(until));
                     }
-                    None => self.tell_once(group, &decision),
+                    None => self.tell_once(ledger, out, group, &decision),
                 }
                 None
             }
             Decision::Stay => {
-                self.leading.held.remove(group);
+                self.held.remove(group);
                 None
             }
         }
     }
 
     /// A person decides: the ask stands in the log, once.
-    fn request_approval(&mut self, group: &GroupName, question: QuestionId) {
-        let asked = self.ledger.groups().get(group).is_none_or(|state| state.ask.is_some());
-        if asked || self.ledger.ruleset() < ALARMS_SINCE {
+    fn request_approval(&mut self, ledger: &Ledger, group: &GroupName, question: QuestionId) {
+        let asked = ledger.groups().get(group).is_none_or(|state| state.ask.is_some());
+        if asked || ledger.ruleset() < ALARMS_SINCE {
             return;
         }
-        let (Some(route), Some(config)) =
-            (self.ledger.routes().get(group), self.ledger.config().cloned())
+        let (Some(route), Some(config)) = (ledger.routes().get(group), ledger.config().cloned())
         else {
             return;
         };
         let Some(to) = config.other_plane(&route.plane).cloned() else { return };
         let moved = Move { group: group.clone(), to, base: route.epoch };
-        if self.leading.asking_people.insert(group.clone()) {
-            self.leading.to_ask.entry(question).or_default().push(moved);
+        if self.asking_people.insert(group.clone()) {
+            self.to_ask.entry(question).or_default().push(moved);
         }
     }
 
-    /// Until when a hold only says that ballots are still on their way: no news yet.
-    fn voting_until(&self, question: QuestionId, decision: &Decision) -> Option<LedgerTime> {
-        let Decision::Hold(reasons) = decision else { return None };
-        let unclear = matches!(
-            reasons.first(),
-            Some(Hold::NoData | Hold::Partial | Hold::TargetNotGood(_) | Hold::OneSiteVoted)
-        );
-        let asked_at = self.ledger.questions().get(&question)?.asked_at;
-        let until = asked_at + limits::VOTING + self.ledger.time_for_many();
-        (unclear && self.ledger.time() < until).then_some(until)
-    }
-
-    fn tell_once(&mut self, group: &GroupName, decision: &Decision) {
+    fn tell_once(
+        &mut self,
+        ledger: &Ledger,
+        out: &mut Sink,
+        group: &GroupName,
+        decision: &Decision,
+    ) {
         // Counters in the words (milliseconds left) must not make it new each time.
-        let drill = self.ledger.rehearsed(group);
+        let drill = ledger.rehearsed(group);
         let drill = drill.map_or_else(String::new, |id| format!("{id} rehearses an outage: "));
         let words = format!("{drill}{decision}");
         let shape: String = words.chars().filter(|c| !c.is_ascii_digit()).collect();
         let told = Held::Told(shape);
-        if self.leading.held.get(group) == Some(&told) {
+        if self.held.get(group) == Some(&told) {
             return;
         }
-        self.leading.held.insert(group.clone(), told);
+        self.held.insert(group.clone(), told);
         let text = format!("{}: {words}", decision.word());
-        self.emit_event(Level::Warn, "decision", Some(group.clone()), text);
+        out.event(Level::Warn, "decision", Some(group.clone()), text);
     }
 
-    /// A question, a move or a step was not taken: look at it again.
-    pub(crate) fn lead_refused(&mut self, what: Refused, reason: &RefusalReason) {
-        if matches!(reason, RefusalReason::OldNews(_)) {
-            // An observer's words came in another order than they were said: it will repeat what matters.
-            return;
-        }
-        let text = format!("{what} refused: {reason}");
-        match what {
-            Refused::Move(group) => {
-                self.leading.deciding.remove(&group);
-                if self.ledger.groups().contains_key(&group) {
-                    self.leading.held.insert(group, Held::Told(String::new()));
-                }
-            }
-            Refused::Step(id, event) => {
-                if let Some(events) = self.leading.stepping.get_mut(&id) {
-                    events.remove(&event);
-                }
-                self.leading.drive.insert(id);
-            }
-            Refused::Question => {
-                self.leading.asking.clear();
-                self.resume_open_switchovers();
-            }
-            // An entry or a command that this version cannot read was not this leader's.
-            Refused::Entry | Refused::Command | Refused::Configuration => {}
-            Refused::Ballot | Refused::Report => {}
-            Refused::Lease(group) => self.lease_refused(&group),
-            // It is somewhere else by now.
-            Refused::Hook(..) => {}
-        }
-        self.emit_event(Level::Info, "refused", None, text);
+    pub(crate) fn on_approval_asked(&mut self, group: &GroupName) {
+        self.asking_people.remove(group);
     }
 
-    /// How long each step of a switchover took, by the ledger's time.
-    fn measure_steps(&mut self, switchover: &Switchover) {
-        for pair in switchover.steps.windows(2) {
-            let [before, step] = pair else { continue };
-            let (what, took) = (Measure::Step(step.step.clone()), step.at.since(before.at));
-            self.outputs.push_back(Output::Measured { what, took });
+    pub(crate) fn on_switchover(&mut self, group: &GroupName) {
+        self.deciding.remove(group);
+        self.held.remove(group);
+    }
+
+    pub(crate) fn on_closed(&mut self, group: &GroupName) {
+        self.deciding.remove(group);
+        self.held.remove(group);
+        self.dirty.remove(group);
+        self.asking_people.remove(group);
+    }
+
+    /// The ledger refused a move. It is decided again when the ledger's time moves.
+    pub(crate) fn on_refused(&mut self, ledger: &Ledger, group: GroupName) {
+        self.deciding.remove(&group);
+        if ledger.groups().contains_key(&group) {
+            self.held.insert(group, Held::Told(String::new()));
         }
     }
 
-    /// A switchover was made or took a step.
-    pub(crate) fn lead_switchover(&mut self, id: SwitchoverId) {
-        let Some(switchover) = self.ledger.switchovers().get(&id).cloned() else { return };
-        self.leading.stepping.remove(&id);
-        self.leases.stepped(id);
-        // A fence that stood already is taken over by a step, and says nothing of itself.
-        self.look_at_devices();
-        if !matches!(switchover.state, State::Fencing | State::Undoing) {
-            self.leases.left_fencing(id);
+    pub(crate) fn retain(&mut self, exists: impl Fn(&GroupName) -> bool) {
+        self.held.retain(|group, _| exists(group));
+        self.asking_people.retain(&exists);
+        self.deciding.retain(exists);
+    }
+}
+
+/// Until when a hold only says that ballots are still on their way: no news yet.
+fn voting_until(ledger: &Ledger, question: QuestionId, decision: &Decision) -> Option<LedgerTime> {
+    let Decision::Hold(reasons) = decision else { return None };
+    let unclear = matches!(
+        reasons.first(),
+        Some(Hold::NoData | Hold::Partial | Hold::TargetNotGood(_) | Hold::OneSiteVoted)
+    );
+    let asked_at = ledger.questions().get(&question)?.asked_at;
+    let until = asked_at + limits::VOTING + ledger.time_for_many();
+    (unclear && ledger.time() < until).then_some(until)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::kernel::controller::alarm::watch::held_groups;
+    use crate::kernel::controller::question::ask::Questions;
+    use crate::kernel::controller::tests::fixture::*;
+
+    fn decide(f: &mut Fixture, decisions: &mut Decisions) {
+        decisions.on_asked(&shop());
+        decisions.decide(&f.cx.ledger, &mut f.out, &mut Steps::default());
+    }
+
+    #[test]
+    fn a_move_is_proposed_once_and_again_after_a_refusal() {
+        let (mut f, mut decisions) = (Fixture::new(shared()), Decisions::default());
+        f.vote([Down, Up]);
+        decide(&mut f, &mut decisions);
+        decide(&mut f, &mut decisions);
+        assert!(matches!(f.out.commands(), [Command::Decide { .. }]));
+        decisions.on_refused(&f.cx.ledger, shop());
+        decide(&mut f, &mut decisions);
+        assert_eq!(f.out.commands().len(), 2);
+    }
+
+    #[test]
+    fn a_hold_is_logged_once() {
+        let (mut f, mut decisions) = (Fixture::new(shared()), Decisions::default());
+        f.vote([Down, Down]);
+        f.pass(limits::VOTING);
+        f.log(Command::Tick {});
+        decide(&mut f, &mut decisions);
+        decide(&mut f, &mut decisions);
+        assert_eq!((f.out.commands().len(), f.out.outputs().len()), (0, 1));
+        assert!(decisions.is_waiting());
+    }
+
+    #[test]
+    fn held_groups_are_looked_at_whenever_time_moves_and_more_of_them_after_a_pause() {
+        for (groups, at_once) in
+            [(limits::HELD_LOOKED_AT, true), (limits::HELD_LOOKED_AT + 1, false)]
+        {
+            let mut f = Fixture::new(shared());
+            let mut decisions = Decisions { held_looked_at: f.cx.ledger.time(), ..holding(groups) };
+            decisions.recheck_held_by_time(&f.cx.ledger);
+            assert_eq!(decisions.dirty.len(), if at_once { groups } else { 0 });
+            f.pass(limits::HELD_PAUSE);
+            f.log(Command::Tick {});
+            decisions.recheck_held_by_time(&f.cx.ledger);
+            assert_eq!(decisions.dirty.len(), groups);
         }
-        if switchover.state != State::Prechecking {
-            // Whoever comes back asks anew.
-            self.leading.prechecks.remove(&id);
-        }
-        if switchover.state != State::Verifying {
-            // Aborted, too: a retry is verified anew, with all of its time.
-            self.verifying.forget(id);
-        }
-        self.leading.deciding.remove(&switchover.group);
-        self.leading.held.remove(&switchover.group);
-        if switchover.state.ended() {
-            self.measure_steps(&switchover);
-            self.leading.drive.remove(&id);
-            self.leading.prechecks.remove(&id);
-            // The route may lead now to what has long been sick: nothing new will say so.
-            if self.evidence_against_route(&switchover.group).is_some() {
-                self.ask_soon(&switchover.group);
+    }
+
+    fn holding(groups: usize) -> Decisions {
+        let held = (0..groups).map(|at| (group(&format!("h-{at}")), Held::Told("so".into())));
+        Decisions { held: held.collect(), ..Decisions::default() }
+    }
+
+    #[test]
+    fn so_many_groups_that_may_be_held_are_judged_in_one_look() {
+        let judged = limits::HELD_LOOKED_AT;
+        for groups in [judged, judged + 1] {
+            let f = Fixture::new(many(groups, crate::kernel::policy::Mode::Auto));
+            let (decisions, mut questions) = (holding(groups), Questions::default());
+            assert_eq!(held_groups(&f.cx.ledger, &questions, &decisions).len(), judged);
+            for (name, group) in &f.cx.file.groups {
+                questions.suspect(&f.cx, &group.services[0], 0, "a probe failed");
+                questions.on_closed(&f.cx, name);
             }
-            if self.wants_after(&switchover) {
-                self.leading.drive.insert(id);
-            }
-        } else {
-            self.leading.drive.insert(id);
+            assert_eq!(questions.paused().len(), groups);
+            assert_eq!(held_groups(&f.cx.ledger, &questions, &decisions).len(), 2 * judged);
         }
     }
 }

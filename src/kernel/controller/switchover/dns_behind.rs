@@ -1,89 +1,114 @@
 //! DNS servers that had not followed a switch when it was done. The leader asks each of them until it shows the route, and
 //! people are told of it meanwhile. The record of the switchover names them, so the next leader goes on.
 
-use super::state::{DnsAnswer, Late};
-use super::verify::member_in;
-use crate::kernel::controller::{
-    Controller, Effect, EffectOrder, Output, Receipt, ReceiptOutcome, limits,
-};
-use crate::kernel::domain::{GroupName, MemberId, SwitchoverId};
-use crate::kernel::ledger::WATCHED_SINCE;
+use std::collections::BTreeMap;
 
-impl Controller {
+use serde::{Deserialize, Serialize};
+
+use super::verify::member_in;
+use crate::kernel::controller::retry::Retry;
+use crate::kernel::controller::{Context, Effect, Receipt, ReceiptOutcome, Sink, limits};
+use crate::kernel::domain::{Epoch, GroupName, MemberId, Moment, PlaneName, SwitchoverId};
+use crate::kernel::ledger::{Ledger, WATCHED_SINCE};
+
+/// What a server said last.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+enum DnsAnswer {
+    /// It was not asked yet.
+    Nothing,
+    /// An older route.
+    Old(PlaneName, Epoch),
+    /// Nobody listens there: nobody is sent anywhere by it.
+    Absent,
+    /// No answer that tells. It may answer others.
+    Silent(String),
+}
+
+/// One server.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+struct Late {
+    /// Of the newest of the switchovers that it had not followed.
+    switchover: SwitchoverId,
+    group: GroupName,
+    said: DnsAnswer,
+    retry: Retry,
+}
+
+/// The DNS servers that the leader keeps asking.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+pub(crate) struct DnsBehind {
+    late: BTreeMap<MemberId, Late>,
+    /// Whether this leader has looked at the switchovers of those before it.
+    taken_over: bool,
+}
+
+impl DnsBehind {
+    pub(crate) fn next_due(&self) -> Moment {
+        self.late.values().map(|late| late.retry.due()).min().unwrap_or(Moment::NEVER)
+    }
+
+    /// How many servers are asked from time to time.
+    pub(crate) fn size(&self) -> usize {
+        self.late.len()
+    }
+
     /// A switchover has ended, as the log has it: whoever had not followed by then is asked until it does.
-    pub(crate) fn note_late_dns(&mut self, id: SwitchoverId) {
-        let Some(switchover) = self.ledger.switchovers().get(&id) else { return };
-        let Some(config) = self.ledger.config() else { return };
+    pub(crate) fn on_switchover(&mut self, cx: &Context, id: SwitchoverId) {
+        let Some(switchover) = cx.ledger.switchovers().get(&id) else { return };
+        let Some(config) = cx.ledger.config() else { return };
         if !switchover.state.ended() {
             return;
         }
         // Whoever followed this one has made up for those before it.
-        self.dns_behind.late.retain(|_, late| late.group != switchover.group);
+        self.late.retain(|_, late| late.group != switchover.group);
         for word in &switchover.converging {
             let named = member_in(word);
             let member = config.serving().find(|member| Some(member.name.as_str()) == named);
             let Some(member) = member.map(|member| member.id) else { continue };
-            let known = self.dns_behind.late.get(&member);
+            let known = self.late.get(&member);
             if known.is_none_or(|known| known.switchover < id) {
                 let (group, said) = (switchover.group.clone(), DnsAnswer::Nothing);
-                let late = Late { switchover: id, group, said, under_way: None, again: self.now };
-                self.dns_behind.late.insert(member, late);
+                let late = Late { switchover: id, group, said, retry: Retry::at(cx.now) };
+                self.late.insert(member, late);
             }
         }
     }
 
     /// Asks those whose time has come.
-    pub(crate) fn ask_late_dns(&mut self) {
-        if self.ledger.ruleset() < WATCHED_SINCE {
+    pub(crate) fn ask(&mut self, cx: &Context, out: &mut Sink) {
+        if cx.ledger.ruleset() < WATCHED_SINCE {
             return;
         }
-        if !std::mem::replace(&mut self.dns_behind.taken_over, true) {
-            let last: Vec<_> =
-                self.ledger.groups().values().filter_map(|state| state.switchover).collect();
-            last.into_iter().for_each(|id| self.note_late_dns(id));
+        if !std::mem::replace(&mut self.taken_over, true) {
+            let last = cx.ledger.groups().values().filter_map(|state| state.switchover);
+            last.for_each(|id| self.on_switchover(cx, id));
         }
-        let now = self.now;
-        let due = |late: &Late| match late.under_way {
-            Some((_, lost)) => lost <= now,
-            None => late.again <= now,
-        };
-        let due: Vec<(MemberId, GroupName)> = self
-            .dns_behind
-            .late
-            .iter()
-            .filter(|(_, late)| due(late))
-            .map(|(member, late)| (*member, late.group.clone()))
-            .collect();
-        for (member, group) in due {
-            let server =
-                self.file.members.get(&member).and_then(|member| member.dns_address.clone());
-            let zones = self.ledger.config().into_iter().flat_map(|config| config.zones.values());
-            let name = zones.flat_map(|zone| &zone.names).find(|name| name.group == group);
-            let (Some(server), Some(name)) = (server, name.map(|name| name.name.clone())) else {
-                self.dns_behind.late.remove(&member);
-                continue;
-            };
-            let (id, timeout) = (self.verifying.next_effect(), limits::DNS_ASKED);
-            if let Some(late) = self.dns_behind.late.get_mut(&member) {
-                late.under_way = Some((id, now + timeout + limits::RECEIPT_LOST));
-                late.again = now + limits::DNS_BEHIND_PAUSE;
+        self.late.retain(|&member, late| {
+            if late.retry.due() > cx.now {
+                return true;
             }
-            let effect = Effect::AskDns { member, server, name };
-            self.outputs.push_back(Output::Perform(EffectOrder { id, effect, timeout }));
-        }
+            let server = cx.file.members.get(&member).and_then(|member| member.dns_address.clone());
+            let zones = cx.ledger.config().into_iter().flat_map(|config| config.zones.values());
+            let name = zones.flat_map(|zone| &zone.names).find(|name| name.group == late.group);
+            let (Some(server), Some(name)) = (server, name.map(|name| name.name.clone())) else {
+                return false;
+            };
+            late.retry.wait_until(cx.now + limits::DNS_BEHIND_PAUSE);
+            late.retry.order(cx, out, Effect::AskDns { member, server, name }, limits::DNS_ASKED);
+            true
+        });
     }
 
     /// Takes the receipt of such a question; false when it is not one.
-    pub(crate) fn on_late_dns(&mut self, receipt: &Receipt) -> bool {
-        let is_it = |late: &Late| late.under_way.is_some_and(|(effect, _)| effect == receipt.id);
-        let found = self.dns_behind.late.iter_mut().find(|(_, late)| is_it(late));
+    pub(crate) fn on_receipt(&mut self, ledger: &Ledger, receipt: &Receipt) -> bool {
+        let found = self.late.iter_mut().find(|(_, late)| late.retry.awaits(receipt));
         let Some((member, late)) = found else { return false };
-        late.under_way = None;
-        let current = self.ledger.routes().get(&late.group).map(|route| route.epoch);
+        late.retry.finish(receipt.outcome.is_ok());
+        let current = ledger.routes().get(&late.group).map(|route| route.epoch);
         late.said = match &receipt.outcome {
             Ok(ReceiptOutcome::Dns(record)) if current.is_none_or(|now| record.epoch >= now) => {
                 let member = *member;
-                self.dns_behind.late.remove(&member);
+                self.late.remove(&member);
                 return true;
             }
             Ok(ReceiptOutcome::Dns(record)) => DnsAnswer::Old(record.plane.clone(), record.epoch),
@@ -95,11 +120,11 @@ impl Controller {
     }
 
     /// What people are told of it: the member's name, the group, and a sentence.
-    pub(crate) fn late_dns_to_tell(&self) -> Vec<(String, GroupName, String)> {
-        let Some(config) = self.ledger.config() else { return Vec::new() };
-        let told = self.dns_behind.late.iter().filter_map(|(member, late)| {
+    pub(crate) fn troubles(&self, ledger: &Ledger) -> Vec<(String, GroupName, String)> {
+        let Some(config) = ledger.config() else { return Vec::new() };
+        let told = self.late.iter().filter_map(|(member, late)| {
             let (name, group) = (config.name_of(*member)?, &late.group);
-            let route = self.ledger.routes().get(group)?;
+            let route = ledger.routes().get(group)?;
             let text = match &late.said {
                 DnsAnswer::Nothing | DnsAnswer::Absent => return None,
                 DnsAnswer::Old(plane, epoch) => format!(
@@ -118,5 +143,29 @@ impl Controller {
             Some((name.to_string(), group.clone(), text))
         });
         told.collect()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::kernel::controller::tests::fixture::*;
+    use crate::kernel::switchover::{Kind, State};
+
+    #[test]
+    fn a_new_leader_asks_a_late_server_until_it_shows_the_route() {
+        let (mut f, mut behind) = (Fixture::new(shared()), DnsBehind::default());
+        let old = f.dns();
+        f.switch(Kind::Forced, State::Verifying);
+        f.verified(vec!["member b".to_owned()]);
+        for (answer, late) in [(old, 1), (f.dns(), 0)] {
+            behind.ask(&f.cx, &mut f.out);
+            let [id] = f.effects();
+            assert!(behind.on_receipt(&f.cx.ledger, &passed(id, answer)));
+            assert_eq!((behind.size(), behind.troubles(&f.cx.ledger).len()), (late, late));
+            behind.ask(&f.cx, &mut f.out);
+            assert_eq!(f.effects(), []);
+            f.pass(limits::DNS_BEHIND_PAUSE);
+        }
     }
 }

@@ -3,56 +3,74 @@
 
 use std::sync::Arc;
 
-use crate::kernel::controller::lease::state::Target;
-use crate::kernel::controller::{Controller, Level};
-use crate::kernel::domain::{QuestionId, SwitchoverId};
+use super::hooks::{CatchUp, RunningHooks};
+use super::precheck::{Precheck, Prechecks};
+use super::steps::Steps;
+use super::verify::Verifying;
+use crate::kernel::controller::lease::fence::Fencing;
+use crate::kernel::controller::lease::waits::LeaseWaits;
+use crate::kernel::controller::question::ask::Questions;
+use crate::kernel::controller::question::standby::is_up_by_reports;
+use crate::kernel::controller::{Context, Sink, limits};
+use crate::kernel::domain::{Moment, QuestionId};
 use crate::kernel::health::Verdict;
-use crate::kernel::ledger::{Command, Evidence, FenceProof};
+use crate::kernel::ledger::Evidence;
 use crate::kernel::mutants::{self, Mutant};
-use crate::kernel::switchover::{Event, Kind, State, Switchover};
+use crate::kernel::switchover::{Event, Hook, Kind, State, Switchover};
 
-/// What the ballots say of a switchover that is being prechecked.
-enum Precheck {
-    Passed(QuestionId),
+/// What the ballots say of the target of a switchover that fences.
+enum Target {
+    /// It is up, by these ballots; by force they are not asked.
+    Up(Option<QuestionId>),
+    /// They are on their way.
     Waiting,
-    Ask,
-    Failed(String),
+    /// It is not.
+    NotUp(String),
 }
 
-impl Controller {
-    pub(crate) fn drive_switchovers(&mut self) {
-        let due = std::mem::take(&mut self.leading.drive);
-        for id in due {
-            let Some(switchover) = self.ledger.switchovers().get(&id).cloned() else { continue };
-            self.drive_one(&switchover);
-        }
-        let groups = std::mem::take(&mut self.leading.to_precheck);
-        if !groups.is_empty() {
-            self.ask_about(groups, "prechecks of a switchover");
+/// Chooses the next step of each queued switchover. It borrows the parts that a step can wait for, for one turn.
+pub(crate) struct Driver<'a> {
+    pub(crate) cx: &'a Context,
+    pub(crate) out: &'a mut Sink,
+    pub(crate) waits: &'a LeaseWaits,
+    pub(crate) questions: &'a Questions,
+    pub(crate) steps: &'a mut Steps,
+    pub(crate) prechecks: &'a mut Prechecks,
+    pub(crate) fencing: &'a mut Fencing,
+    pub(crate) hooks: &'a mut RunningHooks,
+    pub(crate) verifying: &'a mut Verifying,
+}
+
+impl Driver<'_> {
+    pub(crate) fn run(&mut self) {
+        for id in self.steps.take_due() {
+            if let Some(switchover) = self.cx.ledger.switchovers().get(&id) {
+                self.drive_one(switchover);
+            }
         }
     }
 
     fn drive_one(&mut self, switchover: &Arc<Switchover>) {
         let id = switchover.id;
         match switchover.state {
-            State::Planned => self.step(id, Event::Precheck, None, Vec::new(), String::new()),
+            State::Planned => self.steps.advance(self.out, id, Event::Precheck, String::new()),
             State::Prechecking => self.drive_precheck(switchover),
-            State::Routing => self.step(id, Event::Verify, None, Vec::new(), String::new()),
-            State::Verifying => self.begin_verification(switchover),
+            State::Routing => self.steps.advance(self.out, id, Event::Verify, String::new()),
+            State::Verifying => self.verifying.begin(self.cx, switchover),
             State::Fencing => self.drive_fencing(switchover),
             State::Activating => self.drive_activating(switchover),
             State::Undoing => {
                 let note = format!("{}: routed back to {}", switchover.outcome, switchover.from);
-                if self.ledger.tenure(&switchover.group).is_some() {
+                if self.cx.ledger.tenure(&switchover.group).is_some() {
                     self.drive_way_back(switchover, note);
                 } else {
-                    self.step(id, Event::UndoRouted, None, Vec::new(), note);
+                    self.steps.advance(self.out, id, Event::UndoRouted, note);
                 }
             }
             State::Preparing => self.drive_preparing(switchover),
-            State::Done => self.drive_after(switchover),
+            State::Done => self.hooks.run_after(self.cx, self.out, switchover),
             State::Paused if mutants::active(Mutant::M75PausedGoesOn) => {
-                self.step(id, Event::Resume, None, Vec::new(), String::new());
+                self.steps.advance(self.out, id, Event::Resume, String::new());
             }
             State::Paused | State::Undone | State::Stuck | State::Overtaken => {}
         }
@@ -60,93 +78,95 @@ impl Controller {
 
     fn drive_precheck(&mut self, switchover: &Switchover) {
         let id = switchover.id;
-        let exclusive = self.ledger.tenure(&switchover.group).is_some();
+        let exclusive = self.cx.ledger.tenure(&switchover.group).is_some();
         let event = match exclusive {
-            _ if !self.ledger.prepared(switchover) => Event::Prepare,
+            _ if !self.cx.ledger.prepared(switchover) => Event::Prepare,
             true => Event::Fence,
             false => Event::Route,
         };
         if switchover.kind == Kind::Forced {
-            return self.step(id, event, None, Vec::new(), String::new());
+            return self.steps.advance(self.out, id, event, String::new());
         }
-        match self.precheck(switchover) {
+        match self.prechecks.judge(&self.cx.ledger, self.questions, switchover) {
             Precheck::Passed(question) => {
-                self.step(id, event, Some(question), Vec::new(), String::new());
+                self.steps.advance_with(self.out, id, event, Some(question), None, String::new());
             }
             Precheck::Waiting => {}
-            Precheck::Ask => {
-                self.leading.prechecks.insert(id);
-                self.leading.to_precheck.insert(switchover.group.clone());
-            }
-            Precheck::Failed(why) => self.step(id, Event::Abandon, None, Vec::new(), why),
+            Precheck::Failed(why) => self.steps.advance(self.out, id, Event::Abandon, why),
         }
     }
 
-    fn precheck(&self, switchover: &Switchover) -> Precheck {
-        let Switchover { id, group, kind, base, .. } = switchover;
-        let current = self.ledger.routes().get(group).map(|route| route.epoch);
-        if current != Some(*base) {
-            return Precheck::Failed(format!("the route has changed since epoch {base}"));
-        }
-        let Some(question) = self.ledger.groups().get(group).and_then(|state| state.question)
-        else {
-            return if self.leading.asking.contains(group) {
-                Precheck::Waiting
-            } else if self.leading.prechecks.contains(id) {
-                Precheck::Failed(
-                    "the observers did not confirm in time that the target is up (and, for an automatic switchover, that \
-                     the source has failed)"
-                        .to_owned(),
-                )
-            } else {
-                Precheck::Ask
-            };
-        };
-        let Some(facts) = self.ledger.facts(group, Evidence::Ballots(question)) else {
-            return Precheck::Waiting;
-        };
-        let out = facts.source.out(facts.out_when, facts.policy.degraded_is_out);
-        let enough = match kind {
-            Kind::Planned | Kind::Forced => true,
-            Kind::Approved => out,
-            Kind::Automatic => out && facts.two_sites_voted,
-        };
-        if facts.target.good() && enough {
-            return Precheck::Passed(question);
-        }
-        // A target that a majority calls down or degraded will not come up by waiting.
-        match &facts.target.first_not_up {
-            Some((service, verdict @ (Verdict::Down | Verdict::Degraded))) => {
-                Precheck::Failed(format!("precheck: {service} is {verdict} on {}", switchover.to))
+    /// The program that comes before: when it has ended well the prechecks are made anew, for it may have taken long.
+    fn drive_preparing(&mut self, switchover: &Arc<Switchover>) {
+        let id = switchover.id;
+        match switchover.hooks.get(&Hook::Before) {
+            Some(note) if note.passed => {
+                self.steps.advance(self.out, id, Event::Precheck, String::new());
             }
-            _ => Precheck::Waiting,
+            Some(note) => {
+                let note = format!("hook `before` failed: {}", note.text);
+                self.steps.advance(self.out, id, Event::Abandon, note);
+            }
+            None => self.hooks.run(self.cx, self.out, switchover, Hook::Before, None),
+        }
+    }
+
+    /// Nobody may act, and those who could are waited for. Meanwhile the observers are asked anew whether the target is up.
+    fn drive_fencing(&mut self, switchover: &Arc<Switchover>) {
+        let (id, group) = (switchover.id, &switchover.group);
+        let proof = self.waits.fence_proof(self.cx, group);
+        if let Err(due) = proof {
+            self.wait_for_holders(switchover, due);
+        }
+        match (self.target_asked(switchover, proof.is_ok()), proof) {
+            (Target::Up(question), Ok(proof)) => {
+                match self.hooks.catch_up(self.cx, self.out, switchover, proof.fence) {
+                    CatchUp::Near => {
+                        self.steps.advance_with(
+                            self.out,
+                            id,
+                            Event::Activate,
+                            question,
+                            Some(proof),
+                            String::new(),
+                        );
+                    }
+                    CatchUp::Waiting(why) => self.fencing.nobody_acts(self.cx, id, why),
+                    CatchUp::Late(why) if switchover.graceful() => {
+                        self.go_back_or_wait(switchover, why);
+                    }
+                    CatchUp::Late(why) => self.fencing.nobody_acts(self.cx, id, why),
+                }
+            }
+            (Target::Up(_) | Target::Waiting, _) => {}
+            (Target::NotUp(why), _) => self.go_back_or_wait(switchover, why),
         }
     }
 
     /// What the ballots say of the target, asked anew while its plane is waited for. The source is fenced: nothing is gained by
     /// what is said of it.
     /// Until it is sure that nobody acts there they are asked again without end; only then they may have said no.
-    pub(crate) fn target_asked(&mut self, switchover: &Switchover, sure: bool) -> Target {
+    fn target_asked(&mut self, switchover: &Switchover, sure: bool) -> Target {
         let Switchover { id, group, kind, to, .. } = switchover;
         if *kind == Kind::Forced {
             return Target::Up(None);
         }
-        let Some(question) = self.ledger.groups().get(group).and_then(|state| state.question)
+        let Some(question) = self.cx.ledger.groups().get(group).and_then(|state| state.question)
         else {
-            if self.leading.asking.contains(group) {
+            if self.questions.is_asking(group) {
                 return Target::Waiting;
             }
-            let again = sure && !self.leases.asked_of_target(*id);
-            self.leading.to_precheck.insert(group.clone());
+            let again = sure && !self.fencing.asked_of_target(*id);
+            self.prechecks.want(group);
             let late = "the observers did not confirm in time that the target is up";
             return if again { Target::NotUp(late.to_owned()) } else { Target::Waiting };
         };
-        let Some(facts) = self.ledger.facts(group, Evidence::Ballots(question)) else {
+        let Some(facts) = self.cx.ledger.facts(group, Evidence::Ballots(question)) else {
             return Target::Waiting;
         };
         if facts.target.good() {
             // Whatever it is waited for now, it is not the word of the observers: they are asked for it as long as that takes.
-            self.leases.target_is_up(*id);
+            self.fencing.target_is_up(*id);
             return Target::Up(Some(question));
         }
         match &facts.target.first_not_up {
@@ -157,72 +177,104 @@ impl Controller {
         }
     }
 
-    /// Proposes a step, once until it is applied.
-    pub(crate) fn step(
-        &mut self,
-        switchover: SwitchoverId,
-        event: Event,
-        question: Option<QuestionId>,
-        converging: Vec<String>,
-        note: String,
-    ) {
-        self.propose_step(switchover, (event, question, None), converging, note);
+    /// What never acted on the target can go on at the source, if that is good.
+    fn go_back_or_wait(&mut self, switchover: &Switchover, why: String) {
+        let Switchover { id, group, from, .. } = switchover;
+        let fenced = self.cx.ledger.tenure(group).and_then(|tenure| tenure.fence_standing());
+        let source = fenced.is_some_and(|fence| fence.plane == *from);
+        let users = self.cx.ledger.routes().get(group).is_some_and(|route| route.plane == *from);
+        if source && users && is_up_by_reports(&self.cx.ledger, group, from) {
+            return self.steps.advance(self.out, *id, Event::Undo, why);
+        }
+        self.fencing.wait_until(*id, self.cx.now + limits::ASK_BACKOFF_MIN);
+        self.fencing.nobody_acts(self.cx, *id, why);
     }
 
-    /// The same, of a step that may open a plane.
-    pub(crate) fn step_with(
-        &mut self,
-        switchover: SwitchoverId,
-        rests_on: (Event, Option<QuestionId>, Option<FenceProof>),
-        note: String,
-    ) {
-        self.propose_step(switchover, rests_on, Vec::new(), note);
-    }
-
-    fn propose_step(
-        &mut self,
-        switchover: SwitchoverId,
-        (event, question, proof): (Event, Option<QuestionId>, Option<FenceProof>),
-        converging: Vec<String>,
-        note: String,
-    ) {
-        if !self.leading.stepping.entry(switchover).or_default().insert(event) {
+    /// The target may act: the route follows as soon as somebody there does.
+    fn drive_activating(&mut self, switchover: &Arc<Switchover>) {
+        let Switchover { id, group, to, epoch, .. } = &**switchover;
+        let (Some(tenure), Some(epoch)) = (self.cx.ledger.tenure(group), *epoch) else { return };
+        let (seats, acting) = tenure.acting(to, epoch);
+        if acting > 0 {
+            return self.steps.advance(self.out, *id, Event::Route, String::new());
+        }
+        let exclusive = self.cx.ledger.config().and_then(|c| c.groups.get(group)?.exclusive);
+        let start = exclusive.map_or(limits::RECEIPT_LOST, |exclusive| exclusive.start);
+        let due = self.fencing.opened_at(self.cx, *id) + start;
+        if self.cx.now < due {
+            self.fencing.wait_until(*id, due);
             return;
         }
-        if event == Event::Route {
-            self.publish_uncommitted(switchover);
-        }
-        let advance = Command::Advance { switchover, event, question, proof, converging, note };
-        self.leading.push_own(advance);
+        let who = if seats == 0 {
+            "no agent is registered there: start one".to_owned()
+        } else {
+            format!(
+                "none of its {seats} lease holders has reported the service as started: check the hooks of their agents"
+            )
+        };
+        let note = format!(
+            "{to} may act since epoch {epoch}, and after {start:?} {who}, then `biplane switchover retry {id}`"
+        );
+        self.steps.advance(self.out, *id, Event::Strand, note);
     }
 
-    /// Tells people that a switchover took a step.
-    pub(crate) fn tell_switchover(&mut self, id: SwitchoverId) {
-        let Some(s) = self.ledger.switchovers().get(&id).cloned() else { return };
-        let level = if s.state == State::Stuck { Level::Error } else { Level::Info };
-        let drill = s.drill.map_or_else(String::new, |drill| format!(" for {drill}"));
-        let mut text = format!("{id} {}{drill}: {} → {}, {}", s.kind, s.from, s.to, s.state);
-        if !s.outcome.is_empty() {
-            text.push_str(": ");
-            text.push_str(&s.outcome);
+    /// The way back: the source is opened again when nobody acts on the plane that was fenced.
+    fn drive_way_back(&mut self, switchover: &Arc<Switchover>, note: String) {
+        match self.waits.fence_proof(self.cx, &switchover.group) {
+            Ok(proof) => {
+                self.steps.advance_with(
+                    self.out,
+                    switchover.id,
+                    Event::UndoRouted,
+                    None,
+                    Some(proof),
+                    note,
+                );
+            }
+            Err(due) => {
+                self.wait_for_holders(switchover, due);
+            }
         }
-        let kind = match s.state {
-            // What is practised is counted as a drill.
-            State::Done | State::Undone | State::Overtaken if s.drill.is_some() => "switchover",
-            State::Done => "switchover-done",
-            State::Undone => "switchover-undone",
-            State::Stuck => "switchover-stuck",
-            State::Overtaken => "switchover-overtaken",
-            State::Planned
-            | State::Prechecking
-            | State::Preparing
-            | State::Paused
-            | State::Fencing
-            | State::Activating
-            | State::Routing
-            | State::Verifying
-            | State::Undoing => "switchover",
-        };
-        self.emit_event(level, kind, Some(s.group.clone()), text);
+    }
+
+    /// Holders that go on until they are fenced have not said that they have stopped: people are told, if that lasts.
+    fn wait_for_holders(&mut self, switchover: &Switchover, due: Moment) {
+        self.fencing.wait_until(switchover.id, due);
+        let keeps = self.cx.ledger.tenure(&switchover.group).is_some_and(|tenure| tenure.keeps());
+        if keeps && due == Moment::NEVER {
+            let why = "its agents have not confirmed that they stopped, and no timeout ends this wait (on_loss = \"keep\")";
+            self.fencing.nobody_acts(self.cx, switchover.id, why.to_owned());
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::kernel::controller::tests::fixture::*;
+
+    #[test]
+    fn ballots_on_the_target_decide_a_planned_switchover() {
+        for (west, state) in [(Up, State::Routing), (Down, State::Undone)] {
+            let mut f = Fixture::new(shared());
+            f.switch(Kind::Planned, State::Prechecking);
+            f.vote([Up, west]);
+            f.drive(&LeaseWaits::default());
+            assert_eq!(f.switchover().state, state);
+        }
+    }
+
+    #[test]
+    fn the_target_opens_only_after_the_leases_of_the_source_have_ended() {
+        let (mut f, mut waits) = (Fixture::new(exclusive()), LeaseWaits::default());
+        f.register();
+        f.switch(Kind::Forced, State::Fencing);
+        waits.on_restored(&f.cx);
+        let wait = f.cx.ledger.tenure(&shop()).unwrap().wait();
+        for (span, state) in [(wait - MS, State::Fencing), (MS, State::Activating)] {
+            f.pass(span);
+            f.drive(&waits);
+            assert_eq!(f.switchover().state, state);
+        }
     }
 }

@@ -5,8 +5,8 @@
 
 use std::time::Duration;
 
-use crate::kernel::controller::gateway::state::{Behind, GatewayHeard};
-use crate::kernel::controller::{Controller, GatewayReport, limits};
+use crate::kernel::controller::gateway::registry::{Behind, GatewayHeard, Gateways};
+use crate::kernel::controller::{Context, limits};
 use crate::kernel::domain::{Epoch, GatewayName, GroupName};
 
 /// How gateways follow the route of one switchover.
@@ -45,66 +45,39 @@ impl Followers<'_> {
     }
 }
 
-impl Controller {
-    /// How far a gateway is behind when it says this.
-    pub(crate) fn behind(&self, report: &GatewayReport) -> Option<Behind> {
-        let mut found: Option<Behind> = None;
-        for (group, follows) in &report.groups {
-            let Some(route) = self.ledger.routes().get(group) else { continue };
-            if *follows >= route.epoch {
-                continue;
-            }
-            let (groups, worst) = found.map_or((0, None), |old| (old.groups, Some(old)));
-            let (worst, follows, current) = match worst {
-                Some(old) if lag(old.follows, old.current) >= lag(*follows, route.epoch) => {
-                    (old.worst, old.follows, old.current)
-                }
-                _ => (group.clone(), *follows, route.epoch),
-            };
-            found = Some(Behind { groups: groups + 1, worst, follows, current });
-        }
-        found
-    }
-
-    /// That a gateway is heard and is behind, in words.
-    pub(crate) fn behind_in_words(
-        &self,
-        name: &GatewayName,
-        heard: &GatewayHeard,
-    ) -> Option<String> {
-        let Behind { groups, worst, follows, current } = heard.behind.as_ref()?;
-        let whose = if *groups == 1 { String::new() } else { format!(" of {groups} groups") };
-        let silent = self.now.since(heard.at) > limits::GATEWAY_LOST;
-        (!silent).then(|| {
-            format!(
-                "gateway {name} follows outdated routes{whose}; for {worst}, it follows epoch {follows} instead of \
-                 {current}: its users may still be on the old plane; check its log, and restart it"
-            )
-        })
-    }
-
-    /// How gateways follow a group's route of this epoch; who carries nothing of the group is not asked.
-    pub(crate) fn followers(
-        &self,
-        group: &GroupName,
-        epoch: Epoch,
-        in_time: Duration,
-    ) -> Followers<'_> {
-        let mut followers = Followers::default();
-        for (name, heard) in &self.gateways {
-            match heard.report.groups.get(group) {
-                None => {}
-                Some(shown) if *shown >= epoch => followers.showing += 1,
-                Some(_) if self.now.since(heard.at) >= in_time => followers.silent.push(name),
-                Some(shown) => followers.behind.push((name, *shown)),
-            }
-        }
-        followers
-    }
+/// That a gateway is heard and is behind, in words.
+pub(crate) fn behind_in_words(
+    cx: &Context,
+    name: &GatewayName,
+    heard: &GatewayHeard,
+) -> Option<String> {
+    let Behind { groups, worst, follows, current } = heard.behind.as_ref()?;
+    let whose = if *groups == 1 { String::new() } else { format!(" of {groups} groups") };
+    let silent = cx.now.since(heard.at) > limits::GATEWAY_LOST;
+    (!silent).then(|| {
+        format!(
+            "gateway {name} follows outdated routes{whose}; for {worst}, it follows epoch {follows} instead of \
+             {current}: its users may still be on the old plane; check its log, and restart it"
+        )
+    })
 }
 
-/// By how much an epoch is older than another.
-const fn lag(follows: Epoch, current: Epoch) -> (u32, u64) {
-    let generations = current.generation.saturating_sub(follows.generation);
-    (generations, current.counter.saturating_sub(follows.counter))
+/// How gateways follow a group's route of this epoch; who carries nothing of the group is not asked.
+pub(crate) fn followers<'a>(
+    cx: &Context,
+    gateways: &'a Gateways,
+    group: &GroupName,
+    epoch: Epoch,
+    in_time: Duration,
+) -> Followers<'a> {
+    let mut followers = Followers::default();
+    for (name, heard) in gateways.heard() {
+        match heard.report.groups.get(group) {
+            None => {}
+            Some(shown) if *shown >= epoch => followers.showing += 1,
+            Some(_) if cx.now.since(heard.at) >= in_time => followers.silent.push(name),
+            Some(shown) => followers.behind.push((name, *shown)),
+        }
+    }
+    followers
 }

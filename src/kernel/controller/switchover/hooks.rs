@@ -1,59 +1,86 @@
 //! Programs of switchovers: the leader has them run on its own host, and logs what came of them. A new leader runs what has no
 //! receipt again, so a program may be run twice for one switchover; its id says so.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use super::state::{CatchUp, Running};
-use crate::kernel::controller::output::HookOrder;
+use serde::{Deserialize, Serialize};
+
+use super::steps::Steps;
+use crate::kernel::controller::lease::waits::LeaseWaits;
+use crate::kernel::controller::retry::Retry;
 use crate::kernel::controller::{
-    Controller, Effect, EffectOrder, Level, Output, Receipt, ReceiptOutcome, limits,
+    Context, Effect, HookOrder, Level, Receipt, ReceiptOutcome, Sink, limits,
 };
 use crate::kernel::domain::{Moment, SwitchoverId, span_words};
-use crate::kernel::ledger::{Command, HookReceipt};
-use crate::kernel::switchover::{Event, Hook, LAGGED, Replication, State, Switchover, parse_lag};
+use crate::kernel::ledger::{Command, HookReceipt, Ledger};
+use crate::kernel::switchover::{Hook, LAGGED, Replication, State, Switchover, parse_lag};
 
-impl Controller {
-    /// The program that comes before: when it has ended well the prechecks are made anew, for it may have taken long.
-    pub(crate) fn drive_preparing(&mut self, switchover: &Arc<Switchover>) {
-        let id = switchover.id;
-        match switchover.hooks.get(&Hook::Before) {
-            Some(note) if note.passed => {
-                self.step(id, Event::Precheck, None, Vec::new(), String::new());
-            }
-            Some(note) => {
-                let note = format!("hook `before` failed: {}", note.text);
-                self.step(id, Event::Abandon, None, Vec::new(), note);
-            }
-            None => self.run_hook(switchover, Hook::Before, None),
-        }
+/// One that runs, or was tried.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+struct Running {
+    hook: Hook,
+    /// Of `replication`: the entry that fenced.
+    fence: Option<u64>,
+    retry: Retry,
+    /// Whether it may run.
+    ready: bool,
+    /// Since when this leader has asked.
+    since: Moment,
+    /// Runs that failed, in a row or not.
+    failures: u32,
+}
+
+/// Whether a target is near enough to be opened.
+pub(crate) enum CatchUp {
+    /// It is, or that is accepted.
+    Near,
+    /// It is not yet, or nobody has said: in words.
+    Waiting(String),
+    /// It was not in time: in words.
+    Late(String),
+}
+
+/// The current hook of each switchover.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+pub(crate) struct RunningHooks {
+    by_switchover: BTreeMap<SwitchoverId, Running>,
+}
+
+impl RunningHooks {
+    pub(crate) fn next_due(&self) -> Moment {
+        self.by_switchover.values().map(|it| it.retry.due()).min().unwrap_or(Moment::NEVER)
     }
 
-    /// Whether a switchover that is done has a program to run that it has not run.
-    pub(crate) fn wants_after(&self, switchover: &Switchover) -> bool {
-        let last = self.ledger.groups().get(&switchover.group).and_then(|state| state.switchover);
-        switchover.owes_after
-            && last == Some(switchover.id)
-            && self.ledger.hooks(switchover).is_some_and(|hooks| hooks.after.is_some())
+    /// How many there are.
+    pub(crate) fn size(&self) -> usize {
+        self.by_switchover.len()
     }
 
     /// The program that comes after: it changes nothing, so it is tried a few times and then told of.
-    pub(crate) fn drive_after(&mut self, switchover: &Arc<Switchover>) {
-        if self.wants_after(switchover) {
-            self.run_hook(switchover, Hook::After, None);
+    pub(crate) fn run_after(&mut self, cx: &Context, out: &mut Sink, switchover: &Arc<Switchover>) {
+        if wants_after(&cx.ledger, switchover) {
+            self.run(cx, out, switchover, Hook::After, None);
         }
     }
 
     /// How near the target is to what the source wrote until it was fenced: asked anew until it is near enough.
-    pub(crate) fn catch_up(&mut self, switchover: &Arc<Switchover>, fence: u64) -> CatchUp {
-        let Err(why) = self.ledger.caught_up(switchover) else { return CatchUp::Near };
+    pub(crate) fn catch_up(
+        &mut self,
+        cx: &Context,
+        out: &mut Sink,
+        switchover: &Arc<Switchover>,
+        fence: u64,
+    ) -> CatchUp {
+        let Err(why) = cx.ledger.caught_up(switchover) else { return CatchUp::Near };
         let Some(Replication { within, max_lag, .. }) =
-            self.ledger.hooks(switchover).and_then(|hooks| hooks.replication.clone())
+            cx.ledger.hooks(switchover).and_then(|hooks| hooks.replication.clone())
         else {
             return CatchUp::Near;
         };
-        self.run_hook(switchover, Hook::Replication, Some(fence));
-        let since = self.hooks.by_switchover.get(&switchover.id).map_or(self.now, |it| it.since);
-        if self.now.since(since) < within {
+        self.run(cx, out, switchover, Hook::Replication, Some(fence));
+        let since = self.by_switchover.get(&switchover.id).map_or(cx.now, |it| it.since);
+        if cx.now.since(since) < within {
             return CatchUp::Waiting(why.to_string());
         }
         let (within, most) = (span_words(within), span_words(max_lag));
@@ -61,12 +88,18 @@ impl Controller {
     }
 
     /// What people are told when nobody acts on either plane.
-    pub(crate) fn words_of_nobody(&self, switchover: &Switchover, why: &str) -> String {
+    pub(crate) fn words_of_nobody(
+        &self,
+        cx: &Context,
+        waits: &LeaseWaits,
+        switchover: &Switchover,
+        why: &str,
+    ) -> String {
         let Switchover { id, group, from, to, .. } = switchover;
-        let behind = self.ledger.caught_up(switchover).is_err()
-            && self.hooks.by_switchover.get(id).is_some_and(|it| it.hook == Hook::Replication);
-        let unsaid = self.ledger.tenure(group).is_some_and(|tenure| tenure.keeps())
-            && self.leases_unproved(group);
+        let behind = cx.ledger.caught_up(switchover).is_err()
+            && self.by_switchover.get(id).is_some_and(|it| it.hook == Hook::Replication);
+        let unsaid = cx.ledger.tenure(group).is_some_and(|tenure| tenure.keeps())
+            && waits.fence_proof(cx, group).is_err();
         let way_out = if unsaid {
             format!(
                 "`biplane explain {group}` names their hosts: get these agents running, or, if the hosts are certainly off, \
@@ -87,26 +120,29 @@ impl Controller {
     }
 
     /// Runs one, unless it runs already or has just run.
-    fn run_hook(&mut self, switchover: &Switchover, hook: Hook, fence: Option<u64>) {
-        let (id, now) = (switchover.id, self.now);
-        let Some(settings) =
-            self.ledger.hooks(switchover).and_then(|hooks| hooks.get(hook)).cloned()
+    pub(crate) fn run(
+        &mut self,
+        cx: &Context,
+        out: &mut Sink,
+        switchover: &Switchover,
+        hook: Hook,
+        fence: Option<u64>,
+    ) {
+        let (id, now) = (switchover.id, cx.now);
+        let Some(settings) = cx.ledger.hooks(switchover).and_then(|hooks| hooks.get(hook)).cloned()
         else {
             // A configuration took it away meanwhile: there is nothing to wait for.
-            return self.no_such_hook(id, hook, fence);
+            return no_such_hook(out, id, hook, fence);
         };
-        let (under_way, again, ready) = (None, Moment::NEVER, true);
-        let fresh = Running { hook, fence, under_way, again, ready, since: now, failures: 0 };
-        let known = self.hooks.by_switchover.entry(id).or_insert_with(|| fresh.clone());
+        let retry = Retry::at(Moment::NEVER);
+        let fresh = Running { hook, fence, retry, ready: true, since: now, failures: 0 };
+        let known = self.by_switchover.entry(id).or_insert_with(|| fresh.clone());
         if known.hook != hook || known.fence != fence {
             *known = fresh;
         }
         if !std::mem::take(&mut known.ready) {
             return;
         }
-        let effect_id = self.verifying.next_effect();
-        // A receipt comes within the timeout; one that was lost is not waited for without end.
-        known.under_way = Some((effect_id, now + settings.timeout + limits::RECEIPT_LOST));
         let order = HookOrder {
             hook,
             program: settings.program,
@@ -119,63 +155,40 @@ impl Controller {
             reason: switchover.cause.clone(),
             drill: switchover.drill,
         };
-        let effect = Effect::Hook(Box::new(order));
-        self.outputs.push_back(Output::Perform(EffectOrder {
-            id: effect_id,
-            effect,
-            timeout: settings.timeout,
-        }));
-    }
-
-    fn no_such_hook(&mut self, id: SwitchoverId, hook: Hook, fence: Option<u64>) {
-        if hook == Hook::Before {
-            let text = "there is none any more".to_owned();
-            let receipt = HookReceipt { hook, passed: true, text, lag_ms: None, fence };
-            self.leading.push_own(Command::HookEnded { switchover: id, receipt });
-        }
+        known.retry.order(cx, out, Effect::Hook(Box::new(order)), settings.timeout);
     }
 
     /// What waits for a time that has come is looked at again.
-    pub(crate) fn wake_hooks(&mut self) {
-        let now = self.now;
-        let mut due = Vec::new();
-        for (id, running) in &mut self.hooks.by_switchover {
-            if running.under_way.map_or(running.again, |(_, lost)| lost) <= now {
-                (running.under_way, running.again, running.ready) = (None, Moment::NEVER, true);
-                due.push(*id);
+    pub(crate) fn wake_due(&mut self, cx: &Context, steps: &mut Steps) {
+        self.by_switchover.retain(|id, running| {
+            if running.retry.due() > cx.now {
+                return true;
             }
-        }
-        for id in due {
-            let Some(switchover) = self.ledger.switchovers().get(&id) else {
-                self.hooks.forget(id);
-                continue;
-            };
-            let hook = self.hooks.by_switchover.get(&id).map(|running| running.hook);
+            running.retry.wait_until(Moment::NEVER);
+            running.ready = true;
+            let Some(switchover) = cx.ledger.switchovers().get(id) else { return false };
             let wanted = match switchover.state {
                 State::Preparing => Some(Hook::Before),
                 State::Fencing => Some(Hook::Replication),
                 State::Done => Some(Hook::After),
                 _ => None,
             };
-            let ended = hook != Some(Hook::Replication)
-                && hook.is_some_and(|hook| switchover.hooks.contains_key(&hook));
-            if hook == wanted && !ended {
-                self.leading.drive.insert(id);
-            } else {
-                self.hooks.forget(id);
+            let hook = running.hook;
+            let ended = hook != Hook::Replication && switchover.hooks.contains_key(&hook);
+            let goes_on = wanted == Some(hook) && !ended;
+            if goes_on {
+                steps.wake(*id);
             }
-        }
+            goes_on
+        });
     }
 
     /// Takes the receipt of a program; false when it is not one.
-    pub(crate) fn on_hook_receipt(&mut self, receipt: &Receipt) -> bool {
-        let mut all = self.hooks.by_switchover.iter_mut();
-        let known = all
-            .find(|(_, running)| running.under_way.is_some_and(|(effect, _)| effect == receipt.id));
+    pub(crate) fn on_receipt(&mut self, cx: &Context, out: &mut Sink, receipt: &Receipt) -> bool {
+        let known = self.by_switchover.iter_mut().find(|(_, it)| it.retry.awaits(receipt));
         let Some((id, running)) = known else { return false };
         let (id, hook, fence) = (*id, running.hook, running.fence);
-        running.under_way = None;
-        running.again = self.now + limits::HOOK_PAUSE;
+        running.retry.wait_until(cx.now + limits::HOOK_PAUSE);
         let said = receipt_of(hook, fence, &receipt.outcome);
         if !said.passed {
             running.failures = running.failures.saturating_add(1);
@@ -183,24 +196,40 @@ impl Controller {
         let again = !said.passed && hook == Hook::After && running.failures < limits::HOOK_TRIES;
         if !said.passed {
             let text = format!("{id} hook `{hook}`: {}", said.text);
-            let group = self.ledger.switchovers().get(&id).map(|s| s.group.clone());
-            self.emit_event(Level::Warn, "hook", group, text);
+            let group = cx.ledger.switchovers().get(&id).map(|s| s.group.clone());
+            out.event(Level::Warn, "hook", group, text);
         }
-        if !again && self.says_something_new(id, &said) {
-            self.leading.push_own(Command::HookEnded { switchover: id, receipt: said });
+        if !again && says_something_new(&cx.ledger, id, &said) {
+            out.propose(Command::HookEnded { switchover: id, receipt: said });
         }
         true
     }
+}
 
-    /// Whether the record would be another with this; what is asked every second is not logged every second.
-    fn says_something_new(&self, id: SwitchoverId, said: &HookReceipt) -> bool {
-        let switchover = self.ledger.switchovers().get(&id);
-        let note = switchover.and_then(|switchover| switchover.hooks.get(&said.hook));
-        note.is_none_or(|note| {
-            (note.passed, &note.text, note.lag_ms, note.fence)
-                != (said.passed, &said.text, said.lag_ms, said.fence)
-        })
+/// Whether a switchover that is done has a program to run that it has not run.
+pub(crate) fn wants_after(ledger: &Ledger, switchover: &Switchover) -> bool {
+    let last = ledger.groups().get(&switchover.group).and_then(|state| state.switchover);
+    switchover.owes_after
+        && last == Some(switchover.id)
+        && ledger.hooks(switchover).is_some_and(|hooks| hooks.after.is_some())
+}
+
+fn no_such_hook(out: &mut Sink, id: SwitchoverId, hook: Hook, fence: Option<u64>) {
+    if hook == Hook::Before {
+        let text = "there is none any more".to_owned();
+        let receipt = HookReceipt { hook, passed: true, text, lag_ms: None, fence };
+        out.propose(Command::HookEnded { switchover: id, receipt });
     }
+}
+
+/// Whether the record would be another with this; what is asked every second is not logged every second.
+fn says_something_new(ledger: &Ledger, id: SwitchoverId, said: &HookReceipt) -> bool {
+    let switchover = ledger.switchovers().get(&id);
+    let note = switchover.and_then(|switchover| switchover.hooks.get(&said.hook));
+    note.is_none_or(|note| {
+        (note.passed, &note.text, note.lag_ms, note.fence)
+            != (said.passed, &said.text, said.lag_ms, said.fence)
+    })
 }
 
 /// What a program's end means.
@@ -224,5 +253,37 @@ pub(crate) fn receipt_of(
             HookReceipt { hook, passed: true, text: first.to_owned(), lag_ms: Some(lag), fence }
         }
         None => failed(format!("its first line is no span of time like 350ms or 12s: `{first}`")),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::kernel::controller::tests::fixture::*;
+    use crate::kernel::switchover::Kind;
+
+    #[test]
+    fn a_hook_whose_receipt_is_lost_runs_again_and_only_the_new_receipt_counts() {
+        let (mut f, mut hooks) = (Fixture::new(hooked(shared(), false)), RunningHooks::default());
+        let (it, mut steps) = (f.switch(Kind::Planned, State::Preparing), Steps::default());
+        hooks.run(&f.cx, &mut f.out, &it, Hook::Before, None);
+        hooks.run(&f.cx, &mut f.out, &it, Hook::Before, None);
+        let [lost] = f.effects();
+        f.cx.now = hooks.next_due();
+        hooks.wake_due(&f.cx, &mut steps);
+        assert_eq!(steps.take_due(), [it.id].into());
+        hooks.run(&f.cx, &mut f.out, &it, Hook::Before, None);
+        let [id] = f.effects();
+        assert!(!hooks.on_receipt(&f.cx, &mut f.out, &failed(lost)));
+        assert!(hooks.on_receipt(&f.cx, &mut f.out, &failed(id)));
+        assert!(matches!(f.out.commands(), [Command::HookEnded { .. }]));
+    }
+
+    #[test]
+    fn a_replication_hook_passes_only_if_it_prints_a_time() {
+        for (text, lag) in [("350ms\nmore", Some(350)), ("soon", None)] {
+            let said = receipt_of(Hook::Replication, None, &Ok(ReceiptOutcome::Hook(text.into())));
+            assert_eq!((said.passed, said.lag_ms), (lag.is_some(), lag));
+        }
     }
 }

@@ -3,90 +3,191 @@
 //! A gateway's word is an outsider's: it stands in the record, and decides nothing. Every member hears every gateway, so whoever leads
 //! when a switchover has ended can say it.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, VecDeque};
 
-use super::state::{Open, Said};
+use serde::{Deserialize, Serialize};
+
+use crate::kernel::controller::gateway::registry::Gateways;
 use crate::kernel::controller::peer::PeerMessage;
-use crate::kernel::controller::{Controller, GatewayReport, limits};
+use crate::kernel::controller::{Context, GatewayReport, Sink, limits};
 use crate::kernel::domain::{GatewayName, GroupName, Incarnation, Moment, SwitchoverId};
-use crate::kernel::ledger::{Command, DRILLS_SINCE};
+use crate::kernel::ledger::{Command, DRILLS_SINCE, Ledger};
 
-impl Controller {
+/// Of one group: how many connections were lost until when, since this process began. The oldest is from before all that is asked about.
+type Counts = VecDeque<(Moment, u64)>;
+
+/// A switchover whose losses are not in the ledger yet.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+struct Open {
+    group: GroupName,
+    /// What was lost before it.
+    before: u64,
+    /// When it was seen to have ended.
+    ended: Option<Moment>,
+    /// Whether this leader has proposed it.
+    told: bool,
+}
+
+/// What a gateway said last.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+struct Said {
+    incarnation: Incarnation,
+    lost: BTreeMap<GroupName, u64>,
+}
+
+/// What gateways lost, and for whom it is counted.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+pub(crate) struct Losses {
+    said: BTreeMap<GatewayName, Said>,
+    counts: BTreeMap<GroupName, Counts>,
+    open: BTreeMap<SwitchoverId, Open>,
+    /// When it is looked at next whom to forget.
+    look_at: Moment,
+}
+
+impl Losses {
+    /// Groups of which something was lost, and switchovers that are open.
+    pub(crate) fn sizes(&self) -> (usize, usize) {
+        (self.counts.len(), self.open.len())
+    }
+
+    /// The most counts that are kept of one group.
+    pub(crate) fn longest(&self) -> usize {
+        self.counts.values().map(VecDeque::len).max().unwrap_or_default()
+    }
+
+    /// A gateway's counts, after what it said before. What it lost before it was heard for the first time is nobody's.
+    fn heard(&mut self, now: Moment, gateway: GatewayName, said: Said) {
+        if self.said.len() >= limits::GATEWAYS && !self.said.contains_key(&gateway) {
+            return;
+        }
+        let Some(before) = self.said.insert(gateway, said.clone()) else { return };
+        for (group, lost) in &said.lost {
+            let known = before.lost.get(group).copied();
+            let known = known.filter(|_| before.incarnation == said.incarnation);
+            let more = lost.saturating_sub(known.unwrap_or_default());
+            if more > 0 {
+                self.add(now, group, more);
+            }
+        }
+    }
+
+    fn add(&mut self, now: Moment, group: &GroupName, more: u64) {
+        let counts = self.counts.entry(group.clone()).or_default();
+        let total = counts.back().map_or(0, |(_, total)| *total).saturating_add(more);
+        match counts.back_mut() {
+            Some(last) if now.since(last.0) < limits::LOSSES_STEP => last.1 = total,
+            _ => counts.push_back((now, total)),
+        }
+        // One that is older than all that is asked about says how many there were before.
+        while counts.get(1).is_some_and(|(at, _)| now.since(*at) > limits::LOSSES_BEFORE) {
+            counts.pop_front();
+        }
+    }
+
+    pub(crate) fn so_far(&self, group: &GroupName) -> u64 {
+        self.counts.get(group).and_then(VecDeque::back).map_or(0, |(_, total)| *total)
+    }
+
+    /// How many there were some time before now.
+    pub(crate) fn before(&self, now: Moment, group: &GroupName) -> u64 {
+        let old = |(at, _): &&(Moment, u64)| now.since(*at) > limits::LOSSES_BEFORE;
+        let counts = self.counts.get(group).into_iter().flatten();
+        counts.take_while(old).last().map_or(0, |(_, total)| *total)
+    }
+
+    /// A gateway is gone for good.
+    pub(crate) fn forget(&mut self, gateway: &GatewayName) {
+        self.said.remove(gateway);
+    }
+
+    /// Groups that are gone are forgotten.
+    pub(crate) fn keep(&mut self, ledger: &Ledger) {
+        let there = |group: &GroupName| ledger.routes().contains_key(group);
+        self.counts.retain(|group, _| there(group));
+        self.said.values_mut().for_each(|said| said.lost.retain(|group, _| there(group)));
+    }
+
+    /// What only a leader has said is said again by the next one, if it is not in the ledger.
+    pub(crate) fn forget_told(&mut self) {
+        self.open.values_mut().for_each(|open| open.told = false);
+    }
+
     /// A gateway's counts go to the other members, too, when they are new.
-    pub(crate) fn pass_losses_on(&mut self, report: &GatewayReport) {
+    pub(crate) fn pass_on(&mut self, cx: &Context, out: &mut Sink, report: &GatewayReport) {
         let GatewayReport { gateway, incarnation, lost, .. } = report;
-        let said = self.losses.said.get(gateway);
+        let said = self.said.get(gateway);
         if said.is_some_and(|said| said.incarnation == *incarnation && said.lost == *lost) {
             return;
         }
-        if self.ledger.ruleset() >= DRILLS_SINCE {
+        if cx.ledger.ruleset() >= DRILLS_SINCE {
             let losses = PeerMessage::Losses(gateway.clone(), *incarnation, lost.clone());
-            self.broadcast(&losses);
+            out.broadcast(cx, &losses);
         }
-        self.on_losses(gateway.clone(), *incarnation, lost.clone());
+        self.on_losses(cx, gateway.clone(), *incarnation, lost.clone());
     }
 
     /// What it says of groups that there are not is nobody's business, and would be kept without bound.
     pub(crate) fn on_losses(
         &mut self,
+        cx: &Context,
         gateway: GatewayName,
         incarnation: Incarnation,
         mut lost: BTreeMap<GroupName, u64>,
     ) {
-        lost.retain(|group, _| self.ledger.routes().contains_key(group));
-        self.losses.heard(self.now, gateway, Said { incarnation, lost });
+        lost.retain(|group, _| cx.ledger.routes().contains_key(group));
+        self.heard(cx.now, gateway, Said { incarnation, lost });
     }
 
     /// A switchover took a step: from its beginning on its losses are counted.
-    pub(crate) fn note_losses(&mut self, id: SwitchoverId) {
-        let Some(switchover) = self.ledger.switchovers().get(&id).filter(|_| !self.replaying)
-        else {
+    pub(crate) fn on_switchover(&mut self, cx: &Context, id: SwitchoverId) {
+        let Some(switchover) = cx.ledger.switchovers().get(&id) else {
             return;
         };
-        let (group, ended, now) = (&switchover.group, switchover.state.ended(), self.now);
-        if let Some(open) = self.losses.open.get_mut(&id) {
+        let (group, ended, now) = (&switchover.group, switchover.state.ended(), cx.now);
+        if let Some(open) = self.open.get_mut(&id) {
             open.ended = open.ended.or_else(|| ended.then_some(now));
         } else if !ended {
-            let before = self.losses.before(now, group);
+            let before = self.before(now, group);
             let open = Open { group: group.clone(), before, ended: None, told: false };
-            self.losses.open.insert(id, open);
+            self.open.insert(id, open);
         }
     }
 
     /// Logs what switchovers cost that ended a short time ago. It goes through all of them: not for every turn.
-    pub(crate) fn propose_losses(&mut self) {
-        if self.losses.open.is_empty() || self.gateways.is_empty() {
+    pub(crate) fn propose(&mut self, cx: &Context, out: &mut Sink, gateways: &Gateways) {
+        if self.open.is_empty() || gateways.heard().is_empty() {
             return;
         }
-        let known = self.ledger.ruleset() >= DRILLS_SINCE;
-        let (now, gateways) = (self.now, &self.gateways);
+        let known = cx.ledger.ruleset() >= DRILLS_SINCE;
+        let (now, gateways) = (cx.now, gateways.heard());
         let carried = |group| gateways.values().any(|it| it.report.groups.contains_key(group));
-        let kept = self.ledger.switchovers();
+        let kept = cx.ledger.switchovers();
         let logged = |id| kept.get(id).is_none_or(|s| s.connections_lost.is_some());
-        let due = self.losses.open.iter().filter(|(id, open)| {
+        let due = self.open.iter().filter(|(id, open)| {
             let late = open.ended.is_some_and(|ended| now.since(ended) >= limits::LOSSES_AFTER);
             late && !open.told && known && !logged(*id) && carried(&open.group)
         });
         let due: Vec<(SwitchoverId, u64)> = due
-            .map(|(id, open)| (*id, self.losses.so_far(&open.group).saturating_sub(open.before)))
+            .map(|(id, open)| (*id, self.so_far(&open.group).saturating_sub(open.before)))
             .collect();
         for (switchover, connections) in due {
-            if let Some(open) = self.losses.open.get_mut(&switchover) {
+            if let Some(open) = self.open.get_mut(&switchover) {
                 open.told = true;
             }
-            self.leading.push_own(Command::Lost { switchover, connections });
+            out.propose(Command::Lost { switchover, connections });
         }
     }
 
     /// What nobody will log any more, on every member.
-    pub(crate) fn forget_losses(&mut self) {
-        if self.losses.open.is_empty() || self.now < self.losses.look_at {
+    pub(crate) fn expire(&mut self, cx: &Context) {
+        if self.open.is_empty() || cx.now < self.look_at {
             return;
         }
-        self.losses.look_at = self.now + limits::LOSSES_STEP;
-        let (now, kept) = (self.now, self.ledger.switchovers());
+        self.look_at = cx.now + limits::LOSSES_STEP;
+        let (now, kept) = (cx.now, cx.ledger.switchovers());
         let waits = |ended: Moment| now.since(ended) < limits::LOSSES_FORGOTTEN;
-        self.losses.open.retain(|id, open| kept.contains_key(id) && open.ended.is_none_or(waits));
+        self.open.retain(|id, open| kept.contains_key(id) && open.ended.is_none_or(waits));
     }
 }
 
@@ -95,8 +196,6 @@ mod tests {
     use std::time::Duration;
 
     use super::*;
-    use crate::kernel::controller::switchover::state::Losses;
-
     fn shop() -> GroupName {
         GroupName::new("shop").expect("a name")
     }

@@ -1,77 +1,76 @@
 //! The dry run of a switch: what would happen, what is in the way, and what a person should know before.
 
-use crate::kernel::controller::{Controller, Plan, Response};
+use crate::kernel::controller::lease::holders::Holders;
+use crate::kernel::controller::request::refusals::refusal;
+use crate::kernel::controller::{Context, Plan, Response};
 use crate::kernel::ledger::{By, Evidence, Move, RefusalReason, SwitchCommand};
 use crate::kernel::policy::{Facts, WhenBothDown};
 use crate::kernel::switchover::{
     FORCED_STEPS, FORCED_STEPS_EXCLUSIVE, Kind, PLANNED_STEPS, PLANNED_STEPS_EXCLUSIVE,
 };
 
-impl Controller {
-    /// Reads, changes nothing. The ledger judges it as it judges the command.
-    pub(crate) fn plan(&self, command: &SwitchCommand, by: By) -> Response {
-        let SwitchCommand { moved, kind, .. } = command;
-        let Move { group, to, .. } = moved;
-        let against = self.ledger.against_switch(command, by);
-        let unknown = against.iter().find(|reason| {
-            matches!(reason, RefusalReason::NoSuchGroup(_) | RefusalReason::NoSuchPlane(_))
-        });
-        if let Some(unknown) = unknown {
-            return Response::Refused(self.refusal(unknown));
-        }
-        let (Some(facts), Some(route)) =
-            (self.ledger.facts(group, Evidence::Reports), self.ledger.routes().get(group))
-        else {
-            return Response::Refused(self.refusal(&RefusalReason::NoSuchGroup(group.clone())));
-        };
-        let there = against.contains(&RefusalReason::AlreadyThere(to.clone()));
-        let mut obstacles: Vec<String> = against.iter().flat_map(RefusalReason::each).collect();
-        let exclusive = self.ledger.tenure(group).is_some();
-        if *kind == Kind::Planned && !there {
-            obstacles.extend(not_up(&facts, exclusive));
-        }
-        let mut warnings = self.before_a_switch(moved, *kind);
-        if *kind == Kind::Forced && *to != route.plane && !facts.target.good() {
-            let words = facts.target.words();
-            warnings.push(format!(
-                "{to} is not healthy, and a forced switchover ignores that: {words}"
-            ));
-        }
-        let steps = match kind {
-            _ if there => &[],
-            Kind::Forced if exclusive => FORCED_STEPS_EXCLUSIVE,
-            Kind::Forced => FORCED_STEPS,
-            _ if exclusive => PLANNED_STEPS_EXCLUSIVE,
-            Kind::Planned | Kind::Automatic | Kind::Approved => PLANNED_STEPS,
-        };
-        // A plane that was fenced is opened again: what is left is the other one.
-        let from = if there || route.plane != *to { &route.plane } else { &facts.target_name };
-        Response::Plan(Plan {
-            group: group.clone(),
-            epoch: route.epoch,
-            from: from.to_string(),
-            to: to.to_string(),
-            steps: steps.iter().map(|step| (*step).to_owned()).collect(),
-            obstacles,
-            warnings,
-        })
+/// Reads, changes nothing. The ledger judges it as it judges the command.
+pub(crate) fn plan(cx: &Context, holders: &Holders, command: &SwitchCommand, by: By) -> Response {
+    let SwitchCommand { moved, kind, .. } = command;
+    let Move { group, to, .. } = moved;
+    let against = cx.ledger.against_switch(command, by);
+    let unknown = against.iter().find(|reason| {
+        matches!(reason, RefusalReason::NoSuchGroup(_) | RefusalReason::NoSuchPlane(_))
+    });
+    if let Some(unknown) = unknown {
+        return Response::Refused(refusal(&cx.ledger, unknown));
     }
-
-    /// What a person should know before he moves a group.
-    fn before_a_switch(&self, moved: &Move, kind: Kind) -> Vec<String> {
-        let Move { group, to, .. } = moved;
-        let mut warnings = self.listener().before_a_switch(&self.ledger, group, to);
-        warnings.extend(self.ledger.passed_over(group, to, kind));
-        let tried = self.ledger.groups().get(group).and_then(|state| state.tried.as_ref());
-        let bad = tried.filter(|tried| !tried.well && tried.plane == *to);
-        warnings.extend(bad.map(|tried| {
-            format!(
-                "{to} did not serve users well when a gradual shift tried it on {}: {}",
-                tried.at, tried.why
-            )
-        }));
+    let (Some(facts), Some(route)) =
+        (cx.ledger.facts(group, Evidence::Reports), cx.ledger.routes().get(group))
+    else {
+        return Response::Refused(refusal(&cx.ledger, &RefusalReason::NoSuchGroup(group.clone())));
+    };
+    let there = against.contains(&RefusalReason::AlreadyThere(to.clone()));
+    let mut obstacles: Vec<String> = against.iter().flat_map(RefusalReason::each).collect();
+    let exclusive = cx.ledger.tenure(group).is_some();
+    if *kind == Kind::Planned && !there {
+        obstacles.extend(not_up(&facts, exclusive));
+    }
+    let mut warnings = before_a_switch(cx, holders, moved, *kind);
+    if *kind == Kind::Forced && *to != route.plane && !facts.target.good() {
+        let words = facts.target.words();
         warnings
+            .push(format!("{to} is not healthy, and a forced switchover ignores that: {words}"));
     }
+    let steps = match kind {
+        _ if there => &[],
+        Kind::Forced if exclusive => FORCED_STEPS_EXCLUSIVE,
+        Kind::Forced => FORCED_STEPS,
+        _ if exclusive => PLANNED_STEPS_EXCLUSIVE,
+        Kind::Planned | Kind::Automatic | Kind::Approved => PLANNED_STEPS,
+    };
+    // A plane that was fenced is opened again: what is left is the other one.
+    let from = if there || route.plane != *to { &route.plane } else { &facts.target_name };
+    Response::Plan(Plan {
+        group: group.clone(),
+        epoch: route.epoch,
+        from: from.to_string(),
+        to: to.to_string(),
+        steps: steps.iter().map(|step| (*step).to_owned()).collect(),
+        obstacles,
+        warnings,
+    })
+}
+
+/// What a person should know before he moves a group.
+fn before_a_switch(cx: &Context, holders: &Holders, moved: &Move, kind: Kind) -> Vec<String> {
+    let Move { group, to, .. } = moved;
+    let mut warnings = holders.listener(cx).before_a_switch(&cx.ledger, group, to);
+    warnings.extend(cx.ledger.passed_over(group, to, kind));
+    let tried = cx.ledger.groups().get(group).and_then(|state| state.tried.as_ref());
+    let bad = tried.filter(|tried| !tried.well && tried.plane == *to);
+    warnings.extend(bad.map(|tried| {
+        format!(
+            "{to} did not serve users well when a gradual shift tried it on {}: {}",
+            tried.at, tried.why
+        )
+    }));
+    warnings
 }
 
 /// The switch would begin, and its first step would end it: the ballots have to say that the target is up.

@@ -13,18 +13,63 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-use super::followers::Followers;
-use super::state::{Vantage, Verification};
-use crate::kernel::controller::{
-    Controller, Effect, EffectId, EffectOrder, GatewayHeard, Output, Receipt, ReceiptOutcome,
-    limits,
-};
+use serde::{Deserialize, Serialize};
+
+use super::followers::{Followers, followers};
+use super::steps::Steps;
+use crate::kernel::controller::gateway::registry::Gateways;
+use crate::kernel::controller::member::peers::Peers;
+use crate::kernel::controller::question::standby::is_up_by_reports;
+use crate::kernel::controller::{Context, Effect, EffectId, Receipt, ReceiptOutcome, Sink, limits};
 use crate::kernel::domain::{
-    Endpoint, GatewayName, GroupName, MemberId, MemberName, ProbeTarget, Quorum,
+    Endpoint, GroupName, MemberId, MemberName, Moment, ProbeTarget, Quorum, SwitchoverId, pairs,
 };
-use crate::kernel::ledger::Cluster;
+use crate::kernel::ledger::{Cluster, Ledger};
 use crate::kernel::mutants::{self, Mutant};
 use crate::kernel::switchover::{Event, Switchover};
+
+/// One thing to be asked.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+enum Vantage {
+    Dns(MemberId, String),
+    FrontDoor(Endpoint),
+}
+
+/// One switchover that is being verified.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+struct Verification {
+    /// The leader had applied so much when it began: with that the route, whatever was decided before.
+    since: u64,
+    /// When the first of them was asked: until then a crowd of others was before it.
+    started: Option<Moment>,
+    /// Everybody who is asked.
+    vantages: Arc<[Vantage]>,
+    /// Answered as hoped.
+    good: BTreeSet<Vantage>,
+    /// Why a front door was not open when it was asked last.
+    shut: BTreeMap<String, String>,
+    /// Being asked, or not to be asked again before.
+    #[serde(with = "pairs")]
+    not_before: BTreeMap<Vantage, Moment>,
+    /// The effect by which each was asked last.
+    #[serde(with = "pairs")]
+    asked_by: BTreeMap<Vantage, EffectId>,
+}
+
+/// The switchovers that are being verified.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+pub(crate) struct Verifying {
+    running: BTreeMap<SwitchoverId, Verification>,
+    /// Of them, those that something came for.
+    touched: BTreeSet<SwitchoverId>,
+    /// Of them, those that wait for a place among the effects.
+    starved: BTreeSet<SwitchoverId>,
+    /// When all of them are looked at.
+    round: Option<Moment>,
+    /// By group, of this configuration.
+    vantages: (u64, BTreeMap<GroupName, Arc<[Vantage]>>),
+    effects: BTreeMap<EffectId, (SwitchoverId, Vantage)>,
+}
 
 /// How far a verification has come.
 struct Standing<'a> {
@@ -47,65 +92,81 @@ pub(crate) fn member_in(words: &str) -> Option<&str> {
     words.strip_prefix("member ")
 }
 
-impl Controller {
-    pub(crate) fn begin_verification(&mut self, switchover: &Switchover) {
+impl Verifying {
+    /// How many effects are under way.
+    pub(crate) fn effects(&self) -> usize {
+        self.effects.len()
+    }
+
+    /// How many switchovers are verified.
+    pub(crate) fn size(&self) -> usize {
+        self.running.len()
+    }
+
+    pub(crate) fn forget(&mut self, id: SwitchoverId) {
+        if let Some(running) = self.running.remove(&id) {
+            for effect in running.asked_by.values() {
+                self.effects.remove(effect);
+            }
+        }
+        self.touched.remove(&id);
+        self.starved.remove(&id);
+    }
+
+    /// Something came that may complete this one.
+    pub(crate) fn touch(&mut self, id: SwitchoverId) {
+        if self.running.contains_key(&id) {
+            self.touched.insert(id);
+        }
+    }
+
+    pub(crate) fn next_due(&self) -> Moment {
+        if self.touched.is_empty() { self.round.unwrap_or(Moment::NEVER) } else { Moment::ZERO }
+    }
+
+    pub(crate) fn begin(&mut self, cx: &Context, switchover: &Switchover) {
         let id = switchover.id;
-        if self.verifying.running.contains_key(&id) {
+        if self.running.contains_key(&id) {
             return;
         }
-        let vantages = self.vantages(&switchover.group);
+        let vantages = self.vantages(&cx.ledger, &switchover.group);
         let verification = Verification {
-            since: self.ledger.index(),
-            started: vantages.is_empty().then_some(self.now),
+            since: cx.ledger.index(),
+            started: vantages.is_empty().then_some(cx.now),
             vantages,
             good: BTreeSet::new(),
             shut: BTreeMap::new(),
             not_before: BTreeMap::new(),
             asked_by: BTreeMap::new(),
         };
-        self.verifying.running.insert(id, verification);
-        self.verifying.touch(id);
-    }
-
-    /// A gateway spoke: what it shows now and did not show before may complete a verification.
-    pub(crate) fn verify_gateway(&mut self, gateway: &GatewayName, before: Option<&GatewayHeard>) {
-        let Some(heard) = self.gateways.get(gateway) else { return };
-        if self.verifying.running.is_empty() {
-            return;
-        }
-        for (group, epoch) in &heard.report.groups {
-            let known = before.and_then(|before| before.report.groups.get(group));
-            let last = self.ledger.groups().get(group).and_then(|state| state.switchover);
-            if let Some(last) = last.filter(|_| known != Some(epoch)) {
-                self.verifying.touch(last);
-            }
-        }
+        self.running.insert(id, verification);
+        self.touch(id);
     }
 
     /// Everybody who is asked about a group. Found once for all groups of a configuration.
-    fn vantages(&mut self, group: &GroupName) -> Arc<[Vantage]> {
-        let version = self.ledger.config_version();
-        if self.verifying.vantages.0 != version
-            && let Some(config) = self.ledger.config()
+    fn vantages(&mut self, ledger: &Ledger, group: &GroupName) -> Arc<[Vantage]> {
+        let version = ledger.config_version();
+        if self.vantages.0 != version
+            && let Some(config) = ledger.config()
         {
-            self.verifying.vantages = (version, all_vantages(config));
+            self.vantages = (version, all_vantages(config));
         }
-        self.verifying.vantages.1.get(group).cloned().unwrap_or_else(|| Arc::new([]))
+        self.vantages.1.get(group).cloned().unwrap_or_else(|| Arc::new([]))
     }
 
-    pub(crate) fn on_receipt(&mut self, receipt: Receipt) {
-        let Some((id, vantage)) = self.verifying.effects.remove(&receipt.id) else { return };
-        if let Some(running) = self.verifying.running.get_mut(&id) {
+    pub(crate) fn on_receipt(&mut self, cx: &Context, receipt: Receipt) {
+        let Some((id, vantage)) = self.effects.remove(&receipt.id) else { return };
+        if let Some(running) = self.running.get_mut(&id) {
             running.asked_by.remove(&vantage);
         }
-        self.verifying.touch(id);
+        self.touch(id);
         // The place that is free now is the next one's.
-        if let Some(next) = self.verifying.starved.pop_first() {
-            self.verifying.touch(next);
+        if let Some(next) = self.starved.pop_first() {
+            self.touch(next);
         }
-        let Some(switchover) = self.ledger.switchovers().get(&id).cloned() else { return };
-        let Some(running) = self.verifying.running.get_mut(&id) else { return };
-        running.not_before.insert(vantage.clone(), self.now + limits::VERIFY_PAUSE);
+        let Some(switchover) = cx.ledger.switchovers().get(&id).cloned() else { return };
+        let Some(running) = self.running.get_mut(&id) else { return };
+        running.not_before.insert(vantage.clone(), cx.now + limits::VERIFY_PAUSE);
         if let (Vantage::FrontDoor(endpoint), Err(why)) = (&vantage, &receipt.outcome) {
             running.shut.insert(endpoint.to_string(), why.clone());
         }
@@ -132,138 +193,86 @@ impl Controller {
         }
     }
 
-    pub(crate) fn verify_routes(&mut self) {
-        let all = self.verifying.round.is_none_or(|round| round <= self.now);
+    pub(crate) fn verify(
+        &mut self,
+        cx: &Context,
+        out: &mut Sink,
+        peers: &Peers,
+        gateways: &Gateways,
+        steps: &mut Steps,
+    ) {
+        let all = self.round.is_none_or(|round| round <= cx.now);
         let ids = if all {
-            self.verifying.touched.clear();
-            self.verifying.running.keys().copied().collect()
+            self.touched.clear();
+            self.running.keys().copied().collect()
         } else {
-            std::mem::take(&mut self.verifying.touched)
+            std::mem::take(&mut self.touched)
         };
         if ids.is_empty() {
-            self.verifying.round = self.verifying.round.filter(|_| !all);
+            self.round = self.round.filter(|_| !all);
             return;
         }
-        let Some(config) = self.ledger.config().cloned() else { return };
         for id in ids {
-            let Some(switchover) = self.ledger.switchovers().get(&id).cloned() else {
-                self.verifying.forget(id);
+            let Some(switchover) = cx.ledger.switchovers().get(&id).cloned() else {
+                self.forget(id);
                 continue;
             };
-            self.verify_one(&config, &switchover);
+            self.verify_one(cx, out, peers, gateways, steps, &switchover);
         }
         if all {
-            self.verifying.round = Some(self.now + limits::VERIFY_PAUSE);
+            self.round = Some(cx.now + limits::VERIFY_PAUSE);
         }
     }
 
-    fn verify_one(&mut self, config: &Arc<Cluster>, switchover: &Switchover) {
+    fn verify_one(
+        &mut self,
+        cx: &Context,
+        out: &mut Sink,
+        peers: &Peers,
+        gateways: &Gateways,
+        steps: &mut Steps,
+        switchover: &Switchover,
+    ) {
+        let Some(config) = cx.ledger.config() else { return };
         let id = switchover.id;
-        let Some(running) = self.verifying.running.get(&id) else { return };
+        let Some(running) = self.running.get(&id) else { return };
         let started = running.started;
         let Standing { shown, followers, missing, dns_missing } =
-            self.standing(config, switchover, running);
-        let lingered = started.is_some_and(|at| self.now.since(at) >= limits::VERIFY_LINGERS);
+            standing(cx, peers, gateways, config, switchover, running);
+        let lingered = started.is_some_and(|at| cx.now.since(at) >= limits::VERIFY_LINGERS);
         let (worst, some_follow) = (followers.worst(), followers.showing > 0);
         let worst = worst.filter(|_| !mutants::active(Mutant::M79NoGatewayWaited));
-        let late = started.is_some_and(|at| self.now.since(at) >= config.timing.verify_timeout);
+        let late = started.is_some_and(|at| cx.now.since(at) >= config.timing.verify_timeout);
         let to = &switchover.to;
         match worst {
             None if shown && (lingered || !dns_missing) => {
                 let note = format!("verified: users are sent to {to}");
-                self.step(id, Event::Verified, None, missing, note);
+                steps.conclude(out, id, Event::Verified, missing, note);
             }
             Some(worst) if shown && late && some_follow => {
                 let note = format!("verified: users are sent to {to}; {worst}");
-                self.step(id, Event::Verified, None, missing, note);
+                steps.conclude(out, id, Event::Verified, missing, note);
             }
             Some(worst) if shown && late => {
                 let note = format!(
                     "the route is to {to}, but no gateway follows it ({worst}): check the gateways, or switch by hand"
                 );
-                self.step(id, Event::Strand, None, missing, note);
+                steps.conclude(out, id, Event::Strand, missing, note);
             }
-            _ if late => self.verification_failed(switchover, missing),
-            _ => self.ask_vantages(config, switchover),
+            _ if late => verification_failed(&cx.ledger, out, steps, switchover, missing),
+            _ => self.ask_vantages(cx, out, config, switchover),
         }
     }
 
-    fn verification_failed(&mut self, switchover: &Switchover, missing: Vec<String>) {
-        let Switchover { id, group, from, .. } = switchover;
-        let up =
-            self.is_up_by_reports(group, from) || mutants::active(Mutant::M80WayBackNotLookedAt);
-        let what = missing.join(", ");
-        if self.ledger.tenure(group).is_some() {
-            let note = format!(
-                "not verified in time ({what}), and a rollback would lose what {} wrote: make sure that these follow the \
-                 route, or switch by hand",
-                switchover.to
-            );
-            return self.step(*id, Event::Strand, None, missing, note);
-        }
-        if up {
-            let note = format!("not verified in time ({what})");
-            self.step(*id, Event::Undo, None, missing, note);
-        } else {
-            let note = format!(
-                "not verified in time ({what}), and {from} is not up, so there is no rollback: make sure that these follow \
-                 the route, or switch by hand"
-            );
-            self.step(*id, Event::Strand, None, missing, note);
-        }
-    }
-
-    /// Counts who shows the new epoch.
-    fn standing(
-        &self,
+    fn ask_vantages(
+        &mut self,
+        cx: &Context,
+        out: &mut Sink,
         config: &Cluster,
         switchover: &Switchover,
-        running: &Verification,
-    ) -> Standing<'_> {
-        let mut missing = Vec::new();
-        let vantages = &running.vantages;
-        let named = vantages.iter().any(|vantage| matches!(vantage, Vantage::Dns(..)));
-        let (mut showing, mut serving) = (0, 0);
-        for settings in config.serving() {
-            serving += 1;
-            let member = &settings.id;
-            let shows = vantages
-                .iter()
-                .filter(|vantage| matches!(vantage, Vantage::Dns(of, _) if of == member))
-                .all(|vantage| running.good.contains(vantage));
-            if shows && (named || self.has_applied(*member, running.since)) {
-                showing += 1;
-            } else {
-                missing.push(member_words(&settings.name));
-            }
-        }
-        let mut shown = showing >= enough(serving);
-        let dns_missing = named && showing < serving;
-        let in_time = config.timing.verify_timeout;
-        let followers = switchover.epoch.map(|new| self.followers(&switchover.group, new, in_time));
-        let followers = followers.unwrap_or_default();
-        missing.extend(followers.missing());
-        for vantage in vantages.iter() {
-            if let Vantage::FrontDoor(endpoint) = vantage
-                && !running.good.contains(vantage)
-            {
-                let why = running.shut.get(&endpoint.to_string());
-                let why = why.map(|why| format!(" ({why})")).unwrap_or_default();
-                missing.push(format!("front door {endpoint}{why}"));
-                shown = false;
-            }
-        }
-        Standing { shown, followers, missing, dns_missing }
-    }
-
-    /// A member whose names are asked shows it in its answers; for a group without names its word counts.
-    fn has_applied(&self, member: MemberId, since: u64) -> bool {
-        member == self.me || self.leading.applied.get(&member).is_some_and(|at| *at >= since)
-    }
-
-    fn ask_vantages(&mut self, config: &Cluster, switchover: &Switchover) {
-        let now = self.now;
-        let Some(running) = self.verifying.running.get_mut(&switchover.id) else { return };
+    ) {
+        let now = cx.now;
+        let Some(running) = self.running.get_mut(&switchover.id) else { return };
         for vantage in running.vantages.iter().cloned() {
             let waiting = running.not_before.get(&vantage).is_some_and(|at| *at > now);
             if waiting || running.good.contains(&vantage) {
@@ -271,10 +280,10 @@ impl Controller {
             }
             // Asked before, and its receipt is lost: it would keep its place for ever.
             if let Some(lost) = running.asked_by.remove(&vantage) {
-                self.verifying.effects.remove(&lost);
+                self.effects.remove(&lost);
             }
-            if self.verifying.effects.len() >= limits::EFFECTS {
-                self.verifying.starved.insert(switchover.id);
+            if self.effects.len() >= limits::EFFECTS {
+                self.starved.insert(switchover.id);
                 return;
             }
             running.started.get_or_insert(now);
@@ -283,7 +292,7 @@ impl Controller {
             let mut timeout = config.timing.verify_timeout.min(Duration::from_secs(1));
             let effect = match &vantage {
                 Vantage::Dns(member, name) => {
-                    let settings = self.file.members.get(member);
+                    let settings = cx.file.members.get(member);
                     let server = settings.and_then(|of| of.dns_address.clone());
                     let Some(server) = server else { continue };
                     Effect::AskDns { member: *member, server, name: name.clone() }
@@ -297,13 +306,93 @@ impl Controller {
                     Effect::KnockFrontDoor { endpoint: endpoint.clone(), checks }
                 }
             };
-            self.verifying.effects_ordered += 1;
-            let id = EffectId(self.verifying.effects_ordered);
+            let id = out.perform(effect, timeout);
             running.asked_by.insert(vantage.clone(), id);
-            self.verifying.effects.insert(id, (switchover.id, vantage));
-            self.outputs.push_back(Output::Perform(EffectOrder { id, effect, timeout }));
+            self.effects.insert(id, (switchover.id, vantage));
         }
     }
+}
+
+fn verification_failed(
+    ledger: &Ledger,
+    out: &mut Sink,
+    steps: &mut Steps,
+    switchover: &Switchover,
+    missing: Vec<String>,
+) {
+    let Switchover { id, group, from, .. } = switchover;
+    let up =
+        is_up_by_reports(ledger, group, from) || mutants::active(Mutant::M80WayBackNotLookedAt);
+    let what = missing.join(", ");
+    if ledger.tenure(group).is_some() {
+        let note = format!(
+            "not verified in time ({what}), and a rollback would lose what {} wrote: make sure that these follow the \
+             route, or switch by hand",
+            switchover.to
+        );
+        return steps.conclude(out, *id, Event::Strand, missing, note);
+    }
+    if up {
+        let note = format!("not verified in time ({what})");
+        steps.conclude(out, *id, Event::Undo, missing, note);
+    } else {
+        let note = format!(
+            "not verified in time ({what}), and {from} is not up, so there is no rollback: make sure that these follow \
+             the route, or switch by hand"
+        );
+        steps.conclude(out, *id, Event::Strand, missing, note);
+    }
+}
+
+/// Counts who shows the new epoch.
+fn standing<'a>(
+    cx: &Context,
+    peers: &Peers,
+    gateways: &'a Gateways,
+    config: &Cluster,
+    switchover: &Switchover,
+    running: &Verification,
+) -> Standing<'a> {
+    let mut missing = Vec::new();
+    let vantages = &running.vantages;
+    let named = vantages.iter().any(|vantage| matches!(vantage, Vantage::Dns(..)));
+    let (mut showing, mut serving) = (0, 0);
+    for settings in config.serving() {
+        serving += 1;
+        let member = &settings.id;
+        let shows = vantages
+            .iter()
+            .filter(|vantage| matches!(vantage, Vantage::Dns(of, _) if of == member))
+            .all(|vantage| running.good.contains(vantage));
+        if shows && (named || has_applied(cx, peers, *member, running.since)) {
+            showing += 1;
+        } else {
+            missing.push(member_words(&settings.name));
+        }
+    }
+    let mut shown = showing >= enough(serving);
+    let dns_missing = named && showing < serving;
+    let in_time = config.timing.verify_timeout;
+    let followers =
+        switchover.epoch.map(|new| followers(cx, gateways, &switchover.group, new, in_time));
+    let followers = followers.unwrap_or_default();
+    missing.extend(followers.missing());
+    for vantage in vantages.iter() {
+        if let Vantage::FrontDoor(endpoint) = vantage
+            && !running.good.contains(vantage)
+        {
+            let why = running.shut.get(&endpoint.to_string());
+            let why = why.map(|why| format!(" ({why})")).unwrap_or_default();
+            missing.push(format!("front door {endpoint}{why}"));
+            shown = false;
+        }
+    }
+    Standing { shown, followers, missing, dns_missing }
+}
+
+/// A member whose names are asked shows it in its answers; for a group without names its word counts.
+fn has_applied(cx: &Context, peers: &Peers, member: MemberId, since: u64) -> bool {
+    member == cx.me || peers.applied().get(&member).is_some_and(|at| *at >= since)
 }
 
 /// How a front door of a switchover's group is checked now that users are sent to the other plane.
@@ -342,4 +431,51 @@ fn all_vantages(config: &Cluster) -> BTreeMap<GroupName, Arc<[Vantage]>> {
         vantages.entry(route.group.clone()).or_default().extend(door);
     }
     vantages.into_iter().map(|(group, vantages)| (group, vantages.into())).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::kernel::controller::tests::fixture::*;
+    use crate::kernel::ledger::Command;
+    use crate::kernel::switchover::{Kind, State};
+
+    fn begun(cluster: Cluster) -> (Fixture, Verifying) {
+        let (mut f, mut verifying) = (Fixture::new(cluster), Verifying::default());
+        let switchover = f.switch(Kind::Planned, State::Verifying);
+        verifying.begin(&f.cx, &switchover);
+        (f, verifying)
+    }
+
+    fn verify(f: &mut Fixture, verifying: &mut Verifying, peers: &Peers) -> Option<Event> {
+        verifying.verify(&f.cx, &mut f.out, peers, &Gateways::default(), &mut Steps::default());
+        let [Command::Advance { event, .. }] = f.out.commands() else { return None };
+        Some(*event)
+    }
+
+    #[test]
+    fn two_of_three_dns_servers_verify_a_route_and_one_does_not() {
+        for (answers, step) in [(2, Event::Verified), (1, Event::Undo)] {
+            let (mut f, mut verifying) = begun(shared());
+            assert_eq!(verify(&mut f, &mut verifying, &Peers::default()), None);
+            for id in &f.effects::<3>()[..answers] {
+                verifying.on_receipt(&f.cx, passed(*id, f.dns()));
+            }
+            f.pass(f.cx.timing().verify_timeout);
+            assert_eq!(verify(&mut f, &mut verifying, &Peers::default()), Some(step));
+        }
+    }
+
+    #[test]
+    fn who_has_applied_the_decision_and_not_the_route_does_not_show_it() {
+        let (mut f, mut verifying) = begun(Cluster { zones: BTreeMap::new(), ..shared() });
+        let (id, mut peers) = (f.switchover().id, Peers::default());
+        for (applied, step) in [(id.index + 1, None), (f.cx.ledger.index(), Some(Event::Verified))]
+        {
+            peers.on_heartbeat(MemberId(2), applied, 1);
+            peers.on_heartbeat(MemberId(3), applied, 1);
+            verifying.touch(id);
+            assert_eq!(verify(&mut f, &mut verifying, &peers), step);
+        }
+    }
 }

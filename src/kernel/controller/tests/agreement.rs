@@ -1,6 +1,7 @@
 //! States that differ, formats and rules that are not known.
 
 use super::*;
+use crate::kernel::controller::member::agreement::Agreement;
 use crate::kernel::ledger::{Command, Envelope, FORMAT, Ledger, RULESET};
 
 /// Freezes and thaws: entries, and nothing else.
@@ -28,7 +29,7 @@ fn the_member_whose_state_is_not_that_of_the_majority_leaves_consensus() {
     let flipped = text.replacen("\"generation\":1", "\"generation\":3", 1);
     assert_ne!(text, flipped);
     let node = trio.nodes.get_mut(&odd).expect("it lives");
-    node.controller.ledger = Ledger::from_bytes(flipped.as_bytes()).expect("a state");
+    node.controller.cx.ledger = Ledger::from_bytes(flipped.as_bytes()).expect("a state");
     entries(&mut trio, limits::DIGEST_ENTRIES + 2);
     let left: Vec<u64> =
         (1..=3).filter(|id| trio.view(*id).warnings.join("").contains("left consensus")).collect();
@@ -81,12 +82,13 @@ fn an_entry_of_a_newer_format_is_not_applied_but_left_alone() {
 fn a_ruleset_is_raised_when_every_member_knows_it_and_not_before() {
     let mut trio = Trio::steady(Mode::Auto);
     for id in [1, 2] {
-        trio.nodes.get_mut(&MemberId(id)).expect("it lives").controller.agreement.ruleset =
-            RULESET + 1;
+        trio.nodes.get_mut(&MemberId(id)).expect("it lives").controller.soft.agreement =
+            Agreement::knowing(RULESET + 1);
     }
     trio.run(Duration::from_secs(5));
     assert!(trio.nodes.values().all(|node| node.controller.ledger().ruleset() == RULESET));
-    trio.nodes.get_mut(&MemberId(3)).expect("it lives").controller.agreement.ruleset = RULESET + 1;
+    trio.nodes.get_mut(&MemberId(3)).expect("it lives").controller.soft.agreement =
+        Agreement::knowing(RULESET + 1);
     trio.run_until("raised", |t| {
         t.nodes.values().all(|node| node.controller.ledger().ruleset() == RULESET + 1)
     });
@@ -110,7 +112,7 @@ fn a_state_by_unknown_rules_takes_no_further_entry() {
         1,
     );
     assert_ne!(text, newer);
-    controller.ledger = Ledger::from_bytes(newer.as_bytes()).expect("a state");
+    controller.cx.ledger = Ledger::from_bytes(newer.as_bytes()).expect("a state");
     // As after a start, or a leader's snapshot.
     controller.take_over_ledger();
     let before = controller.ledger().digest();

@@ -33,7 +33,7 @@ pub(super) fn alarm_of(trio: &Trio, kind: AlarmKind) -> Option<AlarmId> {
 /// Phases of one kind of alarm, as they were told, each id once.
 pub(super) fn told(trio: &Trio, kind: &str) -> Vec<String> {
     let mut seen = BTreeSet::new();
-    let messages = trio.told.borrow();
+    let messages = trio.pager.told.borrow();
     let read = |body: &String| -> Option<String> {
         let message: serde_json::Value = serde_json::from_str(body).expect("JSON");
         let of_kind = message["kind"] == kind && seen.insert(message["id"].to_string());
@@ -99,13 +99,13 @@ fn an_approval_survives_the_leader() {
     let ask = ask_of(&trio).expect("an ask").id;
     // Ballots for the question that follows do not reach the leader before it dies.
     let leader = trio.leader().expect("a leader");
-    trio.mute = trio.nodes.keys().copied().filter(|id| *id != leader).collect();
+    trio.network.mute = trio.nodes.keys().copied().filter(|id| *id != leader).collect();
     let reply =
         trio.ask_action(leader.0, Action::Answer { ask, approve: true, reason: String::new() });
     assert!(matches!(reply, Response::Done), "{reply:?}");
     assert!(trio.all_on("east"));
     trio.kill(leader);
-    trio.mute.clear();
+    trio.network.mute.clear();
     trio.run_until("moved by the successor", |t| t.all_on("west"));
     let view = trio.views().next().expect("a view").clone();
     assert_eq!(view.switchovers().next().expect("there is one").kind, "approved");
@@ -185,7 +185,7 @@ fn what_is_held_is_an_alarm_until_it_is_over_and_everybody_is_told_of_it_in_orde
     trio.run_until("cleared", |t| alarm_of(t, AlarmKind::Held).is_none());
     trio.run(Duration::from_secs(2));
     assert_eq!(told(&trio, "held"), ["raised", "acknowledged", "cleared"]);
-    let alive = trio.told.borrow().iter().filter(|body| body.contains("\"alive\"")).count();
+    let alive = trio.pager.told.borrow().iter().filter(|body| body.contains("\"alive\"")).count();
     assert!(alive >= 1, "the cluster says that it lives");
     let kept = trio.view(1).ledger.alarms_kept().notices.len();
     assert_eq!(kept, 0, "what everybody has is not kept");
@@ -194,7 +194,7 @@ fn what_is_held_is_an_alarm_until_it_is_over_and_everybody_is_told_of_it_in_orde
 #[test]
 fn who_cannot_be_told_is_told_later_by_whoever_leads_then() {
     let mut trio = telling(Mode::Auto);
-    trio.deaf = true;
+    trio.pager.deaf = true;
     trio.set_plane("west", false);
     trio.run(Duration::from_secs(5));
     trio.set_plane("east", false);
@@ -202,7 +202,7 @@ fn who_cannot_be_told_is_told_later_by_whoever_leads_then() {
     trio.run_until("that nobody listens is an alarm", |t| alarm_of(t, AlarmKind::Notify).is_some());
     assert_eq!(told(&trio, "held"), Vec::<String>::new());
     trio.kill(trio.leader().expect("a leader"));
-    trio.deaf = false;
+    trio.pager.deaf = false;
     trio.run_until("told", |t| told(t, "held") == ["raised"]);
 }
 
@@ -252,12 +252,12 @@ fn clocks_that_differ_by_more_than_a_second_are_an_alarm() {
 /// Another member's card arrives, at a controller that heard none: this far ahead of its own clock, so long after the
 /// last. What it then says of that member's clock: the difference, and whether it is sure.
 fn card_arrives(controller: &mut Controller, after: Duration, ahead: i64) -> (i64, bool) {
-    controller.now = controller.now + after;
-    let wall = controller.wall_now().0.checked_add_signed(ahead).expect("a late year");
-    controller.on_card(MemberId(98), 0, 0);
-    assert!(!controller.all_cards().contains_key(&MemberId(98)), "it knows no time yet");
-    controller.on_card(MemberId(99), wall, 0);
-    let card = controller.all_cards()[&MemberId(99)];
+    controller.cx.now = controller.cx.now + after;
+    let wall = controller.cx.wall_now().0.checked_add_signed(ahead).expect("a late year");
+    controller.soft.cards.on_card(&controller.cx, &mut controller.out, MemberId(98), 0, 0);
+    assert!(!controller.view().cards.contains_key(&MemberId(98)), "it knows no time yet");
+    controller.soft.cards.on_card(&controller.cx, &mut controller.out, MemberId(99), wall, 0);
+    let card = controller.view().cards[&MemberId(99)];
     (card.clock_least_ms, card.clock_sure)
 }
 
@@ -277,13 +277,13 @@ fn a_late_message_is_no_difference_of_clocks_and_so_many_in_a_row_are() {
     }
     assert_eq!(arrives(controller, -5_000), (-4_001, true), "the last good one is forgotten");
     assert_eq!(
-        controller.all_cards()[&MemberId(99)].clock_ms,
+        controller.view().cards[&MemberId(99)].clock_ms,
         -5_000,
         "what was heard last is shown"
     );
     // One that is on time clears it at once, be it from a clock that is ahead.
     assert_eq!(arrives(controller, 20), (20, true));
-    let kept = serde_json::to_string(&controller.cards).expect("it is written to journals");
+    let kept = serde_json::to_string(&controller.soft.cards).expect("it is written to journals");
     assert!(!kept.contains("-4001") && kept.contains("-5000"), "{kept}");
 }
 

@@ -1,11 +1,11 @@
 //! Each bound, and one beyond it.
 
 use super::*;
-use crate::kernel::domain::{LedgerTime, ServiceName, StatePair};
+use crate::kernel::domain::{ServiceName, StatePair};
 use crate::kernel::ledger::{Command, Envelope};
 
 /// A cluster in which that many groups with a service each live on east, with a name of the zone each.
-pub(super) fn many(groups: usize, mode: Mode) -> Cluster {
+pub(crate) fn many(groups: usize, mode: Mode) -> Cluster {
     let mut cluster = settings::cluster(mode);
     let web = ServiceName::new("web").expect("a good name");
     let zone = cluster.zones.get_mut("shop.test").expect("it is there");
@@ -71,7 +71,7 @@ fn so_many_effects_are_under_way_and_more_wait() {
     trio.set_plane("east", false);
     trio.lost_receipts = usize::MAX;
     let under_way =
-        |trio: &Trio| trio.nodes.values().map(|node| node.controller.verifying.effects()).max();
+        |trio: &Trio| trio.nodes.values().map(|node| node.size("effects under way")).max();
     trio.run_until("as many as may", |trio| under_way(trio) == Some(limits::EFFECTS));
     for _ in 0..50 {
         trio.run(Duration::from_millis(10));
@@ -106,48 +106,6 @@ fn so_many_asks_are_looked_at_at_once_and_one_more_in_the_next_look() {
     assert_eq!(entries, [1, limits::ASKS_LOOKED_AT]);
 }
 
-#[test]
-fn so_many_groups_that_may_be_held_are_judged_in_one_look() {
-    let judged = limits::HELD_LOOKED_AT;
-    for groups in [judged, judged + 1] {
-        let mut trio = Trio::steady(Mode::Auto);
-        let leader = trio.leader().expect("steady");
-        let controller = &mut trio.nodes.get_mut(&leader).expect("it leads").controller;
-        let held = (0..groups)
-            .map(|at| (group(&format!("g-{at}")), leader_state::Held::Told("so".into())));
-        controller.leading.held = held.collect();
-        assert_eq!(controller.held_groups().len(), judged);
-        let backoff = leader_state::Backoff {
-            closed: Moment::ZERO,
-            not_before: Moment::ZERO,
-            step: Duration::ZERO,
-        };
-        let others = (0..groups).map(|at| (group(&format!("h-{at}")), backoff));
-        controller.leading.backoff = others.collect();
-        assert_eq!(controller.held_groups().len(), 2 * judged);
-    }
-}
-
-#[test]
-fn held_groups_are_looked_at_whenever_time_moves_and_more_of_them_after_a_pause() {
-    for (groups, at_once) in [(limits::HELD_LOOKED_AT, true), (limits::HELD_LOOKED_AT + 1, false)] {
-        let mut trio = Trio::steady(Mode::Auto);
-        let leader = trio.leader().expect("steady");
-        let controller = &mut trio.nodes.get_mut(&leader).expect("it leads").controller;
-        let held = (0..groups)
-            .map(|at| (group(&format!("g-{at}")), leader_state::Held::Told("so".into())));
-        controller.leading.held = held.collect();
-        controller.leading.dirty.clear();
-        controller.leading.held_looked_at = controller.ledger.time();
-        controller.recheck_held_by_time();
-        assert_eq!(controller.leading.dirty.len(), if at_once { groups } else { 0 });
-        controller.leading.held_looked_at = LedgerTime::default();
-        assert!(controller.ledger.time() >= LedgerTime::default() + limits::HELD_PAUSE);
-        controller.recheck_held_by_time();
-        assert_eq!(controller.leading.dirty.len(), groups);
-    }
-}
-
 fn report(services: usize) -> Command {
     let name = |at: usize| ServiceName::new(&format!("s{at}")).expect("a good name");
     Command::Report {
@@ -162,43 +120,9 @@ fn report(services: usize) -> Command {
 #[test]
 fn an_entry_speaks_of_so_many_services_and_a_command_of_more_stands_alone() {
     let half = limits::ENTRY_WEIGHT / 2;
-    assert_eq!(lead::batch_len(&[report(half), report(half)]), 2);
-    assert_eq!(lead::batch_len(&[report(half), report(half + 1)]), 1);
-    assert_eq!(lead::batch_len(&[report(2 * limits::ENTRY_WEIGHT), report(1)]), 1);
-}
-
-#[test]
-fn a_question_is_about_so_many_groups_and_one_more_is_asked_about_in_another() {
-    let mut trio = Trio::steady(Mode::Auto);
-    let leader = trio.leader().expect("steady");
-    let controller = &mut trio.nodes.get_mut(&leader).expect("it leads").controller;
-    let groups = (0..=limits::ENTRY_WEIGHT).map(|at| group(&format!("g-{at}"))).collect();
-    controller.ask_about(groups, "a test");
-    let of = |command: &Command| match command {
-        Command::Question { groups, .. } => Some(groups.len()),
-        _ => None,
-    };
-    let asked: Vec<usize> = controller.leading.outbox.iter().filter_map(of).collect();
-    assert_eq!(asked, [limits::ENTRY_WEIGHT, 1]);
-}
-
-#[test]
-fn digests_of_so_many_indices_are_kept_and_none_of_a_far_future() {
-    let mut trio = Trio::steady(Mode::Auto);
-    let controller = &mut trio.nodes.get_mut(&MemberId(1)).expect("it lives").controller;
-    controller.agreement.digests.clear();
-    let kept = |controller: &Controller| controller.agreement.digests.len() as u64;
-    let index = controller.ledger.index();
-    for at in 1..=limits::DIGESTS_KEPT + 1 {
-        controller.on_digest(MemberId(2), index + at, "0".repeat(64));
-        assert_eq!(kept(controller), at.min(limits::DIGESTS_KEPT));
-    }
-    assert!(!controller.agreement.digests.contains_key(&(index + 1)), "the oldest goes");
-    let ahead = limits::DIGEST_ENTRIES * limits::DIGESTS_KEPT;
-    for (at, taken) in [(index + ahead, true), (index + ahead + 1, false)] {
-        controller.on_digest(MemberId(2), at, "0".repeat(64));
-        assert_eq!(controller.agreement.digests.contains_key(&at), taken);
-    }
+    assert_eq!(sink::batch_len(&[report(half), report(half)]), 2);
+    assert_eq!(sink::batch_len(&[report(half), report(half + 1)]), 1);
+    assert_eq!(sink::batch_len(&[report(2 * limits::ENTRY_WEIGHT), report(1)]), 1);
 }
 
 #[test]

@@ -14,11 +14,11 @@ use crate::kernel::policy::Mode;
 use crate::kernel::switchover::Hook;
 use crate::kernel::zone::EpochRecord;
 
-pub(super) fn group(name: &str) -> GroupName {
+pub(crate) fn group(name: &str) -> GroupName {
     GroupName::new(name).expect("a good name")
 }
 
-pub(super) fn plane(name: &str) -> PlaneName {
+pub(crate) fn plane(name: &str) -> PlaneName {
     PlaneName::new(name).expect("a good name")
 }
 
@@ -32,6 +32,36 @@ pub(super) struct Node {
     view: Option<Arc<View>>,
 }
 
+impl Node {
+    pub(super) fn size(&self, of: &str) -> usize {
+        self.controller.sizes().iter().find(|size| size.of == of).expect("a known table").is
+    }
+}
+
+/// Faults of the network between the members.
+#[derive(Default)]
+pub(super) struct Network {
+    /// Nothing gets to this member; what it sends arrives.
+    pub(super) shut: Option<MemberId>,
+    /// What this member sends is held back.
+    pub(super) muffled: Option<MemberId>,
+    muffled_frames: Vec<(MemberId, Input)>,
+    /// Members whose commands for the leader are lost.
+    pub(super) mute: BTreeSet<MemberId>,
+    /// The path to this member loses whatever of consensus has more than a few bytes.
+    pub(super) narrow: Option<MemberId>,
+}
+
+/// The receiver of notices.
+pub(super) struct Pager {
+    /// Nobody takes what he is told of alarms.
+    pub(super) deaf: bool,
+    /// What whoever is told answers to a message.
+    pub(super) receiver: fn(&str) -> Result<ReceiptOutcome, String>,
+    /// What was told of alarms, and taken.
+    pub(super) told: std::cell::RefCell<Vec<String>>,
+}
+
 pub(super) struct Trio {
     pub(super) now: Moment,
     pub(super) nodes: BTreeMap<MemberId, Node>,
@@ -43,11 +73,6 @@ pub(super) struct Trio {
     pub(super) blind: BTreeSet<MemberId>,
     /// Observers that cannot make a probe of plane east.
     pub(super) unable: BTreeSet<MemberId>,
-    /// Nothing gets to this member; what it sends arrives.
-    pub(super) shut: Option<MemberId>,
-    /// What this member sends is held back.
-    pub(super) muffled: Option<MemberId>,
-    muffled_frames: Vec<(MemberId, Input)>,
     /// This member's disk gives no receipts; they wait here.
     pub(super) stalled: Option<MemberId>,
     stalled_receipts: Vec<(MemberId, Input)>,
@@ -55,18 +80,8 @@ pub(super) struct Trio {
     pub(super) lost_receipts: usize,
     /// Nobody's DNS server answers verification.
     pub(super) deaf_dns: bool,
-    /// Members whose commands for the leader are lost.
-    pub(super) mute: BTreeSet<MemberId>,
-    /// The path to this member loses whatever of consensus has more than a few bytes.
-    pub(super) narrow: Option<MemberId>,
     /// Every probe that passes takes a while.
     pub(super) slow: bool,
-    /// Nobody takes what he is told of alarms.
-    pub(super) deaf: bool,
-    /// What whoever is told answers to a message.
-    pub(super) receiver: fn(&str) -> Result<ReceiptOutcome, String>,
-    /// What was told of alarms, and taken.
-    pub(super) told: std::cell::RefCell<Vec<String>>,
     /// Programs that were run, and what each comes to; they end well where that is not said.
     pub(super) ran: std::cell::RefCell<Vec<Hook>>,
     /// Groups whose lag was asked, in order.
@@ -76,6 +91,8 @@ pub(super) struct Trio {
     pub(super) checked: Result<(), String>,
     /// Requests to fencing devices that are not answered: whose, for which fences, and which host.
     pub(super) devices_asked: Vec<(MemberId, Vec<FenceOrder>, EffectId, HostName)>,
+    pub(super) network: Network,
+    pub(super) pager: Pager,
     pub(super) visitors: Visitors,
     pub(super) replies: BTreeMap<u64, Response>,
     next_request: u64,
@@ -98,24 +115,22 @@ impl Trio {
             up: BTreeMap::from([("10.0.0.1".to_owned(), true), ("10.0.0.2".to_owned(), true)]),
             blind: BTreeSet::new(),
             unable: BTreeSet::new(),
-            shut: None,
-            muffled: None,
-            muffled_frames: Vec::new(),
             stalled: None,
             stalled_receipts: Vec::new(),
             lost_receipts: 0,
             deaf_dns: false,
-            mute: BTreeSet::new(),
-            narrow: None,
             slow: false,
-            deaf: false,
-            receiver: |_| Ok(ReceiptOutcome::Told),
-            told: std::cell::RefCell::default(),
             ran: std::cell::RefCell::default(),
             lags_asked: Vec::new(),
             says: BTreeMap::new(),
             checked: Ok(()),
             devices_asked: Vec::new(),
+            network: Network::default(),
+            pager: Pager {
+                deaf: false,
+                receiver: |_| Ok(ReceiptOutcome::Told),
+                told: std::cell::RefCell::default(),
+            },
             visitors: Visitors::default(),
             replies: BTreeMap::new(),
             next_request: 0,
@@ -178,8 +193,8 @@ impl Trio {
 
     /// What was held back arrives, in order.
     pub(super) fn unmuffle(&mut self) {
-        self.muffled = None;
-        self.inputs.extend(self.muffled_frames.drain(..));
+        self.network.muffled = None;
+        self.inputs.extend(self.network.muffled_frames.drain(..));
     }
 
     pub(super) fn set_plane(&mut self, name: &str, up: bool) {
@@ -248,11 +263,13 @@ impl Trio {
             }
             Output::Send { to, frame, traffic } => {
                 let lost = match PeerMessage::decode(&frame) {
-                    Some(PeerMessage::Forward(_)) => self.mute.contains(&id),
-                    Some(PeerMessage::Raft(bytes)) => bytes.len() > 100 && self.narrow == Some(to),
+                    Some(PeerMessage::Forward(_)) => self.network.mute.contains(&id),
+                    Some(PeerMessage::Raft(bytes)) => {
+                        bytes.len() > 100 && self.network.narrow == Some(to)
+                    }
                     _ => false,
                 };
-                if lost || self.shut == Some(to) {
+                if lost || self.network.shut == Some(to) {
                     return;
                 }
                 if self.visitors.takes(id, to, &frame) {
@@ -263,8 +280,8 @@ impl Trio {
                     self.inputs.push_back((id, Input::BulkSent { to, delivered }));
                 }
                 let frame = (to, Input::Peer { from: id, frame });
-                if self.muffled == Some(id) {
-                    self.muffled_frames.push(frame);
+                if self.network.muffled == Some(id) {
+                    self.network.muffled_frames.push(frame);
                 } else {
                     self.inputs.push_back(frame);
                 }
@@ -360,12 +377,12 @@ impl Trio {
             Effect::CutOff { .. } => Err("the test answers".to_owned()),
             Effect::Check(_) => self.checked.clone().map(|()| ReceiptOutcome::Passed),
             Effect::Notify { body, .. } => {
-                if self.deaf {
+                if self.pager.deaf {
                     return Err("nobody listens".to_owned());
                 }
-                let answer = (self.receiver)(body);
+                let answer = (self.pager.receiver)(body);
                 if answer == Ok(ReceiptOutcome::Told) {
-                    self.told.borrow_mut().push(body.clone());
+                    self.pager.told.borrow_mut().push(body.clone());
                 }
                 answer
             }
@@ -390,7 +407,7 @@ impl Trio {
     }
 
     pub(super) fn leader(&self) -> Option<MemberId> {
-        self.nodes.iter().find(|(_, node)| node.controller.leads()).map(|(id, _)| *id)
+        self.nodes.iter().find(|(_, node)| node.controller.leader.leads()).map(|(id, _)| *id)
     }
 
     pub(super) fn configured(&self) -> bool {

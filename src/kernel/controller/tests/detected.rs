@@ -121,7 +121,7 @@ fn a_member_that_nothing_gets_to_is_an_alarm_though_it_is_heard() {
     // Nothing is logged meanwhile: it lags behind nothing.
     trio.run(Duration::from_secs(20));
     assert!(alarm(&trio, AlarmKind::MemberApart).is_none());
-    trio.shut = Some(shut);
+    trio.network.shut = Some(shut);
     let began = trio.now;
     let told = |t: &Trio| {
         let alarms = t.view(leader.0).alarms();
@@ -143,7 +143,7 @@ fn a_member_that_nothing_gets_to_is_an_alarm_though_it_is_heard() {
         assert_eq!(shown.role, "apart");
         assert!(status.warnings.contains(&text), "{:?}", status.warnings);
     }
-    trio.shut = None;
+    trio.network.shut = None;
     trio.run_until("no alarm", |t| told(t).is_none());
 }
 
@@ -152,7 +152,7 @@ fn a_member_that_answers_and_does_not_get_the_log_is_an_alarm() {
     let mut trio = Trio::steady(Mode::Auto);
     let leader = trio.leader().expect("a leader");
     let slow = ALL.into_iter().find(|id| *id != leader).expect("three");
-    trio.narrow = Some(slow);
+    trio.network.narrow = Some(slow);
     let freeze = Action::Freeze {
         groups: Vec::new(),
         on: true,
@@ -168,6 +168,6 @@ fn a_member_that_answers_and_does_not_get_the_log_is_an_alarm() {
     trio.run_until("an alarm", |t| told(t).is_some());
     let text = told(&trio).expect("an alarm").text;
     assert!(text.contains("entries behind the log"), "{text}");
-    trio.narrow = None;
+    trio.network.narrow = None;
     trio.run_until("no alarm", |t| told(t).is_none());
 }

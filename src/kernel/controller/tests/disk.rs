@@ -71,7 +71,7 @@ fn a_node_that_hears_its_leader_and_gets_no_entries_says_that_it_is_behind() {
     let mut trio = Trio::steady(Mode::Auto);
     let leader = trio.leader().expect("a steady trio has one");
     let narrow = (1..=3).map(MemberId).find(|id| *id != leader).expect("two others");
-    trio.narrow = Some(narrow);
+    trio.network.narrow = Some(narrow);
     trio.set_plane("east", false);
     trio.run_until("it says that it is out of touch", |t| !t.view(narrow.0).in_quorum);
     let view = trio.view(narrow.0);
@@ -79,7 +79,7 @@ fn a_node_that_hears_its_leader_and_gets_no_entries_says_that_it_is_behind() {
     let said = view.status(trio.now).warnings;
     assert!(said.iter().any(|w| w.contains("large packets")), "{said:?}");
     assert!(!said.iter().any(|w| w.contains("no quorum")), "there is one: {said:?}");
-    trio.narrow = None;
+    trio.network.narrow = None;
     trio.run_until("it caught up", |t| t.all_on("west") && t.view(narrow.0).in_quorum);
     assert!(trio.view(narrow.0).warnings.iter().all(|w| !w.contains("log's entries")));
 }
@@ -122,15 +122,18 @@ fn the_ledgers_time_goes_on_for_a_leader_that_takes_office_again_in_its_term() {
     trio.stalled = Some(leader);
     trio.set_plane("east", false);
     // Something is being written when all three stop.
-    let writes = |trio: &Trio| !trio.nodes[&leader].controller.persists.is_empty();
+    let writes = |trio: &Trio| trio.nodes[&leader].size("writes under way") > 0;
     trio.run_until("a write", writes);
     let before = trio.view(leader.0).ledger.time();
     let still = Duration::from_secs(20);
     trio.now = trio.now + still;
     trio.feed(leader, Input::TimePassed);
-    assert!(!trio.nodes[&leader].controller.leads(), "its disk has not answered for that long");
+    assert!(
+        !trio.nodes[&leader].controller.leader.leads(),
+        "its disk has not answered for that long"
+    );
     trio.release_disk();
-    trio.run_until("it leads again", |t| t.nodes[&leader].controller.leads());
+    trio.run_until("it leads again", |t| t.nodes[&leader].controller.leader.leads());
     assert_eq!(trio.view(leader.0).term, term);
     trio.run_until("it wrote", |t| t.view(leader.0).ledger.time() > before);
     trio.run(Duration::from_secs(1));

@@ -117,7 +117,7 @@ fn hold_in_flight() {
     let mut trio = Trio::steady(Mode::Auto);
     // The ballots that a planned switch waits for do not come.
     let leader = trio.leader().expect("a leader");
-    trio.mute = trio.nodes.keys().copied().filter(|id| *id != leader).collect();
+    trio.network.mute = trio.nodes.keys().copied().filter(|id| *id != leader).collect();
     trio.ask(leader.0, switch("shop", Some("west"), SwitchKind::Planned));
     holds(&mut trio, "in-flight", "under way", "the switchover under way ends");
 }
@@ -127,7 +127,7 @@ fn hold_no_data() {
     let mut trio = of(|_| {});
     let others: Vec<MemberId> =
         trio.nodes.keys().copied().filter(|id| Some(*id) != trio.leader()).collect();
-    trio.mute.extend(others);
+    trio.network.mute.extend(others);
     let leader = trio.leader().expect("a leader").0;
     trio.set_plane("east", false);
     trio.run(Duration::from_secs(2));

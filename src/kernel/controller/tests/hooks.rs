@@ -13,7 +13,7 @@ fn program() -> HookProgram {
 }
 
 /// A group that has every program.
-fn hooked(mut cluster: Cluster, replication: bool) -> Cluster {
+pub(crate) fn hooked(mut cluster: Cluster, replication: bool) -> Cluster {
     let lag =
         || Replication { program: program(), max_lag: ms(500), within: secs(4), every: secs(2) };
     cluster.groups.get_mut(&group("shop")).expect("it is there").hooks = Hooks {

@@ -9,6 +9,7 @@ mod configure;
 mod detected;
 mod disk;
 mod explained;
+pub(super) mod fixture;
 mod following;
 mod gateways;
 mod hooks;
@@ -25,13 +26,13 @@ mod visitors;
 mod watching;
 mod written;
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use cluster::{Trio, group, plane};
 
 use super::*;
-use crate::kernel::domain::HealthState;
+use crate::kernel::domain::{GatewayName, HealthState, Incarnation};
 use crate::kernel::policy::Mode;
 
 #[test]
@@ -267,16 +268,16 @@ fn a_report_that_arrives_after_it_has_become_untrue_is_corrected() {
     let leader = trio.leader().expect("a leader");
     let late = trio.nodes.keys().copied().find(|id| *id != leader).expect("a follower");
     let says = |trio: &Trio, member: MemberId| {
-        let name = trio.nodes[&member].controller.file.members[&member].name.clone();
+        let name = trio.nodes[&member].controller.cx.file.members[&member].name.clone();
         let status = trio.view(leader.0).status(trio.now);
         status.groups[0].services[0].planes[&plane("east")].reports[&name]
     };
     let sees = |trio: &Trio| {
-        let reports = trio.nodes[&late].controller.prober.reports();
+        let reports = trio.nodes[&late].controller.soft.local.prober().reports();
         reports.values().next().expect("one service").0[0]
     };
     trio.run(Duration::from_secs(2));
-    trio.muffled = Some(late);
+    trio.network.muffled = Some(late);
     trio.set_plane("east", false);
     trio.run_until("it sees the plane down", |t| sees(t) == HealthState::Down);
     trio.set_plane("east", true);

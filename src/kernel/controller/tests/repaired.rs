@@ -86,7 +86,7 @@ impl Alone {
 
     /// What this observer would say now; each call is a new word of it.
     fn say(&mut self) -> Vec<Command> {
-        self.controller.own_words()
+        self.controller.soft.local.own_words(&self.controller.cx, false)
     }
 
     /// The same, of its ballot alone.
@@ -104,7 +104,7 @@ fn a_report_that_changed_while_it_was_under_way_is_sent_again() {
     alone.now = alone.now + limits::RESEND;
     alone.turn(true);
     let now = alone.now + limits::RESEND;
-    alone.controller.now = now;
+    alone.controller.cx.now = now;
     alone.now = now;
     let up = alone.say();
     assert!(!up.is_empty());
@@ -113,7 +113,7 @@ fn a_report_that_changed_while_it_was_under_way_is_sent_again() {
     // Down: the report leaves, and before it is applied the plane is up again.
     alone.turns(5, false);
     alone.now = alone.now + limits::RESEND;
-    alone.controller.now = alone.now;
+    alone.controller.cx.now = alone.now;
     let down = alone.say();
     assert!(!down.is_empty());
     alone.turns(5, true);
@@ -131,7 +131,7 @@ fn a_ballot_that_changed_while_it_was_under_way_is_sent_again() {
     let id = *alone.controller.ledger().questions().keys().next().expect("a question");
     let ballot = |alone: &mut Alone| {
         alone.now = alone.now + limits::RESEND;
-        alone.controller.now = alone.now;
+        alone.controller.cx.now = alone.now;
         alone.next_ballot(id)
     };
     alone.turns(5, true);
@@ -163,7 +163,7 @@ fn a_question_that_closed_in_what_a_snapshot_skipped_is_answered_no_more() {
     let data = leader.to_bytes().into();
     alone.controller.restore(&SnapshotRecord { index, term: 1, membership, data });
     alone.turns(5, false);
-    alone.controller.now = alone.now + limits::RESEND;
+    alone.controller.cx.now = alone.now + limits::RESEND;
     assert_eq!(alone.next_ballot(id), None);
 }
 
@@ -172,11 +172,11 @@ fn lost_reports_and_ballots_are_sent_until_the_ledger_holds_them() {
     let mut trio = Trio::steady(Mode::Auto);
     let leader = trio.leader().expect("a leader");
     let others: Vec<MemberId> = trio.nodes.keys().copied().filter(|id| *id != leader).collect();
-    trio.mute = others.into_iter().collect();
+    trio.network.mute = others.into_iter().collect();
     trio.set_plane("east", false);
     trio.run(Duration::from_millis(1_500));
     assert!(trio.all_on("east"), "one of three was heard");
-    trio.mute.clear();
+    trio.network.mute.clear();
     trio.run_until("the route on west", |t| t.all_on("west"));
 }
 
@@ -203,13 +203,13 @@ fn an_observer_that_was_always_wrong_does_not_slow_the_answer_to_a_real_outage()
 
 #[test]
 fn what_a_leader_must_not_forget_is_never_dropped() {
-    let mut leading = LeaderState::default();
+    let mut out = Sink::default();
     for _ in 0..=limits::OUTBOX {
-        leading.push(Command::Tick {});
+        out.offer(Command::Tick {});
     }
-    assert_eq!(leading.outbox.len(), limits::OUTBOX);
-    leading.push_own(Command::Tick {});
-    assert_eq!(leading.outbox.len(), limits::OUTBOX + 1);
+    assert_eq!(out.commands().len(), limits::OUTBOX);
+    out.propose(Command::Tick {});
+    assert_eq!(out.commands().len(), limits::OUTBOX + 1);
 }
 
 #[test]
@@ -225,15 +225,15 @@ fn what_others_send_a_leader_is_bounded_in_services_too() {
         }
     };
     let most = report(limits::OUTBOX_WEIGHT / 4);
-    let mut leading = LeaderState::default();
+    let mut out = Sink::default();
     for _ in 0..4 {
-        leading.push(most.clone());
+        out.offer(most.clone());
     }
-    assert_eq!(leading.outbox.len(), 4, "up to the limit");
-    leading.push(report(1));
-    assert_eq!(leading.outbox.len(), 4, "one beyond it");
-    leading.push_own(report(1));
-    assert_eq!(leading.outbox.len(), 5, "its own it keeps");
+    assert_eq!(out.commands().len(), 4, "up to the limit");
+    out.offer(report(1));
+    assert_eq!(out.commands().len(), 4, "one beyond it");
+    out.propose(report(1));
+    assert_eq!(out.commands().len(), 5, "its own it keeps");
 }
 
 #[test]
@@ -246,8 +246,8 @@ fn a_read_that_ran_out_of_time_leaves_nothing_behind() {
         assert!(matches!(&reply, Response::Refused(r) if r.kind == RefusalKind::Unavailable));
     }
     let reads = &trio.nodes[&MemberId(1)].controller.reads;
-    assert!(reads.waiting.is_empty() && reads.confirmed.is_empty(), "{reads:?}");
-    assert!(reads.round.as_ref().is_none_or(|round| round.requests.is_empty()), "{reads:?}");
+    assert_eq!(reads.size(), 0, "{reads:?}");
+    assert!(format!("{reads:?}").contains("confirmed: []"), "{reads:?}");
 }
 
 #[test]
@@ -277,9 +277,8 @@ fn so_many_gateways_are_remembered_and_one_more_is_not() {
     let mut trio = Trio::steady(Mode::Auto);
     let now = trio.now;
     let controller = &mut trio.nodes.get_mut(&MemberId(1)).expect("a member").controller;
-    controller.gateways.clear();
     for number in 0..=limits::GATEWAYS {
-        assert_eq!(controller.gateways.len(), number, "all up to the limit");
+        assert_eq!(controller.soft.gateways.heard().len(), number, "all up to the limit");
         let report = GatewayReport {
             gateway: GatewayName::new(&format!("edge-{number}")).expect("a good name"),
             incarnation: Incarnation(1),
@@ -292,7 +291,8 @@ fn so_many_gateways_are_remembered_and_one_more_is_not() {
         };
         controller.handle(now, Input::Gateway(report));
     }
-    assert_eq!(controller.gateways.len(), limits::GATEWAYS, "and no more");
-    let kept = controller.gateways.values().map(|heard| heard.report.groups.len()).max();
+    assert_eq!(controller.soft.gateways.heard().len(), limits::GATEWAYS, "and no more");
+    let kept =
+        controller.soft.gateways.heard().values().map(|heard| heard.report.groups.len()).max();
     assert_eq!(kept, Some(1), "what it says of groups that there are not is not kept");
 }

@@ -13,7 +13,7 @@ const fn secs(seconds: u64) -> Duration {
 }
 
 /// The clocks of these tests begin on 2023-11-14 at 22:13:20 UTC: the next minute is forty seconds away.
-fn regular(at: &str, except: Vec<Window>) -> Cluster {
+pub(crate) fn regular(at: &str, except: Vec<Window>) -> Cluster {
     let mut cluster = settings::cluster(Mode::Ask);
     let when = Written { at: at.to_owned(), zone: "UTC".to_owned(), only: Vec::new(), except };
     let (kind, stay, late) = (DrillKind::Switch, secs(1), secs(60));

@@ -15,7 +15,7 @@ fn telling(format: Option<Format>, alive: u64, answer: fn(&str) -> Answer) -> Tr
     let pager = NotifyName::new("pager").expect("a good name");
     cluster.notify.insert(pager, Notify { kind, format, timeout, alive });
     let mut trio = Trio::of(cluster);
-    trio.receiver = answer;
+    trio.pager.receiver = answer;
     trio.run_until("both planes up", |t| {
         t.configured() && t.view(1).status(t.now).groups.iter().all(|g| g.decision == "stay")
     });
@@ -26,7 +26,7 @@ fn telling(format: Option<Format>, alive: u64, answer: fn(&str) -> Answer) -> Tr
 
 /// What the receiver took, one message a line.
 fn taken(trio: &Trio, words: &str) -> usize {
-    trio.told.borrow().iter().filter(|body| body.contains(words)).count()
+    trio.pager.told.borrow().iter().filter(|body| body.contains(words)).count()
 }
 
 fn alarm(trio: &Trio, kind: AlarmKind) -> Option<String> {
@@ -103,7 +103,7 @@ fn a_receiver_is_told_again_when_it_says_and_no_later_than_the_limit() {
         let mut trio = telling(None, 0, answer);
         both_down(&mut trio);
         trio.run(Duration::from_secs(5));
-        trio.receiver = |_| Ok(ReceiptOutcome::Told);
+        trio.pager.receiver = |_| Ok(ReceiptOutcome::Told);
         trio.run(Duration::from_secs(comes - 15));
         assert_eq!(taken(&trio, "held"), 0, "{wants}");
         trio.run(Duration::from_secs(20));
@@ -134,7 +134,7 @@ fn a_failover_gives_two_notices_however_short_it_is() {
     trio.set_plane("east", false);
     trio.run_until("moved", |t| t.all_on("west") && t.last_state() == "done");
     trio.run(Duration::from_secs(2));
-    let told = trio.told.borrow().clone();
+    let told = trio.pager.told.borrow().clone();
     let failovers: Vec<serde_json::Value> = told
         .iter()
         .map(|body| serde_json::from_str(body).expect("JSON"))
@@ -176,7 +176,7 @@ fn so_many_notices_go_together_and_the_others_follow() {
     }
     trio.run(limits::GATEWAY_LOST + Duration::from_secs(10));
     let count = |body: &String| body.matches(r#""kind":"gateway-lost""#).count();
-    let mut sizes: Vec<usize> = trio.told.borrow().iter().map(count).collect();
+    let mut sizes: Vec<usize> = trio.pager.told.borrow().iter().map(count).collect();
     sizes.retain(|size| *size > 0);
     assert_eq!(sizes, [most, 1]);
 }

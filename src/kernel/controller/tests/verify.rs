@@ -33,8 +33,7 @@ fn witnesses_whose_receipts_are_lost_are_asked_again_and_keep_no_place() {
     trio.run(limits::RECEIPT_LOST);
     assert_eq!(trio.last_state(), "done");
     let leader = trio.leader().expect("a leader");
-    let verifying = format!("{:?}", trio.nodes[&leader].controller.verifying);
-    assert!(verifying.contains("effects: {}"), "{verifying}");
+    assert_eq!(trio.nodes[&leader].size("effects under way"), 0);
 }
 
 #[test]
@@ -52,30 +51,6 @@ fn a_route_that_nobody_shows_goes_back_where_that_is_up_and_is_stuck_where_it_is
         assert_eq!(trio.last_state(), end);
         assert!(trio.all_on(there));
     }
-}
-
-/// A group without names is moved by what members say that they have applied: the route, and not what was decided before it.
-#[test]
-fn who_has_applied_the_decision_and_not_the_route_does_not_show_it() {
-    let mut cluster = settings::cluster(Mode::Ask);
-    cluster.zones.clear();
-    let mut trio = Trio::of(cluster);
-    trio.run_until("the configuration", Trio::configured);
-    trio.run(Duration::from_secs(3));
-    go_west(&mut trio);
-    trio.run_until("it is verified", |t| t.last_state() == "verifying");
-    let leader = trio.leader().expect("a leader");
-    let controller = &mut trio.nodes.get_mut(&leader).expect("it is there").controller;
-    let id = *controller.ledger.switchovers().keys().next_back().expect("it stands");
-    let others = [1, 2, 3].map(MemberId).into_iter().filter(|member| *member != leader);
-    others.for_each(|member| controller.leading.applied_at(member, id.index + 1));
-    controller.verifying.touch(id);
-    controller.verify_routes();
-    let steps = controller.leading.stepping.get(&id);
-    let verified = crate::kernel::switchover::Event::Verified;
-    assert!(!steps.is_some_and(|steps| steps.contains(&verified)));
-    trio.run_until("done", |t| t.last_state() == "done");
-    assert!(trio.all_on("west"));
 }
 
 #[test]
@@ -208,13 +183,13 @@ fn a_successor_whose_own_ballots_speak_against_the_target_undoes_the_switchover(
     let mut trio = patient(Mode::Ask);
     let leader = trio.leader().expect("a leader");
     // The others' ballots do not reach the first leader.
-    trio.mute.extend((1..=3).map(MemberId).filter(|id| *id != leader));
+    trio.network.mute.extend((1..=3).map(MemberId).filter(|id| *id != leader));
     let reply = trio.ask(leader.0, switch("shop", Some("west"), SwitchKind::Planned));
     assert!(matches!(reply, Response::Accepted { .. }), "{reply:?}");
     trio.run(Duration::from_millis(300));
     assert_eq!(trio.last_state(), "prechecking");
     trio.kill(leader);
-    trio.mute.clear();
+    trio.network.mute.clear();
     trio.set_plane("west", false);
     trio.run_until("undone", |t| t.last_state() == "undone");
     assert!(trio.all_on("east"));

@@ -9,7 +9,7 @@ use super::super::peer::PeerMessage;
 use super::super::*;
 use super::cluster::{Trio, group, plane};
 use super::settings::cluster;
-use crate::kernel::domain::{HealthState, MemberName, ServiceName, SiteName};
+use crate::kernel::domain::{HealthState, Incarnation, MemberName, ServiceName, SiteName};
 use crate::kernel::ledger::{
     Command, Evidence, Move, Observer as Configured, RequestKey, SwitchCommand,
 };

@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 
 use super::leases::{LeaseStatus, Trouble, UnreturnedStatus};
-use crate::kernel::controller::lease::holders::Listener;
+use crate::kernel::controller::lease::heard::Listener;
 use crate::kernel::domain::{GroupName, HolderName, HostName, PlaneName};
 use crate::kernel::lease::{Registration, Seat, Standing, Tenure};
 use crate::kernel::ledger::{Cluster, Ledger};

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use crate::kernel::controller::lease::state::HoldersHeard;
+use crate::kernel::controller::lease::heard::HoldersHeard;
 use crate::kernel::controller::shift::shown::SoFar;
 use crate::kernel::domain::{
     Endpoint, Epoch, GatewayName, GroupName, MemberId, Moment, PlaneName, Route, ServiceName,

@@ -8,8 +8,8 @@ use std::time::Duration;
 use super::leases::who_is_missing;
 use super::published::{MemberCard, RouteEntry, RouteTable, View};
 use crate::kernel::controller::drill::next::next_drill;
-use crate::kernel::controller::lease::holders::Listener;
-use crate::kernel::controller::member::state::{BEHIND, SLOW_DISK};
+use crate::kernel::controller::lease::heard::Listener;
+use crate::kernel::controller::member::participation::{BEHIND, SLOW_DISK};
 use crate::kernel::controller::{
     GatewayStatus, GroupStatus, LagStatus, MemberStatus, PlaneStatus, ServiceOnPlane,
     ServiceStatus, Status, limits,

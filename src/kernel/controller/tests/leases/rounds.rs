@@ -11,7 +11,10 @@ fn one_round_serves_all_renewals_that_wait() {
         let leader = trio.leader().expect("a leader");
         let asked = trio.nodes.keys().find(|id| (**id == leader) == leads).copied();
         let asked = asked.expect("both kinds are there");
-        let rounds = |trio: &Trio| trio.nodes[&asked].controller.reads.counter;
+        let rounds = |trio: &Trio| {
+            let reads = serde_json::to_value(&trio.nodes[&asked].controller.reads).expect("JSON");
+            reads["counter"].as_u64().expect("a number")
+        };
         let before = rounds(&trio);
         let first = 1_000_000 * (1 + u64::from(leads));
         for id in first..first + 40 {

@@ -193,6 +193,9 @@ fn so_many_holders_are_remembered_and_no_more() {
         sizes.iter().find(|size| size.of == "holders heard").expect("it is there").is
     };
     assert!(known(&node.controller) < limits::HOLDERS_HEARD);
-    node.controller.on_holders((0..=limits::HOLDERS_HEARD).map(holder).collect());
+    node.controller
+        .soft
+        .holders
+        .on_holders(&node.controller.cx, (0..=limits::HOLDERS_HEARD).map(holder).collect());
     assert_eq!(known(&node.controller), limits::HOLDERS_HEARD);
 }

@@ -1,0 +1,249 @@
+//! When a condition becomes an alarm, and when the alarm is cleared.
+//!
+//! Each kind of alarm has its own quota, so that none crowds out another. One alarm of the kind `more` counts what exceeds it.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+use std::time::Duration;
+
+use serde::{Deserialize, Serialize};
+
+use super::conditions::{About, Conditions};
+use crate::kernel::controller::{Context, limits};
+use crate::kernel::domain::{AlarmId, MemberId, Moment, pairs};
+use crate::kernel::ledger::{Alarm, AlarmKind, Condition, Ledger, limits as ledger_limits};
+
+/// How many of each kind stand and find no place.
+type LeftOut = BTreeMap<AlarmKind, usize>;
+
+/// Since when the leader has seen what.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+pub(crate) struct Alarming {
+    /// When to look again.
+    due: Moment,
+    /// When open alarms may get other words again.
+    reword_at: Moment,
+    /// Conditions that are not alarms yet.
+    #[serde(with = "pairs")]
+    seen: BTreeMap<About, Moment>,
+    /// Alarms whose condition is not seen any more.
+    gone: BTreeMap<AlarmId, Moment>,
+    /// How many more of a kind than are kept this leader said that there are.
+    more: BTreeMap<AlarmKind, usize>,
+    /// When a member last said that it turned logins away.
+    logins: BTreeMap<MemberId, Moment>,
+}
+
+impl Alarming {
+    pub(crate) const fn next_due(&self) -> Moment {
+        self.due
+    }
+
+    pub(crate) const fn wake(&mut self, cx: &Context) {
+        self.due = cx.now;
+    }
+
+    /// Returns whether a look is due, and if so schedules the next.
+    pub(crate) fn begin_look(&mut self, cx: &Context) -> bool {
+        let due = cx.now >= self.due;
+        if due {
+            self.due = cx.now + limits::ALARM_LOOK;
+        }
+        due
+    }
+
+    pub(crate) fn on_logins(&mut self, cx: &Context, member: MemberId) {
+        self.logins.insert(member, cx.now);
+    }
+
+    /// Whether a member has reported failed logins lately.
+    pub(crate) fn logins_fail_at(&self, cx: &Context, member: MemberId) -> bool {
+        self.logins.get(&member).is_some_and(|at| cx.now.since(*at) < limits::LOGINS_STAND)
+    }
+
+    /// New conditions that have stood for long enough, as many of each kind as there is room for; those that have stood
+    /// longest have it first.
+    pub(crate) fn newly_raised(
+        &mut self,
+        cx: &Context,
+        conditions: &Conditions,
+    ) -> (Vec<Condition>, LeftOut) {
+        let ripe = self.ripe(cx, conditions);
+        let kept = cx.ledger.alarms_kept();
+        let mut rooms: BTreeMap<AlarmKind, usize> = BTreeMap::new();
+        let (mut raised, mut left_out) = (Vec::new(), LeftOut::new());
+        for (_, condition) in ripe {
+            let kind = condition.kind;
+            let room = rooms.entry(kind).or_insert_with(|| kept.room_for(kind));
+            if *room > 0 {
+                *room -= 1;
+                raised.push(condition.clone());
+            } else {
+                *left_out.entry(kind).or_default() += 1;
+            }
+        }
+        raised.extend(self.more_than_kept(&cx.ledger, &left_out));
+        raised.extend(self.reworded(cx, conditions));
+        (raised, left_out)
+    }
+
+    /// Open alarms whose words are not true any more, with the new ones; now and then.
+    fn reworded(&mut self, cx: &Context, conditions: &Conditions) -> Vec<Condition> {
+        if cx.now < self.reword_at {
+            return Vec::new();
+        }
+        let open = cx.ledger.alarms_kept().open.values().map(|alarm| &alarm.condition);
+        let new = open.filter(|old| old.kind.is_reworded()).filter_map(|old| {
+            let now = conditions.0.get(&(old.kind, old.subject.clone()))?;
+            // A long text is kept shortened.
+            let same = now.text.starts_with(old.text.trim_end_matches('…'));
+            (!same).then(|| now.clone())
+        });
+        let new: Vec<Condition> = new.collect();
+        if !new.is_empty() {
+            self.reword_at = cx.now + limits::ALARM_REWORDED;
+        }
+        new
+    }
+
+    /// Conditions that are no alarms and have stood for long enough, and since when.
+    fn ripe<'a>(
+        &mut self,
+        cx: &Context,
+        conditions: &'a Conditions,
+    ) -> Vec<(Moment, &'a Condition)> {
+        let open = Arc::clone(cx.ledger.alarms_kept());
+        let open: BTreeSet<(AlarmKind, &str)> = open
+            .open
+            .values()
+            .map(|alarm| (alarm.condition.kind, alarm.condition.subject.as_str()))
+            .collect();
+        let now = cx.now;
+        let seen = &mut self.seen;
+        seen.retain(|about, _| conditions.0.contains_key(about));
+        let mut ripe = Vec::new();
+        for (about, condition) in &conditions.0 {
+            let (kind, subject): &About = about;
+            if open.contains(&(*kind, subject.as_str())) {
+                seen.remove(about);
+                continue;
+            }
+            let since = *seen.entry(about.clone()).or_insert(now);
+            if now.since(since) >= patience(*kind) {
+                ripe.push((since, condition));
+            }
+        }
+        ripe.sort_by_key(|(since, _)| *since);
+        ripe
+    }
+
+    /// Says how many more there are, and says it anew when it is twice as many, or half.
+    fn more_than_kept(&mut self, ledger: &Ledger, left_out: &LeftOut) -> Vec<Condition> {
+        let kept = Arc::clone(ledger.alarms_kept());
+        let told = &mut self.more;
+        told.retain(|kind, _| left_out.contains_key(kind));
+        let mut all = Vec::new();
+        for (kind, count) in left_out {
+            let stands = kept.about(AlarmKind::More, kind.as_str()).is_some();
+            let near = told.get(kind).is_some_and(|told| *count < 2 * told && *told < 2 * count);
+            if stands && near {
+                continue;
+            }
+            told.insert(*kind, *count);
+            let (kind, places) = (kind.as_str(), ledger_limits::ALARMS_OF_KIND);
+            let text = format!(
+                "at least {count} more alarms of the kind {kind} than the {places} that are listed: `biplane status` shows \
+                 all"
+            );
+            let subject = kind.to_owned();
+            all.push(Condition { kind: AlarmKind::More, subject, group: None, plane: None, text });
+        }
+        all
+    }
+
+    /// Open alarms whose condition has been gone for long enough.
+    pub(crate) fn newly_cleared(
+        &mut self,
+        cx: &Context,
+        conditions: &Conditions,
+        left_out: &LeftOut,
+    ) -> Vec<AlarmId> {
+        let kept = Arc::clone(cx.ledger.alarms_kept());
+        let more: BTreeSet<&str> = left_out.keys().map(|kind| kind.as_str()).collect();
+        let stands = |alarm: &Alarm| {
+            let condition = &alarm.condition;
+            let about = (condition.kind, condition.subject.clone());
+            // That of a failover ends with it, at apply.
+            condition.kind == AlarmKind::Failover
+                || conditions.0.contains_key(&about)
+                || (condition.kind == AlarmKind::More && more.contains(condition.subject.as_str()))
+        };
+        let now = cx.now;
+        let gone = &mut self.gone;
+        gone.retain(|id, _| kept.open.get(id).is_some_and(|alarm| !stands(alarm)));
+        let mut cleared = Vec::new();
+        for (id, alarm) in &kept.open {
+            if stands(alarm) {
+                continue;
+            }
+            let since = *gone.entry(*id).or_insert(now);
+            let wait = if alarm.condition.kind == AlarmKind::Ask {
+                Duration::ZERO
+            } else {
+                limits::ALARM_CLEARS
+            };
+            if now.since(since) >= wait {
+                cleared.push(*id);
+            }
+        }
+        cleared
+    }
+}
+
+/// How long a condition stands until it is an alarm: what passes by itself in a moment wakes nobody.
+const fn patience(kind: AlarmKind) -> Duration {
+    match kind {
+        AlarmKind::Ask
+        | AlarmKind::Stuck
+        | AlarmKind::Logins
+        | AlarmKind::Notify
+        | AlarmKind::DeviceFailed => Duration::ZERO,
+        AlarmKind::GatewayBehind | AlarmKind::Ahead => limits::GATEWAY_BEHIND,
+        AlarmKind::Agent => limits::AGENT_AWAY,
+        AlarmKind::Standby => limits::STANDBY_AWAY,
+        _ => limits::ALARM_STANDS,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::kernel::controller::tests::fixture::*;
+    use crate::kernel::ledger::Command;
+
+    fn held() -> Conditions {
+        let mut all = Conditions::default();
+        all.add_of_group(AlarmKind::Held, &shop(), "held".to_owned());
+        all
+    }
+
+    #[test]
+    fn a_condition_must_last_without_a_break() {
+        let (mut f, mut alarming) = (Fixture::new(shared()), Alarming::default());
+        for (seen, raised) in [(held(), 0), (Conditions::default(), 0), (held(), 0), (held(), 1)] {
+            assert_eq!(alarming.newly_raised(&f.cx, &seen).0.len(), raised);
+            f.pass(limits::ALARM_STANDS);
+        }
+    }
+
+    #[test]
+    fn an_alarm_clears_after_its_condition_has_stayed_away() {
+        let (mut f, mut alarming) = (Fixture::new(shared()), Alarming::default());
+        f.log(Command::Alarms { raised: held().0.into_values().collect(), cleared: Vec::new() });
+        let none = Conditions::default;
+        for (seen, cleared) in [(none(), 0), (held(), 0), (none(), 0), (none(), 1)] {
+            assert_eq!(alarming.newly_cleared(&f.cx, &seen, &LeftOut::new()).len(), cleared);
+            f.pass(limits::ALARM_CLEARS);
+        }
+    }
+}

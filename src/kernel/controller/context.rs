@@ -1,0 +1,40 @@
+//! What every part of a controller may read: the ledger, the time, and who this member is.
+
+use std::sync::Arc;
+
+use serde::{Deserialize, Serialize};
+
+use crate::kernel::domain::{Incarnation, MemberId, Moment, WallTime};
+use crate::kernel::ledger::{Cluster, Ledger, Timing};
+
+/// Parts receive it by shared reference. Only the controller moves the time and applies entries.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub(crate) struct Context {
+    pub(crate) me: MemberId,
+    pub(crate) incarnation: Incarnation,
+    /// The cluster file that this process started with. Members' addresses come from here.
+    pub(crate) file: Arc<Cluster>,
+    pub(crate) started: Moment,
+    pub(crate) now: Moment,
+    /// The last reading of the wall clock, and when it arrived.
+    pub(crate) wall: (WallTime, Moment),
+    #[serde(deserialize_with = "Ledger::deserialize_indexed")]
+    pub(crate) ledger: Ledger,
+}
+
+impl Context {
+    pub(crate) fn timing(&self) -> &Timing {
+        self.ledger.config().map_or(&self.file.timing, |cluster| &cluster.timing)
+    }
+
+    pub(crate) fn wall_now(&self) -> WallTime {
+        let (wall, at) = self.wall;
+        let since = u64::try_from(self.now.since(at).as_millis()).unwrap_or(u64::MAX);
+        WallTime(wall.0.saturating_add(since))
+    }
+
+    /// The other members, in the order of their ids.
+    pub(crate) fn others(&self) -> impl Iterator<Item = MemberId> {
+        self.file.members.keys().copied().filter(|id| *id != self.me)
+    }
+}

@@ -1,0 +1,188 @@
+//! The last report of each gateway.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use serde::{Deserialize, Serialize};
+
+use crate::kernel::controller::{Context, GatewayReport, GatewaysShown, Level, Sink, limits};
+use crate::kernel::domain::{Epoch, GatewayName, GroupName, Moment};
+use crate::kernel::ledger::{AlarmKind, Ledger};
+
+/// That a gateway follows older routes than those in force.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Behind {
+    /// Of how many groups.
+    pub(crate) groups: usize,
+    /// The group whose route it is furthest behind.
+    pub(crate) worst: GroupName,
+    pub(crate) follows: Epoch,
+    pub(crate) current: Epoch,
+}
+
+/// A gateway's last word, and when it was heard.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub(crate) struct GatewayHeard {
+    pub(crate) report: GatewayReport,
+    pub(crate) at: Moment,
+    /// When another, older process last used its name.
+    pub(crate) twin_at: Option<Moment>,
+    /// How far it was behind the routes when it said this.
+    pub(crate) behind: Option<Behind>,
+    /// How far it was ahead of them.
+    pub(crate) newer: Option<Newer>,
+}
+
+/// That a gateway follows a newer epoch than the route has.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Newer {
+    /// Of how many groups.
+    pub(crate) groups: usize,
+    /// The first of them.
+    pub(crate) group: GroupName,
+    pub(crate) follows: Epoch,
+}
+
+/// The gateways that this member has heard, directly or through another member.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+pub(crate) struct Gateways {
+    heard: BTreeMap<GatewayName, GatewayHeard>,
+    /// Gateways that an alarm names, and that have signed off since.
+    farewells: BTreeSet<GatewayName>,
+    /// What views show, cached until a gateway reports.
+    #[serde(skip)]
+    shown: Option<Arc<GatewaysShown>>,
+}
+
+impl Gateways {
+    pub(crate) const fn heard(&self) -> &BTreeMap<GatewayName, GatewayHeard> {
+        &self.heard
+    }
+
+    pub(crate) fn has_left(&self, name: &str) -> bool {
+        self.farewells.contains(name)
+    }
+
+    /// Takes a report. Returns the groups for which it shows another epoch than before.
+    pub(crate) fn on_report(
+        &mut self,
+        cx: &Context,
+        out: &mut Sink,
+        report: GatewayReport,
+    ) -> Vec<GroupName> {
+        let now = cx.now;
+        self.shown = None;
+        let known = self.heard.get_mut(&report.gateway);
+        let mut twin_at = None;
+        if let Some(known) = known {
+            // Incarnations come from a wall clock, which may have stepped back: only while the newer one speaks.
+            if known.report.incarnation > report.incarnation
+                && now.since(known.at) < limits::GATEWAY_SILENCE
+            {
+                if known.twin_at.replace(now).is_none() {
+                    let name = report.gateway;
+                    let text = format!(
+                        "two processes use the gateway name `{name}`, and only the newer one counts: give each its own name"
+                    );
+                    out.event(Level::Warn, "gateway", None, text);
+                }
+                return Vec::new();
+            }
+            twin_at = known.twin_at;
+            // It carried something and carries nothing any more: it is leaving, and nobody needs to wait for it.
+            if report.groups.is_empty() && !known.report.groups.is_empty() {
+                self.on_farewell(&cx.ledger, report.gateway);
+                return Vec::new();
+            }
+        } else if self.heard.len() >= limits::GATEWAYS {
+            self.heard.retain(|_, heard| now.since(heard.at) < limits::GATEWAY_FORGOTTEN);
+            if self.heard.len() >= limits::GATEWAYS {
+                return Vec::new();
+            }
+        }
+        let name = report.gateway.clone();
+        let (behind, newer) = (behind(&cx.ledger, &report), newer(&cx.ledger, &report));
+        let heard = GatewayHeard { report, at: now, twin_at, behind, newer };
+        self.farewells.remove(&name);
+        let before = |group| self.heard.get(&name)?.report.groups.get(group);
+        let changed = heard.report.groups.iter().filter(|(group, at)| before(*group) != Some(at));
+        let changed = changed.map(|(group, _)| group.clone()).collect();
+        self.heard.insert(name, heard);
+        changed
+    }
+
+    /// It said that it leaves. While an alarm speaks of it that is remembered, or nothing would end that.
+    fn on_farewell(&mut self, ledger: &Ledger, name: GatewayName) {
+        self.heard.remove(&name);
+        let alarms = ledger.alarms_kept();
+        let told =
+            |name: &GatewayName| alarms.about(AlarmKind::GatewayLost, name.as_str()).is_some();
+        self.farewells.retain(told);
+        if told(&name) {
+            self.farewells.insert(name);
+        }
+    }
+
+    /// A person says that it is gone for good.
+    pub(crate) fn remove(&mut self, name: &GatewayName) {
+        self.heard.remove(name);
+        self.farewells.remove(name);
+        self.shown = None;
+    }
+
+    pub(crate) fn shown(&self) -> Arc<GatewaysShown> {
+        if let Some(shown) = &self.shown {
+            return Arc::clone(shown);
+        }
+        let all = self.heard.iter();
+        let all = all.map(|(name, heard)| (name.clone(), (heard.report.groups.clone(), heard.at)));
+        Arc::new(all.collect())
+    }
+
+    pub(crate) fn cache_shown(&mut self) {
+        self.shown = Some(self.shown());
+    }
+}
+
+/// What it says of groups that there are not is nobody's business, and would be kept without bound.
+pub(crate) fn of_known_groups(ledger: &Ledger, mut report: GatewayReport) -> GatewayReport {
+    report.groups.retain(|group, _| ledger.routes().contains_key(group));
+    report
+}
+
+/// How far a gateway is behind when it says this.
+fn behind(ledger: &Ledger, report: &GatewayReport) -> Option<Behind> {
+    let mut found: Option<Behind> = None;
+    for (group, follows) in &report.groups {
+        let Some(route) = ledger.routes().get(group) else { continue };
+        if *follows >= route.epoch {
+            continue;
+        }
+        let (groups, worst) = found.map_or((0, None), |old| (old.groups, Some(old)));
+        let (worst, follows, current) = match worst {
+            Some(old) if lag(old.follows, old.current) >= lag(*follows, route.epoch) => {
+                (old.worst, old.follows, old.current)
+            }
+            _ => (group.clone(), *follows, route.epoch),
+        };
+        found = Some(Behind { groups: groups + 1, worst, follows, current });
+    }
+    found
+}
+
+/// Whether a gateway is ahead of this node's state when it says this.
+fn newer(ledger: &Ledger, report: &GatewayReport) -> Option<Newer> {
+    let routes = ledger.routes();
+    let ahead = |(group, follows): &(&GroupName, &Epoch)| {
+        routes.get(*group).is_some_and(|route| **follows > route.epoch)
+    };
+    let mut all = report.groups.iter().filter(ahead);
+    let (group, follows) = all.next()?;
+    Some(Newer { groups: 1 + all.count(), group: group.clone(), follows: *follows })
+}
+
+/// By how much an epoch is older than another.
+const fn lag(follows: Epoch, current: Epoch) -> (u32, u64) {
+    let generations = current.generation.saturating_sub(follows.generation);
+    (generations, current.counter.saturating_sub(follows.counter))
+}

@@ -1,0 +1,86 @@
+//! The first configuration of a new cluster: the leader logs its own cluster file, and then the file's text.
+
+use serde::{Deserialize, Serialize};
+
+use crate::kernel::controller::member::cluster_file::ClusterFile;
+use crate::kernel::controller::{Context, Level, Sink, limits};
+use crate::kernel::domain::Moment;
+use crate::kernel::ledger::{Command, RECONFIGURE_SINCE};
+
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+pub(super) struct Bootstrap {
+    /// Whether the wait for the other members was logged.
+    waits_for_all: bool,
+    /// Whether the first configuration was proposed.
+    configured: bool,
+    /// When the text may be proposed again.
+    text_at: Moment,
+}
+
+impl Bootstrap {
+    /// A new cluster's first settings, as soon as every member can read them.
+    pub(super) fn configure_first(&mut self, cx: &Context, out: &mut Sink) {
+        if cx.ledger.config().is_some() || self.configured {
+            return;
+        }
+        let needed = cx.file.needs_ruleset();
+        if needed > cx.ledger.ruleset() {
+            if !std::mem::replace(&mut self.waits_for_all, true) {
+                let text = format!(
+                    "the cluster file needs ruleset {needed}: it takes effect when every controller has reported and runs a \
+                     version that supports it"
+                );
+                out.event(Level::Warn, "config", None, text);
+            }
+            return;
+        }
+        self.configured = true;
+        let cluster = cx.file.as_ref().clone();
+        out.propose(Command::Configure(Box::new(cluster)));
+    }
+
+    /// The configuration that the first leader logged came without its text: a leader whose file says the same logs it.
+    pub(super) fn keep_first_text(&mut self, cx: &Context, out: &mut Sink, file: &ClusterFile) {
+        let version = cx.ledger.config_version();
+        if version == 0
+            || cx.ledger.configs().contains_key(&version)
+            || cx.ledger.ruleset() < RECONFIGURE_SINCE
+            || cx.now < self.text_at
+            || file.text().is_empty()
+            || file.differs()
+        {
+            return;
+        }
+        self.text_at = cx.now + limits::RESEND_CONFIG;
+        let text = file.text().to_string();
+        out.propose(Command::ConfigText { version, text });
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::kernel::controller::tests::fixture::*;
+    use crate::kernel::ledger::RULESET;
+
+    #[test]
+    fn the_first_configuration_waits_for_its_ruleset_and_is_proposed_once() {
+        let (mut f, mut first) = (Fixture::unconfigured(exclusive()), Bootstrap::default());
+        first.configure_first(&f.cx, &mut f.out);
+        assert_eq!(f.out.commands(), []);
+        f.log(Command::Raise { ruleset: RULESET });
+        first.configure_first(&f.cx, &mut f.out);
+        first.configure_first(&f.cx, &mut f.out);
+        assert!(matches!(f.out.commands(), [Command::Configure(_)]));
+    }
+
+    #[test]
+    fn the_text_is_proposed_again_after_a_pause() {
+        let (mut f, mut first) = (Fixture::new(shared()), Bootstrap::default());
+        for (wait, proposed) in [(MS, 1), (MS, 1), (limits::RESEND_CONFIG, 2)] {
+            f.pass(wait);
+            first.keep_first_text(&f.cx, &mut f.out, &ClusterFile::new("text".into()));
+            assert_eq!(f.out.commands().len(), proposed);
+        }
+    }
+}

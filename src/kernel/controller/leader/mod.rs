@@ -1,0 +1,277 @@
+//! The leader's parts, and the order in which they run. Their state may be lost at any time: the ledger holds what matters.
+
+mod bootstrap;
+mod office;
+mod on_applied;
+
+use std::sync::Arc;
+
+use serde::{Deserialize, Serialize};
+
+use super::alarm::raise::Alarming;
+use super::alarm::send::Notifying;
+use super::alarm::watch::Survey;
+use super::drill::abort::Watching;
+use super::drill::schedule::Schedules;
+use super::gateway::newer::outrank_newer;
+use super::lease::devices::Devices;
+use super::lease::fence::{Fencing, SeatRelease};
+use super::lease::lags::Lags;
+use super::member::reach::Reach;
+use super::observer::liveness::Liveness;
+use super::question::ask::Questions;
+use super::question::standby::Standby;
+use super::soft_state::SoftState;
+use super::switchover::approvals::Approvals;
+use super::switchover::decide::Decisions;
+use super::switchover::dns_behind::DnsBehind;
+use super::switchover::drive::Driver;
+use super::switchover::hooks::{RunningHooks, wants_after};
+use super::switchover::precheck::Prechecks;
+use super::switchover::steps::Steps;
+use super::switchover::verify::Verifying;
+use super::{Context, Level, Receipt, Sink, limits};
+use crate::kernel::consensus::Consensus;
+use crate::kernel::domain::{GroupName, MemberId, Moment, ServiceName, Timer};
+use crate::kernel::ledger::{ALARMS_SINCE, AlarmKind, Command, Ledger, limits as ledger_limits};
+use crate::kernel::mutants::{self, Mutant};
+use crate::kernel::switchover::Switchover;
+
+use bootstrap::Bootstrap;
+use office::Office;
+
+/// Passes time, receipts and applied entries to the parts that only a leader runs.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+pub(crate) struct Leader {
+    office: Office,
+    liveness: Liveness,
+    bootstrap: Bootstrap,
+    reach: Reach,
+    questions: Questions,
+    standby: Standby,
+    decisions: Decisions,
+    approvals: Approvals,
+    steps: Steps,
+    prechecks: Prechecks,
+    fencing: Fencing,
+    seats: SeatRelease,
+    hooks: RunningHooks,
+    verifying: Verifying,
+    dns_behind: DnsBehind,
+    lags: Lags,
+    devices: Devices,
+    alarming: Alarming,
+    notifying: Notifying,
+    schedules: Schedules,
+    watching: Watching,
+}
+
+impl Leader {
+    /// Whether this node leads and may speak: an entry of its own term is applied.
+    pub(crate) const fn leads(&self) -> bool {
+        self.office.is_held()
+    }
+
+    pub(crate) fn take_office(&mut self, cx: &Context, out: &mut Sink, term: u64) {
+        self.office.enter(cx, term);
+        out.event(Level::Info, "leader", None, format!("leads in term {term}"));
+        self.liveness.restart(cx);
+        self.resume(cx);
+    }
+
+    /// Resets every part. Only the clocks of the office, the observers and the seats carry over.
+    pub(crate) fn leave_office(&mut self, out: &mut Sink, soft: &mut SoftState) {
+        let Self { office, liveness, seats, .. } = std::mem::take(self);
+        (self.office, self.liveness, self.seats) = (office.vacated(), liveness, seats.vacated());
+        out.clear_commands();
+        soft.losses.forget_told();
+        soft.shifting.forget_told();
+    }
+
+    /// Carries every switchover on from where it stands, and asks about every group against which something speaks.
+    fn resume(&mut self, cx: &Context) {
+        self.devices.wake(cx);
+        let forgets = mutants::active(Mutant::M83AfterForgotten);
+        let owes = |s: &Switchover| wants_after(&cx.ledger, s) && !forgets;
+        let goes_on = |s: &&Arc<Switchover>| !s.state.ended() || owes(s);
+        let live = cx.ledger.switchovers().values().filter(goes_on).map(|s| s.id);
+        live.for_each(|id| self.steps.wake(id));
+        self.review_groups(cx);
+    }
+
+    fn review_groups(&mut self, cx: &Context) {
+        for group in cx.ledger.groups().keys() {
+            self.questions.ask_if_suspect(cx, group);
+            self.standby.review(&cx.ledger, group);
+        }
+    }
+
+    /// The leader's part of a turn.
+    pub(crate) fn turn(&mut self, cx: &Context, out: &mut Sink, soft: &mut SoftState) {
+        self.liveness.watch(cx, out);
+        self.questions.ask_due(cx, out);
+        self.decisions.decide(&cx.ledger, out, &mut self.steps);
+        self.fencing.wake_due(cx, &mut self.steps);
+        self.seats.release(cx, out, &soft.waits);
+        self.hooks.wake_due(cx, &mut self.steps);
+        self.lags.ask(cx, out);
+        self.dns_behind.ask(cx, out);
+        self.drive_switchovers(cx, out, soft);
+        self.devices.ask(cx, out, &soft.waits);
+        self.verifying.verify(cx, out, &soft.peers, &soft.gateways, &mut self.steps);
+        soft.agreement.raise_ruleset(cx, out, &soft.peers);
+        self.bootstrap.configure_first(cx, out);
+        self.watch_conditions(cx, out, soft);
+        self.notifying.send(cx, out);
+        self.bootstrap.keep_first_text(cx, out, &soft.file);
+        self.office.tick_ledger(cx, out, self.decisions.is_waiting());
+        self.watching.watch(cx, out, &soft.losses, &soft.shifting);
+    }
+
+    fn drive_switchovers(&mut self, cx: &Context, out: &mut Sink, soft: &SoftState) {
+        let Self { questions, steps, prechecks, fencing, hooks, verifying, .. } = self;
+        let waits = &soft.waits;
+        Driver { cx, out, waits, questions, steps, prechecks, fencing, hooks, verifying }.run();
+        self.prechecks.ask(&cx.ledger, out, &mut self.questions);
+    }
+
+    /// The leader's look, when it is due.
+    fn watch_conditions(&mut self, cx: &Context, out: &mut Sink, soft: &mut SoftState) {
+        if !self.alarming.begin_look(cx) {
+            return;
+        }
+        if cx.ledger.ruleset() < ALARMS_SINCE || cx.ledger.config().is_none() {
+            return;
+        }
+        self.office.end_by_time(cx, out);
+        self.schedules.watch(cx, out, &soft.cards);
+        soft.losses.propose(cx, out, &soft.gateways);
+        soft.shifting.watch(cx, out, self.office.ledger_now(cx));
+        self.approvals.watch(cx, out, &mut self.questions);
+        self.reach.watch(cx, &soft.peers);
+        let conditions = Survey {
+            cx,
+            soft,
+            questions: &self.questions,
+            decisions: &self.decisions,
+            standby: &self.standby,
+            fencing: &self.fencing,
+            hooks: &self.hooks,
+            reach: &self.reach,
+            alarming: &self.alarming,
+            devices: &self.devices,
+            lags: &self.lags,
+            dns_behind: &self.dns_behind,
+            notifying: &self.notifying,
+        }
+        .conditions();
+        let (raised, left_out) = self.alarming.newly_raised(cx, &conditions);
+        let cleared = self.alarming.newly_cleared(cx, &conditions, &left_out);
+        let ahead = raised.iter().filter(|condition| condition.kind == AlarmKind::Ahead);
+        let ahead = ahead.map(|condition| condition.subject.clone()).collect();
+        outrank_newer(&cx.ledger, out, &soft.gateways, &ahead);
+        if !raised.is_empty() || !cleared.is_empty() {
+            out.propose(Command::Alarms { raised, cleared });
+        }
+    }
+
+    /// Hands the queued commands to consensus, if this member leads.
+    pub(crate) fn flush(
+        &mut self,
+        cx: &Context,
+        out: &mut Sink,
+        soft: &mut SoftState,
+        consensus: &mut Consensus,
+    ) {
+        self.office.flush(cx, out, consensus, &mut soft.waits);
+    }
+
+    /// Passes a receipt to the part that ordered its effect.
+    pub(crate) fn on_receipt(&mut self, cx: &Context, out: &mut Sink, receipt: Receipt) {
+        if !self.notifying.on_receipt(cx, out, &receipt)
+            && !self.devices.on_receipt(cx, out, &receipt)
+            && !self.hooks.on_receipt(cx, out, &receipt)
+            && !self.lags.on_receipt(&cx.ledger, out, &receipt)
+            && !self.dns_behind.on_receipt(&cx.ledger, &receipt)
+            && !self.watching.on_receipt(&receipt)
+        {
+            self.verifying.on_receipt(cx, receipt);
+        }
+    }
+
+    pub(crate) fn suspect(
+        &mut self,
+        cx: &Context,
+        service: &ServiceName,
+        plane: usize,
+        why: &'static str,
+    ) {
+        if self.leads() {
+            self.questions.suspect(cx, service, plane, why);
+        }
+    }
+
+    pub(crate) fn on_observer_heard(&mut self, observer: MemberId, now: Moment) {
+        self.liveness.heard(observer, now);
+    }
+
+    pub(crate) fn on_raft_answer(&mut self, member: MemberId, now: Moment) {
+        self.reach.answered(member, now);
+    }
+
+    /// A gateway shows other epochs for these groups, which may complete their verification.
+    pub(crate) fn on_gateway(&mut self, ledger: &Ledger, groups: &[GroupName]) {
+        let last = groups.iter().filter_map(|group| ledger.groups().get(group)?.switchover);
+        last.for_each(|id| self.verifying.touch(id));
+    }
+
+    /// The earliest timer of all parts.
+    pub(crate) fn next_wake(&self, out: &Sink) -> (Moment, Timer) {
+        let mut tick = if self.leads() {
+            self.questions.next_due().min(self.alarming.next_due())
+        } else {
+            Moment::NEVER
+        };
+        // What consensus does not take now is tried again with its next tick.
+        if self.decisions.is_waiting() && out.commands().is_empty() {
+            tick = tick.min(self.office.next_tick());
+        }
+        let step =
+            self.verifying.next_due().min(self.fencing.next_due()).min(self.hooks.next_due());
+        let poll =
+            self.lags.next_due().min(self.dns_behind.next_due()).min(self.devices.next_due());
+        (tick, Timer::LedgerTick)
+            .min((step.min(poll), Timer::SwitchoverStep))
+            .min((self.notifying.next_due(), Timer::Notify))
+    }
+
+    /// Tells name, size and limit of each table. `seats` counts the seats of all leases.
+    pub(crate) fn sizes(
+        &self,
+        cx: &Context,
+        seats: usize,
+        mut tell: impl FnMut(&'static str, usize, usize),
+    ) {
+        let groups = cx.ledger.groups().len();
+        let members = cx.file.members.len() + cx.file.observers.len();
+        let switchovers = 2 * ledger_limits::SWITCHOVERS_KEPT + groups;
+        tell("times of proposals", self.office.proposals_under_way(), limits::PROPOSED);
+        for (of, is) in self.questions.sizes().into_iter().chain(self.decisions.sizes()) {
+            tell(of, is, groups);
+        }
+        tell("groups with a schedule", self.schedules.size(), cx.ledger.calendars());
+        let not_safe = self.decisions.held().len() + self.standby.missing().len();
+        tell("groups held or without standby", not_safe, 2 * groups);
+        tell("switchovers with a proposed step", self.steps.size(), switchovers);
+        tell("prechecks", self.prechecks.size(), switchovers);
+        tell("verifications", self.verifying.size(), switchovers);
+        tell("programs of switchovers", self.hooks.size(), switchovers);
+        tell("groups asked for their lag", self.lags.size(), groups);
+        tell("groups asked at once for their lag", self.lags.under_way(), limits::LAGS_AT_ONCE);
+        tell("DNS servers that have not followed", self.dns_behind.size(), members);
+        tell("effects under way", self.verifying.effects(), limits::EFFECTS);
+        tell("hosts to be cut off", self.devices.size(), seats + limits::DEVICES_AT_ONCE);
+        tell("devices that are asked", self.devices.under_way(), limits::DEVICES_AT_ONCE);
+        tell("drills that are watched", self.watching.size(), ledger_limits::DRILLS_AT_ONCE);
+    }
+}

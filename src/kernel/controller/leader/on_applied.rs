@@ -1,0 +1,179 @@
+//! Which of the leader's parts learn of each change of the ledger.
+
+use super::Leader;
+use crate::kernel::controller::switchover::hooks::wants_after;
+use crate::kernel::controller::switchover::precheck::Prechecks;
+use crate::kernel::controller::switchover::verify::Verifying;
+use crate::kernel::controller::{Context, Level, Measure, Output, Sink};
+use crate::kernel::domain::{AskId, GroupName, QuestionId, SwitchoverId};
+use crate::kernel::ledger::{Applied, AskState, Ledger, RefusalReason, Refused};
+use crate::kernel::switchover::{State, Switchover};
+
+impl Leader {
+    /// An entry that this leader proposed was applied.
+    pub(crate) fn on_commit(&mut self, cx: &Context, out: &mut Sink) {
+        self.office.note_commit(cx, out);
+    }
+
+    /// An entry moved the ledger's time.
+    pub(crate) fn on_ledger_time(&mut self, ledger: &Ledger) {
+        self.decisions.recheck_held_by_time(ledger);
+    }
+
+    pub(crate) fn on_applied(&mut self, cx: &Context, out: &mut Sink, change: Applied) {
+        match change {
+            Applied::Configured => self.on_configured(cx),
+            Applied::Asked(id) => self.on_asked(&cx.ledger, out, id),
+            Applied::Closed(_, groups) => {
+                for group in groups.iter() {
+                    self.decisions.on_closed(group);
+                    self.steps.wake_group(&cx.ledger, group);
+                    self.questions.on_closed(cx, group);
+                }
+            }
+            Applied::Voted(id, services) => self.decisions.on_voted(&cx.ledger, id, &services),
+            Applied::Reported(observer, services) => {
+                for group in self.questions.on_reported(cx, observer, &services) {
+                    self.standby.review(&cx.ledger, &group);
+                }
+            }
+            Applied::Switchover(id) => {
+                self.on_switchover(cx, out, id);
+                self.dns_behind.on_switchover(cx, id);
+            }
+            Applied::Routed(group) => {
+                self.questions.on_routed(&group);
+                self.standby.review(&cx.ledger, &group);
+            }
+            Applied::Guards => {
+                self.decisions.recheck_held(&cx.ledger);
+                self.review_groups(cx);
+            }
+            Applied::Lease(group) => {
+                self.seats.settled(&group);
+                self.devices.wake(cx);
+                self.steps.wake_group(&cx.ledger, &group);
+            }
+            Applied::Waits(..) => self.devices.wake(cx),
+            Applied::DeviceAsked(device, host, fences) => {
+                self.devices.on_asked(cx, out, (device, host), &fences);
+            }
+            Applied::Ask(id) => self.on_ask(cx, out, id),
+            Applied::Alarm(..) => self.notifying.wake(cx),
+            Applied::Logins(member) => self.alarming.on_logins(cx, member),
+            Applied::Drill(id) => {
+                if let Some(drill) = cx.ledger.drills().kept.get(&id)
+                    && cx.ledger.rehearsed(&drill.group).is_some()
+                {
+                    self.questions.ask_soon(cx, &drill.group);
+                }
+            }
+            Applied::Refused(what, reason) => self.on_refused(cx, out, what, &reason),
+            Applied::Lost(_)
+            | Applied::Shared(_)
+            | Applied::GatewayRemoved(_)
+            | Applied::Shift(_)
+            | Applied::Evacuation(_)
+            | Applied::Settled(..) => {}
+        }
+    }
+
+    /// What a leader remembers of groups that are gone, or of who is asked about those that stay, is not true any more.
+    fn on_configured(&mut self, cx: &Context) {
+        let exists = |group: &GroupName| cx.ledger.groups().contains_key(group);
+        self.questions.retain(exists);
+        self.decisions.retain(exists);
+        self.standby.retain(exists);
+        // Their questions were closed without an answer: prechecks may ask again.
+        (self.prechecks, self.verifying) = (Prechecks::default(), Verifying::default());
+        self.resume(cx);
+    }
+
+    /// A question was applied.
+    fn on_asked(&mut self, ledger: &Ledger, out: &mut Sink, id: QuestionId) {
+        let Some(question) = ledger.questions().get(&id) else { return };
+        let text = format!("{id} asked about {} group(s): {}", question.groups.len(), question.why);
+        for group in question.groups.iter() {
+            self.questions.on_asked(group);
+            self.decisions.on_asked(group);
+        }
+        out.event(Level::Info, "question", None, text);
+    }
+
+    /// An ask took a step: what was approved is asked about at once, of all observers.
+    fn on_ask(&mut self, cx: &Context, out: &mut Sink, id: AskId) {
+        let Some(ask) = cx.ledger.asks().get(&id).cloned() else { return };
+        self.decisions.on_approval_asked(&ask.group);
+        self.alarming.wake(cx);
+        if let AskState::Approved { done, .. } = &ask.state {
+            self.questions.ask_now(
+                &cx.ledger,
+                out,
+                &ask.group,
+                &format!("{} approved {id}", done.by),
+            );
+        }
+    }
+
+    /// A question, a move or a step was not taken: look at it again.
+    fn on_refused(&mut self, cx: &Context, out: &mut Sink, what: Refused, reason: &RefusalReason) {
+        if matches!(reason, RefusalReason::OldNews(_)) {
+            // An observer's words came in another order than they were said: it will repeat what matters.
+            return;
+        }
+        let text = format!("{what} refused: {reason}");
+        match what {
+            Refused::Move(group) => self.decisions.on_refused(&cx.ledger, group),
+            Refused::Step(id, event) => self.steps.on_refused(id, event),
+            Refused::Question => {
+                self.questions.on_refused();
+                self.resume(cx);
+            }
+            // An entry or a command that this version cannot read was not this leader's.
+            Refused::Entry | Refused::Command | Refused::Configuration => {}
+            Refused::Ballot | Refused::Report => {}
+            Refused::Lease(group) => {
+                self.seats.settled(&group);
+                self.devices.wake(cx);
+            }
+            // It is somewhere else by now.
+            Refused::Hook(..) => {}
+        }
+        out.event(Level::Info, "refused", None, text);
+    }
+
+    /// A switchover was made or took a step.
+    fn on_switchover(&mut self, cx: &Context, out: &mut Sink, id: SwitchoverId) {
+        let Some(switchover) = cx.ledger.switchovers().get(&id).cloned() else { return };
+        self.steps.on_step(id);
+        self.fencing.on_step(id, switchover.state);
+        // A fence that stood already is taken over by a step, and says nothing of itself.
+        self.devices.wake(cx);
+        if switchover.state != State::Prechecking {
+            // Whoever comes back asks anew.
+            self.prechecks.forget(id);
+        }
+        if switchover.state != State::Verifying {
+            // Aborted, too: a retry is verified anew, with all of its time.
+            self.verifying.forget(id);
+        }
+        self.decisions.on_switchover(&switchover.group);
+        if switchover.state.ended() {
+            measure_steps(out, &switchover);
+            // The route may lead now to what has long been sick: nothing new will say so.
+            self.questions.ask_if_suspect(cx, &switchover.group);
+        }
+        if !switchover.state.ended() || wants_after(&cx.ledger, &switchover) {
+            self.steps.wake(id);
+        }
+    }
+}
+
+/// How long each step of a switchover took, by the ledger's time.
+fn measure_steps(out: &mut Sink, switchover: &Switchover) {
+    for pair in switchover.steps.windows(2) {
+        let [before, step] = pair else { continue };
+        let (what, took) = (Measure::Step(step.step.clone()), step.at.since(before.at));
+        out.push(Output::Measured { what, took });
+    }
+}

@@ -1,0 +1,117 @@
+//! When this process applied each fence. Leases are waited out from then, on its own clock.
+
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use serde::{Deserialize, Serialize};
+
+use crate::kernel::controller::{Context, limits};
+use crate::kernel::domain::{GroupName, Moment};
+use crate::kernel::lease::Notes;
+use crate::kernel::ledger::{Command, FenceProof, Ledger};
+use crate::kernel::mutants::{self, Mutant};
+use crate::kernel::switchover::Event;
+
+/// Every member keeps these times, so that a new leader need not wait from the start.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+pub(crate) struct LeaseWaits(Notes);
+
+impl LeaseWaits {
+    pub(crate) fn size(&self) -> usize {
+        self.0.len()
+    }
+
+    /// This process has just applied an entry from which on somebody is waited for.
+    pub(crate) fn on_waits(&mut self, cx: &Context, group: &GroupName, index: u64) {
+        self.0.applied(group, index, cx.now);
+    }
+
+    /// This leader has just appended these commands.
+    pub(crate) fn on_appended(&mut self, cx: &Context, commands: &[Command]) {
+        for command in commands {
+            if let Command::Advance { switchover, event: Event::Fence, .. } = command
+                && let Some(switchover) = cx.ledger.switchovers().get(switchover)
+            {
+                self.0.appended(&switchover.group, cx.now);
+            }
+        }
+    }
+
+    /// The ledger was taken over as a whole: what stands in it was applied now, as far as this process can say.
+    pub(crate) fn on_restored(&mut self, cx: &Context) {
+        let waits = cx.ledger.tenures().iter().flat_map(|(group, tenure)| {
+            let fence = tenure.fence_standing().map(|fence| fence.index);
+            let buried = tenure.buried().map(|(_, since)| since);
+            buried.chain(fence).map(|index| (group.clone(), index)).collect::<Vec<_>>()
+        });
+        let waits: BTreeSet<(GroupName, u64)> = waits.collect();
+        self.0.keep_only(|group, index| waits.contains(&(group.clone(), index)));
+        for (group, index) in waits {
+            if mutants::active(Mutant::M61SnapshotCountsAsWaited) {
+                self.0.applied(&group, index, Moment::ZERO);
+            }
+            self.on_waits(cx, &group, index);
+        }
+    }
+
+    /// The lease of a group changed: what nobody waits for is forgotten.
+    pub(crate) fn on_lease(&mut self, ledger: &Ledger, group: &GroupName) {
+        let waited_for = |index: u64| {
+            ledger.last_tenure(group).is_some_and(|tenure| {
+                tenure.fence_standing().is_some_and(|fence| fence.index == index)
+                    || tenure.buried().any(|(_, since)| since == index)
+            })
+        };
+        self.0.forget(group, ledger.index(), waited_for);
+    }
+
+    /// Why nobody acts on the plane that was fenced, if that is sure; else when this process will have waited for long enough.
+    pub(crate) fn fence_proof(
+        &self,
+        cx: &Context,
+        group: &GroupName,
+    ) -> Result<FenceProof, Moment> {
+        let tenure = cx.ledger.last_tenure(group).ok_or(Moment::NEVER)?;
+        let (fence, proof) = self.0.proof(group, tenure, cx.now)?;
+        Ok(FenceProof { fence, proof })
+    }
+
+    /// When this process will have waited so long since it applied the entry that fenced a group.
+    pub(crate) fn lease_due(&self, group: &GroupName, fence: u64, wait: Duration) -> Moment {
+        self.0.due(group, fence, wait)
+    }
+
+    /// Whether `wait` has passed since this process applied the entry `since`.
+    pub(crate) fn waited(
+        &self,
+        group: &GroupName,
+        since: u64,
+        now: Moment,
+        wait: Duration,
+    ) -> bool {
+        self.0.waited(group, since, now, wait)
+    }
+
+    /// Groups that were taken out, for which somebody may still act without an end: their names are not free.
+    pub(crate) fn names_not_free<'a>(
+        &self,
+        cx: &'a Context,
+    ) -> impl Iterator<Item = (&'a GroupName, String)> {
+        cx.ledger.tenures().iter().filter_map(|(group, tenure)| {
+            let fence = tenure.fence_standing()?;
+            let told =
+                self.0.waited(group, fence.index, cx.now, limits::NOBODY_ACTS);
+            if cx.ledger.is_exclusive(group) || !tenure.keeps() || !told {
+                return None;
+            }
+            let hosts: Vec<&str> =
+                tenure.hosts_waited_for().into_iter().map(|host| host.as_str()).collect();
+            let (plane, hosts) = (&fence.plane, hosts.join(", "));
+            let text = format!(
+                "{group} is no longer exclusive, but it may still be running on {hosts}, so its name is not free. Make sure \
+                 that these hosts are off, then run `biplane switch {group} --certify-fenced {plane}`"
+            );
+            Some((group, text))
+        })
+    }
+}

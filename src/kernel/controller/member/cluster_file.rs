@@ -1,0 +1,61 @@
+//! This node's cluster file, compared with the configuration in force.
+
+use std::sync::Arc;
+
+use serde::{Deserialize, Serialize};
+
+use crate::kernel::controller::{Context, Level, Sink};
+use crate::kernel::ledger::{Cluster, with_addresses_of};
+
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+pub(crate) struct ClusterFile {
+    text: Arc<str>,
+    /// The file as it is now, if it was changed since this process started.
+    changed: Option<Arc<Cluster>>,
+    differs: bool,
+    /// Whether the difference was logged.
+    told: bool,
+}
+
+impl ClusterFile {
+    pub(crate) fn new(text: Arc<str>) -> Self {
+        Self { text, ..Self::default() }
+    }
+
+    /// The text that this process started with; empty if there was none.
+    pub(crate) fn text(&self) -> &str {
+        &self.text
+    }
+
+    /// The result of the last comparison. Comparing in every turn would cost too much.
+    pub(crate) const fn differs(&self) -> bool {
+        self.differs
+    }
+
+    /// Whether this node's cluster file says something else than what is in force, but for the members' addresses.
+    fn differs_now(&self, cx: &Context) -> bool {
+        let Some(config) = cx.ledger.config() else { return false };
+        let file = self.changed.as_ref().unwrap_or(&cx.file);
+        config != file && **config != with_addresses_of(file.as_ref().clone(), config)
+    }
+
+    /// The cluster file was changed while this process runs.
+    pub(crate) fn on_changed(&mut self, out: &mut Sink, cluster: Arc<Cluster>) {
+        self.changed = Some(cluster);
+        out.view_changed();
+    }
+
+    pub(crate) fn compare(&mut self, cx: &Context, out: &mut Sink, in_quorum: bool) {
+        let differs = self.differs_now(cx);
+        // Older configurations are gone through first when a process starts.
+        let tells = differs && in_quorum;
+        if tells && !self.told {
+            let text = "this node's cluster file differs from the active configuration, which is in the replicated log: the \
+                file is ignored"
+                .to_owned();
+            out.event(Level::Warn, "config", None, text);
+        }
+        self.told = tells || (differs && self.told);
+        self.differs = differs;
+    }
+}

@@ -1,0 +1,90 @@
+//! What the other members and observers last said of themselves.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use bytes::Bytes;
+use serde::{Deserialize, Serialize};
+
+use crate::kernel::controller::{Context, Level, Sink};
+use crate::kernel::domain::{MemberId, Moment};
+
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+pub(crate) struct Peers {
+    heard: BTreeMap<MemberId, Moment>,
+    apart: BTreeSet<MemberId>,
+    applied: BTreeMap<MemberId, u64>,
+    rulesets: BTreeMap<MemberId, u32>,
+}
+
+impl Peers {
+    /// When this process last heard each of them.
+    pub(crate) const fn heard(&self) -> &BTreeMap<MemberId, Moment> {
+        &self.heard
+    }
+
+    /// The members that take no part in consensus.
+    pub(crate) const fn apart(&self) -> &BTreeSet<MemberId> {
+        &self.apart
+    }
+
+    /// The log index that each member has applied.
+    pub(crate) const fn applied(&self) -> &BTreeMap<MemberId, u64> {
+        &self.applied
+    }
+
+    pub(crate) fn hear(&mut self, from: MemberId, now: Moment) {
+        self.heard.insert(from, now);
+    }
+
+    pub(crate) fn on_heartbeat(&mut self, from: MemberId, applied: u64, ruleset: u32) {
+        self.applied.insert(from, applied);
+        self.rulesets.insert(from, ruleset);
+    }
+
+    /// The newest ruleset that a member said it knows; 0 for one that said nothing yet.
+    pub(crate) fn known_by(&self, member: MemberId) -> u32 {
+        self.rulesets.get(&member).copied().unwrap_or_default()
+    }
+
+    /// Another member said whether it stands apart.
+    pub(crate) fn on_apart(&mut self, out: &mut Sink, member: MemberId, apart: bool) {
+        let changed = if apart { self.apart.insert(member) } else { self.apart.remove(&member) };
+        if changed {
+            out.view_changed();
+            let (level, text) = if apart {
+                let text =
+                    format!("controller {member} takes no part in consensus: its log says why");
+                (Level::Warn, text)
+            } else {
+                (Level::Info, format!("controller {member} takes part in consensus again"))
+            };
+            out.event(level, "apart", None, text);
+        }
+    }
+
+    /// Whether a member was not heard for so long that nobody waits for it.
+    pub(crate) fn is_silent(&self, cx: &Context, member: MemberId) -> bool {
+        let silence = cx.timing().observer_silence;
+        self.heard.get(&member).is_none_or(|at| cx.now.since(*at) > silence)
+    }
+
+    /// A member of which this process has never heard, though it was up for long enough.
+    pub(crate) fn never_heard(&self, cx: &Context, id: MemberId) -> bool {
+        id != cx.me
+            && !self.heard.contains_key(&id)
+            && cx.now.since(cx.started) > cx.timing().observer_silence
+    }
+
+    /// Sends a frame to the members that know the ruleset which introduced it.
+    pub(crate) fn broadcast_since(
+        &self,
+        cx: &Context,
+        out: &mut Sink,
+        ruleset: u32,
+        frame: &Bytes,
+    ) {
+        for to in cx.others().filter(|id| self.known_by(*id) >= ruleset) {
+            out.send(to, frame.clone());
+        }
+    }
+}

@@ -1,0 +1,52 @@
+//! What a member tells the others in each turn: failed probes, its heartbeat, its reports and ballots.
+
+use super::observer::turn::Suspects;
+use super::peer::PeerMessage;
+use super::sink::LeaderAt;
+use super::{Controller, limits};
+
+impl Controller {
+    pub(super) fn observe(&mut self) {
+        let suspects = self.soft.local.probe(&self.cx, &mut self.out);
+        self.tell_suspects(suspects);
+        self.say_alive();
+        let leader_at = self.leader_at();
+        if self.cx.ledger.config().is_some() {
+            let commands = self.soft.local.own_words(&self.cx, self.participation.stands_apart());
+            self.out.submit(leader_at, commands);
+        }
+        self.logins.tell(&self.cx, &mut self.out, leader_at);
+    }
+
+    pub(super) fn tell_suspects(&mut self, suspects: Suspects) {
+        if suspects.is_empty() || self.leader.leads() {
+            for (service, plane) in &suspects {
+                self.leader.suspect(&self.cx, service, *plane, "a probe failed");
+            }
+            return;
+        }
+        let LeaderAt::Member(leader) = self.leader_at() else { return };
+        let plane = |plane: usize| u8::try_from(plane).unwrap_or(u8::MAX);
+        let services = suspects.into_iter().map(|(service, p)| (service, plane(p))).collect();
+        let frame = PeerMessage::Suspect(services).encode();
+        self.out.send(leader, frame);
+    }
+
+    fn say_alive(&mut self) {
+        if self.cx.now >= self.heartbeat_due {
+            self.heartbeat_due = self.cx.now + limits::HEARTBEAT;
+            let heartbeat = PeerMessage::Heartbeat {
+                incarnation: self.cx.incarnation,
+                applied: self.cx.ledger.index(),
+                ruleset: self.soft.agreement.ruleset(),
+                apart: self.participation.stands_apart(),
+            };
+            self.out.broadcast(&self.cx, &heartbeat);
+            if self.soft.cards.is_due(&self.cx) {
+                self.soft.holders.tell(&self.cx, &mut self.out, &self.soft.peers);
+                self.soft.unmade.tell(&self.cx, &mut self.out, &self.soft.peers, &self.soft.local);
+                self.soft.cards.tell(&self.cx, &mut self.out, &self.soft.peers);
+            }
+        }
+    }
+}

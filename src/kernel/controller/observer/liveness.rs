@@ -1,0 +1,83 @@
+//! The leader takes the votes from observers that fall silent.
+
+use std::collections::BTreeMap;
+
+use serde::{Deserialize, Serialize};
+
+use crate::kernel::controller::{Context, Sink};
+use crate::kernel::domain::{MemberId, Moment};
+use crate::kernel::ledger::Command;
+
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+pub(crate) struct Liveness {
+    heard: BTreeMap<MemberId, Moment>,
+    /// At this log index, no observer can fall silent before this time.
+    none_silent: (u64, Moment),
+}
+
+impl Liveness {
+    pub(crate) fn heard(&mut self, member: MemberId, at: Moment) {
+        self.heard.insert(member, at);
+    }
+
+    /// A new leader gives every observer the full time to speak.
+    pub(crate) fn restart(&mut self, cx: &Context) {
+        let observers = cx.ledger.config().into_iter().flat_map(|config| config.observers.keys());
+        self.heard.extend(cx.others().chain(observers.copied()).map(|id| (id, cx.now)));
+        self.none_silent = (0, Moment::ZERO);
+    }
+
+    /// A silent observer loses its votes.
+    pub(crate) fn watch(&mut self, cx: &Context, out: &mut Sink) {
+        let index = cx.ledger.index();
+        let (of, until) = self.none_silent;
+        if of == index && cx.now <= until {
+            return;
+        }
+        let silence = cx.timing().observer_silence;
+        let heard = self.heard.values().min();
+        self.none_silent = (index, heard.map_or(cx.now, |at| *at + silence));
+        let lost: Vec<Command> = cx
+            .ledger
+            .observers()
+            .iter()
+            .filter(|(member, state)| {
+                let heard = self.heard.get(member);
+                **member != cx.me
+                    && !state.lost
+                    && heard.is_some_and(|at| cx.now.since(*at) > silence)
+            })
+            .map(|(member, state)| Command::ObserverLost {
+                observer: *member,
+                incarnation: state.incarnation,
+            })
+            .filter(|command| !out.commands().contains(command))
+            .collect();
+        // Proposed once a silence: the clock starts anew, and is asked again if the entry was lost.
+        for command in lost {
+            if let Command::ObserverLost { observer, .. } = &command {
+                self.heard.insert(*observer, cx.now);
+            }
+            out.propose(command);
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::kernel::controller::tests::fixture::*;
+
+    #[test]
+    fn only_the_silent_observer_loses_its_votes() {
+        let (mut f, mut liveness) = (Fixture::new(shared()), Liveness::default());
+        liveness.restart(&f.cx);
+        f.pass(f.cx.timing().observer_silence);
+        liveness.heard(MemberId(2), f.cx.now);
+        liveness.watch(&f.cx, &mut f.out);
+        assert_eq!(f.out.commands(), []);
+        f.pass(MS);
+        liveness.watch(&f.cx, &mut f.out);
+        assert!(matches!(f.out.commands(), [Command::ObserverLost { observer: MemberId(3), .. }]));
+    }
+}

@@ -1,0 +1,63 @@
+//! Groups that could not fail over now, because their other plane is down.
+
+use std::collections::BTreeSet;
+
+use serde::{Deserialize, Serialize};
+
+use crate::kernel::domain::{GroupName, PlaneName};
+use crate::kernel::ledger::{Evidence, Ledger};
+
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+pub(crate) struct Standby(BTreeSet<GroupName>);
+
+impl Standby {
+    pub(crate) const fn missing(&self) -> &BTreeSet<GroupName> {
+        &self.0
+    }
+
+    /// Notes whether an outage would find the group nowhere to go: by the quorum's word on its other plane.
+    pub(crate) fn review(&mut self, ledger: &Ledger, group: &GroupName) {
+        if standby_in_words(ledger, group).is_some() {
+            self.0.insert(group.clone());
+        } else {
+            self.0.remove(group);
+        }
+    }
+
+    pub(crate) fn retain(&mut self, exists: impl Fn(&GroupName) -> bool) {
+        self.0.retain(exists);
+    }
+}
+
+/// What is not well on the plane to which a group would go; nothing while the group is not well where it is: then it is held.
+pub(crate) fn standby_in_words(ledger: &Ledger, group: &GroupName) -> Option<String> {
+    let config = ledger.config()?;
+    let active = config.plane_index(&ledger.routes().get(group)?.plane)?;
+    let other = &config.planes[1 - active].name;
+    let standby = ledger.sum(group, 1 - active, Evidence::Reports);
+    let well = ledger.sum(group, active, Evidence::Reports).good();
+    let wanted = !ledger.drained().contains_key(other);
+    (standby.down > 0 && well && wanted)
+        .then(|| format!("{group} could not fail over now: on {other} {}", standby.words()))
+}
+
+pub(crate) fn is_up_by_reports(ledger: &Ledger, group: &GroupName, plane: &PlaneName) -> bool {
+    let plane = ledger.config().and_then(|config| config.plane_index(plane));
+    plane.is_some_and(|plane| ledger.sum(group, plane, Evidence::Reports).good())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::kernel::controller::tests::fixture::*;
+
+    #[test]
+    fn a_standby_is_missed_only_while_the_active_plane_is_up() {
+        let (mut f, mut standby) = (Fixture::new(shared()), Standby::default());
+        for (planes, missed) in [([Up, Up], false), ([Up, Down], true), ([Down, Down], false)] {
+            f.report(planes);
+            standby.review(&f.cx.ledger, &shop());
+            assert_eq!(standby.missing().contains(&shop()), missed);
+        }
+    }
+}

@@ -1,0 +1,147 @@
+//! The way of a request through a turn: admission, a linearizable read if it needs one, and the answer.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use super::action::needs;
+use super::refusals::all_know;
+use crate::kernel::controller::gateway::silent::gateway_lives;
+use crate::kernel::controller::lease::holders::{answer_renewals, too_many_groups};
+use crate::kernel::controller::{
+    Action, ClientRequest, Controller, Refusal, RefusalKind, RequestId, Response, View, limits,
+};
+
+impl Controller {
+    pub(crate) fn on_request(&mut self, request: ClientRequest) {
+        let (id, action) = (request.id, &request.action);
+        if *action == Action::Look {
+            let view = Arc::new(self.view_with_probes());
+            return self.requests.reply(&mut self.out, id, Response::Read(view));
+        }
+        if let Some(refusal) = self.why_not_admitted(action) {
+            return self.requests.reply(&mut self.out, id, Response::Refused(refusal));
+        }
+        let (to, deadline) = (self.leader_at(), self.cx.now + self.patience());
+        self.requests.accept(&self.cx, &mut self.out, to, &mut self.reads, request, deadline);
+    }
+
+    fn why_not_admitted(&self, action: &Action) -> Option<Refusal> {
+        let kind = RefusalKind::Unavailable;
+        if let Some(why) = self.participation.why_apart() {
+            let next =
+                "ask another controller; the reason above and this node's log say what to do here";
+            return Some(Refusal { kind, why, next: next.to_owned() });
+        }
+        let (pending, _) = self.requests.sizes();
+        if pending >= limits::REQUESTS {
+            let why = format!("{} requests are under way already", limits::REQUESTS);
+            return Some(Refusal { kind, why, next: "try again soon".to_owned() });
+        }
+        all_know(&self.cx.ledger, needs(action))
+            .err()
+            .or_else(|| too_many_groups(action))
+            .or_else(|| self.soft.holders.name_lives(&self.cx, action))
+            .or_else(|| gateway_lives(&self.cx, &self.soft.gateways, action))
+    }
+
+    /// How long a request waits for an answer. Where there has been no quorum for all that time already, it is for as long as
+    /// two elections take.
+    fn patience(&self) -> Duration {
+        let timing = self.cx.timing();
+        let most = timing.request_timeout;
+        let lost = !self.consensus.quorum_recently_active()
+            && !self.publishing.in_quorum()
+            && self.cx.now.since(self.publishing.cut_off_since()) >= most;
+        if lost { most.min(timing.election_max * 2) } else { most }
+    }
+
+    /// The state is as fresh as these requests demand: answer the reads, make commands of the rest.
+    fn answer_reads(&mut self, ids: &[RequestId]) {
+        let leader_at = self.leader_at();
+        let mut view: Option<Arc<View>> = None;
+        for id in ids {
+            let Some(action) = self.requests.action(*id) else { continue };
+            match action.clone() {
+                Action::Read => {
+                    let view = view.get_or_insert_with(|| Arc::new(self.view_with_probes()));
+                    let response = Response::Read(Arc::clone(view));
+                    self.requests.reply(&mut self.out, *id, response);
+                }
+                Action::Explain(group) => {
+                    self.explaining.begin(
+                        &self.cx,
+                        &mut self.out,
+                        &self.soft.peers,
+                        &self.soft.local,
+                        *id,
+                        &group,
+                    );
+                    self.serve_explained();
+                }
+                Action::Switch(switch) => self.requests.begin_switch(
+                    &self.cx,
+                    &mut self.out,
+                    leader_at,
+                    &self.soft.holders,
+                    *id,
+                    &switch,
+                ),
+                Action::Configure(wish) => {
+                    self.requests.begin_configure(&self.cx, &mut self.out, leader_at, *id, &wish);
+                }
+                Action::Renew(renewals) => {
+                    self.soft.holders.hear(&self.cx, &renewals);
+                    let answers = answer_renewals(&self.cx.ledger, &renewals);
+                    self.requests.reply(&mut self.out, *id, Response::Renewed(answers));
+                }
+                Action::Look
+                | Action::Intervene { .. }
+                | Action::Drill(_)
+                | Action::AbortDrill { .. }
+                | Action::Shift(_)
+                | Action::Evacuate { .. }
+                | Action::AbortEvacuation { .. }
+                | Action::Steer { .. }
+                | Action::Answer { .. }
+                | Action::Acknowledge { .. }
+                | Action::Token { .. }
+                | Action::Freeze { .. }
+                | Action::Register { .. }
+                | Action::Started { .. }
+                | Action::Return { .. }
+                | Action::RemoveHolder { .. }
+                | Action::RemoveGateway { .. }
+                | Action::Certify { .. }
+                | Action::Drain { .. } => {}
+            }
+        }
+    }
+
+    pub(crate) fn serve_reads(&mut self) {
+        let (leads, apart) = (self.leader.leads(), self.participation.stands_apart());
+        if let Some(context) = self.reads.next_round(&self.cx, leads, apart) {
+            self.consensus.read_index(context);
+            self.run_consensus();
+        }
+        let ready = self.reads.take_ready(self.cx.ledger.index());
+        self.answer_reads(&ready);
+    }
+
+    pub(crate) fn serve_explained(&mut self) {
+        while let Some((id, seen)) = self.explaining.take_ready(self.cx.now) {
+            // The request may have timed out meanwhile.
+            if self.requests.action(id).is_some() {
+                let view = View { seen, ..self.view_with_probes() };
+                self.requests.reply(&mut self.out, id, Response::Read(Arc::new(view)));
+            }
+        }
+    }
+
+    pub(crate) fn serve_requests(&mut self) {
+        let leader_at = self.leader_at();
+        self.requests.resend(&self.cx, &mut self.out, leader_at);
+        // Clients' commands came after the leader's part of the turn, and are logged in the same turn.
+        self.leader.flush(&self.cx, &mut self.out, &mut self.soft, &mut self.consensus);
+        self.requests.expire(&self.cx, &mut self.out, &mut self.reads);
+    }
+}

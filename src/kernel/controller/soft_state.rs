@@ -1,0 +1,53 @@
+//! What every member knows beside the ledger. It is not replicated, and it outlasts a change of leader.
+
+use std::sync::Arc;
+
+use serde::{Deserialize, Serialize};
+
+use super::gateway::registry::Gateways;
+use super::lease::holders::Holders;
+use super::lease::waits::LeaseWaits;
+use super::member::agreement::Agreement;
+use super::member::cluster_file::ClusterFile;
+use super::member::health::Cards;
+use super::member::peers::Peers;
+use super::observer::turn::LocalObserver;
+use super::observer::unmade::Unmade;
+use super::shift::compare::Shifting;
+use super::switchover::losses::Losses;
+use crate::kernel::domain::WallTime;
+use crate::kernel::ledger::RULESET;
+
+/// The parts that every member keeps current, because any member may lead next.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub(crate) struct SoftState {
+    pub(crate) peers: Peers,
+    pub(crate) cards: Cards,
+    pub(crate) agreement: Agreement,
+    pub(crate) file: ClusterFile,
+    pub(crate) local: LocalObserver,
+    pub(crate) unmade: Unmade,
+    pub(crate) waits: LeaseWaits,
+    pub(crate) holders: Holders,
+    pub(crate) gateways: Gateways,
+    pub(crate) losses: Losses,
+    pub(crate) shifting: Shifting,
+}
+
+impl SoftState {
+    pub(crate) fn new(file_text: Arc<str>, certificate_until: Option<WallTime>, seed: u64) -> Self {
+        Self {
+            peers: Peers::default(),
+            cards: Cards::new(certificate_until),
+            agreement: Agreement::knowing(RULESET),
+            file: ClusterFile::new(file_text),
+            local: LocalObserver::new(seed),
+            unmade: Unmade::default(),
+            waits: LeaseWaits::default(),
+            holders: Holders::default(),
+            gateways: Gateways::default(),
+            losses: Losses::default(),
+            shifting: Shifting::default(),
+        }
+    }
+}

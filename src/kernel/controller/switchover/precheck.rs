@@ -1,0 +1,118 @@
+//! Prechecks: fresh ballots must confirm the target before a switchover moves users.
+
+use std::collections::BTreeSet;
+
+use serde::{Deserialize, Serialize};
+
+use crate::kernel::controller::Sink;
+use crate::kernel::controller::question::ask::Questions;
+use crate::kernel::domain::{GroupName, QuestionId, SwitchoverId};
+use crate::kernel::health::Verdict;
+use crate::kernel::ledger::{Evidence, Ledger};
+use crate::kernel::switchover::{Kind, Switchover};
+
+/// What the ballots say of a switchover that is being prechecked.
+pub(crate) enum Precheck {
+    Passed(QuestionId),
+    Waiting,
+    Failed(String),
+}
+
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+pub(crate) struct Prechecks {
+    /// Switchovers for which this leader has asked.
+    asked: BTreeSet<SwitchoverId>,
+    /// Groups to ask about in this turn.
+    to_ask: BTreeSet<GroupName>,
+}
+
+impl Prechecks {
+    pub(crate) fn size(&self) -> usize {
+        self.asked.len()
+    }
+
+    pub(crate) fn forget(&mut self, id: SwitchoverId) {
+        self.asked.remove(&id);
+    }
+
+    pub(crate) fn want(&mut self, group: &GroupName) {
+        self.to_ask.insert(group.clone());
+    }
+
+    /// Asks about all groups of this turn together.
+    pub(crate) fn ask(&mut self, ledger: &Ledger, out: &mut Sink, questions: &mut Questions) {
+        if !self.to_ask.is_empty() {
+            let groups = std::mem::take(&mut self.to_ask);
+            questions.ask_about(ledger, out, groups, "prechecks of a switchover");
+        }
+    }
+
+    pub(crate) fn judge(
+        &mut self,
+        ledger: &Ledger,
+        questions: &Questions,
+        switchover: &Switchover,
+    ) -> Precheck {
+        let Switchover { id, group, kind, base, .. } = switchover;
+        let current = ledger.routes().get(group).map(|route| route.epoch);
+        if current != Some(*base) {
+            return Precheck::Failed(format!("the route has changed since epoch {base}"));
+        }
+        let Some(question) = ledger.groups().get(group).and_then(|state| state.question) else {
+            return if questions.is_asking(group) {
+                Precheck::Waiting
+            } else if self.asked.contains(id) {
+                Precheck::Failed(
+                    "the observers did not confirm in time that the target is up (and, for an automatic switchover, that \
+                     the source has failed)"
+                        .to_owned(),
+                )
+            } else {
+                self.asked.insert(*id);
+                self.want(group);
+                Precheck::Waiting
+            };
+        };
+        let Some(facts) = ledger.facts(group, Evidence::Ballots(question)) else {
+            return Precheck::Waiting;
+        };
+        let out = facts.source.out(facts.out_when, facts.policy.degraded_is_out);
+        let enough = match kind {
+            Kind::Planned | Kind::Forced => true,
+            Kind::Approved => out,
+            Kind::Automatic => out && facts.two_sites_voted,
+        };
+        if facts.target.good() && enough {
+            return Precheck::Passed(question);
+        }
+        // A target that a majority calls down or degraded will not come up by waiting.
+        match &facts.target.first_not_up {
+            Some((service, verdict @ (Verdict::Down | Verdict::Degraded))) => {
+                Precheck::Failed(format!("precheck: {service} is {verdict} on {}", switchover.to))
+            }
+            _ => Precheck::Waiting,
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::kernel::controller::tests::fixture::*;
+    use crate::kernel::ledger::Command;
+    use crate::kernel::switchover::State;
+
+    #[test]
+    fn a_precheck_asks_once_and_fails_if_the_question_closes_unanswered() {
+        let mut f = Fixture::new(shared());
+        let (mut checks, mut questions) = (Prechecks::default(), Questions::default());
+        let it = f.switch(Kind::Planned, State::Prechecking);
+        for _ in 0..2 {
+            assert!(matches!(checks.judge(&f.cx.ledger, &questions, &it), Precheck::Waiting));
+            checks.ask(&f.cx.ledger, &mut f.out, &mut questions);
+        }
+        assert!(matches!(f.out.commands(), [Command::Question { .. }]));
+        questions.on_closed(&f.cx, &shop());
+        assert!(matches!(checks.judge(&f.cx.ledger, &questions, &it), Precheck::Failed(_)));
+    }
+}

@@ -1,0 +1,104 @@
+//! The work queue of switchovers. Each step is proposed once, until it is applied or refused.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use serde::{Deserialize, Serialize};
+
+use crate::kernel::controller::Sink;
+use crate::kernel::domain::{GroupName, QuestionId, SwitchoverId};
+use crate::kernel::ledger::{Command, FenceProof, Ledger};
+
+use crate::kernel::switchover::Event;
+
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+pub(crate) struct Steps {
+    /// Switchovers to drive in the next turn.
+    due: BTreeSet<SwitchoverId>,
+    proposed: BTreeMap<SwitchoverId, BTreeSet<Event>>,
+}
+
+impl Steps {
+    pub(crate) fn size(&self) -> usize {
+        self.proposed.len()
+    }
+
+    pub(crate) fn wake(&mut self, id: SwitchoverId) {
+        self.due.insert(id);
+    }
+
+    /// Queues the last switchover of a group.
+    pub(crate) fn wake_group(&mut self, ledger: &Ledger, group: &GroupName) {
+        self.due.extend(ledger.groups().get(group).and_then(|state| state.switchover));
+    }
+
+    pub(crate) fn take_due(&mut self) -> BTreeSet<SwitchoverId> {
+        std::mem::take(&mut self.due)
+    }
+
+    pub(crate) fn advance(&mut self, out: &mut Sink, id: SwitchoverId, event: Event, note: String) {
+        self.advance_with(out, id, event, None, None, note);
+    }
+
+    /// Proposes a step that rests on ballots, or on proof that the source is fenced.
+    pub(crate) fn advance_with(
+        &mut self,
+        out: &mut Sink,
+        switchover: SwitchoverId,
+        event: Event,
+        question: Option<QuestionId>,
+        proof: Option<FenceProof>,
+        note: String,
+    ) {
+        if self.proposed.entry(switchover).or_default().insert(event) {
+            let converging = Vec::new();
+            out.propose(Command::Advance { switchover, event, question, proof, converging, note });
+        }
+    }
+
+    /// Proposes the step that ends a verification. `converging` names those that do not show the route yet.
+    pub(crate) fn conclude(
+        &mut self,
+        out: &mut Sink,
+        switchover: SwitchoverId,
+        event: Event,
+        converging: Vec<String>,
+        note: String,
+    ) {
+        if self.proposed.entry(switchover).or_default().insert(event) {
+            let (question, proof) = (None, None);
+            out.propose(Command::Advance { switchover, event, question, proof, converging, note });
+        }
+    }
+
+    /// A step was applied. The switchover leaves the queue until it is woken again.
+    pub(crate) fn on_step(&mut self, id: SwitchoverId) {
+        self.proposed.remove(&id);
+        self.due.remove(&id);
+    }
+
+    pub(crate) fn on_refused(&mut self, id: SwitchoverId, event: Event) {
+        if let Some(events) = self.proposed.get_mut(&id) {
+            events.remove(&event);
+        }
+        self.wake(id);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::kernel::controller::tests::fixture::*;
+
+    #[test]
+    fn a_step_is_proposed_once_and_a_refusal_queues_it_again() {
+        let (mut f, mut steps) = (Fixture::new(shared()), Steps::default());
+        let id = SwitchoverId { index: 9, nth: 0 };
+        steps.advance(&mut f.out, id, Event::Route, String::new());
+        steps.advance(&mut f.out, id, Event::Route, String::new());
+        assert_eq!(f.out.commands().len(), 1);
+        steps.on_refused(id, Event::Route);
+        assert_eq!(steps.take_due(), [id].into());
+        steps.advance(&mut f.out, id, Event::Route, String::new());
+        assert_eq!(f.out.commands().len(), 2);
+    }
+}

@@ -1,0 +1,231 @@
+//! A context and a sink for the unit tests of one part: no consensus, no network, no other member.
+
+pub(crate) use super::bounds::many;
+pub(crate) use super::cluster::{group, plane};
+pub(crate) use super::hooks::hooked;
+pub(crate) use super::scheduling::regular;
+use super::*;
+use crate::kernel::controller::lease::fence::Fencing;
+use crate::kernel::controller::lease::waits::LeaseWaits;
+use crate::kernel::controller::question::ask::Questions;
+use crate::kernel::controller::switchover::drive::Driver;
+use crate::kernel::controller::switchover::hooks::RunningHooks;
+use crate::kernel::controller::switchover::precheck::Prechecks;
+use crate::kernel::controller::switchover::steps::Steps;
+use crate::kernel::controller::switchover::verify::Verifying;
+pub(crate) use crate::kernel::domain::HealthState::{Down, Up};
+use crate::kernel::domain::{GroupName, HolderName, HostName, LedgerTime, ServiceName, StatePair};
+use crate::kernel::lease::{Holder, Run};
+use crate::kernel::ledger::{
+    Applied, Command, Envelope, FORMAT, Move, RULESET, RequestKey, SwitchCommand,
+};
+use crate::kernel::switchover::{self, Kind, State, Switchover};
+use crate::kernel::zone::EpochRecord;
+
+pub(crate) const MS: Duration = Duration::from_millis(1);
+
+pub(crate) fn shop() -> GroupName {
+    group("shop")
+}
+
+pub(crate) fn web() -> ServiceName {
+    ServiceName::new("web").expect("a name")
+}
+
+pub(crate) fn shared() -> Cluster {
+    settings::cluster(Mode::Auto)
+}
+
+pub(crate) fn exclusive() -> Cluster {
+    leases::exclusive(Mode::Auto, leases::terms())
+}
+
+pub(crate) fn passed(id: EffectId, outcome: ReceiptOutcome) -> Receipt {
+    Receipt { id, outcome: Ok(outcome) }
+}
+
+pub(crate) fn failed(id: EffectId) -> Receipt {
+    Receipt { id, outcome: Err("broken".to_owned()) }
+}
+
+pub(crate) struct Fixture {
+    pub(crate) cx: Context,
+    pub(crate) out: Sink,
+}
+
+impl Fixture {
+    /// Member 1 with an empty ledger.
+    pub(crate) fn unconfigured(cluster: Cluster) -> Self {
+        let now = Moment::from_micros(1_000_000);
+        let cx = Context {
+            me: MemberId(1),
+            incarnation: Incarnation(1),
+            file: Arc::new(cluster),
+            started: now,
+            now,
+            wall: (WallTime(1_700_000_000_000), now),
+            ledger: Ledger::default(),
+        };
+        Self { cx, out: Sink::default() }
+    }
+
+    /// Member 1 of a cluster whose observers report both planes as up.
+    pub(crate) fn new(cluster: Cluster) -> Self {
+        let mut f = Self::unconfigured(cluster.clone());
+        f.log(Command::Raise { ruleset: RULESET });
+        f.log(Command::Configure(Box::new(cluster)));
+        f.report([Up, Up]);
+        f
+    }
+
+    pub(crate) fn pass(&mut self, span: Duration) {
+        self.cx.now = self.cx.now + span;
+    }
+
+    /// Applies a command, which the ledger must accept.
+    pub(crate) fn log(&mut self, command: Command) -> Vec<Applied> {
+        let cx = &mut self.cx;
+        let (at, wall) = (LedgerTime(cx.now.as_micros() / 1_000), cx.wall_now());
+        let entry = Envelope { format: FORMAT, at, wall, by: cx.me, commands: vec![command] };
+        let applied = cx.ledger.apply(cx.ledger.index() + 1, 1, &entry.encode());
+        assert!(!applied.iter().any(|it| matches!(it, Applied::Refused(..))), "{applied:?}");
+        applied
+    }
+
+    /// Applies what was proposed.
+    pub(crate) fn commit(&mut self) -> Vec<Applied> {
+        self.out.take_batch().into_iter().flat_map(|command| self.log(command)).collect()
+    }
+
+    /// Takes the effects that were ordered since the last call, which must be `N`.
+    #[track_caller]
+    pub(crate) fn effects<const N: usize>(&mut self) -> [EffectId; N] {
+        let ids = self.out.outputs().drain(..).filter_map(|output| match output {
+            Output::Perform(order) => Some(order.id),
+            _ => None,
+        });
+        ids.collect::<Vec<_>>().try_into().expect("another number of effects")
+    }
+
+    pub(crate) fn key(&self) -> RequestKey {
+        RequestKey {
+            member: self.cx.me,
+            incarnation: Incarnation(1),
+            counter: self.cx.ledger.index(),
+        }
+    }
+
+    /// All observers report this of east and west, and vote so if a question is open.
+    pub(crate) fn report(&mut self, planes: [HealthState; 2]) {
+        for observer in [1, 2, 3].map(MemberId) {
+            let (incarnation, seq, isolated) = (Incarnation(1), self.cx.ledger.index(), false);
+            let states = BTreeMap::from([(web(), StatePair(planes))]);
+            self.log(Command::Report {
+                observer,
+                incarnation,
+                seq,
+                isolated,
+                states: states.clone(),
+            });
+            if let Some(question) = self.cx.ledger.groups()[&shop()].question {
+                let seq = seq + 1;
+                self.log(Command::Ballot {
+                    question,
+                    observer,
+                    incarnation,
+                    seq,
+                    isolated,
+                    states,
+                });
+            }
+        }
+    }
+
+    /// Opens a question about the group, and answers it.
+    pub(crate) fn vote(&mut self, planes: [HealthState; 2]) {
+        self.log(Command::Question { groups: [shop()].into(), config: 1, why: String::new() });
+        self.report(planes);
+    }
+
+    /// Registers the agent `db` on `host-1` of east.
+    pub(crate) fn register(&mut self) {
+        self.log(Command::Register {
+            request: self.key(),
+            holder: Holder { name: HolderName::new("db").expect("a name"), run: Run(1) },
+            host: HostName::new("host-1").expect("a name"),
+            planes: [plane("east")].into(),
+            groups: [shop()].into(),
+            after: BTreeSet::new(),
+            gateway: false,
+        });
+    }
+
+    pub(crate) fn switchover(&self) -> Arc<Switchover> {
+        Arc::clone(self.cx.ledger.switchovers().values().next_back().expect("one has begun"))
+    }
+
+    /// Begins a switchover to west, and drives it to this state.
+    pub(crate) fn switch(&mut self, kind: Kind, state: State) -> Arc<Switchover> {
+        let base = self.cx.ledger.routes()[&shop()].epoch;
+        self.log(Command::Switch(SwitchCommand {
+            request: self.key(),
+            by: "ann".to_owned(),
+            kind,
+            moved: Move { group: shop(), to: plane("west"), base },
+            reason: "test".to_owned(),
+            idempotency: None,
+            accept_loss: None,
+            overrides: BTreeSet::new(),
+        }));
+        self.drive_to(state)
+    }
+
+    pub(crate) fn drive_to(&mut self, state: State) -> Arc<Switchover> {
+        for _ in 0..8 {
+            if self.switchover().state == state {
+                return self.switchover();
+            }
+            if self.switchover().state == State::Prechecking {
+                self.vote([Up, Up]);
+            }
+            self.drive(&LeaseWaits::default());
+        }
+        panic!("not {state}: {:?}", self.switchover())
+    }
+
+    /// Drives the switchover once, as a new leader would, and applies the step.
+    pub(crate) fn drive(&mut self, waits: &LeaseWaits) {
+        let mut steps = Steps::default();
+        steps.wake(self.switchover().id);
+        Driver {
+            cx: &self.cx,
+            out: &mut self.out,
+            waits,
+            questions: &Questions::default(),
+            steps: &mut steps,
+            prechecks: &mut Prechecks::default(),
+            fencing: &mut Fencing::default(),
+            hooks: &mut RunningHooks::default(),
+            verifying: &mut Verifying::default(),
+        }
+        .run();
+        self.commit();
+    }
+
+    /// Ends the verification.
+    pub(crate) fn verified(&mut self, converging: Vec<String>) {
+        let (id, event) = (self.switchover().id, switchover::Event::Verified);
+        Steps::default().conclude(&mut self.out, id, event, converging, String::new());
+        self.commit();
+    }
+
+    /// The answer of a DNS server that shows the current route.
+    pub(crate) fn dns(&self) -> ReceiptOutcome {
+        let route = &self.cx.ledger.routes()[&shop()];
+        ReceiptOutcome::Dns(EpochRecord {
+            group: shop(),
+            plane: route.plane.clone(),
+            epoch: route.epoch,
+        })
+    }
+}
