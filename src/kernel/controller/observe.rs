@@ -13,7 +13,9 @@ impl Controller {
         let leader_at = self.leader_at();
         if self.cx.ledger.config().is_some() {
             let commands = self.soft.local.own_words(&self.cx, self.participation.stands_apart());
-            self.out.submit(leader_at, commands);
+            if !commands.is_empty() {
+                self.out.submit(leader_at, commands);
+            }
         }
         self.logins.tell(&self.cx, &mut self.out, leader_at);
     }

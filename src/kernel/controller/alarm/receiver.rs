@@ -9,9 +9,8 @@ use serde::{Deserialize, Serialize};
 
 use super::bodies::{alive, bundle, message, still_open};
 use crate::kernel::controller::retry::backoff;
-use crate::kernel::controller::{
-    Context, Effect, EffectId, Level, Receipt, ReceiptOutcome, Sink, limits,
-};
+use crate::kernel::controller::{Context, Sink, limits};
+use crate::kernel::controller::{Effect, EffectId, Level, Receipt, ReceiptOutcome};
 use crate::kernel::domain::{AlarmId, EventId, Moment, NotifyName};
 use crate::kernel::ledger::{Alarm, AlarmKind, Cluster, Command, Format, Ledger, Notice, Notify};
 use crate::kernel::mutants::{self, Mutant};

@@ -66,15 +66,13 @@ impl Watching {
         if drills.live.is_empty() {
             return self.0.clear();
         }
-        let rule = |group: &GroupName| cx.ledger.config()?.groups.get(group)?.abort.clone();
         let live = drills.live.values().filter_map(|id| drills.kept.get(id));
         let away = live.filter(|drill| drill.state == State::Away);
-        let away: BTreeMap<DrillId, (GroupName, AbortRule)> = away
-            .filter_map(|drill| Some((drill.id, (drill.group.clone(), rule(&drill.group)?))))
-            .collect();
+        let away = away.filter(|drill| abort_rule(cx, &drill.group).is_some());
+        let away: BTreeMap<_, _> = away.map(|drill| (drill.id, &drill.group)).collect();
         self.0.retain(|id, _| away.contains_key(id));
-        for (id, (group, rule)) in away {
-            self.watch_drill(cx, out, losses, shifting, id, &group, &rule);
+        for (id, group) in away {
+            self.watch_drill(cx, out, losses, shifting, id, group);
         }
     }
 
@@ -86,8 +84,8 @@ impl Watching {
         shifting: &Shifting,
         id: DrillId,
         group: &GroupName,
-        rule: &AbortRule,
     ) {
+        let Some(rule) = abort_rule(cx, group) else { return };
         let (now, lost) = (cx.now, losses.so_far(group));
         let recent = losses.before(now, group);
         let watched = self.0.entry(id).or_insert_with(|| Watched { lost, ..Watched::default() });
@@ -138,6 +136,10 @@ impl Watching {
     }
 }
 
+fn abort_rule<'a>(cx: &'a Context, group: &GroupName) -> Option<&'a AbortRule> {
+    cx.ledger.config()?.groups.get(group)?.abort.as_ref()
+}
+
 #[cfg(test)]
 mod tests {
     use std::time::Duration;
@@ -159,20 +161,22 @@ mod tests {
 
     #[test]
     fn a_check_that_keeps_failing_ends_the_drill() {
-        let (mut f, mut watching) = (Fixture::new(shared()), Watching::default());
+        let mut cluster = shared();
         let (losses, shifting) = (Losses::default(), Shifting::default());
-        let targets = &f.cx.file.services[&web()].checks.values().next().unwrap().targets;
+        let targets = &cluster.services[&web()].checks.values().next().unwrap().targets;
         let check = Some(targets[&plane("west")].as_ref().clone());
         let rule = AbortRule { within: None, losses: None, failed: None, check };
+        cluster.groups.get_mut(&shop()).unwrap().abort = Some(rule);
+        let (mut f, mut watching) = (Fixture::new(cluster), Watching::default());
         let id = DrillId { index: 9, nth: 0 };
         for _ in 0..limits::ABORT_FAILURES {
-            watching.watch_drill(&f.cx, &mut f.out, &losses, &shifting, id, &shop(), &rule);
+            watching.watch_drill(&f.cx, &mut f.out, &losses, &shifting, id, &shop());
             let [effect] = f.effects();
             assert!(watching.on_receipt(&failed(effect)));
             f.pass(limits::ABORT_PAUSE);
         }
         assert_eq!(f.out.commands(), []);
-        watching.watch_drill(&f.cx, &mut f.out, &losses, &shifting, id, &shop(), &rule);
+        watching.watch_drill(&f.cx, &mut f.out, &losses, &shifting, id, &shop());
         assert!(matches!(f.out.commands(), [Command::CutShort { .. }]));
     }
 }

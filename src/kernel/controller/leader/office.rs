@@ -99,6 +99,9 @@ impl Office {
         consensus: &mut Consensus,
         waits: &mut LeaseWaits,
     ) {
+        if out.commands().is_empty() {
+            return;
+        }
         let Some(at) = self.ledger_now(cx) else { return };
         while !out.commands().is_empty() {
             let commands = out.take_batch();

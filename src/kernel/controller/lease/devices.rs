@@ -9,9 +9,8 @@ use serde::{Deserialize, Serialize};
 use super::waits::LeaseWaits;
 use crate::kernel::controller::question::standby::is_up_by_reports;
 use crate::kernel::controller::retry::backoff;
-use crate::kernel::controller::{
-    Context, Effect, EffectId, FenceOrder, Receipt, ReceiptOutcome, Sink, limits,
-};
+use crate::kernel::controller::{Context, Sink, limits};
+use crate::kernel::controller::{Effect, EffectId, FenceOrder, Receipt, ReceiptOutcome};
 use crate::kernel::domain::{DeviceName, GroupName, HostName, Moment, PlaneName, pairs};
 use crate::kernel::lease::{Standing, Tenure};
 use crate::kernel::ledger::{Command, Device, Ledger};

@@ -9,9 +9,8 @@ use serde::{Deserialize, Serialize};
 use super::heard::Listener;
 use crate::kernel::controller::member::peers::Peers;
 use crate::kernel::controller::peer::PeerMessage;
-use crate::kernel::controller::{
-    Action, Context, HoldersHeard, Refusal, RefusalKind, Sink, limits,
-};
+use crate::kernel::controller::{Action, HoldersHeard, Refusal, RefusalKind};
+use crate::kernel::controller::{Context, Sink, limits};
 use crate::kernel::domain::{GroupName, Moment};
 use crate::kernel::lease::limits::{GROUPS_TOGETHER, RUNS_TOGETHER};
 use crate::kernel::lease::{

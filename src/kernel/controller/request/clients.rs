@@ -11,12 +11,11 @@ use super::configure::{configure_command, resend_after};
 use super::reads::Reads;
 use super::refusals::refusal;
 use crate::kernel::controller::lease::holders::Holders;
+use crate::kernel::controller::output::{Output, Refusal, RefusalKind, Response};
 use crate::kernel::controller::sink::LeaderAt;
 use crate::kernel::controller::switchover::plan::plan;
-use crate::kernel::controller::{
-    Action, ClientRequest, ConfigRequest, Context, Output, Refusal, RefusalKind, RequestId,
-    Response, Sink, SwitchKind, SwitchRequest,
-};
+use crate::kernel::controller::{Action, ClientRequest, ConfigRequest, SwitchKind, SwitchRequest};
+use crate::kernel::controller::{Context, RequestId, Sink};
 use crate::kernel::domain::{Moment, pairs};
 use crate::kernel::ledger::{
     AbortEvacuationCommand, By, Command, EvacuateCommand, InterveneCommand, Ledger, Move, Outcome,
@@ -314,6 +313,9 @@ impl Requests {
 
     /// Answers the requests whose deadline has passed.
     pub(crate) fn expire(&mut self, cx: &Context, out: &mut Sink, reads: &mut Reads) {
+        if self.pending.is_empty() {
+            return;
+        }
         let late = self.pending.iter().filter(|(_, pending)| pending.deadline <= cx.now);
         for id in late.map(|(id, _)| *id).collect::<Vec<_>>() {
             self.time_out(out, reads, id);

@@ -3,9 +3,8 @@
 use std::ops::ControlFlow;
 
 use super::refusals::{all_know, refusal};
-use crate::kernel::controller::{
-    ConfigPlan, ConfigRequest, Refusal, RefusalKind, Response, limits,
-};
+use crate::kernel::controller::output::{ConfigPlan, Refusal, RefusalKind, Response};
+use crate::kernel::controller::{ConfigRequest, limits};
 use crate::kernel::ledger::{
     Cluster, Command, ConfigCommand, Ledger, RECONFIGURE_SINCE, RequestKey, changes,
 };

@@ -113,6 +113,9 @@ impl Reads {
 
     /// Takes the confirmed requests that the state at `applied` can answer.
     pub(crate) fn take_ready(&mut self, applied: u64) -> Vec<RequestId> {
+        if self.confirmed.is_empty() {
+            return Vec::new();
+        }
         let (ready, later) =
             std::mem::take(&mut self.confirmed).into_iter().partition::<Vec<_>, _>(|(index, _)| {
                 *index <= applied || mutants::active(Mutant::M13ReadBeforeApplied)

@@ -9,9 +9,8 @@ use serde::{Deserialize, Serialize};
 use super::steps::Steps;
 use crate::kernel::controller::lease::waits::LeaseWaits;
 use crate::kernel::controller::retry::Retry;
-use crate::kernel::controller::{
-    Context, Effect, HookOrder, Level, Receipt, ReceiptOutcome, Sink, limits,
-};
+use crate::kernel::controller::{Context, Sink, limits};
+use crate::kernel::controller::{Effect, HookOrder, Level, Receipt, ReceiptOutcome};
 use crate::kernel::domain::{Moment, SwitchoverId, span_words};
 use crate::kernel::ledger::{Command, HookReceipt, Ledger};
 use crate::kernel::switchover::{Hook, LAGGED, Replication, State, Switchover, parse_lag};

@@ -7,13 +7,14 @@ use std::time::Duration;
 
 use super::leases::who_is_missing;
 use super::published::{MemberCard, RouteEntry, RouteTable, View};
+use super::status::{
+    GatewayStatus, GroupStatus, LagStatus, MemberStatus, PlaneStatus, ServiceOnPlane,
+    ServiceStatus, Status,
+};
 use crate::kernel::controller::drill::next::next_drill;
 use crate::kernel::controller::lease::heard::Listener;
+use crate::kernel::controller::limits;
 use crate::kernel::controller::member::participation::{BEHIND, SLOW_DISK};
-use crate::kernel::controller::{
-    GatewayStatus, GroupStatus, LagStatus, MemberStatus, PlaneStatus, ServiceOnPlane,
-    ServiceStatus, Status, limits,
-};
 use crate::kernel::domain::{
     GroupName, HealthState, MemberId, MemberName, Moment, PlaneName, QuestionId, ServiceName,
     WallTime,
