@@ -6,7 +6,7 @@ use super::queue::{Micros, SECOND};
 use super::world::World;
 use crate::kernel::controller::View;
 use crate::kernel::domain::{DrillId, EvacuationId, GroupName, ShiftId, SwitchoverId};
-use crate::kernel::ledger::{AlarmKind, Cluster, Mode};
+use crate::kernel::ledger::{self, AlarmKind, Cluster, Mode};
 use crate::kernel::policy::{Demand, Rule};
 use crate::kernel::shift;
 use crate::kernel::switchover::{Hooks, State, Switchover};
@@ -74,7 +74,9 @@ fn goes_on(world: &World, view: &View, s: &Switchover) -> bool {
         State::Done => {
             let last = view.ledger.groups().get(&s.group).and_then(|group| group.switchover);
             let runs = |hooks: &Hooks| hooks.after.is_some();
-            s.owes_after && last == Some(s.id) && view.ledger.hooks(s).is_some_and(runs)
+            s.owes_after
+                && last == Some(s.id)
+                && ledger::hooks_of(&view.ledger, s).is_some_and(runs)
         }
         State::Fencing => !(dead() && told()),
         state => !state.ended(),

@@ -20,7 +20,7 @@ use super::problem::Problem;
 use super::read::{LAST, Seen, confirmed, no_such, no_such_plane};
 use crate::kernel::controller::{Action, View};
 use crate::kernel::domain::{EvacuationId, GroupName, PlaneName, Principal};
-use crate::kernel::ledger::RefusalReason;
+use crate::kernel::ledger::{self, RefusalReason};
 use crate::kernel::switchover::Kind;
 
 /// Groups that leave a plane at a time when nobody says.
@@ -121,17 +121,17 @@ fn plan(view: &View, plane: PlaneName) -> Result<EvacuationPlan, Problem> {
     }
     let ledger = &view.ledger;
     let (mut leave, mut stay) = (BTreeSet::new(), BTreeMap::new());
-    for (group, why) in ledger.evacuation_plan(&plane) {
+    for (group, why) in ledger::evacuation_plan(ledger, &plane) {
         match why {
             Some(why) => drop(stay.insert(group, why)),
             None => drop(leave.insert(group)),
         }
     }
-    let against = ledger.against_evacuation(&plane);
+    let against = ledger::against_evacuation(ledger, &plane);
     let obstacles = against.iter().flat_map(RefusalReason::each).collect();
     let to = view.cluster.as_ref().and_then(|config| config.other_plane(&plane));
     let warnings = leave.iter().flat_map(|group| {
-        to.map(|to| ledger.passed_over(group, to, Kind::Planned)).unwrap_or_default()
+        to.map(|to| ledger::passed_over(ledger, group, to, Kind::Planned)).unwrap_or_default()
     });
     let warnings = warnings.take(WARNINGS).collect();
     Ok(EvacuationPlan { plane, leave, stay, obstacles, warnings })

@@ -17,7 +17,6 @@ mod envelope;
 mod evacuation;
 mod event;
 mod facts;
-mod forwards;
 mod freeze;
 mod gateway;
 mod groups;

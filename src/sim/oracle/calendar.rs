@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use super::{Book, End, Finding, Oracle};
 use crate::kernel::controller::View;
 use crate::kernel::domain::{DrillId, GroupName, WallTime};
-use crate::kernel::ledger::{Cluster, FreezeWindow};
+use crate::kernel::ledger::{self, Cluster, FreezeWindow};
 use crate::sim::queue::{Micros, SECOND};
 
 /// Times of the simulator's calendars are minutes.
@@ -68,7 +68,7 @@ fn passed_over(view: &View, due: WallTime, led: bool) -> Finding {
     }
     let lasts = |window: &FreezeWindow| window.lasts.as_micros() >= u128::from(LATE);
     for (name, _) in cluster.freezes.iter().filter(|(_, window)| led || lasts(window)) {
-        if view.ledger.freeze_begun(name).is_some_and(|done| done < due) {
+        if ledger::freeze_begun(&view.ledger, name).is_some_and(|done| done < due) {
             return Err(format!("the freeze window {name} that was due at {due} was passed over"));
         }
     }

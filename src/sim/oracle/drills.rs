@@ -9,7 +9,7 @@ use super::{Book, Committed, Finding, Oracle};
 use crate::kernel::controller::View;
 use crate::kernel::domain::{DrillId, GroupName, SwitchoverId, Verdict};
 use crate::kernel::drill::{Drill, DrillKind, State};
-use crate::kernel::ledger::Command;
+use crate::kernel::ledger::{self, Command};
 use crate::kernel::switchover::Switchover;
 use crate::sim::queue::Micros;
 
@@ -54,7 +54,7 @@ impl Drills {
         if drill.why.is_empty() || verdict.is_none() {
             return Err(format!("{id} is over, and does not say how"));
         }
-        if view.ledger.rehearsed(group) == Some(*id) {
+        if ledger::rehearsed(&view.ledger, group) == Some(*id) {
             return Err(format!("{id} is over, and {group} still counts as out"));
         }
         if *verdict == Some(Verdict::Succeeded) && !stayed(view, drill) {

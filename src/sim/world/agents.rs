@@ -11,6 +11,7 @@ use crate::kernel::domain::{Epoch, GroupName, PlaneName};
 use crate::kernel::lease::{
     Agent, AgentInput, AgentOutput, Answer, CheckRule, Holder, HookKind, Run,
 };
+use crate::kernel::ledger;
 use crate::sim::action::Outsider;
 use crate::sim::cluster::{EXTRA, group};
 use crate::sim::counts::Class;
@@ -432,7 +433,7 @@ impl World {
             return;
         }
         let Some(passage) = self.passes(node, Self::way(which)) else { return };
-        let input = Box::new(AgentInput::Followed(view.ledger.lease_entries()));
+        let input = Box::new(AgentInput::Followed(ledger::lease_entries(&view.ledger)));
         if self.hosts[which].cut_until > self.now {
             return;
         }

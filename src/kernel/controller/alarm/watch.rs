@@ -24,7 +24,9 @@ use crate::kernel::controller::switchover::hooks::RunningHooks;
 use crate::kernel::controller::view::show::{card_warnings, denied};
 use crate::kernel::controller::{Context, limits};
 use crate::kernel::domain::{GroupName, PlaneName};
-use crate::kernel::ledger::{AlarmKind, AskState, DRILLS_SINCE, Evidence, KINDS_SINCE, Ledger};
+use crate::kernel::ledger::{
+    self, AlarmKind, AskState, DRILLS_SINCE, Evidence, KINDS_SINCE, Ledger,
+};
 use crate::kernel::policy::{Decision, Hold};
 use crate::kernel::switchover::State;
 
@@ -67,7 +69,8 @@ impl Survey<'_> {
             let which = if by_name { ask.id.to_string() } else { group.to_string() };
             let text = format!("{}: `biplane approve {which}` or `deny`", ask.question());
             // Who has seen the one of a rehearsal has not seen that of a real outage.
-            let drill = self.cx.ledger.rehearsed(group).map(|drill| format!("{group} for {drill}"));
+            let drill = ledger::rehearsed(&self.cx.ledger, group)
+                .map(|drill| format!("{group} for {drill}"));
             // Nor does what a person proposes hide a real outage.
             let own = ask.proposes.is_some().then(|| ask.id.to_string());
             let subject = own.or(drill).unwrap_or_else(|| group.to_string());
@@ -76,7 +79,7 @@ impl Survey<'_> {
         for group in held_groups(&self.cx.ledger, self.questions, self.decisions) {
             self.condition_of_held(group, all);
         }
-        for (group, plane) in self.cx.ledger.unstable_planes() {
+        for (group, plane) in ledger::unstable_planes(&self.cx.ledger) {
             let text = format!(
                 "{plane} has flapped too often to be a failover target of {group}; `biplane ack` accepts it as a target \
                  again"
@@ -122,11 +125,11 @@ impl Survey<'_> {
     }
 
     fn condition_of_held(&self, group: &GroupName, all: &mut Conditions) {
-        if self.cx.ledger.rehearsed(group).is_some() {
+        if ledger::rehearsed(&self.cx.ledger, group).is_some() {
             // Nothing is out, or the drill would have ended; and it says what keeps the group where it is.
             return;
         }
-        if let Some((ask, done)) = self.cx.ledger.denied(group) {
+        if let Some((ask, done)) = ledger::denied_ask(&self.cx.ledger, group) {
             let text = format!("{group} is not moved: {}", denied(ask, done));
             return all.add_of_group(AlarmKind::Held, group, text);
         }

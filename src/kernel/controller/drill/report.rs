@@ -11,7 +11,7 @@ use crate::kernel::domain::{
     DrillId, GroupName, PlaneName, RuleName, SwitchoverId, Verdict, span_words,
 };
 use crate::kernel::drill::{Drill, DrillKind, State};
-use crate::kernel::ledger::{Group, Ledger, Mode};
+use crate::kernel::ledger::{self, Group, Ledger, Mode};
 use crate::kernel::switchover::Switchover;
 
 /// What a drill would do now.
@@ -61,14 +61,16 @@ pub(crate) fn overdue_drills(cx: &Context) -> Vec<(GroupName, String)> {
     let regular = failed_by_schedule(&cx.ledger);
     let words = |(name, group): (&GroupName, &Group)| {
         let license = group.policy.license.filter(|_| group.policy.mode == Mode::Auto);
-        let text = if let Some(license) = license.filter(|_| !cx.ledger.licensed_at(name, wall)) {
+        let text = if let Some(license) =
+            license.filter(|_| !ledger::licensed_at(&cx.ledger, name, wall))
+        {
             let within = span_words(license);
             format!(
                 "no drill of {name} has succeeded within {within}, so a failover needs a person's approval; run \
                  `biplane drill start {name}`"
             )
         } else if let Some(goal) =
-            config.goals.drill.filter(|_| !cx.ledger.drilled_lately(name, wall))
+            config.goals.drill.filter(|_| !ledger::drilled_lately(&cx.ledger, name, wall))
         {
             let within = span_words(goal);
             format!(
@@ -174,7 +176,7 @@ impl View {
                 )]
             }
         };
-        let obstacles = self.ledger.against_drill((group, kind), overrides, stay_ms);
+        let obstacles = ledger::against_drill(&self.ledger, (group, kind), overrides, stay_ms);
         Some(DrillPlan { group: group.clone(), kind, home, to, steps, obstacles })
     }
 

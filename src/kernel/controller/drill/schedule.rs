@@ -10,7 +10,7 @@ use crate::kernel::controller::member::health::Cards;
 use crate::kernel::controller::{Context, Sink, limits};
 use crate::kernel::domain::{FreezeName, GroupName, MemberId, Moment, WallTime, span_words};
 use crate::kernel::drill::RegularDrill;
-use crate::kernel::ledger::{Cluster, Command, DRILLS_SINCE, FreezeWindow, KINDS_SINCE};
+use crate::kernel::ledger::{self, Cluster, Command, DRILLS_SINCE, FreezeWindow, KINDS_SINCE};
 use crate::kernel::schedule::Schedule;
 
 /// What was proposed and has not come into the log by then is proposed again.
@@ -67,7 +67,7 @@ impl Schedules {
         let proposed = |due: &Due| due.proposed.is_some_and(|at| cx.now.since(at) < AGAIN);
         let due = self.groups.iter().filter(|(_, due)| proposed(due));
         let mut live = cx.ledger.drills().live.keys().chain(due.map(|(name, _)| name));
-        live.any(|other| other != group && cx.ledger.depend(group, other))
+        live.any(|other| other != group && ledger::depend(&cx.ledger, group, other))
     }
 
     fn freeze_due(
@@ -78,7 +78,7 @@ impl Schedules {
         window: &FreezeWindow,
         config: &Cluster,
     ) -> Option<Command> {
-        let done = cx.ledger.freeze_begun(name)?;
+        let done = ledger::freeze_begun(&cx.ledger, name)?;
         let of = (cx.ledger.config_version(), done);
         let (now, wall) = (cx.now, cx.wall_now());
         if self.freezes.get(name).is_none_or(|due| due.of != of) {

@@ -7,7 +7,7 @@ use super::registry::{Gateways, Newer};
 use crate::kernel::controller::alarm::conditions::Conditions;
 use crate::kernel::controller::{Sink, limits};
 use crate::kernel::domain::{Epoch, GatewayName, GroupName};
-use crate::kernel::ledger::{AlarmKind, Command, Ledger, WATCHED_SINCE};
+use crate::kernel::ledger::{self, AlarmKind, Command, Ledger, WATCHED_SINCE};
 
 /// Gateways that are ahead still, by name.
 fn all_newer<'a>(
@@ -29,7 +29,7 @@ pub(crate) fn conditions_of_newer(ledger: &Ledger, gateways: &Gateways, all: &mu
         } else {
             format!("{group} and {} more", groups - 1)
         };
-        let next = match ledger.may_outrank(group, *follows) {
+        let next = match ledger::may_outrank(ledger, group, *follows) {
             Ok(()) => format!("{group} gets a newer epoch now, and {name} follows again"),
             Err(why) => format!(
                 "Biplane does not raise the epoch automatically ({why}). Each `biplane switch {group}` raises it by \
@@ -67,7 +67,8 @@ pub(crate) fn outrank_newer(
             *known = (*known).max(*follows);
         }
     }
-    let may = |(group, above): &(&GroupName, Epoch)| ledger.may_outrank(group, *above).is_ok();
+    let may =
+        |(group, above): &(&GroupName, Epoch)| ledger::may_outrank(ledger, group, *above).is_ok();
     for (group, above) in highest.into_iter().filter(may).take(limits::BATCH) {
         out.propose(Command::Outrank { group: group.clone(), above });
     }

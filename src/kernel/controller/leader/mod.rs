@@ -33,7 +33,9 @@ use super::switchover::verify::Verifying;
 use super::{Context, Level, Receipt, Sink, limits};
 use crate::kernel::consensus::Consensus;
 use crate::kernel::domain::{GroupName, MemberId, Moment, ServiceName, Timer};
-use crate::kernel::ledger::{ALARMS_SINCE, AlarmKind, Command, Ledger, limits as ledger_limits};
+use crate::kernel::ledger::{
+    self, ALARMS_SINCE, AlarmKind, Command, Ledger, limits as ledger_limits,
+};
 use crate::kernel::mutants::{self, Mutant};
 use crate::kernel::switchover::Switchover;
 
@@ -259,7 +261,7 @@ impl Leader {
         for (of, is) in self.questions.sizes().into_iter().chain(self.decisions.sizes()) {
             tell(of, is, groups);
         }
-        tell("groups with a schedule", self.schedules.size(), cx.ledger.calendars());
+        tell("groups with a schedule", self.schedules.size(), ledger::calendars(&cx.ledger));
         let not_safe = self.decisions.held().len() + self.standby.missing().len();
         tell("groups held or without standby", not_safe, 2 * groups);
         tell("switchovers with a proposed step", self.steps.size(), switchovers);

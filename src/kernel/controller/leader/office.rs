@@ -7,7 +7,7 @@ use crate::kernel::controller::lease::waits::LeaseWaits;
 use crate::kernel::controller::member::proposals::Proposals;
 use crate::kernel::controller::{Context, Level, Measure, Output, Sink, limits};
 use crate::kernel::domain::{LedgerTime, Moment};
-use crate::kernel::ledger::{Command, Envelope, FORMAT, Ledger};
+use crate::kernel::ledger::{self, Command, Envelope, FORMAT, Ledger};
 
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub(super) struct Office {
@@ -63,7 +63,7 @@ impl Office {
         if self.no_dwell_at == index {
             return false;
         }
-        let dwells = ledger.dwells();
+        let dwells = ledger::any_dwell_runs(ledger);
         if !dwells {
             self.no_dwell_at = index;
         }

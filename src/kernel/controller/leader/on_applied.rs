@@ -6,7 +6,7 @@ use crate::kernel::controller::switchover::precheck::Prechecks;
 use crate::kernel::controller::switchover::verify::Verifying;
 use crate::kernel::controller::{Context, Level, Measure, Output, Sink};
 use crate::kernel::domain::{AskId, GroupName, QuestionId, SwitchoverId};
-use crate::kernel::ledger::{Applied, AskState, Ledger, RefusalReason, Refused};
+use crate::kernel::ledger::{self, Applied, AskState, Ledger, RefusalReason, Refused};
 use crate::kernel::switchover::{State, Switchover};
 
 impl Leader {
@@ -63,7 +63,7 @@ impl Leader {
             Applied::Logins(member) => self.alarming.on_logins(cx, member),
             Applied::Drill(id) => {
                 if let Some(drill) = cx.ledger.drills().kept.get(&id)
-                    && cx.ledger.rehearsed(&drill.group).is_some()
+                    && ledger::rehearsed(&cx.ledger, &drill.group).is_some()
                 {
                     self.questions.ask_soon(cx, &drill.group);
                 }

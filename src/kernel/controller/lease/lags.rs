@@ -9,7 +9,7 @@ use crate::kernel::controller::retry::Retry;
 use crate::kernel::controller::switchover::hooks::receipt_of;
 use crate::kernel::controller::{Context, Effect, HookOrder, Receipt, Sink, limits};
 use crate::kernel::domain::{GroupName, Moment, PlaneName};
-use crate::kernel::ledger::{Command, Ledger};
+use crate::kernel::ledger::{self, Command, Ledger};
 use crate::kernel::switchover::{Hook, Replication, lag_in_words};
 
 /// What a leader remembers of one group.
@@ -115,7 +115,7 @@ impl Lags {
             return true;
         };
         asked.why.clear();
-        let known = ledger.known_lag(&group);
+        let known = ledger::known_lag(ledger, &group);
         let fresh = known.is_some_and(|known| {
             (known.lag_ms, &known.plane) == (lag_ms, &plane)
                 && ledger.time().since(known.at) < limits::LAG_KEPT
@@ -138,7 +138,7 @@ impl Lags {
                 );
                 return Some((group.clone(), text));
             }
-            let known = ledger.known_lag(group)?;
+            let known = ledger::known_lag(ledger, group)?;
             let most = settings.max_lag + settings.within;
             (u128::from(known.lag_ms) > most.as_millis()).then(|| {
                 let text = format!(

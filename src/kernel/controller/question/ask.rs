@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 use super::times::AskTimes;
 use crate::kernel::controller::{Context, Sink, limits};
 use crate::kernel::domain::{GroupName, HealthState, MemberId, Moment, ServiceName};
-use crate::kernel::ledger::{Command, Evidence, Ledger};
+use crate::kernel::ledger::{self, Command, Evidence, Ledger};
 
 /// Pauses between questions about one group.
 #[derive(Clone, Copy, Debug, Serialize, Deserialize)]
@@ -119,7 +119,7 @@ impl Questions {
         {
             return Some(why.clone());
         }
-        if cx.ledger.rehearsed(group).is_some() {
+        if ledger::rehearsed(&cx.ledger, group).is_some() {
             return Some(Cow::Borrowed("an outage is rehearsed"));
         }
         is_reported(&cx.ledger, group).then_some(Cow::Borrowed("a report is not up"))

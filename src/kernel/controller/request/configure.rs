@@ -6,7 +6,7 @@ use super::refusals::{all_know, refusal};
 use crate::kernel::controller::output::{ConfigPlan, Refusal, RefusalKind, Response};
 use crate::kernel::controller::{ConfigRequest, limits};
 use crate::kernel::ledger::{
-    Cluster, Command, ConfigCommand, Ledger, RECONFIGURE_SINCE, RequestKey, changes,
+    self, Cluster, Command, ConfigCommand, Ledger, RECONFIGURE_SINCE, RequestKey, changes,
 };
 
 /// The command that replaces `config`, or the answer if nothing has to be logged.
@@ -34,7 +34,7 @@ pub(crate) fn configure_command(
         let (changes, all) = changes(config, &wish.cluster);
         // Sent again, it is answered and not refused.
         let by = if let Command::Reconfigure(it) = &command { it.by.as_str() } else { "" };
-        let in_force = same || ledger.is_repeated(base, &wish.text, by);
+        let in_force = same || ledger::is_repeated_config(ledger, base, &wish.text, by);
         let obstacle = against.filter(|_| !in_force).map(|refusal| refusal.why);
         let plan = ConfigPlan { version, changes, all, in_force, obstacle };
         return ControlFlow::Break(Response::ConfigPlan(plan));
@@ -53,8 +53,9 @@ pub(crate) fn configure_command(
 /// Why a configuration is not taken as things are: the request is refused with it, and its dry run tells it.
 fn against_config(ledger: &Ledger, base: u64, new: &Cluster, command: &Command) -> Option<Refusal> {
     let needed = RECONFIGURE_SINCE.max(new.needs_ruleset());
-    let judged = all_know(ledger, needed)
-        .and_then(|()| ledger.may_take(base, new).map_err(|reason| refusal(ledger, &reason)));
+    let judged = all_know(ledger, needed).and_then(|()| {
+        ledger::may_configure(ledger, base, new).map_err(|reason| refusal(ledger, &reason))
+    });
     let stale = match judged {
         Err(refusal) if refusal.kind != RefusalKind::StaleConfiguration => {
             return Some(refusal);

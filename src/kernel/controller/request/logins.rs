@@ -7,7 +7,7 @@ use crate::kernel::controller::alarm::conditions::Conditions;
 use crate::kernel::controller::sink::LeaderAt;
 use crate::kernel::controller::{Context, Sink, limits};
 use crate::kernel::domain::{MemberId, Moment};
-use crate::kernel::ledger::{ALARMS_SINCE, AlarmKind, Command};
+use crate::kernel::ledger::{self, ALARMS_SINCE, AlarmKind, Command};
 
 const DAY_MS: u64 = 86_400_000;
 
@@ -62,7 +62,7 @@ impl Logins {
 
     /// What some member said stands in the log.
     pub(crate) fn on_logged(&mut self, cx: &Context, member: MemberId) {
-        let held = cx.ledger.logins_told(member);
+        let held = ledger::logins_told(&cx.ledger, member);
         let (seq, count) = self.said;
         if member == cx.me && held == Some((cx.incarnation, seq)) {
             self.count = self.count.saturating_sub(count);

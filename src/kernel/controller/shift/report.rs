@@ -2,7 +2,7 @@
 
 use crate::kernel::controller::{ShiftPlan, ShiftReport, View};
 use crate::kernel::domain::{GroupName, ShiftId};
-use crate::kernel::ledger::{Evidence, Ledger};
+use crate::kernel::ledger::{self, Evidence, Ledger};
 use crate::kernel::mutants::{self, Mutant};
 use crate::kernel::shift::{Shift, State};
 
@@ -11,7 +11,7 @@ impl View {
     pub fn shift_plan(&self, group: &GroupName, steps: Vec<u8>) -> Option<ShiftPlan> {
         let home = self.ledger.routes().get(group)?.plane.clone();
         let to = self.ledger.config()?.other_plane(&home)?.clone();
-        let obstacles = self.ledger.against_shift(group, &steps);
+        let obstacles = ledger::against_shift(&self.ledger, group, &steps);
         Some(ShiftPlan { group: group.clone(), home, to, steps, obstacles })
     }
 

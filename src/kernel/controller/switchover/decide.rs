@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 use super::steps::Steps;
 use crate::kernel::controller::{Level, Sink, limits};
 use crate::kernel::domain::{GroupName, LedgerTime, QuestionId, ServiceName};
-use crate::kernel::ledger::{ALARMS_SINCE, Command, Evidence, Ledger, Move};
+use crate::kernel::ledger::{self, ALARMS_SINCE, Command, Evidence, Ledger, Move};
 use crate::kernel::policy::{Decision, Hold};
 
 /// A decision that is held.
@@ -185,7 +185,7 @@ impl Decisions {
         decision: &Decision,
     ) {
         // Counters in the words (milliseconds left) must not make it new each time.
-        let drill = ledger.rehearsed(group);
+        let drill = ledger::rehearsed(ledger, group);
         let drill = drill.map_or_else(String::new, |id| format!("{id} rehearses an outage: "));
         let words = format!("{drill}{decision}");
         let shape: String = words.chars().filter(|c| !c.is_ascii_digit()).collect();
@@ -237,7 +237,7 @@ fn voting_until(ledger: &Ledger, question: QuestionId, decision: &Decision) -> O
         Some(Hold::NoData | Hold::Partial | Hold::TargetNotGood(_) | Hold::OneSiteVoted)
     );
     let asked_at = ledger.questions().get(&question)?.asked_at;
-    let until = asked_at + limits::VOTING + ledger.time_for_many();
+    let until = asked_at + limits::VOTING + ledger::time_for_many(ledger);
     (unclear && ledger.time() < until).then_some(until)
 }
 

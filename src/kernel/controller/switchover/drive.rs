@@ -14,7 +14,7 @@ use crate::kernel::controller::question::standby::is_up_by_reports;
 use crate::kernel::controller::{Context, Sink, limits};
 use crate::kernel::domain::{Moment, QuestionId};
 use crate::kernel::health::Verdict;
-use crate::kernel::ledger::Evidence;
+use crate::kernel::ledger::{self, Evidence};
 use crate::kernel::mutants::{self, Mutant};
 use crate::kernel::switchover::{Event, Hook, Kind, State, Switchover};
 
@@ -80,7 +80,7 @@ impl Driver<'_> {
         let id = switchover.id;
         let exclusive = self.cx.ledger.tenure(&switchover.group).is_some();
         let event = match exclusive {
-            _ if !self.cx.ledger.prepared(switchover) => Event::Prepare,
+            _ if !ledger::prepared(&self.cx.ledger, switchover) => Event::Prepare,
             true => Event::Fence,
             false => Event::Route,
         };

@@ -12,7 +12,7 @@ use crate::kernel::controller::retry::Retry;
 use crate::kernel::controller::{Context, Sink, limits};
 use crate::kernel::controller::{Effect, HookOrder, Level, Receipt, ReceiptOutcome};
 use crate::kernel::domain::{Moment, SwitchoverId, span_words};
-use crate::kernel::ledger::{Command, HookReceipt, Ledger};
+use crate::kernel::ledger::{self, Command, HookReceipt, Ledger};
 use crate::kernel::switchover::{Hook, LAGGED, Replication, State, Switchover, parse_lag};
 
 /// One that runs, or was tried.
@@ -71,9 +71,9 @@ impl RunningHooks {
         switchover: &Arc<Switchover>,
         fence: u64,
     ) -> CatchUp {
-        let Err(why) = cx.ledger.caught_up(switchover) else { return CatchUp::Near };
+        let Err(why) = ledger::caught_up(&cx.ledger, switchover) else { return CatchUp::Near };
         let Some(Replication { within, max_lag, .. }) =
-            cx.ledger.hooks(switchover).and_then(|hooks| hooks.replication.clone())
+            ledger::hooks_of(&cx.ledger, switchover).and_then(|hooks| hooks.replication.clone())
         else {
             return CatchUp::Near;
         };
@@ -95,7 +95,7 @@ impl RunningHooks {
         why: &str,
     ) -> String {
         let Switchover { id, group, from, to, .. } = switchover;
-        let behind = cx.ledger.caught_up(switchover).is_err()
+        let behind = ledger::caught_up(&cx.ledger, switchover).is_err()
             && self.by_switchover.get(id).is_some_and(|it| it.hook == Hook::Replication);
         let unsaid = cx.ledger.tenure(group).is_some_and(|tenure| tenure.keeps())
             && waits.fence_proof(cx, group).is_err();
@@ -128,7 +128,8 @@ impl RunningHooks {
         fence: Option<u64>,
     ) {
         let (id, now) = (switchover.id, cx.now);
-        let Some(settings) = cx.ledger.hooks(switchover).and_then(|hooks| hooks.get(hook)).cloned()
+        let Some(settings) =
+            ledger::hooks_of(&cx.ledger, switchover).and_then(|hooks| hooks.get(hook)).cloned()
         else {
             // A configuration took it away meanwhile: there is nothing to wait for.
             return no_such_hook(out, id, hook, fence);
@@ -210,7 +211,7 @@ pub(crate) fn wants_after(ledger: &Ledger, switchover: &Switchover) -> bool {
     let last = ledger.groups().get(&switchover.group).and_then(|state| state.switchover);
     switchover.owes_after
         && last == Some(switchover.id)
-        && ledger.hooks(switchover).is_some_and(|hooks| hooks.after.is_some())
+        && ledger::hooks_of(ledger, switchover).is_some_and(|hooks| hooks.after.is_some())
 }
 
 fn no_such_hook(out: &mut Sink, id: SwitchoverId, hook: Hook, fence: Option<u64>) {

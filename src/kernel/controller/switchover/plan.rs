@@ -3,7 +3,7 @@
 use crate::kernel::controller::lease::holders::Holders;
 use crate::kernel::controller::request::refusals::refusal;
 use crate::kernel::controller::{Context, Plan, Response};
-use crate::kernel::ledger::{By, Evidence, Move, RefusalReason, SwitchCommand};
+use crate::kernel::ledger::{self, By, Evidence, Move, RefusalReason, SwitchCommand};
 use crate::kernel::policy::{Facts, WhenBothDown};
 use crate::kernel::switchover::{
     FORCED_STEPS, FORCED_STEPS_EXCLUSIVE, Kind, PLANNED_STEPS, PLANNED_STEPS_EXCLUSIVE,
@@ -13,7 +13,7 @@ use crate::kernel::switchover::{
 pub(crate) fn plan(cx: &Context, holders: &Holders, command: &SwitchCommand, by: By) -> Response {
     let SwitchCommand { moved, kind, .. } = command;
     let Move { group, to, .. } = moved;
-    let against = cx.ledger.against_switch(command, by);
+    let against = ledger::against_switch(&cx.ledger, command, by);
     let unknown = against.iter().find(|reason| {
         matches!(reason, RefusalReason::NoSuchGroup(_) | RefusalReason::NoSuchPlane(_))
     });
@@ -61,7 +61,7 @@ pub(crate) fn plan(cx: &Context, holders: &Holders, command: &SwitchCommand, by:
 fn before_a_switch(cx: &Context, holders: &Holders, moved: &Move, kind: Kind) -> Vec<String> {
     let Move { group, to, .. } = moved;
     let mut warnings = holders.listener(cx).before_a_switch(&cx.ledger, group, to);
-    warnings.extend(cx.ledger.passed_over(group, to, kind));
+    warnings.extend(ledger::passed_over(&cx.ledger, group, to, kind));
     let tried = cx.ledger.groups().get(group).and_then(|state| state.tried.as_ref());
     let bad = tried.filter(|tried| !tried.well && tried.plane == *to);
     warnings.extend(bad.map(|tried| {

@@ -1,6 +1,7 @@
 //! Programs that switchovers run, and what operators do to a switchover.
 
 use super::leases::{go, intervene, ms, secs, terms, took, until, with_agents, with_agents_of};
+use crate::kernel::ledger;
 use std::collections::BTreeSet;
 
 use super::*;
@@ -360,7 +361,7 @@ fn so_many_groups_are_asked_at_once_for_their_lag_and_one_more_waits() {
 
 /// How far west is behind, as the log of the first node says.
 fn known(trio: &Trio) -> Option<u64> {
-    trio.view(1).ledger.known_lag(&group("shop")).map(|known| known.lag_ms)
+    ledger::known_lag(&trio.view(1).ledger, &group("shop")).map(|known| known.lag_ms)
 }
 
 #[test]

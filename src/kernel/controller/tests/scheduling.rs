@@ -4,7 +4,7 @@ use super::alarms::shift;
 use super::*;
 use crate::kernel::domain::{GroupName, RuleName, ServiceName, Verdict};
 use crate::kernel::drill::{DrillKind, RegularDrill};
-use crate::kernel::ledger::{AlarmKind, Group};
+use crate::kernel::ledger::{self, AlarmKind, Group};
 use crate::kernel::policy::{Demand, Rule};
 use crate::kernel::schedule::{Window, Written};
 
@@ -138,8 +138,8 @@ fn a_year_of_weekly_drills_of_twenty_groups_stands_in_the_history_and_keeps_ever
     for (name, state) in ledger.groups() {
         assert_eq!(timed(name), 52, "each time of {name} is kept for the trend");
         assert!(state.drilled.is_some_and(|at| at.0 > last), "{name}");
-        assert!(ledger.licensed_at(name, WallTime(last + 29 * DAY)), "{name}");
-        assert!(!ledger.licensed_at(name, WallTime(last + 31 * DAY)), "{name}");
+        assert!(ledger::licensed_at(ledger, name, WallTime(last + 29 * DAY)), "{name}");
+        assert!(!ledger::licensed_at(ledger, name, WallTime(last + 31 * DAY)), "{name}");
     }
 }
 

@@ -10,7 +10,7 @@ use crate::kernel::domain::{
     CheckName, GroupName, HealthState, MemberId, MemberName, Moment, PlaneName, RuleName,
     ServiceName, SiteName, StatePair,
 };
-use crate::kernel::ledger::Cluster;
+use crate::kernel::ledger::{self, Cluster};
 use crate::kernel::policy::{Facts, Hold, holds};
 use crate::kernel::shift::Tried;
 use crate::kernel::switchover::{Guards, State};
@@ -26,7 +26,7 @@ impl View {
         let config = self.cluster.as_ref()?;
         let status = self.group_status(config, group, now)?;
         let facts = self.ledger.facts(group, self.evidence(group))?;
-        let guards = self.ledger.guards(group, self.evidence(group))?;
+        let guards = ledger::guards_of(&self.ledger, group, self.evidence(group))?;
         let last = self.ledger.groups().get(group)?.switchover;
         let last = last.and_then(|id| self.ledger.switchovers().get(&id));
         Some(Explanation {
@@ -75,7 +75,7 @@ impl View {
     }
 
     fn would_switch_if(&self, facts: &Facts<'_>, group: &GroupName) -> Vec<String> {
-        let barring = self.ledger.rules_against(group, &facts.target_name, true);
+        let barring = ledger::rules_against(&self.ledger, group, &facts.target_name, true);
         would_switch_if(facts, &barring.into_iter().map(|(rule, _)| rule).collect())
     }
 

@@ -21,7 +21,7 @@ use crate::kernel::domain::{
 };
 use crate::kernel::lease::Tenure;
 use crate::kernel::ledger::{
-    AlarmKind, Ask, Cluster, Done, Evidence, GoesHome, GroupState, OnSwitch, PlacedBy,
+    self, AlarmKind, Ask, Cluster, Done, Evidence, GoesHome, GroupState, OnSwitch, PlacedBy,
 };
 use crate::kernel::policy::Decision;
 use crate::kernel::switchover::{State, Switchover};
@@ -69,7 +69,7 @@ impl View {
         let Some(config) = &self.cluster else { return status };
         config.name.as_str().clone_into(&mut status.cluster);
         status.warnings.extend(config.sites_that_take_the_quorum());
-        if ledger.member_sites() < 3 {
+        if ledger::member_sites(ledger) < 3 {
             status
                 .warnings
                 .push("automation is off: observers are at fewer than three sites".to_owned());
@@ -106,7 +106,7 @@ impl View {
 
     /// What both planes use and is down, and rules that are broken, in words.
     fn forbidding(&self) -> Vec<String> {
-        let shared = self.ledger.shared_down().into_iter();
+        let shared = ledger::shared_down(&self.ledger).into_iter();
         let shared = shared.map(|(service, groups)| {
             let groups: Vec<&str> = groups.into_iter().map(GroupName::as_str).collect();
             let groups = groups.join(", ");
@@ -115,7 +115,7 @@ impl View {
                  need it"
             )
         });
-        let broken = self.ledger.broken_rules().into_iter();
+        let broken = ledger::broken_rules(&self.ledger).into_iter();
         shared.chain(broken.map(|(rule, why)| format!("rule `{rule}` is broken: {why}"))).collect()
     }
 
@@ -253,18 +253,18 @@ impl View {
             name: name.clone(),
             plane: route.plane.clone(),
             epoch: route.epoch,
-            mode: settings.policy.decides(self.ledger.licensed(name)),
+            mode: settings.policy.decides(ledger::licensed(&self.ledger, name)),
             decision: decision.word().to_owned(),
             because: self.because(name, &decision, &listener),
             frozen: state.frozen.clone(),
             frozen_by: state.frozen_by.as_ref().map(PlacedBy::from),
             ask: state.ask.filter(|id| self.ask(*id).is_some_and(|ask| ask.left_ms.is_some())),
             drilled: state.drilled,
-            drill_overdue: !self.ledger.drilled_lately(name, self.wall),
+            drill_overdue: !ledger::drilled_lately(&self.ledger, name, self.wall),
             tried: state.tried.as_deref().cloned(),
             drill: self.ledger.drills().live.get(name).copied(),
             next_drill: next_drill(&self.ledger, name),
-            goes_home: self.ledger.goes_home(name),
+            goes_home: ledger::goes_home(&self.ledger, name),
             switchover: state
                 .switchover
                 .filter(|id| {
@@ -273,7 +273,7 @@ impl View {
                 })
                 .map(|id| id.to_string()),
             lease: listener.lease_status(&self.ledger, config, name),
-            lag: self.ledger.known_lag(name).map(LagStatus::from),
+            lag: ledger::known_lag(&self.ledger, name).map(LagStatus::from),
             services,
         })
     }
@@ -302,13 +302,13 @@ impl View {
         if let Some(missing) = trouble.or_else(unrouted).or_else(missing) {
             return missing;
         }
-        let home = self.ledger.goes_home(group).filter(|_| *decision == Decision::Stay);
+        let home = ledger::goes_home(&self.ledger, group).filter(|_| *decision == Decision::Stay);
         if let Some(GoesHome { plane, since, at }) = home {
             return format!(
                 "{decision}; {plane} has been healthy since {since}, and the failback starts at {at}"
             );
         }
-        let drill = self.ledger.rehearsed(group).filter(|_| *decision != Decision::Stay);
+        let drill = ledger::rehearsed(&self.ledger, group).filter(|_| *decision != Decision::Stay);
         let decision = drill.map_or_else(
             || decision.to_string(),
             |drill| format!("{drill} rehearses an outage: {}", decision.word()),
@@ -316,7 +316,7 @@ impl View {
         if !asks {
             return decision;
         }
-        match self.ledger.denied(group) {
+        match ledger::denied_ask(&self.ledger, group) {
             None => format!("{decision}: `biplane approve {group}`"),
             Some((ask, done)) => denied(ask, done),
         }
@@ -354,7 +354,7 @@ impl View {
 
     /// What gateways follow.
     pub fn route_table(&self) -> RouteTable {
-        let leases = self.ledger.lease_entries();
+        let leases = ledger::lease_entries(&self.ledger);
         let revision = self.ledger.revision();
         let mut table = RouteTable { revision, routes: BTreeMap::new(), leases };
         let Some(config) = &self.cluster else { return table };

@@ -152,14 +152,14 @@ fn a_person_who_acknowledges_opens_the_budget_and_calms_a_plane() {
     for round in ["web=uu", "web=ud", "web=uu", "web=ud", "web=uu"] {
         book.all_report(round);
     }
-    assert_eq!(book.ledger.unstable_planes(), [(group("shop"), plane("west"))].into());
+    assert_eq!(unstable_planes(&book.ledger), [(group("shop"), plane("west"))].into());
     let mut unstable = condition(AlarmKind::Unstable, "shop on west");
     unstable.plane = Some(plane("west"));
     let id = raise(&mut book, unstable).expect("it is new");
     let acknowledge = book.acknowledge(id);
     let applied = book.log(vec![acknowledge]);
     assert!(applied.contains(&Applied::Guards), "{applied:?}");
-    assert!(book.ledger.unstable_planes().is_empty());
+    assert!(unstable_planes(&book.ledger).is_empty());
 
     let (mut book, question) = Book::ready();
     book.log(vec![Command::Raise { ruleset: 3 }]);

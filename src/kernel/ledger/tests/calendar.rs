@@ -25,7 +25,7 @@ fn guarded() -> Book {
 }
 
 fn window_command(book: &Book, after: u64) -> Command {
-    let begun = book.ledger.freeze_begun(&release()).expect("it is configured");
+    let begun = freeze_begun(&book.ledger, &release()).expect("it is configured");
     Command::FreezeWindow {
         name: release(),
         at: WallTime(begun.0 + after * 1_000),

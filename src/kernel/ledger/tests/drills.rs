@@ -78,7 +78,7 @@ fn a_group_goes_away_stays_and_comes_home() {
     assert_eq!((book.on("shop").as_str(), book.drilled(id).state), ("west", drill::State::Away));
     assert_eq!(book.drilled(id).took_ms, Some(700));
     assert_eq!(book.ledger.switchovers()[&away].drill, Some(id));
-    assert!(!book.ledger.dwells(), "a drill makes no real outage wait");
+    assert!(!any_dwell_runs(&book.ledger), "a drill makes no real outage wait");
     book.pass(secs(50));
     assert_eq!(book.drilled(id).state, drill::State::Away);
     assert!(book.ledger.next_timer().is_some());
@@ -344,8 +344,8 @@ fn who_aborts_a_drill_has_the_group_at_home() {
 fn a_rehearsed_outage_is_decided_by_the_quorum_and_taken_for_no_real_one() {
     let mut book = Book::practising();
     let id = book.start(DrillKind::Outage, "shop");
-    assert_eq!(book.ledger.rehearsed(&group("shop")), Some(id));
-    assert_eq!(book.ledger.rehearsed(&group("mail")), None);
+    assert_eq!(rehearsed(&book.ledger, &group("shop")), Some(id));
+    assert_eq!(rehearsed(&book.ledger, &group("mail")), None);
     let question = book.ask("shop");
     assert!(!refused(&book.decide(question, "shop", "west")).is_empty(), "nobody has voted");
     book.all_vote(question, "web=uu");
@@ -357,7 +357,7 @@ fn a_rehearsed_outage_is_decided_by_the_quorum_and_taken_for_no_real_one() {
     let state = &book.ledger.groups()[&group("shop")];
     assert!(state.automatic.is_empty(), "it takes nothing of the budget");
     assert!(!state.cut, "connections to a plane that is well are not cut");
-    assert_eq!(book.ledger.rehearsed(&group("shop")), None, "west does not count as out");
+    assert_eq!(rehearsed(&book.ledger, &group("shop")), None, "west does not count as out");
     book.pass(secs(60));
     book.carry_out("web=uu");
     assert_eq!((book.verdict(id).0, book.on("shop").as_str()), (Some(Verdict::Succeeded), "east"));
@@ -393,9 +393,12 @@ fn the_quorum_decides_for_as_long_as_the_licence_of_the_last_drill_lasts_and_the
     assert_eq!(decision(&mut book), "switch");
     book.at = ended;
     book.pass(license);
-    assert!(book.ledger.licensed(&group("shop")));
+    assert!(super::licensed(&book.ledger, &group("shop")));
     book.pass(Duration::from_millis(1));
-    assert_eq!((book.ledger.licensed(&group("shop")), decision(&mut book)), (false, "ask"));
+    assert_eq!(
+        (super::licensed(&book.ledger, &group("shop")), decision(&mut book)),
+        (false, "ask")
+    );
 }
 
 #[test]

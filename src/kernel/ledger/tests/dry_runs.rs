@@ -126,7 +126,7 @@ fn what_a_dry_run_says_of_a_switch_is_what_comes_of_it() {
             command.moved.base.counter += 1;
         }
         for by in [By::One, By::Two] {
-            let said = book.ledger.against_switch(&command, by);
+            let said = against_switch(&book.ledger, &command, by);
             let real = match by {
                 By::One => Command::Switch(command.clone()),
                 By::Two => Command::Propose(command.clone()),
@@ -148,8 +148,12 @@ fn what_a_dry_run_says_of_drills_shifts_and_evacuations_is_what_comes_of_them() 
         let kind = dice.pick(&DrillKind::ALL);
         let mut command = book.drill_command(kind, name);
         (command.overrides, command.stay_ms) = (names(&mut dice), dice.pick(&[1_000, 3_600_000]));
-        let said =
-            book.ledger.against_drill((&command.group, kind), &command.overrides, command.stay_ms);
+        let said = against_drill(
+            &book.ledger,
+            (&command.group, kind),
+            &command.overrides,
+            command.stay_ms,
+        );
         let mut then = book.clone();
         let refused = match then.settle(Command::Drill(command)) {
             Outcome::Drill(id) => then.verdict(id).0 == Some(Verdict::Refused),
@@ -159,7 +163,7 @@ fn what_a_dry_run_says_of_drills_shifts_and_evacuations_is_what_comes_of_them() 
 
         let mut command = book.shift_command(name);
         command.steps = if dice.chance(20) { vec![50, 5] } else { vec![5, 50] };
-        let said = book.ledger.against_shift(&command.group, &command.steps);
+        let said = against_shift(&book.ledger, &command.group, &command.steps);
         let mut then = book.clone();
         let Outcome::Shift(id) = then.settle(Command::Shift(command)) else { panic!("it is kept") };
         let refused = then.ledger.shifts().kept[&id].verdict == Some(Verdict::Refused);
@@ -172,8 +176,8 @@ fn what_a_dry_run_says_of_drills_shifts_and_evacuations_is_what_comes_of_them() 
 /// Whoever would stay stays, or begins to move to a plane that is not up; all others move, wait for their turn or are gone.
 fn evacuation(book: &mut Book, dice: &mut Dice, round: usize) {
     let left = plane(dice.pick(&["east", "west"]));
-    let said = book.ledger.against_evacuation(&left);
-    let plan = book.ledger.evacuation_plan(&left);
+    let said = against_evacuation(&book.ledger, &left);
+    let plan = evacuation_plan(&book.ledger, &left);
     let command = EvacuateCommand {
         request: key(2, 1),
         by: "ann".to_owned(),
@@ -211,7 +215,7 @@ fn a_switch_of_a_frozen_group_says_so_and_its_record_keeps_it() {
         };
         let by = "ann".to_owned();
         book.log(vec![Command::Freeze { request, by, groups, on, reason, for_ms, abort }]);
-        let told = book.ledger.passed_over(&group("shop"), &plane("west"), Kind::Planned);
+        let told = passed_over(&book.ledger, &group("shop"), &plane("west"), Kind::Planned);
         let frozen = "shop is frozen by ann since 2023-11-14T22:13:21.000Z (release): a manual switch moves it anyway";
         assert_eq!(told, [frozen]);
         let drain = book.drain("west", true);

@@ -56,7 +56,7 @@ fn after_a_planned_switch_an_outage_moves_the_group_at_once() {
         let mut book = book(ruleset);
         assert!(matches!(book.switch(Kind::Planned, "shop", "west"), Outcome::Switchover(..)));
         carry(&mut book, "web=uu cart=uu");
-        assert_eq!(book.ledger.dwells(), held);
+        assert_eq!(any_dwell_runs(&book.ledger), held);
         // Not all of it: what is dead altogether is left in any case.
         let holds = quorum(&mut book, "east", "web=ud cart=uu");
         assert_eq!(matches!(holds[..], [Hold::Dwell { .. }]), held, "{holds:?}");
@@ -84,11 +84,11 @@ fn after_an_automatic_one_a_sick_plane_is_held_and_a_dead_one_is_left_once() {
 fn a_person_who_moves_the_group_ends_the_dwell() {
     let mut book = book(NOW);
     assert_eq!(quorum(&mut book, "west", "web=du cart=uu"), []);
-    assert!(book.ledger.dwells());
+    assert!(any_dwell_runs(&book.ledger));
     book.pass(secs(6));
     assert!(matches!(book.switch(Kind::Planned, "shop", "east"), Outcome::Switchover(..)));
     carry(&mut book, "web=uu cart=uu");
-    assert!(!book.ledger.dwells());
+    assert!(!any_dwell_runs(&book.ledger));
     assert_eq!(quorum(&mut book, "west", "web=du cart=uu"), []);
 }
 

@@ -201,7 +201,7 @@ fn a_restarted_observer_that_finds_a_plane_still_down_makes_it_no_flapper() {
         book.log(vec![report(1, (incarnation, 1), false, "web=??")]);
         book.log(vec![report(1, (incarnation, 2), false, "web=ud")]);
     }
-    assert!(!book.ledger.unstable(&group("shop"), &plane("west")));
+    assert!(!unstable(&book.ledger, &group("shop"), &plane("west")));
 }
 
 #[test]

@@ -59,7 +59,7 @@ fn a_move_that_breaks_a_rule_is_refused_unless_it_names_that_rule_and_the_record
         panic!("a person has named it")
     };
     assert_eq!(book.ledger.switchovers()[&id].skipped, ["rule both"]);
-    assert_eq!(book.ledger.broken_rules(), []);
+    assert_eq!(broken_rules(&book.ledger), []);
 }
 
 #[test]
@@ -79,7 +79,7 @@ fn nobody_is_kept_on_a_plane_that_is_out_but_who_gives_way() {
         assert_eq!(forbids(&asked), held, "a person is told the same: {asked:?}");
         if let Some(id) = book.last(then).filter(|_| !held) {
             arrive(&mut book, &Outcome::Switchover(id, false));
-            let [(_, how)] = book.ledger.broken_rules().try_into().expect("it is broken now");
+            let [(_, how)] = broken_rules(&book.ledger).try_into().expect("it is broken now");
             assert_eq!(how, "2 of mail, shop are on west, and at most 1 may be");
         }
     }
@@ -90,7 +90,7 @@ fn of_groups_that_depend_on_each_other_one_is_drilled_at_a_time() {
     let mut book = ruled(Demand::Gate { groups: [group("mail")].into() }, &["shop"]);
     book.start(DrillKind::Outage, "mail");
     let obstacles =
-        book.ledger.drill_obstacles(&group("shop"), DrillKind::Controllers, &BTreeSet::new());
+        drill_obstacles(&book.ledger, &group("shop"), DrillKind::Controllers, &BTreeSet::new());
     assert!(obstacles[0].contains("shop and mail depend on each other"), "{obstacles:?}");
 }
 

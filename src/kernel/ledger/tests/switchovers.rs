@@ -176,7 +176,7 @@ fn a_record_keeps_what_each_guard_said_when_it_was_decided() {
     book.log(vec![freeze, drain]);
     book.configure(wider());
     assert_eq!(guards(&book), then);
-    let now = book.ledger.guards(&group("shop"), Evidence::Reports).expect("a known group");
+    let now = guards_of(&book.ledger, &group("shop"), Evidence::Reports).expect("a known group");
     assert!(now.frozen.is_some() && now.dwell_left_ms > 0 && now.budget_used == 1, "{now:?}");
 
     // A snapshot holds it, and one without it is read.

@@ -8,6 +8,7 @@ use crate::kernel::controller::{
     FencingRecord, HookRecord, LagStatus, StepRecord, SwitchoverRecord,
 };
 use crate::kernel::domain::{HealthState, PlaneName, ServiceName, StatePair, SwitchoverId};
+use crate::kernel::ledger;
 use crate::kernel::switchover::{Hook, HookNote, Switchover};
 
 impl View {
@@ -59,7 +60,7 @@ impl View {
             evacuation: s.evacuation,
             connections_lost: s.connections_lost,
             delayed: s.delayed.clone(),
-            seen_within_ms: self.ledger.seen_within_ms(&s.group),
+            seen_within_ms: ledger::seen_within_ms(&self.ledger, &s.group),
             stuck_in: s.stuck_in.map(|state| state.to_string()),
             fencing: s.fencing.iter().map(FencingRecord::from).collect(),
             skipped: s.skipped.clone(),
