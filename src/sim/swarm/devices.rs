@@ -77,7 +77,12 @@ impl Plan {
 
     /// An operator moves a group by force.
     pub(super) fn fence(&mut self, at: Micros, group: &GroupName) {
-        let wish = Wish::Switch { group: group.clone(), to: None, forced: true, loss: None };
-        self.put(at, Action::Ask { who: Who::Leader, wish });
+        self.put(at, forced_switch(group));
     }
+}
+
+/// A request to the leader to move a group to the other plane by force.
+pub(super) fn forced_switch(group: &GroupName) -> Action {
+    let wish = Wish::Switch { group: group.clone(), to: None, forced: true, loss: None };
+    Action::Ask { who: Who::Leader, wish }
 }

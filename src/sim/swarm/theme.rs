@@ -7,8 +7,10 @@ mod people;
 
 use std::time::Duration;
 
+use super::devices::forced_switch;
 use super::{HEALED_AT, Plan};
-use crate::kernel::domain::PlaneName;
+use crate::kernel::domain::{GroupName, PlaneName};
+use crate::kernel::ledger::Cluster;
 use crate::sim::action::{Action, Who};
 use crate::sim::client::Wish;
 use crate::sim::cluster::{Shape, group};
@@ -160,8 +162,28 @@ impl Theme {
 }
 
 impl Plan {
-    /// The situation, again and again.
+    /// Adds the actions of a theme.
     pub(super) fn draw_theme(&mut self, theme: Theme, rng: &mut Rng) {
+        let mut script =
+            Script { params: &self.params, cluster: &self.cluster, actions: Vec::new(), struck: 0 };
+        script.draw(theme, rng);
+        self.struck += script.struck;
+        self.actions.extend(script.actions);
+    }
+}
+
+/// The actions that a theme draws for one run.
+struct Script<'a> {
+    params: &'a Params,
+    cluster: &'a Cluster,
+    actions: Vec<(Micros, Action)>,
+    /// How often the theme's situation was drawn.
+    struck: u64,
+}
+
+impl Script<'_> {
+    /// The situation, again and again.
+    fn draw(&mut self, theme: Theme, rng: &mut Rng) {
         let mut at = FROM + rng.below(2 * SECOND);
         while !theme.is_wide() && at + 4 * SECOND < HEALED_AT {
             at += match theme {
@@ -188,6 +210,14 @@ impl Plan {
             };
             self.struck += 1;
         }
+    }
+
+    fn put(&mut self, at: Micros, action: Action) {
+        self.actions.push((at, action));
+    }
+
+    fn fence(&mut self, at: Micros, group: &GroupName) {
+        self.put(at, forced_switch(group));
     }
 
     /// A request, as long as there are any.

@@ -1,6 +1,9 @@
 //! What befalls agents of exclusive groups, gateways that hold their leases, and their hosts.
 
-use super::{Event, World};
+use super::agents::Holders;
+use super::env::Env;
+use super::event::{Event, HolderEvent};
+use super::gateways::Gateways;
 use crate::kernel::lease::AgentInput;
 use crate::kernel::mutants::{self, Mutant};
 use crate::sim::action::AgentTrouble;
@@ -8,9 +11,9 @@ use crate::sim::counts::Class;
 use crate::sim::holders::{gateway_at, gateway_of, one_process};
 use crate::sim::queue::{Micros, SECOND};
 
-impl World {
+impl Holders {
     /// The process dies; what it started runs on.
-    fn kill_agent(&mut self, which: usize) {
+    fn kill_agent(&mut self, env: &mut Env, gateways: &mut Gateways, which: usize) {
         let host = &mut self.hosts[which];
         if !host.lives() {
             return;
@@ -23,42 +26,66 @@ impl World {
             // No disk knows what it held, and its connections end with it.
             host.kept.clear();
             host.hooks.clear();
-            self.gateways[gateway].up = false;
+            gateways.all[gateway].up = false;
         }
-        self.watch.agent_crashed(self.now, which);
-        self.see(Class::AgentCrash);
+        env.watch.agent_crashed(env.now, which);
+        env.see(Class::AgentCrash);
     }
 
     /// The process of a gateway ends, or is started, with all that it holds by.
-    pub(super) fn gateway_holds(&mut self, gateway: usize, up: bool) {
+    pub(super) fn gateway_holds(
+        &mut self,
+        env: &mut Env,
+        gateways: &mut Gateways,
+        gateway: usize,
+        up: bool,
+    ) {
         for which in one_process(gateway_at(gateway)) {
             if which < self.hosts.len() {
-                if up { self.start_agent(which) } else { self.kill_agent(which) }
+                if up {
+                    self.start_agent(env, gateways, which)
+                } else {
+                    self.kill_agent(env, gateways, which)
+                }
             }
         }
     }
 
     /// Something happens to a process that holds leases, or to its host.
-    pub(super) fn trouble_agent(&mut self, which: usize, trouble: AgentTrouble, span: Micros) {
+    pub(super) fn trouble_agent(
+        &mut self,
+        env: &mut Env,
+        gateways: &mut Gateways,
+        which: usize,
+        trouble: AgentTrouble,
+        span: Micros,
+    ) {
         if which >= self.hosts.len() {
             return;
         }
         let process = one_process(which);
         for which in process.clone() {
-            self.befall(which, trouble, span);
+            self.befall(env, gateways, which, trouble, span);
         }
         // They read one clock, whatever becomes of it.
         let clock = self.hosts[process.start].clock.clone();
         self.hosts[process].iter_mut().for_each(|host| host.clock = clock.clone());
     }
 
-    fn befall(&mut self, which: usize, trouble: AgentTrouble, span: Micros) {
-        let now = self.now;
+    fn befall(
+        &mut self,
+        env: &mut Env,
+        gateways: &mut Gateways,
+        which: usize,
+        trouble: AgentTrouble,
+        span: Micros,
+    ) {
+        let now = env.now;
         match trouble {
-            AgentTrouble::Crash => self.kill_agent(which),
+            AgentTrouble::Crash => self.kill_agent(env, gateways, which),
             AgentTrouble::Down | AgentTrouble::Wiped => {
-                self.kill_agent(which);
-                let offset = self.streams.clock.below(1_000 * SECOND);
+                self.kill_agent(env, gateways, which);
+                let offset = env.streams.clock.below(1_000 * SECOND);
                 let host = &mut self.hosts[which];
                 host.runs.clear();
                 host.hooks.clear();
@@ -74,7 +101,7 @@ impl World {
                 if self.hosts[which].lives() {
                     self.hosts[which].pause.get_or_insert_default();
                     self.hosts[which].unwatch();
-                    self.see(Class::AgentPaused);
+                    env.see(Class::AgentPaused);
                 }
             }
             AgentTrouble::Hang => {
@@ -82,27 +109,27 @@ impl World {
                 self.hosts[which].unwatch();
                 return;
             }
-            AgentTrouble::Sleep => return self.send_to_sleep(which, now + span),
+            AgentTrouble::Sleep => return self.send_to_sleep(env, which, now + span),
             AgentTrouble::SlowClock | AgentTrouble::WallBack => {
-                return self.trouble_clock(which, trouble, now + span);
+                return self.trouble_clock(env, gateways, which, trouble, now + span);
             }
-            _ => return self.trouble_talk(which, trouble, span),
+            _ => return self.trouble_talk(env, which, trouble, span),
         }
         let life = self.hosts[which].life;
-        self.queue.put(now + span, Event::AgentBack { which, life });
+        env.queue.put(now + span, Event::Holder(HolderEvent::AgentBack { which, life }));
     }
 
     /// Between two outputs it may die.
-    pub(super) fn meet_doom(&mut self, which: usize) {
+    pub(super) fn meet_doom(&mut self, env: &mut Env, gateways: &mut Gateways, which: usize) {
         match &mut self.hosts[which].doom {
             None => {}
             Some((0, down)) => {
-                let back = self.now + *down;
+                let back = env.now + *down;
                 self.hosts[which].doom = None;
                 for which in one_process(which) {
-                    self.kill_agent(which);
+                    self.kill_agent(env, gateways, which);
                     let life = self.hosts[which].life;
-                    self.queue.put(back, Event::AgentBack { which, life });
+                    env.queue.put(back, Event::Holder(HolderEvent::AgentBack { which, life }));
                 }
             }
             Some((left, _)) => *left -= 1,
@@ -110,28 +137,35 @@ impl World {
     }
 
     /// What befalls its hooks and what it says and hears, and ends by itself.
-    fn trouble_talk(&mut self, which: usize, trouble: AgentTrouble, span: Micros) {
-        let (now, host) = (self.now, &mut self.hosts[which]);
+    fn trouble_talk(&mut self, env: &mut Env, which: usize, trouble: AgentTrouble, span: Micros) {
+        let (now, host) = (env.now, &mut self.hosts[which]);
         match trouble {
             AgentTrouble::Last => host.last_until = now + span,
             AgentTrouble::CutOff => {
                 host.cut_until = now + span;
-                self.see(Class::AgentCutOff);
+                env.see(Class::AgentCutOff);
             }
             AgentTrouble::Late => {
                 host.late_until = now + span;
-                self.see(Class::AgentHearsLate);
+                env.see(Class::AgentHearsLate);
             }
             AgentTrouble::Echo => {
                 host.echo = (now + span, span);
-                self.see(Class::AgentEchoed);
+                env.see(Class::AgentEchoed);
             }
             _ => {}
         }
     }
 
     /// Its clock is slow for a while; or its wall clock is set back, at which an agent does not look.
-    fn trouble_clock(&mut self, which: usize, trouble: AgentTrouble, until: Micros) {
+    fn trouble_clock(
+        &mut self,
+        env: &mut Env,
+        gateways: &mut Gateways,
+        which: usize,
+        trouble: AgentTrouble,
+        until: Micros,
+    ) {
         let host = &mut self.hosts[which];
         match trouble {
             AgentTrouble::SlowClock => host.slow_until = until,
@@ -139,12 +173,12 @@ impl World {
             _ if mutants::active(Mutant::M22LeaseOnWallClock) => host.stands_until = until,
             _ => return,
         }
-        self.agent_clock(which);
-        self.queue.put(until, Event::AgentClock { which });
+        self.agent_clock(env, gateways, which);
+        env.queue.put(until, Event::Holder(HolderEvent::AgentClock { which }));
     }
 
     /// The host sleeps, with all that runs there.
-    fn send_to_sleep(&mut self, which: usize, until: Micros) {
+    fn send_to_sleep(&mut self, env: &mut Env, which: usize, until: Micros) {
         let host = &mut self.hosts[which];
         host.asleep = host.asleep.max(Some(until));
         host.unwatch();
@@ -153,54 +187,60 @@ impl World {
         }
         if mutants::active(Mutant::M47ClockSleeps) {
             host.stands_until = until;
-            host.set_clock(self.now);
+            host.set_clock(env.now);
         }
         let life = host.life;
-        self.see(Class::HostSlept);
-        self.queue.put(until, Event::AgentBack { which, life });
+        env.see(Class::HostSlept);
+        env.queue.put(until, Event::Holder(HolderEvent::AgentBack { which, life }));
     }
 
     /// Its clock runs as it should from now on.
-    pub(super) fn agent_clock(&mut self, which: usize) {
-        self.hosts[which].set_clock(self.now);
-        self.look_at_clock(which);
+    pub(super) fn agent_clock(&mut self, env: &mut Env, gateways: &mut Gateways, which: usize) {
+        self.hosts[which].set_clock(env.now);
+        self.look_at_clock(env, gateways, which);
     }
 
     /// What it waits for comes at another time.
-    fn look_at_clock(&mut self, which: usize) {
+    fn look_at_clock(&mut self, env: &mut Env, gateways: &mut Gateways, which: usize) {
         if self.hosts[which].is_awake() {
-            self.turn_agent(which, AgentInput::TimePassed);
+            self.turn_agent(env, gateways, which, AgentInput::TimePassed);
         }
     }
 
     /// It is started again, or goes on.
-    pub(super) fn agent_back(&mut self, which: usize, life: u32) {
+    pub(super) fn agent_back(
+        &mut self,
+        env: &mut Env,
+        gateways: &mut Gateways,
+        which: usize,
+        life: u32,
+    ) {
         if self.hosts[which].life != life {
             return;
         }
         if let Some(until) = self.hosts[which].asleep {
-            if until > self.now {
-                return self.queue.put(until, Event::AgentBack { which, life });
+            if until > env.now {
+                return env.queue.put(until, Event::Holder(HolderEvent::AgentBack { which, life }));
             }
             self.hosts[which].asleep = None;
-            self.hosts[which].set_clock(self.now);
+            self.hosts[which].set_clock(env.now);
         }
         if !self.hosts[which].lives() {
-            return one_process(which).for_each(|which| self.start_agent(which));
+            return one_process(which).for_each(|which| self.start_agent(env, gateways, which));
         }
         for input in self.hosts[which].pause.take().unwrap_or_default() {
-            self.tell_agent(which, life, input);
+            self.tell_agent(env, gateways, which, life, input);
         }
-        self.turn_agent(which, AgentInput::TimePassed);
+        self.turn_agent(env, gateways, which, AgentInput::TimePassed);
     }
 
     /// Faults have ended: every agent runs.
-    pub(super) fn mend_agents(&mut self) {
+    pub(super) fn mend_agents(&mut self, env: &mut Env, gateways: &mut Gateways) {
         for which in 0..self.hosts.len() {
             self.hosts[which].mend();
-            self.hosts[which].set_clock(self.now);
+            self.hosts[which].set_clock(env.now);
             let life = self.hosts[which].life;
-            self.agent_back(which, life);
+            self.agent_back(env, gateways, which, life);
         }
         self.device_troubles.clear();
     }

@@ -3,7 +3,11 @@
 
 use std::collections::BTreeMap;
 
-use super::{Event, World};
+use super::agents::Holders;
+use super::env::Env;
+use super::event::{Event, HolderEvent};
+use super::gateways::Gateways;
+use super::processes::Processes;
 use crate::kernel::controller::{EffectId, Input, Receipt, ReceiptOutcome};
 use crate::kernel::domain::HostName;
 use crate::sim::action::{AgentTrouble, DeviceTrouble};
@@ -14,26 +18,35 @@ use crate::sim::queue::{MS, Micros, SECOND};
 /// What is wrong with it, by host, and until when.
 pub(super) type DeviceTroubles = BTreeMap<usize, (DeviceTrouble, Micros)>;
 
-impl World {
+impl Holders {
     /// Something is wrong with the device, as far as it sees to this host.
-    pub(super) fn trouble_device(&mut self, which: usize, trouble: DeviceTrouble, span: Micros) {
-        self.device_troubles.insert(which, (trouble, self.now + span));
+    pub(super) fn trouble_device(
+        &mut self,
+        env: &Env,
+        which: usize,
+        trouble: DeviceTrouble,
+        span: Micros,
+    ) {
+        self.device_troubles.insert(which, (trouble, env.now + span));
     }
 
     /// A node asks the device to cut off a host.
     pub(super) fn device_asked(
-        &mut self,
-        (place, id): (usize, EffectId),
+        &self,
+        env: &mut Env,
+        processes: &Processes,
+        place: usize,
+        id: EffectId,
         host: &HostName,
         timeout: Micros,
     ) {
         let Some(which) = (0..self.hosts.len()).find(|which| host_name(*which) == *host) else {
             return;
         };
-        self.see(Class::DeviceAsked);
+        env.see(Class::DeviceAsked);
         let troubles = self.device_troubles.get(&which).copied();
-        let trouble = troubles.filter(|(_, until)| *until > self.now);
-        let rng = &mut self.streams.planes;
+        let trouble = troubles.filter(|(_, until)| *until > env.now);
+        let rng = &mut env.streams.planes;
         let (acts, back) = (20 * MS + rng.small(400 * MS), 2 * SECOND + rng.small(6 * SECOND));
         let answers = acts + MS + rng.small(20 * MS);
         let done = || Ok(ReceiptOutcome::CutOff { host: host.clone(), said: "off".to_owned() });
@@ -44,22 +57,28 @@ impl World {
             Some((DeviceTrouble::Halfway, _)) => (true, timeout, Err("killed".to_owned())),
             // What it says was so when it was asked, and may be so no more.
             Some((DeviceTrouble::Late, until)) => {
-                (true, (until - self.now).max(timeout + MS), done())
+                (true, (until - env.now).max(timeout + MS), done())
             }
             Some((DeviceTrouble::Lies, _)) => (false, answers, done()),
         };
         if trouble.is_some() {
-            self.see(Class::DeviceFailed);
+            env.see(Class::DeviceFailed);
         }
         if cuts {
-            self.queue.put(self.now + acts, Event::DeviceActs { which, back });
+            env.queue.put(env.now + acts, Event::Holder(HolderEvent::DeviceActs { which, back }));
         }
-        self.local(place, after, Input::Receipt(Receipt { id, outcome }));
+        processes.local(env, place, after, Input::Receipt(Receipt { id, outcome }));
     }
 
     /// The host is off, with all that runs there, and comes back after a while.
-    pub(super) fn device_acts(&mut self, which: usize, back: Micros) {
-        self.see(Class::HostCutOff);
-        self.trouble_agent(which, AgentTrouble::Down, back);
+    pub(super) fn device_acts(
+        &mut self,
+        env: &mut Env,
+        gateways: &mut Gateways,
+        which: usize,
+        back: Micros,
+    ) {
+        env.see(Class::HostCutOff);
+        self.trouble_agent(env, gateways, which, AgentTrouble::Down, back);
     }
 }

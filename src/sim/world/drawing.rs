@@ -1,103 +1,88 @@
 //! What the world tells a picture. Nothing of it changes a run; with no picture it costs a look.
 
-use super::World;
+use super::env::Env;
+use super::gateways::Gateways;
+use super::processes::Processes;
 use crate::kernel::domain::{ProbeFault, ProbeOrder};
 use crate::sim::action::{Action, Who};
 use crate::sim::client::{Heard, Op, Wish};
 use crate::sim::holders::holder_name;
-use crate::sim::picture::{Class, Fate, Picture, Recorder};
-use crate::sim::plane::Target;
+use crate::sim::picture::{Class, Fate};
+use crate::sim::plane::{Planes, Target};
 use crate::sim::queue::Micros;
 
-impl World {
-    /// The picture of the run so far, if one was asked for. There is none after that.
-    pub fn take_picture(&mut self) -> Option<Picture> {
-        let now = self.now;
-        self.picture.take().map(|recorder| recorder.finish(now))
-    }
+/// The beginning: what the network is like.
+pub(super) fn draw_beginning(env: &mut Env) {
+    let (weather, probe_loss) = (env.network.weather, env.params.probe_loss);
+    env.draw(|picture, at| picture.weather(at, &weather, probe_loss));
+}
 
-    /// Tells the picture, if there is one.
-    pub(super) fn draw(&mut self, draw: impl FnOnce(&mut Recorder, Micros)) {
-        if let Some(picture) = &mut self.picture {
-            draw(picture, self.now);
+/// Before something is done.
+pub(super) fn draw_action(env: &mut Env, processes: &Processes, planes: &Planes, action: &Action) {
+    if env.picture.is_none() {
+        return;
+    }
+    let struck = struck_by(action).map(|who| processes.who(who)).unwrap_or_default();
+    let services: Vec<String> = planes.services().iter().map(ToString::to_string).collect();
+    env.draw(|picture, at| picture.done(at, action, &struck, &services));
+}
+
+/// After something was done.
+pub(super) fn draw_truth(env: &mut Env, planes: &Planes, gateways: &Gateways, calm: bool) {
+    let (weather, probe_loss) = (env.network.weather, env.params.probe_loss);
+    let Some(picture) = &mut env.picture else { return };
+    let paths = (&env.network, &env.ways);
+    picture.truth(env.now, paths, planes, &gateways.all);
+    if calm {
+        picture.weather(env.now, &weather, probe_loss);
+        picture.spared(env.now);
+    }
+}
+
+pub(super) fn draw_probe(
+    env: &mut Env,
+    planes: &Planes,
+    place: usize,
+    began: Micros,
+    order: &ProbeOrder,
+    outcome: &Result<(), ProbeFault>,
+) {
+    let Some(picture) = &mut env.picture else { return };
+    let (to, service) = match planes.target(&order.target) {
+        Some(Target::Service { plane, service }) => {
+            (picture.plane(plane), planes.services()[service].as_str())
         }
-    }
+        Some(Target::Member(other)) => (other, "a member"),
+        Some(Target::Reference(_)) | None => return,
+    };
+    let (fate, text) = match outcome {
+        Ok(()) => (Fate::Arrived, format!("{service}: passed")),
+        Err(fault) => (Fate::Failed, format!("{service}: {fault}")),
+    };
+    picture.message((began, env.now), (place, to), "probe", fate, text);
+}
 
-    /// The beginning: what the network is like.
-    pub(super) fn draw_beginning(&mut self) {
-        let (weather, probe_loss) = (self.network.weather, self.params.probe_loss);
-        self.draw(|picture, at| picture.weather(at, &weather, probe_loss));
-    }
+pub(super) fn draw_request(env: &mut Env, op: &Op, node: usize) {
+    let Some(picture) = &mut env.picture else { return };
+    let at_member = picture.lane_name(node);
+    let again = if op.tries > 1 { ", once more" } else { "" };
+    let text = format!("request {}: {} at {at_member}{again}", op.serial, wish(op));
+    let clients = picture.clients();
+    picture.event(env.now, clients, Class::Word, "request", text);
+}
 
-    /// Before something is done.
-    pub(super) fn draw_action(&mut self, action: &Action) {
-        if self.picture.is_none() {
-            return;
-        }
-        let struck = struck_by(action).map(|who| self.who(who)).unwrap_or_default();
-        let services: Vec<String> =
-            self.planes.services().iter().map(ToString::to_string).collect();
-        self.draw(|picture, at| picture.done(at, action, &struck, &services));
-    }
-
-    /// After something was done.
-    pub(super) fn draw_truth(&mut self, calm: bool) {
-        let (weather, probe_loss) = (self.network.weather, self.params.probe_loss);
-        let Some(picture) = &mut self.picture else { return };
-        let paths = (&self.network, &self.ways);
-        picture.truth(self.now, paths, &self.planes, &self.gateways);
-        if calm {
-            picture.weather(self.now, &weather, probe_loss);
-            picture.spared(self.now);
-        }
-    }
-
-    pub(super) fn draw_probe(
-        &mut self,
-        place: usize,
-        began: Micros,
-        order: &ProbeOrder,
-        outcome: &Result<(), ProbeFault>,
-    ) {
-        let Some(picture) = &mut self.picture else { return };
-        let (to, service) = match self.planes.target(&order.target) {
-            Some(Target::Service { plane, service }) => {
-                (picture.plane(plane), self.planes.services()[service].as_str())
-            }
-            Some(Target::Member(other)) => (other, "a member"),
-            Some(Target::Reference(_)) | None => return,
-        };
-        let (fate, text) = match outcome {
-            Ok(()) => (Fate::Arrived, format!("{service}: passed")),
-            Err(fault) => (Fate::Failed, format!("{service}: {fault}")),
-        };
-        picture.message((began, self.now), (place, to), "probe", fate, text);
-    }
-
-    pub(super) fn draw_request(&mut self, op: usize, node: usize) {
-        let Some(picture) = &mut self.picture else { return };
-        let op = &self.history[op];
-        let at_member = picture.lane_name(node);
-        let again = if op.tries > 1 { ", once more" } else { "" };
-        let text = format!("request {}: {} at {at_member}{again}", op.serial, wish(op));
-        let clients = picture.clients();
-        picture.event(self.now, clients, Class::Word, "request", text);
-    }
-
-    pub(super) fn draw_answer(&mut self, op: usize) {
-        let Some(picture) = &mut self.picture else { return };
-        let op = &self.history[op];
-        let heard = match &op.heard {
-            Some(Heard::Read { applied, .. }) => format!("the state as of {applied}"),
-            Some(Heard::Accepted { switchover }) => format!("accepted: {switchover}"),
-            Some(Heard::Done) => "done".to_owned(),
-            Some(Heard::Refused) => "refused".to_owned(),
-            Some(Heard::Unknown) | None => "it may have happened".to_owned(),
-        };
-        let text = format!("request {} is answered: {heard}", op.serial);
-        let clients = picture.clients();
-        picture.event(self.now, clients, Class::Word, "answer", text);
-    }
+pub(super) fn draw_answer(env: &mut Env, op: &Op) {
+    let Some(picture) = &mut env.picture else { return };
+    let heard = match &op.heard {
+        Some(Heard::Read { applied, .. }) => format!("the state as of {applied}"),
+        Some(Heard::Accepted { switchover }) => format!("accepted: {switchover}"),
+        Some(Heard::Done) => "done".to_owned(),
+        Some(Heard::Refused) => "refused".to_owned(),
+        Some(Heard::Unknown) | None => "it may have happened".to_owned(),
+    };
+    let text = format!("request {} is answered: {heard}", op.serial);
+    let clients = picture.clients();
+    picture.event(env.now, clients, Class::Word, "answer", text);
 }
 
 const fn struck_by(action: &Action) -> Option<Who> {

@@ -38,13 +38,7 @@ pub(super) enum Event {
         life: u32,
         probe: Box<ProbeUnderWay>,
     },
-    DnsAsked {
-        from: usize,
-        life: u32,
-        to: usize,
-        effect: EffectId,
-        name: String,
-    },
+    DnsAsked(DnsQuery),
     Resume {
         node: usize,
         life: u32,
@@ -84,50 +78,14 @@ pub(super) enum Event {
         op: usize,
         tries: u32,
     },
-    AgentWakes {
-        which: usize,
-    },
-    AgentLooks {
-        which: usize,
-    },
-    AgentClock {
-        which: usize,
-    },
-    AgentBack {
-        which: usize,
-        life: u32,
-    },
-    AgentHears {
-        which: usize,
-        life: u32,
-        input: Box<AgentInput>,
-    },
     AgentAsks {
         node: usize,
         id: RequestId,
         asked: Box<Asked>,
     },
-    HookEnds {
-        which: usize,
-        life: u32,
-        group: GroupName,
-        number: u64,
-        killed: bool,
-    },
-    AppWrites {
-        which: usize,
-    },
-    WriteArrives {
-        group: GroupName,
-        plane: usize,
-        epoch: Epoch,
-    },
-    DeviceActs {
-        which: usize,
-        back: Micros,
-    },
     /// DNS servers whose nodes may be behind look at the others.
     DesksLook,
+    Holder(HolderEvent),
     Act(Action),
     /// A cut ends by itself.
     Lift(u64),
@@ -142,4 +100,38 @@ pub(super) struct ProbeUnderWay {
     pub(super) began: (Moment, Micros),
     /// What is known already; nothing while an answer is on its way.
     pub(super) outcome: Option<Result<(), ProbeFault>>,
+}
+
+/// The end of an agent's hook.
+#[derive(Debug)]
+pub(super) struct HookEnd {
+    pub(super) which: usize,
+    pub(super) life: u32,
+    pub(super) group: GroupName,
+    pub(super) number: u64,
+    pub(super) killed: bool,
+}
+
+/// A node's query to the DNS server of another node.
+#[derive(Debug)]
+pub(super) struct DnsQuery {
+    pub(super) from: usize,
+    pub(super) life: u32,
+    pub(super) to: usize,
+    pub(super) effect: EffectId,
+    pub(super) name: String,
+}
+
+/// What will happen to a lease holder or its host.
+#[derive(Debug)]
+pub(super) enum HolderEvent {
+    AgentWakes { which: usize },
+    AgentLooks { which: usize },
+    AgentClock { which: usize },
+    AgentBack { which: usize, life: u32 },
+    AgentHears { which: usize, life: u32, input: Box<AgentInput> },
+    HookEnds(HookEnd),
+    AppWrites { which: usize },
+    WriteArrives { group: GroupName, plane: usize, epoch: Epoch },
+    DeviceActs { which: usize, back: Micros },
 }

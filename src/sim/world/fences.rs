@@ -1,6 +1,7 @@
 //! What agents are told of fences, and what they make of it.
 
-use super::World;
+use super::agents::Holders;
+use super::env::Env;
 use crate::kernel::domain::{Epoch, GroupName, Moment};
 use crate::kernel::lease::{Agent, AgentInput, Answer, Refusal, Renewal};
 use crate::sim::queue::Micros;
@@ -36,31 +37,37 @@ pub(super) fn outlasting(agent: &Agent, moment: Moment, input: &AgentInput) -> V
     }
 }
 
-impl World {
+impl Holders {
     /// An agent has been told of older fences than what it may do: it goes on.
-    pub(super) fn told_of_fences(&mut self, which: usize, moment: Moment, rights: Vec<Outlasts>) {
+    pub(super) fn told_of_fences(
+        &self,
+        env: &mut Env,
+        which: usize,
+        moment: Moment,
+        rights: Vec<Outlasts>,
+    ) {
         for (group, held, fenced) in rights {
             let agent = self.hosts[which].machine.as_ref();
             let right = agent.and_then(|agent| agent.right(&group, moment));
             let goes_on = right.is_some_and(|right| right.epoch == held);
-            self.ask_oracles(|oracle, _| oracle.told(which, &group, (held, fenced), goes_on));
-        }
-    }
-
-    /// A controller answers renewals that were sent at this true time.
-    pub(super) fn renewed(&mut self, sent: Micros, answers: &[Answer]) {
-        for answer in answers {
-            if let Answer::Granted(renewal) = answer {
-                self.ask_oracles(|oracle, _| oracle.granted(sent, renewal));
-            }
+            env.ask_oracles(|oracle, _| oracle.told(which, &group, (held, fenced), goes_on));
         }
     }
 
     /// An agent asks to go on, or to begin.
-    pub(super) fn renews(&mut self, which: usize, renewals: &[Renewal]) {
+    pub(super) fn renews(&self, env: &mut Env, which: usize, renewals: &[Renewal]) {
         for Renewal { group, epoch, .. } in renewals {
             let Some(kept) = self.hosts[which].kept.get(group).copied() else { continue };
-            self.ask_oracles(|oracle, _| oracle.renews(which, group, *epoch, kept));
+            env.ask_oracles(|oracle, _| oracle.renews(which, group, *epoch, kept));
+        }
+    }
+}
+
+/// A controller answers renewals that were sent at this true time.
+pub(super) fn renewed(env: &mut Env, sent: Micros, answers: &[Answer]) {
+    for answer in answers {
+        if let Answer::Granted(renewal) = answer {
+            env.ask_oracles(|oracle, _| oracle.granted(sent, renewal));
         }
     }
 }

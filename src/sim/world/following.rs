@@ -3,11 +3,16 @@
 
 use std::collections::BTreeMap;
 
-use super::{Event, World};
-use crate::kernel::controller::{Following, Offer, Served, View};
+use super::env::Env;
+use super::event::{DnsQuery, Event};
+use super::gateways::Gateways;
+use super::processes::Processes;
+use crate::kernel::controller::{Following, Input, Offer, Receipt, ReceiptOutcome, Served, View};
 use crate::kernel::domain::{Epoch, GroupName, MemberId, Moment};
+use crate::kernel::zone::EpochRecord;
 use crate::sim::action::Outsider;
 use crate::sim::counts::Class;
+use crate::sim::picture::Fate;
 use crate::sim::queue::{MS, Micros, SECOND};
 use crate::sim::users::epoch;
 
@@ -20,9 +25,9 @@ const STOOD_STILL: Micros = 3 * SECOND / 2;
 
 /// One node's DNS server. It ends with the node's process.
 #[derive(Debug)]
-pub(super) struct Desk {
+struct Desk {
     following: Following,
-    pub(super) served: Served,
+    served: Served,
     /// When its process began.
     born: Micros,
     looked: Micros,
@@ -30,15 +35,17 @@ pub(super) struct Desk {
 }
 
 impl Desk {
-    pub(super) fn new(place: usize, now: Micros) -> Self {
+    fn new(place: usize, now: Micros) -> Self {
         let following = Following::new(MemberId(place as u64 + 1));
         Self { following, served: Served::default(), born: now, looked: now, asked: None }
     }
 }
 
-/// What the users' side knows of the servers: for the oracle of old answers.
-#[derive(Debug, Default)]
-pub(super) struct Reach {
+/// The nodes' DNS servers.
+#[derive(Debug)]
+pub(super) struct DnsServers {
+    /// By node; `None` while its process is dead.
+    desks: Vec<Option<Desk>>,
     /// Since when a server could have known a newer epoch of a group than it shows.
     pub(super) late: BTreeMap<(usize, GroupName), Micros>,
     /// Which servers live and can be asked by resolvers, and since when that has been so.
@@ -54,90 +61,94 @@ pub(super) struct Asked {
     pub(super) smooth: bool,
 }
 
-impl World {
-    /// A node shows something new: its server, too, unless it knows better.
-    pub(super) fn desk_shows(&mut self, place: usize, view: &View) {
-        let now = Moment::from_micros(self.now);
-        let Some(desk) = &mut self.nodes[place].desk else { return };
-        desk.following.shown(now, view);
-        self.serve(place);
+impl DnsServers {
+    pub(super) fn new(members: usize) -> Self {
+        Self {
+            desks: (0..members).map(|_| None).collect(),
+            late: BTreeMap::new(),
+            asked: (Vec::new(), 0),
+        }
     }
 
-    fn serve(&mut self, place: usize) {
-        let Some(desk) = &mut self.nodes[place].desk else { return };
+    /// Starts a node's server with its process.
+    pub(super) fn start(&mut self, place: usize, now: Micros) {
+        self.desks[place] = Some(Desk::new(place, now));
+    }
+
+    /// Stops a node's server with its process.
+    pub(super) fn stop(&mut self, place: usize) {
+        self.desks[place] = None;
+    }
+
+    /// What a node's server answers from, if it runs.
+    pub(super) fn served(&self, place: usize) -> Option<&Served> {
+        self.desks[place].as_ref().map(|desk| &desk.served)
+    }
+
+    /// A node shows something new: its server, too, unless it knows better.
+    pub(super) fn published(
+        &mut self,
+        env: &mut Env,
+        processes: &Processes,
+        place: usize,
+        view: &View,
+    ) {
+        let now = Moment::from_micros(env.now);
+        let Some(desk) = &mut self.desks[place] else { return };
+        desk.following.shown(now, view);
+        self.serve(env, processes, place);
+    }
+
+    fn serve(&mut self, env: &mut Env, processes: &Processes, place: usize) {
+        let Some(desk) = &mut self.desks[place] else { return };
         let served = desk.following.served();
         if desk.served == served {
             return;
         }
-        let own = self.nodes[place].view.as_ref().map(|view| &view.zones);
+        let own = processes.nodes[place].view.as_ref().map(|view| &view.zones);
         let follows =
             own.is_some_and(|own| served.zones.iter().any(|(of, zone)| own.get(of) != Some(zone)));
-        if let Some(desk) = &mut self.nodes[place].desk {
+        if let Some(desk) = &mut self.desks[place] {
             desk.served = served;
         }
         if follows {
-            self.see(Class::FollowedAnswer);
+            env.see(Class::FollowedAnswer);
         }
-        let shown: BTreeMap<GroupName, Epoch> = self
+        let shown: BTreeMap<GroupName, Epoch> = env
             .in_force
             .1
             .groups
             .keys()
             .filter_map(|group| Some((group.clone(), self.shown_epoch(place, group)?)))
             .collect();
-        let now = self.now;
-        self.ask_oracles(|oracle, _| oracle.served(now, place, &shown));
+        let now = env.now;
+        env.ask_oracles(|oracle, _| oracle.served(now, place, &shown));
     }
 
     fn shown_epoch(&self, place: usize, group: &GroupName) -> Option<Epoch> {
-        epoch(&self.nodes[place].desk.as_ref()?.served, group)
+        epoch(&self.desks[place].as_ref()?.served, group)
     }
 
     /// Every server looks at the others, if it is in doubt.
-    pub(super) fn desks_look(&mut self) {
-        self.queue.put(self.now + LOOK, Event::DesksLook);
-        for place in 0..self.nodes.len() {
-            if self.runs_on(place) {
-                self.desk_looks(place);
+    pub(super) fn look(&mut self, env: &mut Env, processes: &Processes, gateways: &Gateways) {
+        env.queue.put(env.now + LOOK, Event::DesksLook);
+        for place in 0..processes.nodes.len() {
+            if processes.runs_on(place) {
+                self.desk_looks(env, processes, gateways, place);
             }
         }
-        self.note_reach();
+        self.note_reach(env, processes, gateways);
     }
 
-    fn runs_on(&self, place: usize) -> bool {
-        self.nodes[place].lives() && self.nodes[place].pause.is_none()
-    }
-
-    /// Whether two hosts hear each other.
-    fn hear_each_other(&self, one: usize, other: usize) -> bool {
-        !self.network.is_cut(one, other) && !self.network.is_cut(other, one)
-    }
-
-    /// The controllers that this one reaches and that are in touch.
-    fn in_touch(&self, place: usize) -> Vec<usize> {
-        let shows =
-            |other: &usize| self.nodes[*other].view.as_ref().is_some_and(|view| view.in_quorum);
-        (0..self.nodes.len())
-            .filter(|other| *other != place && self.runs_on(*other) && shows(other))
-            .filter(|other| self.hear_each_other(place, *other))
-            .collect()
-    }
-
-    /// The gateways that reach this controller and follow one that is in touch.
-    fn relays(&self, place: usize) -> Vec<usize> {
-        let open = |node| !self.ways.is_shut(node, Outsider::Gateway);
-        let follows = |which: &usize| {
-            let gateway = &self.gateways[*which];
-            let followed = gateway.follows;
-            let shows = self.nodes[followed].view.as_ref().is_some_and(|view| view.in_quorum);
-            gateway.up && shows && self.runs_on(followed) && open(followed)
-        };
-        (0..self.gateways.len()).filter(|which| open(place) && follows(which)).collect()
-    }
-
-    fn desk_looks(&mut self, place: usize) {
-        let (now, moment) = (self.now, Moment::from_micros(self.now));
-        let Some(desk) = &mut self.nodes[place].desk else { return };
+    fn desk_looks(
+        &mut self,
+        env: &mut Env,
+        processes: &Processes,
+        gateways: &Gateways,
+        place: usize,
+    ) {
+        let (now, moment) = (env.now, Moment::from_micros(env.now));
+        let Some(desk) = &mut self.desks[place] else { return };
         if now - desk.looked > STOOD_STILL {
             desk.following.woke(moment);
         }
@@ -145,28 +156,27 @@ impl World {
         if !desk.following.doubts() {
             return;
         }
-        let others = self.in_touch(place);
+        let others = in_touch(env, processes, place);
         let told: Vec<_> = others
             .iter()
-            .filter_map(|other| Some((*other, self.nodes[*other].view.as_ref()?.names())))
+            .filter_map(|other| Some((*other, processes.nodes[*other].view.as_ref()?.names())))
             .collect();
-        let relayed: Vec<_> = self
-            .relays(place)
+        let relayed: Vec<_> = relays(env, processes, gateways, place)
             .into_iter()
-            .filter_map(|which| self.gateways[which].names())
+            .filter_map(|which| gateways.all[which].names())
             .collect();
-        let Some(desk) = &mut self.nodes[place].desk else { return };
+        let Some(desk) = &mut self.desks[place] else { return };
         let followees = desk.following.followees();
-        for other in 0..self.nodes.len() {
+        for other in 0..processes.nodes.len() {
             let member = MemberId(other as u64 + 1);
             let heard = told.iter().find(|(told, _)| *told == other);
-            let Some(desk) = &mut self.nodes[place].desk else { return };
+            let Some(desk) = &mut self.desks[place] else { return };
             match heard.filter(|_| followees.iter().any(|(known, _)| *known == member)) {
                 Some((_, names)) => desk.following.told(member, names),
                 None => desk.following.lost(member),
             }
         }
-        let Some(desk) = &mut self.nodes[place].desk else { return };
+        let Some(desk) = &mut self.desks[place] else { return };
         for names in relayed {
             if desk.following.offered(moment, names.revision) == Offer::Wanted {
                 desk.following.relayed(moment, &names);
@@ -174,73 +184,130 @@ impl World {
         }
         if desk.asked.is_none_or(|asked| now >= asked + ASK) {
             desk.asked = Some(now);
-            self.ask_serials(place);
+            self.ask_serials(env, processes, place);
         }
-        self.serve(place);
+        self.serve(env, processes, place);
     }
 
     /// One round: who is reached answers at once.
-    fn ask_serials(&mut self, place: usize) {
-        let Some(desk) = &self.nodes[place].desk else { return };
+    fn ask_serials(&mut self, env: &Env, processes: &Processes, place: usize) {
+        let Some(desk) = &self.desks[place] else { return };
         let serials: Vec<(String, u32)> = desk
             .following
             .questions()
             .into_iter()
             .filter_map(|question| {
                 let other = usize::try_from(question.member.0).ok()?.checked_sub(1)?;
-                let asked = self.runs_on(other) && self.hear_each_other(place, other);
-                let served = &self.nodes[other].desk.as_ref().filter(|_| asked)?.served;
+                let asked = processes.runs_on(other) && env.hear_each_other(place, other);
+                let served = &self.desks[other].as_ref().filter(|_| asked)?.served;
                 let answers = !served.withheld.contains(&question.origin);
                 let zone = served.zones.get(&question.origin).filter(|_| answers)?;
                 Some((question.origin, zone.serial))
             })
             .collect();
-        let now = Moment::from_micros(self.now);
-        if let Some(desk) = &mut self.nodes[place].desk {
+        let now = Moment::from_micros(env.now);
+        if let Some(desk) = &mut self.desks[place] {
             desk.following.answered(now, now, serials);
         }
     }
 
     /// What each server could have known: as the network is, whatever the kernel thinks.
-    fn note_reach(&mut self) {
-        let groups: Vec<GroupName> = self.in_force.1.groups.keys().cloned().collect();
-        for place in 0..self.nodes.len() {
-            let others = self.in_touch(place);
-            let relays = self.relays(place);
+    fn note_reach(&mut self, env: &Env, processes: &Processes, gateways: &Gateways) {
+        let groups: Vec<GroupName> = env.in_force.1.groups.keys().cloned().collect();
+        for place in 0..processes.nodes.len() {
+            let others = in_touch(env, processes, place);
+            let relays = relays(env, processes, gateways, place);
             for group in &groups {
-                let routed =
-                    |node: &usize| Some(self.nodes[*node].view.as_ref()?.routes.get(group)?.epoch);
+                let routed = |node: &usize| {
+                    Some(processes.nodes[*node].view.as_ref()?.routes.get(group)?.epoch)
+                };
                 let newest = others.iter().filter_map(routed).max();
                 let relayed = relays
                     .iter()
-                    .filter_map(|which| self.gateways[*which].epochs().get(group).copied());
+                    .filter_map(|which| gateways.all[*which].epochs().get(group).copied());
                 let newest = newest.max(relayed.max());
                 let key = (place, group.clone());
-                let late = self.runs_on(place) && newest > self.shown_epoch(place, group);
+                let late = processes.runs_on(place) && newest > self.shown_epoch(place, group);
                 if late && self.shown_epoch(place, group).is_some() {
-                    self.reach.late.entry(key).or_insert(self.now);
+                    self.late.entry(key).or_insert(env.now);
                 } else {
-                    self.reach.late.remove(&key);
+                    self.late.remove(&key);
                 }
             }
         }
-        self.note_asked();
+        self.note_asked(env, processes);
     }
 
     /// Who can be asked, and since when that has been so.
-    pub(super) fn note_asked(&mut self) {
-        let asked: Vec<Option<Asked>> = (0..self.nodes.len())
+    pub(super) fn note_asked(&mut self, env: &Env, processes: &Processes) {
+        let asked: Vec<Option<Asked>> = (0..processes.nodes.len())
             .map(|place| {
-                let smooth = !self.ways.is_shut(place, Outsider::Resolvers)
-                    && !self.ways.is_rough(place, Outsider::Resolvers);
-                let desk = self.nodes[place].desk.as_ref();
+                let smooth = !env.ways.is_shut(place, Outsider::Resolvers)
+                    && !env.ways.is_rough(place, Outsider::Resolvers);
+                let desk = self.desks[place].as_ref();
                 let serves = desk.filter(|desk| !desk.served.zones.is_empty());
-                let runs_on = self.runs_on(place);
+                let runs_on = processes.runs_on(place);
                 serves.filter(|_| runs_on).map(|desk| Asked { born: desk.born, smooth })
             })
             .collect();
-        if self.reach.asked.0 != asked {
-            self.reach.asked = (asked, self.now);
+        if self.asked.0 != asked {
+            self.asked = (asked, env.now);
         }
     }
+
+    /// A DNS question arrives: it is answered from what the node last published, if it lives.
+    pub(super) fn answer(&self, env: &mut Env, processes: &Processes, query: DnsQuery) {
+        let DnsQuery { from, life, to, effect: id, name } = query;
+        let cut = env.network.is_cut(from, to) || env.network.is_cut(to, from);
+        let fate = if cut { Fate::Cut } else { Fate::Arrived };
+        env.draw(|picture, at| picture.delivered(at, from, to, fate));
+        if cut {
+            return;
+        }
+        let node = &processes.nodes[to];
+        if node.pause.is_some() && env.streams.planes.chance(500) {
+            // DNS threads are paused with their process.
+            return;
+        }
+        let owner = format!("_biplane.{name}");
+        let text = self.served(to).and_then(|served| {
+            let answered = served.zones.iter().filter(|(of, _)| !served.withheld.contains(*of));
+            let set = answered.into_iter().find_map(|(_, zone)| zone.names.get(&owner))?;
+            set.txt.first().cloned()
+        });
+        let absent = !node.lives();
+        let Some(delay) = env.network.fate(&mut env.streams.network).first else { return };
+        let outcome = text
+            .and_then(|text| EpochRecord::from_text(&text))
+            .map(ReceiptOutcome::Dns)
+            .or_else(|| absent.then_some(ReceiptOutcome::Absent))
+            .ok_or_else(|| "refused".to_owned());
+        env.draw(|picture, at| {
+            picture.message((at, at + delay), (to, from), "dns answer", Fate::Arrived, name);
+        });
+        let input = Box::new(Input::Receipt(Receipt { id, outcome }));
+        env.queue.put(env.now + delay, Event::Local { node: from, life, input });
+    }
+}
+
+/// The controllers that this one reaches and that are in touch.
+fn in_touch(env: &Env, processes: &Processes, place: usize) -> Vec<usize> {
+    let shows =
+        |other: &usize| processes.nodes[*other].view.as_ref().is_some_and(|view| view.in_quorum);
+    (0..processes.nodes.len())
+        .filter(|other| *other != place && processes.runs_on(*other) && shows(other))
+        .filter(|other| env.hear_each_other(place, *other))
+        .collect()
+}
+
+/// The gateways that reach this controller and follow one that is in touch.
+fn relays(env: &Env, processes: &Processes, gateways: &Gateways, place: usize) -> Vec<usize> {
+    let open = |node| !env.ways.is_shut(node, Outsider::Gateway);
+    let follows = |which: &usize| {
+        let gateway = &gateways.all[*which];
+        let followed = gateway.follows;
+        let shows = processes.nodes[followed].view.as_ref().is_some_and(|view| view.in_quorum);
+        gateway.up && shows && processes.runs_on(followed) && open(followed)
+    };
+    (0..gateways.all.len()).filter(|which| open(place) && follows(which)).collect()
 }

@@ -2,117 +2,182 @@
 
 use std::sync::Arc;
 
-use super::{Event, World};
+use super::env::Env;
+use super::event::Event;
+use super::processes::Processes;
+use super::truth::note_truth;
 use crate::kernel::controller::{Input, View};
 use crate::kernel::domain::PlaneName;
 use crate::sim::action::Outsider;
 use crate::sim::counts::Class;
+use crate::sim::gateway::Gateway;
+use crate::sim::plane::Planes;
 use crate::sim::queue::{MS, Micros, SECOND};
 
 /// How often a gateway says what it follows.
 const REPORTS: Micros = SECOND;
 
-impl World {
+/// The gateways of the cluster.
+#[derive(Debug)]
+pub(super) struct Gateways {
+    pub(super) all: Vec<Gateway>,
+}
+
+impl Gateways {
+    pub(super) fn new(count: usize, members: usize) -> Self {
+        Self { all: (0..count).map(|place| Gateway::new(place, members)).collect() }
+    }
+
+    /// Starts or stops a gateway.
+    pub(super) fn set_up(&mut self, which: usize, up: bool) {
+        if let Some(gateway) = self.all.get_mut(which) {
+            if up && !gateway.up {
+                gateway.restart();
+            }
+            gateway.up = up;
+        }
+    }
+
+    /// Sends a node's new table to the gateways that follow it.
+    pub(super) fn show_tables(&mut self, env: &mut Env, processes: &Processes, place: usize) {
+        for which in 0..self.all.len() {
+            if self.all[which].follows == place {
+                let lag = MS + env.streams.planes.small(30 * MS);
+                self.show_table(env, processes, which, place, lag);
+            }
+        }
+    }
+
     /// A node's table sets out for a gateway that follows it, to arrive after a lag.
-    pub(super) fn show_table(&mut self, which: usize, from: usize, lag: Micros) {
-        if self.nodes[from].pause.is_some() {
+    fn show_table(
+        &mut self,
+        env: &mut Env,
+        processes: &Processes,
+        which: usize,
+        from: usize,
+        lag: Micros,
+    ) {
+        if processes.nodes[from].pause.is_some() {
             return;
         }
-        let Some(view) = self.nodes[from].view.clone() else { return };
-        let Some(passage) = self.passes(from, Outsider::Gateway) else { return };
+        let Some(view) = processes.nodes[from].view.clone() else { return };
+        let Some(passage) = env.passes(from, Outsider::Gateway) else { return };
         if let Some(late) = passage.again {
             // Overtaken by newer ones, perhaps: what is older must do nothing.
-            self.see(Class::DoubledFromOutside);
+            env.see(Class::DoubledFromOutside);
             let view = Arc::clone(&view);
-            self.queue.put(self.now + lag + late, Event::GatewayTake { which, from, view });
+            env.queue.put(env.now + lag + late, Event::GatewayTake { which, from, view });
         }
         // What one node shows comes in order.
-        let shown = &mut self.gateways[which].shown;
-        *shown = (*shown).max(self.now + lag + passage.late);
-        self.queue.put(*shown, Event::GatewayTake { which, from, view });
+        let shown = &mut self.all[which].shown;
+        *shown = (*shown).max(env.now + lag + passage.late);
+        env.queue.put(*shown, Event::GatewayTake { which, from, view });
     }
 
     /// A table arrives at a gateway.
-    pub(super) fn gateway_take(&mut self, which: usize, from: usize, view: &Arc<View>) {
-        let shut = self.ways.is_shut(from, Outsider::Gateway);
-        if !self.gateways[which].up || self.gateways[which].follows != from || shut {
+    pub(super) fn take(
+        &mut self,
+        env: &mut Env,
+        processes: &Processes,
+        planes: &mut Planes,
+        which: usize,
+        from: usize,
+        view: &Arc<View>,
+    ) {
+        let shut = env.ways.is_shut(from, Outsider::Gateway);
+        if !self.all[which].up || self.all[which].follows != from || shut {
             return;
         }
-        self.goals_of_table(which, view);
-        if !self.gateways[which].take(view) {
+        self.count_old_table(env, which, view);
+        if !self.all[which].take(view) {
             return;
         }
-        self.trace.digest.word(which as u64);
-        for epoch in self.gateways[which].epochs().values() {
-            self.trace.digest.word(epoch.counter);
+        env.trace.digest.word(which as u64);
+        for epoch in self.all[which].epochs().values() {
+            env.trace.digest.word(epoch.counter);
         }
-        self.carry_traffic();
-        let gateway = self.gateways[which].clone();
-        let now = self.now;
-        self.ask_oracles(|oracle, _| oracle.gateway(now, &gateway));
+        self.carry_traffic(env, planes);
+        let gateway = self.all[which].clone();
+        let now = env.now;
+        env.ask_oracles(|oracle, _| oracle.gateway(now, &gateway));
         for group in gateway.epochs().keys() {
             if let Some(plane) = gateway.plane(group) {
-                self.watch.gateway(self.now, which, group, plane);
-                self.draw(|picture, at| picture.followed(at, which, group, plane));
+                env.watch.gateway(env.now, which, group, plane);
+                env.draw(|picture, at| picture.followed(at, which, group, plane));
             }
         }
-        self.tell_gateway(which, from);
+        self.tell_gateway(env, processes, which, from);
     }
 
     /// Traffic goes where the gateways send it, and a plane may not be able to carry it.
-    pub(super) fn carry_traffic(&mut self) {
+    pub(super) fn carry_traffic(&self, env: &mut Env, planes: &mut Planes) {
         let mut load = [0; 2];
         let mut apart = false;
-        for group in self.in_force.1.groups.keys() {
-            let sent = |plane: &PlaneName| self.cluster.plane_index(plane);
-            let to = self.gateways.iter().filter_map(|gateway| gateway.plane(group));
+        for group in env.in_force.1.groups.keys() {
+            let sent = |plane: &PlaneName| env.cluster.plane_index(plane);
+            let to = self.all.iter().filter_map(|gateway| gateway.plane(group));
             let mut there = [false; 2];
             to.filter_map(sent).for_each(|plane| there[plane] = true);
             apart |= there == [true; 2];
             (0..2).for_each(|plane| load[plane] += usize::from(there[plane]));
         }
         if apart {
-            self.see(Class::GatewaysApart);
+            env.see(Class::GatewaysApart);
         }
-        if self.planes.carry(load) {
-            if self.planes.overloaded(0) || self.planes.overloaded(1) {
-                self.see(Class::OverloadedPlane);
+        if planes.carry(load) {
+            if planes.overloaded(0) || planes.overloaded(1) {
+                env.see(Class::OverloadedPlane);
             }
-            self.note_truth();
+            note_truth(env, planes);
         }
     }
 
-    fn tell_gateway(&mut self, which: usize, node: usize) {
-        if self.ways.is_shut(node, Outsider::Gateway) {
+    fn tell_gateway(&self, env: &mut Env, processes: &Processes, which: usize, node: usize) {
+        if env.ways.is_shut(node, Outsider::Gateway) {
             return;
         }
-        let Some(passage) = self.passes(node, Outsider::Gateway) else { return };
-        let report = self.gateways[which].report();
+        let Some(passage) = env.passes(node, Outsider::Gateway) else { return };
+        let report = self.all[which].report();
         if let Some(late) = passage.again {
-            self.see(Class::DoubledFromOutside);
-            self.local(node, MS + late, Input::Gateway(report.clone()));
+            env.see(Class::DoubledFromOutside);
+            processes.local(env, node, MS + late, Input::Gateway(report.clone()));
         }
-        self.local(node, MS + passage.late, Input::Gateway(report));
+        processes.local(env, node, MS + passage.late, Input::Gateway(report));
     }
 
     /// Every second: report, take what was missed, go to another node if this one is silent.
-    pub(super) fn gateway_tick(&mut self, which: usize) {
-        self.queue.put(self.now + REPORTS, Event::GatewayTick { which });
-        if !self.gateways[which].up {
+    pub(super) fn tick(
+        &mut self,
+        env: &mut Env,
+        processes: &Processes,
+        planes: &Planes,
+        which: usize,
+    ) {
+        env.queue.put(env.now + REPORTS, Event::GatewayTick { which });
+        if !self.all[which].up {
             return;
         }
-        let followed = &self.nodes[self.gateways[which].follows];
+        let followed = &processes.nodes[self.all[which].follows];
         let cut_off = followed.view.as_ref().is_none_or(|view| !view.in_quorum)
-            || self.ways.is_shut(self.gateways[which].follows, Outsider::Gateway);
+            || env.ways.is_shut(self.all[which].follows, Outsider::Gateway);
         if !followed.lives() || followed.pause.is_some() || cut_off {
-            self.gateways[which].follows = (self.gateways[which].follows + 1) % self.nodes.len();
-            self.see(Class::GatewayMoved);
+            self.all[which].follows = (self.all[which].follows + 1) % processes.nodes.len();
+            env.see(Class::GatewayMoved);
         }
-        let (planes, names) = (&self.planes, &self.cluster.planes);
-        self.gateways[which]
+        let (planes, names) = (&planes, &env.cluster.planes);
+        self.all[which]
             .carry([&names[0].name, &names[1].name], |group, plane| planes.served(group, plane));
-        let follows = self.gateways[which].follows;
-        self.show_table(which, follows, 0);
-        self.tell_gateway(which, follows);
+        let follows = self.all[which].follows;
+        self.show_table(env, processes, which, follows, 0);
+        self.tell_gateway(env, processes, which, follows);
+    }
+
+    /// A gateway is shown a table; told before it takes it.
+    pub(super) fn count_old_table(&self, env: &mut Env, which: usize, view: &View) {
+        let known = self.all[which].epochs();
+        let older = |group, epoch| known.get(group).is_some_and(|known| epoch < *known);
+        if view.routes.iter().any(|(group, route)| older(group, route.epoch)) {
+            env.see(Class::OldLeaderFenced);
+        }
     }
 }

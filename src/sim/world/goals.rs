@@ -2,7 +2,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::World;
+use super::env::Env;
+use super::processes::Processes;
 use crate::kernel::consensus::PersistBatch;
 use crate::kernel::controller::{Controller, Response, View};
 use crate::kernel::domain::{GroupName, SwitchoverId};
@@ -150,71 +151,48 @@ const fn acts(command: &Command) -> bool {
     wanted || moves(command) || matches!(command, Command::Answer { .. } | Command::Reconfigure(_))
 }
 
-impl World {
-    /// Whether a node runs, and others that do are linked to it both ways, enough for a quorum.
-    fn reaches_quorum(&self, node: usize) -> bool {
-        let runs = |node: usize| {
-            let node = &self.nodes[node];
-            node.lives() && node.pause.is_none() && !node.disk_failed
-        };
-        let linked =
-            |other: usize| !self.network.is_cut(node, other) && !self.network.is_cut(other, node);
-        let count = self.nodes.len();
-        let others = (0..count).filter(|other| *other != node && runs(*other) && linked(*other));
-        runs(node) && others.count() + 1 > count / 2
-    }
-
+impl Goals {
     /// After what may give a node its quorum back, or take it.
-    pub(super) fn note_quorums(&mut self) {
-        for node in 0..self.nodes.len() {
-            let alone = self.nodes[node].lives() && !self.reaches_quorum(node);
-            let since = &mut self.goals.alone_since[node];
-            *since = alone.then(|| since.unwrap_or(self.now));
+    pub(super) fn note_quorums(&mut self, env: &Env, processes: &Processes) {
+        for node in 0..processes.nodes.len() {
+            let alone = processes.nodes[node].lives() && !processes.reaches_quorum(env, node);
+            let since = &mut self.alone_since[node];
+            *since = alone.then(|| since.unwrap_or(env.now));
         }
     }
 
     /// A request arrives at a node.
-    pub(super) fn taken(&self, op: usize, node: usize) -> Taken {
-        let leads = self.nodes[node].controller.as_ref().filter(|c| c.is_leader());
-        let led = self.watch.highest_term();
-        let hopeless = leads.is_some_and(|c| self.goals.is_alone(node) || c.term() < led);
-        Taken { op, node, at: self.now, hopeless }
+    pub(super) fn taken(&self, env: &Env, processes: &Processes, op: usize, node: usize) -> Taken {
+        let leads = processes.nodes[node].controller.as_ref().filter(|c| c.is_leader());
+        let led = env.watch.highest_term();
+        let hopeless = leads.is_some_and(|c| self.is_alone(node) || c.term() < led);
+        Taken { op, node, at: env.now, hopeless }
     }
 
     /// A node answers a request.
-    pub(super) fn goals_of_answer(&mut self, taken: Taken, response: &Response) {
+    pub(super) fn answered(&self, env: &mut Env, taken: Taken, wish: &Wish, response: &Response) {
         if !matches!(response, Response::Refused(_)) {
             return;
         }
-        let alone = self.goals.alone_all_the_time(taken.node, taken.at);
-        match self.history[taken.op].wish {
-            Wish::Read if taken.hopeless => self.see(Class::StaleReadRefused),
-            Wish::Switch { .. } if alone => self.see(Class::MinorityRefused),
+        let alone = self.alone_all_the_time(taken.node, taken.at);
+        match wish {
+            Wish::Read if taken.hopeless => env.see(Class::StaleReadRefused),
+            Wish::Switch { .. } if alone => env.see(Class::MinorityRefused),
             _ => {}
         }
     }
 
     /// A node orders a write.
-    pub(super) fn goals_of_write(&mut self, node: usize, batch: &PersistBatch) {
-        let leads = self.nodes[node].controller.as_deref().filter(|c| c.is_leader());
+    pub(super) fn ordered(
+        &mut self,
+        env: &Env,
+        processes: &Processes,
+        node: usize,
+        batch: &PersistBatch,
+    ) {
+        let leads = processes.nodes[node].controller.as_deref().filter(|c| c.is_leader());
         if let Some(term) = leads.map(Controller::term) {
-            self.goals.wrote(node, term, self.watch.highest_term(), batch);
-        }
-    }
-
-    /// A process is about to die.
-    pub(super) fn goals_of_crash(&mut self, node: usize) {
-        if self.leader() == Some(node) && self.watch.has_intent() {
-            self.see(Class::CrashBeforeEffect);
-        }
-    }
-
-    /// A gateway is shown a table; told before it takes it.
-    pub(super) fn goals_of_table(&mut self, which: usize, view: &View) {
-        let known = self.gateways[which].epochs();
-        let older = |group, epoch| known.get(group).is_some_and(|known| epoch < *known);
-        if view.routes.iter().any(|(group, route)| older(group, route.epoch)) {
-            self.see(Class::OldLeaderFenced);
+            self.wrote(node, term, env.watch.highest_term(), batch);
         }
     }
 }

@@ -1,14 +1,21 @@
 //! The world: the controllers with their clocks and disks, the network between them, the planes they watch, a
 //! gateway that follows, clients that ask; one thread, one queue, virtual time.
+//!
+//! Each part owns its state and is called with the environment (`env`) and the other parts that it needs. `World` hands events,
+//! actions and the outputs of controllers to the parts.
 
 mod acting;
+mod agent_requests;
 mod agent_troubles;
 mod agents;
 mod beside;
 mod carrying;
+mod checker;
+mod clients;
 mod cutting;
 mod devices;
 mod drawing;
+mod env;
 mod event;
 mod fences;
 mod following;
@@ -17,9 +24,13 @@ mod goals;
 mod hearing;
 mod idle;
 mod node;
-mod outside;
+mod params;
+mod probes;
+mod processes;
 mod running;
 mod sites;
+mod truth;
+mod turn;
 mod using;
 pub mod watching;
 mod writing;
@@ -27,312 +38,141 @@ mod writing;
 #[cfg(test)]
 mod tests;
 
-use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::collections::VecDeque;
 use std::sync::Arc;
 
-pub use watching::{Mark, Watch};
-
-use super::action::{Action, Frames, Outsider};
-use super::client::{Op, Wish};
-use super::clock::wall_at;
-use super::cluster::{self, Shape};
-use super::counts::{Class, Counts};
-use super::disk::{Pace, Storage};
-use super::gateway::Gateway;
-use super::host::Host;
-use super::network::{Network, Weather};
-use super::oracle::{self, Book, End, Finding, Oracle};
-use super::picture::Recorder;
-use super::plane::Planes;
-use super::programs::Programs;
-use super::queue::{MS, Micros, Queue};
-use super::rng::{Rng, Stream};
-use super::store::Written;
-use super::trace::{Note, Trace};
-use super::users::{RESOLVERS, Resolver};
-use super::ways::{Passage, Ways};
-use crate::kernel::controller::{Output, RequestId};
+use crate::kernel::controller::{Output, View};
 use crate::kernel::domain::GroupName;
 use crate::kernel::ledger::Cluster;
+use crate::sim::action::{Action, Who};
+use crate::sim::counts::{Class, Counts};
+use crate::sim::gateway::Gateway;
+use crate::sim::oracle::End;
+use crate::sim::picture::{Picture, Recorder};
+use crate::sim::plane::Planes;
+use crate::sim::programs::Programs;
+use crate::sim::queue::{MS, Micros};
+use crate::sim::trace::Trace;
+use agents::Holders;
 use beside::Beside;
-use event::{Event, ProbeUnderWay};
-use goals::{Goals, Taken};
+use clients::Clients;
+use cutting::Cutter;
+use drawing::draw_beginning;
+use env::Env;
+use event::Event;
+use following::DnsServers;
+use gateways::Gateways;
+use goals::Goals;
+use hearing::note_hearing;
+use idle::IdleActions;
 use node::Node;
+use processes::Processes;
+use truth::note_truth;
+use using::Resolvers;
 
-/// Everything that is drawn or given before a run.
-#[derive(Clone, Debug)]
-pub struct Params {
-    /// The seed of every stream.
-    pub seed: u64,
-    /// The settings of the built-in cluster.
-    pub shape: Shape,
-    /// Another cluster in place of the built-in one: [`super::adopt`] made it of somebody's file.
-    pub cluster: Option<Arc<Cluster>>,
-    /// The network between members.
-    pub weather: Weather,
-    /// The disks.
-    pub pace: Pace,
-    /// Probes in a thousand whose packets are lost.
-    pub probe_loss: u32,
-    /// Round trips to planes take mostly less than this longer than the shortest.
-    pub probe_spread: Micros,
-    /// Largest error of a clock's rate, in millionths.
-    pub drift_ppm: i64,
-    /// Whether one process's inputs are kept and replayed.
-    pub replay: bool,
-    /// Whether every event is kept for a trace.
-    pub trace: bool,
-    /// Whether a picture is drawn.
-    pub picture: bool,
-    /// Whether disks carry the store of production; the model log otherwise.
-    pub redb: bool,
-    /// Entries above which a log is compacted.
-    pub log_entries: usize,
-    /// How many gateways there are: one or two.
-    pub gateways: usize,
-    /// How far wall clocks are ahead of where they usually begin: a minute begins so much sooner.
-    pub ahead: Micros,
-    /// Whether the run ends with the first finding. Else it goes on, and every oracle has its say.
-    pub first_only: bool,
-}
-
-impl Params {
-    /// Nothing goes wrong by itself.
-    pub fn fair(seed: u64) -> Self {
-        Self {
-            seed,
-            shape: Shape::default(),
-            cluster: None,
-            weather: Weather::FAIR,
-            pace: Pace::FAIR,
-            probe_loss: 0,
-            probe_spread: 4 * MS,
-            drift_ppm: 50,
-            replay: true,
-            trace: false,
-            picture: false,
-            redb: false,
-            log_entries: 256,
-            gateways: 1,
-            ahead: 0,
-            first_only: false,
-        }
-    }
-
-    /// The cluster under test.
-    pub fn cluster(&self) -> Arc<Cluster> {
-        self.cluster.clone().unwrap_or_else(|| Arc::new(cluster::cluster(&self.shape)))
-    }
-
-    fn storage_of(&self, place: usize) -> Storage {
-        if self.redb {
-            let mut rng = Rng::stream(self.seed ^ (place as u64 + 1), Stream::Disk);
-            Storage::Redb(rng.draw())
-        } else {
-            Storage::Model
-        }
-    }
-}
-
-/// What an oracle found, or a panic of the kernel.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Violation {
-    /// The oracle's name, or `panic`.
-    pub oracle: &'static str,
-    /// What is wrong.
-    pub what: String,
-    /// True time.
-    pub at: Micros,
-}
-
-/// The streams of randomness that a running world draws from.
-#[derive(Debug)]
-struct Streams {
-    network: Rng,
-    disk: Rng,
-    clock: Rng,
-    workload: Rng,
-    planes: Rng,
-}
-
-impl Streams {
-    fn of(seed: u64) -> Self {
-        let stream = |which| Rng::stream(seed, which);
-        Self {
-            network: stream(Stream::Network),
-            disk: stream(Stream::Disk),
-            clock: stream(Stream::Clock),
-            workload: stream(Stream::Workload),
-            planes: stream(Stream::Planes),
-        }
-    }
-}
+pub use checker::Violation;
+pub use params::Params;
+pub use watching::{Mark, Watch};
 
 /// The world.
 #[derive(Debug)]
 pub struct World {
-    now: Micros,
-    params: Params,
-    cluster: Arc<Cluster>,
-    /// The newest configuration that anybody has shown, and its number: what users, traffic and the truth go by.
-    in_force: (u64, Arc<Cluster>),
-    queue: Queue<Event>,
-    nodes: Vec<Node>,
-    /// Observers beside the members. Their places come after those of the nodes.
-    beside: Vec<Beside>,
-    network: Network,
+    env: Env,
+    processes: Processes,
     planes: Planes,
-    gateways: Vec<Gateway>,
-    /// Hosts with agents, where a group is exclusive.
-    hosts: Vec<Host>,
+    gateways: Gateways,
+    holders: Holders,
+    dns: DnsServers,
+    resolvers: Resolvers,
+    clients: Clients,
     /// What comes of the programs that switchovers run.
     programs: Programs,
-    device_troubles: devices::DeviceTroubles,
-    /// What agents said that is not answered.
-    said: BTreeMap<RequestId, agents::Said>,
-    /// What was written for exclusive groups.
-    written: Written,
-    /// Who may act for a group, as their applications heard last.
-    held: BTreeSet<(usize, GroupName)>,
-    resolvers: Vec<Resolver>,
-    /// What DNS servers could have known, and who can be asked.
-    reach: following::Reach,
-    history: Vec<Op>,
-    /// Requests that a process has.
-    requests: BTreeMap<RequestId, Taken>,
-    /// From outside to the API and the DNS server of each node.
-    ways: Ways,
-    next_request: u64,
-    /// Numbers cuts.
-    next_cut: u64,
-    streams: Streams,
-    /// Those that have found nothing yet.
-    oracles: Vec<Option<Box<dyn Oracle>>>,
-    /// The places of those that hear of each turn.
-    hear_turns: Vec<usize>,
-    book: Book,
-    watch: Watch,
+    cutter: Cutter,
     goals: Goals,
-    counts: Counts,
-    trace: Trace,
-    picture: Option<Box<Recorder>>,
-    /// What went wrong: the first word of each that found something.
-    findings: Vec<Violation>,
-    /// Whether what comes next would say nothing: a process fell, or nobody wants to know more.
-    over: bool,
-    /// What was done to kinds of frame, and those of them that travelled.
-    kinds: (Vec<Action>, BTreeSet<Frames>),
-    /// What was done and struck nobody, and why.
-    in_vain: Vec<(Action, &'static str)>,
+    idle: IdleActions,
     turns: u64,
     /// Room for the outputs of a turn.
     outputs: VecDeque<Output>,
 }
 
-/// Whole states are compared at every index in one of sixteen runs, and at every sixteenth in the others.
-const fn compared(seed: u64) -> u64 {
-    if seed.is_multiple_of(16) { 1 } else { 16 }
-}
-
 impl World {
     /// Builds a world and starts its nodes.
     pub fn new(params: Params) -> Self {
-        let cluster = params.cluster();
-        let count = cluster.members.len();
-        let seed = params.seed;
-        let oracles = oracle::all(&cluster, compared(seed));
-        let hears = |place: &usize| oracles[*place].hears_turns();
-        let hear_turns = (0..oracles.len()).filter(hears).collect();
+        let mut env = Env::new(params);
+        let members = env.cluster.members.len();
+        let gateways = Gateways::new(env.params.gateways, members);
+        if env.params.picture {
+            let names: Vec<&str> = gateways.all.iter().map(|g| g.name().as_str()).collect();
+            env.picture = Some(Box::new(Recorder::new(&env.cluster, &names)));
+            draw_beginning(&mut env);
+        }
         let mut world = Self {
+            planes: Planes::new(&env.cluster),
+            env,
+            processes: Processes::default(),
+            gateways,
+            holders: Holders::default(),
+            dns: DnsServers::new(members),
+            resolvers: Resolvers::new(members),
+            clients: Clients::default(),
             programs: Programs::default(),
-            now: 0,
-            cluster: Arc::clone(&cluster),
-            in_force: (0, Arc::clone(&cluster)),
-            queue: Queue::default(),
-            nodes: Vec::new(),
-            beside: Vec::new(),
-            network: Network::new(count + cluster.observers.len(), params.weather),
-            planes: Planes::new(&cluster),
-            gateways: (0..params.gateways).map(|place| Gateway::new(place, count)).collect(),
-            hosts: Vec::new(),
-            device_troubles: devices::DeviceTroubles::new(),
-            said: BTreeMap::new(),
-            written: Written::default(),
-            held: BTreeSet::new(),
-            resolvers: (0..RESOLVERS).map(|place| Resolver::new(place % count)).collect(),
-            reach: following::Reach::default(),
-            history: Vec::new(),
-            requests: BTreeMap::new(),
-            ways: Ways::new(count),
-            next_request: 0,
-            next_cut: 0,
-            streams: Streams::of(seed),
-            oracles: oracles.into_iter().map(Some).collect(),
-            hear_turns,
-            book: Book {
-                worst_ppm: params.drift_ppm.unsigned_abs(),
-                wall_began: Some(wall_at(params.ahead)),
-                ..Book::new(count)
-            },
-            watch: Watch::default(),
-            goals: Goals::new(count),
-            counts: Counts::default(),
-            trace: Trace::new(params.trace),
-            picture: None,
-            findings: Vec::new(),
-            over: false,
-            kinds: (Vec::new(), BTreeSet::new()),
-            in_vain: Vec::new(),
+            cutter: Cutter::default(),
+            goals: Goals::new(members),
+            idle: IdleActions::default(),
             turns: 0,
             outputs: VecDeque::new(),
-            params,
         };
-        if world.params.picture {
-            let gateways: Vec<&str> = world.gateways.iter().map(|g| g.name().as_str()).collect();
-            let recorder = Recorder::new(&cluster, &gateways);
-            world.picture = Some(Box::new(recorder));
-            world.draw_beginning();
-        }
         world.start_all();
         world
     }
 
+    /// The picture of the run so far, if one was asked for. There is none after that.
+    pub fn take_picture(&mut self) -> Option<Picture> {
+        let now = self.env.now;
+        self.env.picture.take().map(|recorder| recorder.finish(now))
+    }
+
+    /// What was done in vain, each with the reason.
+    pub fn in_vain(&self) -> &[(Action, &'static str)] {
+        &self.idle.in_vain
+    }
+
     fn start_all(&mut self) {
-        self.note_truth();
-        for place in 0..self.cluster.members.len() {
-            let node = Node::new(place, &mut self.streams.clock, &self.params);
-            self.nodes.push(node);
-            self.start(place);
+        note_truth(&mut self.env, &self.planes);
+        for place in 0..self.env.cluster.members.len() {
+            let node = Node::new(place, &mut self.env.streams.clock, &self.env.params);
+            self.processes.nodes.push(node);
+            self.processes.start(&mut self.env, &mut self.dns, place);
         }
-        for (nth, id) in Arc::clone(&self.cluster).observers.keys().enumerate() {
-            let rng = &mut self.streams.clock;
-            let mut observer = Beside::new(*id, rng, self.params.drift_ppm);
-            observer.clock.step_wall(i64::try_from(self.params.ahead / MS).unwrap_or(0));
-            self.beside.push(observer);
-            self.start_beside(nth);
+        for (nth, id) in Arc::clone(&self.env.cluster).observers.keys().enumerate() {
+            let rng = &mut self.env.streams.clock;
+            let mut observer = Beside::new(*id, rng, self.env.params.drift_ppm);
+            observer.clock.step_wall(i64::try_from(self.env.params.ahead / MS).unwrap_or(0));
+            self.processes.beside.push(observer);
+            self.processes.start_beside(&mut self.env, nth);
         }
-        for which in 0..self.gateways.len() {
-            self.queue.put(0, Event::GatewayTick { which });
+        for which in 0..self.gateways.all.len() {
+            self.env.queue.put(0, Event::GatewayTick { which });
         }
-        self.queue.put(0, Event::UsersTick);
-        self.queue.put(0, Event::DesksLook);
-        self.make_hosts();
-        self.note_hearing();
+        self.env.queue.put(0, Event::UsersTick);
+        self.env.queue.put(0, Event::DesksLook);
+        self.holders.make_hosts(&mut self.env, &mut self.gateways);
+        note_hearing(&mut self.env, &self.processes, &self.gateways);
     }
 
     /// True time.
     pub const fn now(&self) -> Micros {
-        self.now
+        self.env.now
     }
 
     /// What it was made of.
     pub const fn params(&self) -> &Params {
-        &self.params
+        &self.env.params
     }
 
     /// The cluster under test.
     pub const fn cluster(&self) -> &Arc<Cluster> {
-        &self.cluster
+        &self.env.cluster
     }
 
     /// The planes.
@@ -342,57 +182,57 @@ impl World {
 
     /// Whether something acts for an exclusive group on a plane.
     pub fn acts(&self, group: &GroupName, plane: usize) -> bool {
-        self.written.writers.acts(group, plane)
+        self.holders.written.writers.acts(group, plane)
     }
 
     /// The gateways.
     pub fn gateways(&self) -> &[Gateway] {
-        &self.gateways
+        &self.gateways.all
     }
 
     /// What was seen.
     pub const fn counts(&self) -> &Counts {
-        &self.counts
+        &self.env.counts
     }
 
     /// What happened, in a few marks.
     pub const fn watch(&self) -> &Watch {
-        &self.watch
+        &self.env.watch
     }
 
     /// The digest and the last events.
     pub const fn trace(&self) -> &Trace {
-        &self.trace
+        &self.env.trace
     }
 
     /// What went wrong first, if anything did.
     pub fn violation(&self) -> Option<&Violation> {
-        self.findings.first()
+        self.env.checker.findings().first()
     }
 
     /// Everything that went wrong: of each oracle the first that it found.
     pub fn findings(&self) -> &[Violation] {
-        &self.findings
+        self.env.checker.findings()
     }
 
     /// Whether nothing more happens.
     pub const fn is_over(&self) -> bool {
-        self.over
+        self.env.checker.is_over()
     }
 
     /// Does something at a true time.
     pub fn act_at(&mut self, at: Micros, action: Action) {
-        self.queue.put(at.max(self.now), Event::Act(action));
+        self.env.queue.put(at.max(self.env.now), Event::Act(action));
     }
 
     /// Runs until a true time, or until nothing more can be said; `after` is called after each event.
     pub fn run_until(&mut self, until: Micros, mut after: impl FnMut(&mut Self)) {
-        while !self.over {
-            let Some((at, event)) = self.queue.take(until) else {
-                self.now = until.max(self.now);
+        while !self.env.checker.is_over() {
+            let Some((at, event)) = self.env.queue.take(until) else {
+                self.env.now = until.max(self.env.now);
                 return;
             };
-            self.now = at;
+            self.env.now = at;
             self.happen(event);
             after(self);
         }
@@ -401,93 +241,56 @@ impl World {
     /// Ends the run: the last questions of the oracles, and the replay. `rested`: the members that have come to rest; whoever is
     /// outside of them may be left behind.
     pub fn end(&mut self, rested: Option<&[usize]>) {
-        self.tell_in_vain();
-        for node in 0..self.nodes.len() {
-            self.replay(node);
-            let disk = self.nodes[node].disk.counts();
-            self.counts.add(Class::TornPage, disk.torn_pages);
-            self.counts.add(Class::LostTail, disk.lost_tails);
-            self.counts.add(Class::FailedSync, disk.failed_syncs);
-            self.counts.add(Class::LyingSync, disk.lying_syncs);
+        self.idle.finish(&mut self.processes);
+        for node in 0..self.processes.nodes.len() {
+            self.processes.replay(&mut self.env, node);
+            let disk = self.processes.nodes[node].disk.counts();
+            self.env.counts.add(Class::TornPage, disk.torn_pages);
+            self.env.counts.add(Class::LostTail, disk.lost_tails);
+            self.env.counts.add(Class::FailedSync, disk.failed_syncs);
+            self.env.counts.add(Class::LyingSync, disk.lying_syncs);
         }
-        if self.over {
+        if self.env.checker.is_over() {
             return;
         }
-        let healthy = self.healthy(rested);
+        let healthy = self.processes.healthy(&self.env, rested);
         let rested = rested.is_some();
-        let history = std::mem::take(&mut self.history);
-        let end = End { history: &history, healthy, rested, at: self.now };
-        self.ask_oracles(|oracle, book| oracle.ended(book, &end));
-        self.history = history;
+        let end = End { history: &self.clients.history, healthy, rested, at: self.env.now };
+        self.env.ask_oracles(|oracle, book| oracle.ended(book, &end));
     }
 
-    /// Something went wrong after which nothing more can be said.
-    fn report(&mut self, oracle: &'static str, what: String) {
-        self.find(oracle, what);
-        self.over = true;
+    /// What a node shows, if it lives.
+    pub fn view(&self, node: usize) -> Option<&Arc<View>> {
+        self.processes.nodes[node].view.as_ref()
     }
 
-    /// Something went wrong, and others may find more.
-    fn find(&mut self, oracle: &'static str, what: String) {
-        self.draw(|picture, at| picture.violated(at, oracle, &what));
-        self.findings.push(Violation { oracle, what, at: self.now });
-        self.over |= self.params.first_only;
+    /// Whether a node's process lives.
+    pub fn lives(&self, node: usize) -> bool {
+        self.processes.nodes[node].lives()
     }
 
-    /// Asks the oracles that hear of each turn.
-    fn ask_of_turn(&mut self, ask: impl Fn(&mut dyn Oracle, &Book) -> Finding) {
-        for nth in 0..self.hear_turns.len() {
-            self.ask_oracle(self.hear_turns[nth], &ask);
-        }
+    /// Who leads, by the highest term.
+    pub fn leader(&self) -> Option<usize> {
+        self.processes.leader()
     }
 
-    /// Asks every oracle.
-    fn ask_oracles(&mut self, ask: impl Fn(&mut dyn Oracle, &Book) -> Finding) {
-        for place in 0..self.oracles.len() {
-            self.ask_oracle(place, &ask);
-        }
+    /// Whom an action strikes now.
+    pub fn who(&self, who: Who) -> Vec<usize> {
+        self.processes.who(who)
     }
 
-    /// Asks one. It is not asked again when it has found something: what follows from that is no news.
-    fn ask_oracle(&mut self, place: usize, ask: &impl Fn(&mut dyn Oracle, &Book) -> Finding) {
-        let Some(oracle) = &mut self.oracles[place] else { return };
-        if let Err(what) = ask(oracle.as_mut(), &self.book) {
-            let name = oracle.name();
-            self.oracles[place] = None;
-            self.find(name, what);
-        }
+    /// Where every resolver that asks one of these nodes sends users of a group, be its answer old, if it ever had one.
+    pub fn sent(&self, group: &GroupName, servers: &[usize]) -> Vec<usize> {
+        self.resolvers.sent(&self.env, group, servers)
     }
 
-    fn note(&mut self, note: Note) {
-        self.draw(|picture, at| picture.note(at, &note));
-        self.trace.note(self.now, note);
+    /// Where every resolver that asks one of these nodes sends users of a group, if it keeps an answer.
+    pub fn users(&self, group: &GroupName, servers: &[usize]) -> Vec<usize> {
+        self.resolvers.users(&self.env, group, servers)
     }
 
-    fn see(&mut self, class: Class) {
-        self.counts.see(class);
-    }
-
-    /// Something is to pass between a node and outsiders: when it arrives; nothing when it is lost.
-    fn passes(&mut self, node: usize, from: Outsider) -> Option<Passage> {
-        if self.ways.is_rough(node, from) {
-            self.see(Class::RoughWay);
-        }
-        self.ways.fate(node, from, &mut self.streams.workload)
-    }
-
-    /// Which op a wish becomes; it is asked at once.
-    fn wish(&mut self, node: usize, wish: Wish) {
-        let serial = self.history.len() as u64;
-        let asked = self.now;
-        self.history.push(Op {
-            serial,
-            wish,
-            asked,
-            tries: 0,
-            doubled: false,
-            answered: None,
-            heard: None,
-        });
-        self.ask(self.history.len() - 1, node);
+    /// Whether each of them follows one of these nodes.
+    pub(in crate::sim) fn agents_follow(&self, nodes: &[usize]) -> bool {
+        self.holders.agents_follow(nodes)
     }
 }

@@ -5,6 +5,7 @@ mod in_force;
 mod processes;
 mod trails;
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -16,7 +17,10 @@ use crate::kernel::domain::{Epoch, MemberId, Moment};
 use crate::kernel::ledger::{Audit, AuditRecord, Budget, Command, RequestKey};
 use crate::sim::action::{Doom, Who};
 use crate::sim::client::Heard;
+use crate::sim::client::{Op, Wish};
+use crate::sim::cluster::Shape;
 use crate::sim::cluster::{NODES, PLANES, cluster, group, plane};
+use crate::sim::oracle::{self, Book, Finding, Oracle};
 use crate::sim::oracle::{Committed, Recorder, Vote};
 use crate::sim::plane::ServiceState;
 use crate::sim::queue::SECOND;
@@ -29,7 +33,7 @@ fn a_write_at_an_older_epoch_or_from_the_other_plane_at_the_same_is_found() {
         for (plane, counter) in [(0, 1), (1, 2), (plane, counter)] {
             let shop = group("shop");
             let written = (epoch(counter), true);
-            world.ask_oracles(|oracle, _| oracle.wrote(7, &shop, plane, written));
+            world.env.ask_oracles(|oracle, _| oracle.wrote(7, &shop, plane, written));
         }
         let violation = world.violation().map(|violation| violation.oracle);
         assert_eq!(violation, found.then_some("single_writer"), "{plane} at {counter}");
@@ -72,8 +76,8 @@ fn plain(name: &str) -> Box<dyn Oracle> {
 fn links_of(world: &World) -> Vec<AuditRecord> {
     let mut audit = Audit::default();
     let mut links = Vec::new();
-    for Committed { index, term, .. } in world.book.chain.iter().cloned() {
-        let data = world.book.entries[&(index, term)].data.clone();
+    for Committed { index, term, .. } in world.env.book.chain.iter().cloned() {
+        let data = world.env.book.entries[&(index, term)].data.clone();
         if data.is_empty() {
             continue;
         }
@@ -87,25 +91,25 @@ fn links_of(world: &World) -> Vec<AuditRecord> {
 /// Shows an oracle the whole chain, then a view.
 fn show(oracle: &mut dyn Oracle, world: &World, view: &View) -> Finding {
     links_of(world).iter().try_for_each(|link| oracle.audited(0, link))?;
-    for entry in &world.book.chain {
+    for entry in &world.env.book.chain {
         // A disk that forgot would be another finding.
-        let _ = oracle.committed(&world.book, entry);
+        let _ = oracle.committed(&world.env.book, entry);
     }
-    oracle.published(&world.book, world.now, 0, view)
+    oracle.published(&world.env.book, world.env.now, 0, view)
 }
 
 /// Shows an oracle at the beginning what nodes show in the end.
 fn shown_at_once(oracle: &mut dyn Oracle, world: &World, nodes: &[usize]) {
     for node in nodes {
         let view = view_of(world, *node);
-        assert_eq!(oracle.published(&world.book, 0, *node, &view), Ok(()));
+        assert_eq!(oracle.published(&world.env.book, 0, *node, &view), Ok(()));
     }
 }
 
 /// Each front door was open whenever something was verified.
 fn doors_open(oracle: &mut dyn Oracle, world: &World) {
-    for route in world.cluster.routes.values() {
-        for entry in &world.book.chain {
+    for route in world.env.cluster.routes.values() {
+        for entry in &world.env.book.chain {
             let door = route.front_door.as_ref().expect("each has one");
             assert_eq!(oracle.opened(entry.born, door), Ok(()));
         }
@@ -124,14 +128,14 @@ fn end_of(history: &[Op], views: Vec<View>, rested: bool) -> End<'_> {
 #[test]
 fn an_honest_world_is_found_honest_by_each_oracle_alone() {
     let world = moved();
-    for mut oracle in oracle::all(&world.cluster, 1) {
+    for mut oracle in oracle::all(&world.env.cluster, 1) {
         let view = view_of(&world, 0);
         if oracle.name() == "verified" {
             shown_at_once(oracle.as_mut(), &world, &[0, 1, 2]);
             doors_open(oracle.as_mut(), &world);
         }
         show(oracle.as_mut(), &world, &view).expect("nothing is wrong");
-        oracle.ended(&world.book, &end_of(&[], vec![view], true)).expect("nothing is wrong");
+        oracle.ended(&world.env.book, &end_of(&[], vec![view], true)).expect("nothing is wrong");
     }
 }
 
@@ -189,9 +193,9 @@ fn other_bytes_under_one_name_are_found() {
 fn a_leader_without_committed_entries_is_found() {
     let mut world = moved();
     let mut oracle = plain("leader_completeness");
-    assert_eq!(oracle.led(&world.book, 0, 50), Ok(()));
-    world.book.nodes[1] = oracle::NodeBook::default();
-    finds(oracle.led(&world.book, 1, 51), "without the committed entry");
+    assert_eq!(oracle.led(&world.env.book, 0, 50), Ok(()));
+    world.env.book.nodes[1] = oracle::NodeBook::default();
+    finds(oracle.led(&world.env.book, 1, 51), "without the committed entry");
 }
 
 #[test]
@@ -199,14 +203,14 @@ fn two_states_at_one_index_are_found() {
     let world = moved();
     let view = view_of(&world, 0);
     let mut oracle = plain("state_machine_safety");
-    assert_eq!(oracle.published(&world.book, 0, 0, &view), Ok(()));
+    assert_eq!(oracle.published(&world.env.book, 0, 0, &view), Ok(()));
     let mut other = view.clone();
     let routes = Arc::make_mut(&mut other.routes);
     routes.get_mut(&group("shop")).expect("it is there").plane = plane("west");
-    finds(oracle.published(&world.book, 0, 1, &other), "shows the routes");
+    finds(oracle.published(&world.env.book, 0, 1, &other), "shows the routes");
     let mut older = view;
     older.applied -= 1;
-    finds(oracle.published(&world.book, 0, 0, &older), "went back");
+    finds(oracle.published(&world.env.book, 0, 0, &older), "went back");
 }
 
 #[test]
@@ -214,11 +218,11 @@ fn an_older_epoch_an_empty_record_set_and_a_serial_with_two_contents_are_found()
     let world = moved();
     let view = view_of(&world, 0);
     let mut oracle = plain("never_older");
-    assert_eq!(oracle.published(&world.book, 0, 0, &view), Ok(()));
+    assert_eq!(oracle.published(&world.env.book, 0, 0, &view), Ok(()));
     let mut older = view.clone();
     let routes = Arc::make_mut(&mut older.routes);
     routes.get_mut(&group("shop")).expect("it is there").epoch.counter -= 1;
-    finds(oracle.published(&world.book, 0, 0, &older), "went back from epoch");
+    finds(oracle.published(&world.env.book, 0, 0, &older), "went back from epoch");
 
     let mut emptied = view.clone();
     for zone in Arc::make_mut(&mut emptied.zones).values_mut() {
@@ -227,13 +231,13 @@ fn an_older_epoch_an_empty_record_set_and_a_serial_with_two_contents_are_found()
         let set = zone.names.get_mut("shop.biplane.test").expect("it is there");
         Arc::make_mut(set).a.clear();
     }
-    finds(oracle.published(&world.book, 0, 0, &emptied), "with nothing");
+    finds(oracle.published(&world.env.book, 0, 0, &emptied), "with nothing");
 
     let mut twisted = view;
     for zone in Arc::make_mut(&mut twisted.zones).values_mut() {
         Arc::make_mut(zone).ttl += 1;
     }
-    finds(oracle.published(&world.book, 0, 1, &twisted), "two contents");
+    finds(oracle.published(&world.env.book, 0, 1, &twisted), "two contents");
 }
 
 #[test]
@@ -249,7 +253,7 @@ fn ballots_without_probes_and_too_few_ballots_are_found() {
     }
     assert_eq!(show(plain("quorum_decision").as_mut(), &world, &view), Ok(()));
     finds(show(oracle("quorum_decision", seven).as_mut(), &world, &view), "of 4 ballots");
-    world.book.probes.clear();
+    world.env.book.probes.clear();
     finds(show(plain("quorum_decision").as_mut(), &world, &view), "without a probe");
 }
 
@@ -272,7 +276,7 @@ fn a_move_of_a_frozen_group_or_to_a_bad_plane_or_without_any_cause_is_found() {
         incarnation: crate::kernel::domain::Incarnation(1),
         counter: 1,
     };
-    let envelope = world.book.chain.iter().find_map(|entry| entry.envelope.clone());
+    let envelope = world.env.book.chain.iter().find_map(|entry| entry.envelope.clone());
     let mut envelope = envelope.expect("an entry with commands");
     envelope.commands = vec![Command::Freeze {
         request,
@@ -284,18 +288,18 @@ fn a_move_of_a_frozen_group_or_to_a_bad_plane_or_without_any_cause_is_found() {
         reason: "test".to_owned(),
     }];
     // Before the first configuration there is nothing to freeze.
-    let first = world.book.chain.iter().find(|entry| configures(entry)).expect("it is there");
+    let first = world.env.book.chain.iter().find(|entry| configures(entry)).expect("it is there");
     let index = first.index + 1;
     let frozen = Committed { index, term: 1, born: 0, envelope: Some(envelope) };
     let mut oracle = plain("hold");
-    assert_eq!(oracle.committed(&world.book, first), Ok(()));
-    assert_eq!(oracle.committed(&world.book, &frozen), Ok(()));
+    assert_eq!(oracle.committed(&world.env.book, first), Ok(()));
+    assert_eq!(oracle.committed(&world.env.book, &frozen), Ok(()));
     finds(show(oracle.as_mut(), &world, &view), "frozen");
 
-    world.book.bad_since.insert((group("shop"), 1, 1), 0);
+    world.env.book.bad_since.insert((group("shop"), 1, 1), 0);
     finds(show(plain("hold").as_mut(), &world, &view), "long been bad");
-    world.book.bad_since.clear();
-    world.book.well_since = Some(0);
+    world.env.book.bad_since.clear();
+    world.env.book.well_since = Some(0);
     finds(show(plain("hold").as_mut(), &world, &view), "long been well");
 }
 
@@ -319,14 +323,14 @@ fn freezes_and_drains_that_are_not_in_the_log_are_found() {
     assert_eq!(show(plain("guards").as_mut(), &world, &view), Ok(()));
     let without = |world: &World, which: fn(&Command) -> bool| {
         let mut oracle = plain("guards");
-        for entry in &world.book.chain {
+        for entry in &world.env.book.chain {
             let mut entry = entry.clone();
             if let Some(envelope) = &mut entry.envelope {
                 envelope.commands.retain(|command| !which(command));
             }
-            assert_eq!(oracle.committed(&world.book, &entry), Ok(()));
+            assert_eq!(oracle.committed(&world.env.book, &entry), Ok(()));
         }
-        oracle.published(&world.book, 0, 0, &view)
+        oracle.published(&world.env.book, 0, 0, &view)
     };
     let freeze = without(&world, |command| matches!(command, Command::Freeze { .. }));
     finds(freeze, "shows shop frozen");
@@ -349,15 +353,18 @@ fn a_request_that_is_carried_out_twice_or_though_it_was_refused_is_found() {
     assert_eq!(world.violation(), None);
     let both = view_of(&world, 0);
     let mut oracle = plain("once");
-    assert_eq!(oracle.published(&world.book, 0, 0, &first), Ok(()));
-    assert_eq!(oracle.published(&world.book, 0, 0, &both), Ok(()));
-    let mut history = world.history.clone();
-    assert_eq!(oracle.ended(&world.book, &end_of(&history, Vec::new(), true)), Ok(()));
+    assert_eq!(oracle.published(&world.env.book, 0, 0, &first), Ok(()));
+    assert_eq!(oracle.published(&world.env.book, 0, 0, &both), Ok(()));
+    let mut history = world.clients.history.clone();
+    assert_eq!(oracle.ended(&world.env.book, &end_of(&history, Vec::new(), true)), Ok(()));
     history[1].heard = Some(Heard::Refused);
-    finds(oracle.ended(&world.book, &end_of(&history, Vec::new(), true)), "request 1 was refused");
+    finds(
+        oracle.ended(&world.env.book, &end_of(&history, Vec::new(), true)),
+        "request 1 was refused",
+    );
     // One that came twice by itself may be refused the one time.
     history[1].doubled = true;
-    assert_eq!(oracle.ended(&world.book, &end_of(&history, Vec::new(), true)), Ok(()));
+    assert_eq!(oracle.ended(&world.env.book, &end_of(&history, Vec::new(), true)), Ok(()));
     // Another world's second request was its first switchover.
     let mut again = World::new(Params::fair(4));
     again.act_at(6 * SECOND, ask(0, Wish::Freeze { groups: Vec::new(), on: false }));
@@ -369,7 +376,7 @@ fn a_request_that_is_carried_out_twice_or_though_it_was_refused_is_found() {
     assert!(
         !both.ledger.switchovers().keys().any(|id| other.ledger.switchovers().contains_key(id))
     );
-    finds(oracle.published(&world.book, 0, 0, &other), "request 1 was carried out as");
+    finds(oracle.published(&world.env.book, 0, 0, &other), "request 1 was carried out as");
 }
 
 #[test]
@@ -377,7 +384,7 @@ fn members_at_rest_that_differ_or_lag_are_found() {
     let world = moved();
     let view = view_of(&world, 0);
     let ended = |views: Vec<View>, rested| {
-        plain("convergence").ended(&world.book, &end_of(&[], views, rested))
+        plain("convergence").ended(&world.env.book, &end_of(&[], views, rested))
     };
     assert_eq!(ended(vec![view.clone(), view_of(&world, 1)], true), Ok(()));
     let calm = {
@@ -399,13 +406,13 @@ fn members_at_rest_that_differ_or_lag_are_found() {
 fn what_few_disks_hold_and_what_a_restart_would_forget_is_found() {
     let mut world = moved();
     let view = view_of(&world, 0);
-    world.book.nodes[0].commit = view.applied - 1;
-    finds(plain("durable").published(&world.book, 0, 0, &view), "after a restart");
-    world.book.nodes[0].durable = oracle::Terms::default();
-    finds(plain("durable").published(&world.book, 0, 0, &view), "its own disk");
-    world.book.nodes[1].durable = oracle::Terms::default();
-    let entry = world.book.chain.last().expect("a chain").clone();
-    finds(plain("durable").committed(&world.book, &entry), "1 of 3 disks");
+    world.env.book.nodes[0].commit = view.applied - 1;
+    finds(plain("durable").published(&world.env.book, 0, 0, &view), "after a restart");
+    world.env.book.nodes[0].durable = oracle::Terms::default();
+    finds(plain("durable").published(&world.env.book, 0, 0, &view), "its own disk");
+    world.env.book.nodes[1].durable = oracle::Terms::default();
+    let entry = world.env.book.chain.last().expect("a chain").clone();
+    finds(plain("durable").committed(&world.env.book, &entry), "1 of 3 disks");
 }
 
 #[test]
@@ -439,7 +446,7 @@ fn a_switchover_that_lies_there_or_goes_back_is_found() {
     let after = view_of(&world, 0);
     let id = *after.ledger.switchovers().keys().next().expect("a switchover");
     let mut oracle = plain("resumable");
-    assert_eq!(oracle.published(&world.book, 0, 0, &after), Ok(()));
+    assert_eq!(oracle.published(&world.env.book, 0, 0, &after), Ok(()));
     let mut early = World::new(Params::fair(3));
     early.act_at(8 * SECOND, sick(0, ServiceState::Dead));
     early.act_at(8 * SECOND, Action::Gateway { which: 0, up: false });
@@ -454,36 +461,9 @@ fn a_switchover_that_lies_there_or_goes_back_is_found() {
     let half_way = half_way.expect("it was under way").as_ref().clone();
     let mut later = half_way.clone();
     later.applied = after.applied + 1;
-    finds(oracle.published(&world.book, 0, 0, &later), "went from");
-    finds(plain("resumable").ended(&world.book, &end_of(&[], vec![half_way], true)), "at the end");
-}
-
-#[test]
-fn other_outputs_of_the_same_inputs_are_found() {
-    let boot = Boot {
-        me: MemberId(1),
-        cluster: Arc::new(cluster(&Shape::default())),
-        text: Arc::from(""),
-        certificate_until: None,
-        recovered: crate::kernel::consensus::Recovered::default(),
-        seed: 1,
-        log_entries: 100,
-    };
-    let mut controller = Controller::start(Moment::ZERO, boot.clone()).expect("an empty disk");
-    let mut faithful = Recorder::new(Moment::ZERO, boot.clone());
-    let mut forgetful = Recorder::new(Moment::ZERO, boot);
-    for step in 0..200u64 {
-        let now = Moment::from_micros(step * 50_000);
-        faithful.took(now, &Input::TimePassed);
-        if step != 150 {
-            forgetful.took(now, &Input::TimePassed);
-        }
-        controller.handle(now, Input::TimePassed);
-        while let Some(output) = controller.poll() {
-            faithful.gave(&output);
-            forgetful.gave(&output);
-        }
-    }
-    assert_eq!(faithful.replay(), Ok(()));
-    finds(forgetful.replay(), "other outputs");
+    finds(oracle.published(&world.env.book, 0, 0, &later), "went from");
+    finds(
+        plain("resumable").ended(&world.env.book, &end_of(&[], vec![half_way], true)),
+        "at the end",
+    );
 }

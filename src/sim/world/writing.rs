@@ -1,6 +1,8 @@
 //! What is written for exclusive groups, as it arrives: at a store that takes everything, and at one that refuses older epochs.
 
-use super::{Event, World};
+use super::agents::{Holders, exclusive};
+use super::env::Env;
+use super::event::{Event, HolderEvent};
 use crate::kernel::domain::{Epoch, GroupName};
 use crate::sim::counts::Class;
 use crate::sim::holders::gateway_of;
@@ -14,21 +16,21 @@ const HELD_UP: u32 = 20;
 /// How long, at most.
 const HELD_UP_FOR: Micros = 15 * SECOND;
 
-impl World {
+impl Holders {
     /// An application writes: one that asks first, and one that trusts its agent as long as that does what it should.
-    pub(super) fn app_writes(&mut self, which: usize) {
-        self.queue.put(self.now + WRITES, Event::AppWrites { which });
-        for group in self.exclusive() {
-            self.app_writes_for(which, &group);
+    pub(super) fn app_writes(&mut self, env: &mut Env, which: usize) {
+        env.queue.put(env.now + WRITES, Event::Holder(HolderEvent::AppWrites { which }));
+        for group in exclusive(env) {
+            self.app_writes_for(env, which, &group);
         }
-        while let Some((group, plane)) = self.written.writers.rests(self.now) {
-            let plane = &self.cluster.planes[plane].name;
-            self.watch.acts(self.now, &group, plane, false);
+        while let Some((group, plane)) = self.written.writers.rests(env.now) {
+            let plane = &env.cluster.planes[plane].name;
+            env.watch.acts(env.now, &group, plane, false);
         }
     }
 
-    pub(super) fn app_writes_for(&mut self, which: usize, group: &GroupName) {
-        let (now, host) = (self.now, &self.hosts[which]);
+    pub(super) fn app_writes_for(&mut self, env: &mut Env, which: usize, group: &GroupName) {
+        let (now, host) = (env.now, &self.hosts[which]);
         if host.sleeps(now) {
             return;
         }
@@ -40,47 +42,54 @@ impl World {
         let plane = host.plane;
         for (epoch, asked) in [(right, true), (watched, false)] {
             if let Some(epoch) = epoch {
-                self.wrote(group, plane, (epoch, asked));
+                wrote(env, group, plane, (epoch, asked));
             }
         }
         let acts = (right.is_some() || runs.is_some()) && gateway_of(which).is_none();
         if acts && self.written.writers.wrote(now, group, plane) {
-            self.watch.acts(now, group, &self.cluster.planes[plane].name, true);
+            env.watch.acts(now, group, &env.cluster.planes[plane].name, true);
         }
         for epoch in [right, runs].into_iter().flatten() {
-            self.write_arrives(group, plane, epoch);
+            self.write_arrives(env, group, plane, epoch);
         }
         if let Some(epoch) = right
-            && self.streams.planes.chance(HELD_UP)
+            && env.streams.planes.chance(HELD_UP)
         {
-            let late = self.streams.planes.small(HELD_UP_FOR);
-            let arrives = Event::WriteArrives { group: group.clone(), plane, epoch };
-            self.queue.put(now + late, arrives);
+            let late = env.streams.planes.small(HELD_UP_FOR);
+            let arrives =
+                Event::Holder(HolderEvent::WriteArrives { group: group.clone(), plane, epoch });
+            env.queue.put(now + late, arrives);
         }
         // Its lease ran out, and nobody had fenced it.
         if right.is_some() {
             self.held.insert((which, group.clone()));
         } else if self.held.remove(&(which, group.clone())) {
             let gateway = gateway_of(which).is_some();
-            self.see(if gateway { Class::WayShut } else { Class::LeaseEnded });
+            env.see(if gateway { Class::WayShut } else { Class::LeaseEnded });
         }
-    }
-
-    fn wrote(&mut self, group: &GroupName, plane: usize, (epoch, asked): (Epoch, bool)) {
-        let now = self.now;
-        self.see(Class::ExclusiveWrite);
-        self.ask_oracles(|oracle, _| oracle.wrote(now, group, plane, (epoch, asked)));
     }
 
     /// At the store that refuses older epochs: from whoever it comes, and however long after he looked whether he may.
-    pub(super) fn write_arrives(&mut self, group: &GroupName, plane: usize, epoch: Epoch) {
+    pub(super) fn write_arrives(
+        &mut self,
+        env: &mut Env,
+        group: &GroupName,
+        plane: usize,
+        epoch: Epoch,
+    ) {
         match self.written.store.write(group, plane, epoch) {
             Taken::Again | Taken::Refused => {}
-            Taken::First => self.ask_oracles(|oracle, _| oracle.took(group, plane, epoch)),
+            Taken::First => env.ask_oracles(|oracle, _| oracle.took(group, plane, epoch)),
             Taken::FirstRefused => {
-                self.see(Class::OldWriteRefused);
-                self.watch.old_write(self.now, group);
+                env.see(Class::OldWriteRefused);
+                env.watch.old_write(env.now, group);
             }
         }
     }
+}
+
+fn wrote(env: &mut Env, group: &GroupName, plane: usize, (epoch, asked): (Epoch, bool)) {
+    let now = env.now;
+    env.see(Class::ExclusiveWrite);
+    env.ask_oracles(|oracle, _| oracle.wrote(now, group, plane, (epoch, asked)));
 }

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use super::Theme;
+use super::{Script, Theme};
 use crate::sim::action::{Action, AgentTrouble, Frames, Who};
 use crate::sim::client::Wish;
 use crate::sim::cluster::{PLANES, group};
@@ -11,7 +11,7 @@ use crate::sim::holders::AGENTS;
 use crate::sim::plane::ServiceState;
 use crate::sim::queue::{MS, Micros, SECOND};
 use crate::sim::rng::Rng;
-use crate::sim::swarm::{AT_BOUND, HEALED_AT, Plan};
+use crate::sim::swarm::{AT_BOUND, HEALED_AT};
 use crate::sim::world::Params;
 
 /// After so long without a word of one that acts another one may take its name.
@@ -39,7 +39,7 @@ impl Theme {
     }
 }
 
-impl Plan {
+impl Script<'_> {
     fn lease(&self) -> Micros {
         let lease = self.params.shape.exclusive.unwrap_or_default();
         Micros::try_from(lease.as_micros()).unwrap_or(SECOND)
@@ -79,7 +79,7 @@ impl Plan {
             self.ask_leader(at + (150 + 12 * nth) * MS, Wish::Drain { plane, on: false });
         }
         let dies = at + rng.between(400 * MS, 900 * MS);
-        for node in 0..self.nodes() {
+        for node in 0..self.cluster.members.len() {
             let down = Some(rng.between(MS, 20 * MS));
             self.put(dies + rng.below(3 * MS), Action::Crash { who: Who::Node(node), down });
         }

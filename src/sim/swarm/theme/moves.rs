@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use super::Theme;
+use super::{Script, Theme};
 use crate::kernel::policy::{Demand, Rule};
 use crate::kernel::switchover::Hook;
 use crate::sim::action::{Action, Frames, Outsider, Who};
@@ -14,7 +14,6 @@ use crate::sim::plane::ServiceState;
 use crate::sim::programs::Does;
 use crate::sim::queue::{MS, Micros, SECOND};
 use crate::sim::rng::Rng;
-use crate::sim::swarm::Plan;
 use crate::sim::world::Params;
 
 /// Places of services: what both planes use, one of the first group, and that of the second.
@@ -54,7 +53,7 @@ impl Theme {
     }
 }
 
-impl Plan {
+impl Script<'_> {
     /// Some services of a plane are dead for so long.
     fn dies(&mut self, at: Micros, (plane, service): (usize, Option<usize>), span: Micros) {
         self.put(at, Action::Plane { plane, service, state: ServiceState::Dead });

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use super::Theme;
+use super::{Script, Theme};
 use crate::kernel::drill::DrillKind;
 use crate::kernel::ledger::Steer;
 use crate::kernel::switchover::{Hook, Intervention};
@@ -13,7 +13,6 @@ use crate::sim::plane::ServiceState;
 use crate::sim::programs::Does;
 use crate::sim::queue::{MS, Micros, SECOND};
 use crate::sim::rng::Rng;
-use crate::sim::swarm::Plan;
 use crate::sim::world::Params;
 
 /// So long after the usual beginning of a run a minute begins.
@@ -44,7 +43,7 @@ impl Theme {
     }
 }
 
-impl Plan {
+impl Script<'_> {
     /// One that succeeds, unless something comes in between.
     pub(super) fn strike_drill(&mut self, rng: &mut Rng, at: Micros) -> Micros {
         let kind = *rng.pick(&[DrillKind::Switch, DrillKind::Switch, DrillKind::Outage]);

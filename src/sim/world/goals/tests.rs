@@ -13,7 +13,7 @@ use crate::sim::action::{Action, Ways, Who};
 use crate::sim::cluster::{group, plane};
 use crate::sim::plane::ServiceState;
 use crate::sim::queue::SECOND;
-use crate::sim::world::Params;
+use crate::sim::world::{Params, World};
 
 fn switch() -> Wish {
     Wish::Switch { group: group("shop"), to: Some(plane("west")), forced: true, loss: None }
@@ -97,9 +97,9 @@ fn a_route_of_an_older_epoch_is_seen_where_a_gateway_has_a_newer_one() {
     world.run_until(9 * SECOND, |_| {});
     let after = world.view(0).expect("it lives").clone();
     assert_eq!(seen(&world, Class::OldLeaderFenced), 0);
-    world.goals_of_table(0, &after);
+    world.gateways.count_old_table(&mut world.env, 0, &after);
     assert_eq!(seen(&world, Class::OldLeaderFenced), 0);
-    world.goals_of_table(0, &before);
+    world.gateways.count_old_table(&mut world.env, 0, &before);
     assert_eq!(seen(&world, Class::OldLeaderFenced), 1);
 }
 
@@ -112,9 +112,10 @@ fn a_leader_that_dies_between_the_intent_and_its_effect_is_seen() {
         let mut dead = false;
         world.run_until(20 * SECOND, |world| {
             let routed = world.counts().of(Class::AutomaticSwitchover) > 0;
-            if !dead && if early { world.watch.has_intent() } else { routed } {
+            if !dead && if early { world.env.watch.has_intent() } else { routed } {
                 dead = true;
-                world.crash(world.leader().expect("it decided"));
+                let leader = world.leader().expect("it decided");
+                world.processes.crash(&mut world.env, &mut world.dns, leader);
             }
         });
         assert!(dead);
@@ -134,12 +135,12 @@ fn a_switch_that_stands_twice_in_the_log_and_moved_once_is_seen() {
         let mut commands = entry.envelope.iter().flat_map(|envelope| &envelope.commands);
         commands.any(|command| matches!(command, Command::Switch(_)))
     };
-    let first = world.book.chain.iter().find(of_switch).expect("it stands there").clone();
+    let first = world.env.book.chain.iter().find(of_switch).expect("it stands there").clone();
     let again = Committed { index: view.applied, ..first };
-    world.goals.committed(&again, &mut world.counts);
-    world.goals.published(&view, &mut world.counts);
+    world.goals.committed(&again, &mut world.env.counts);
+    world.goals.published(&view, &mut world.env.counts);
     assert_eq!(seen(&world, Class::DuplicateSuppressed), 1);
-    world.goals.published(&view, &mut world.counts);
+    world.goals.published(&view, &mut world.env.counts);
     assert_eq!(seen(&world, Class::DuplicateSuppressed), 1, "it is seen once");
 }
 
@@ -158,7 +159,7 @@ fn a_snapshot_is_seen_in_mid_switch_while_one_is_under_way() {
     world.act_at(6 * SECOND, Action::Ask { who: Who::Leader, wish: switch() });
     let mut moves = false;
     world.run_until(9 * SECOND, |world| {
-        if world.watch.moves() && !moves {
+        if world.env.watch.moves() && !moves {
             moves = true;
             assert_eq!(taken(world), 1);
         }

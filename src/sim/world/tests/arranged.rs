@@ -54,7 +54,7 @@ fn a_paused_switchover_that_goes_on_is_found() {
             next["step"] = step.into();
             steps.push(next);
         });
-        oracle.published(&world.book, 0, 0, &view)
+        oracle.published(&world.env.book, 0, 0, &view)
     };
     finds(goes_on("routed"), "went on to `routed`");
     finds(goes_on("resumed"), "people wanted that 0 times");
@@ -66,11 +66,11 @@ fn a_switchover_that_does_not_wait_for_its_programs_is_found() {
     let world = world_of(shape, [(6_000, ask(0, switch()))]);
     let view = view_of(&world, 0);
     assert_eq!(view.routes[&group("shop")].plane, plane("west"));
-    assert_eq!(plain("programs").published(&world.book, 0, 0, &view), Ok(()));
+    assert_eq!(plain("programs").published(&world.env.book, 0, 0, &view), Ok(()));
     let failed = changed(&view, |ledger| {
         only(&mut ledger["switchovers"])["hooks"]["before"]["passed"] = false.into();
     });
-    finds(plain("programs").published(&world.book, 0, 0, &failed), "had not ended well");
+    finds(plain("programs").published(&world.env.book, 0, 0, &failed), "had not ended well");
 }
 
 #[test]
@@ -85,16 +85,16 @@ fn a_switch_that_one_person_alone_wanted_is_found() {
     assert_eq!(show(plain("two_persons").as_mut(), &world, &view), Ok(()));
     // As if he had approved of it himself.
     let mut oracle = plain("two_persons");
-    for entry in &world.book.chain {
+    for entry in &world.env.book.chain {
         let mut entry = entry.clone();
         for command in entry.envelope.iter_mut().flat_map(|envelope| &mut envelope.commands) {
             if let Command::Answer { by, .. } = command {
                 "operator".clone_into(by);
             }
         }
-        assert_eq!(oracle.committed(&world.book, &entry), Ok(()));
+        assert_eq!(oracle.committed(&world.env.book, &entry), Ok(()));
     }
-    finds(oracle.published(&world.book, 0, 0, &view), "one person alone");
+    finds(oracle.published(&world.env.book, 0, 0, &view), "one person alone");
 }
 
 #[test]
@@ -103,9 +103,9 @@ fn a_way_back_to_a_plane_that_is_not_up_is_found() {
     let shut = Action::CutApi { who, from, on: true, span: None };
     let mut world = world_of(Shape::default(), [(5_900, shut), (6_000, ask(0, switch()))]);
     let view = view_of(&world, 0);
-    let back = |world: &World| plain("way_back").published(&world.book, 0, 0, &view);
+    let back = |world: &World| plain("way_back").published(&world.env.book, 0, 0, &view);
     assert_eq!(back(&world), Ok(()));
-    world.book.reports = oracle::Reports::default();
+    world.env.book.reports = oracle::Reports::default();
     finds(back(&world), "which is not up");
 }
 
@@ -115,16 +115,16 @@ fn a_record_of_an_evacuation_that_is_not_so_is_found() {
     let world = world_of(shape, [(6_000, ask(0, Wish::Evacuate(plane("east"))))]);
     let view = view_of(&world, 0);
     let mut oracle = plain("evacuations");
-    assert_eq!(oracle.published(&world.book, 0, 0, &view), Ok(()));
+    assert_eq!(oracle.published(&world.env.book, 0, 0, &view), Ok(()));
     let forgets = changed(&view, |ledger| {
         let moved = only(&mut ledger["evacuations"])["moved"].as_array_mut().expect("a list");
         assert_eq!(moved.pop(), Some("shop".into()));
     });
-    finds(oracle.published(&world.book, 0, 0, &forgets), "has forgotten shop");
+    finds(oracle.published(&world.env.book, 0, 0, &forgets), "has forgotten shop");
     let mut there = view;
     let routes = Arc::make_mut(&mut there.routes);
     routes.get_mut(&group("mail")).expect("it is there").plane = plane("east");
-    finds(plain("evacuations").published(&world.book, 0, 0, &there), "and it is there");
+    finds(plain("evacuations").published(&world.env.book, 0, 0, &there), "and it is there");
 }
 
 #[test]
@@ -145,18 +145,18 @@ fn a_notice_that_nobody_was_told_is_found() {
         *only(&mut ledger["alarms"]["told"]) = serde_json::to_value(last).expect("an id");
     });
     let mut oracle = plain("delivered");
-    assert_eq!(oracle.published(&world.book, 0, 0, &view), Ok(()));
-    finds(oracle.published(&world.book, 0, 0, &told), "nobody has told it");
+    assert_eq!(oracle.published(&world.env.book, 0, 0, &view), Ok(()));
+    finds(oracle.published(&world.env.book, 0, 0, &told), "nobody has told it");
     let mut oracle = plain("delivered");
-    assert_eq!(oracle.published(&world.book, 0, 0, &view), Ok(()));
+    assert_eq!(oracle.published(&world.env.book, 0, 0, &view), Ok(()));
     for notice in waiting {
         assert_eq!(oracle.notified(target, notice), Ok(()));
     }
-    assert_eq!(oracle.published(&world.book, 0, 0, &told), Ok(()));
+    assert_eq!(oracle.published(&world.env.book, 0, 0, &told), Ok(()));
     let gone = changed(&view, |ledger| ledger["alarms"]["notices"] = serde_json::json!([]));
     let mut oracle = plain("delivered");
-    assert_eq!(oracle.published(&world.book, 0, 0, &view), Ok(()));
-    finds(oracle.published(&world.book, 0, 0, &gone), "waits no more");
+    assert_eq!(oracle.published(&world.env.book, 0, 0, &view), Ok(()));
+    finds(oracle.published(&world.env.book, 0, 0, &gone), "waits no more");
 }
 
 #[test]
@@ -165,11 +165,11 @@ fn users_whom_dns_sends_elsewhere_than_their_route_are_found() {
     let world = world_of(Shape::default(), [(6_000, ask(0, shift))]);
     let view = view_of(&world, 0);
     assert_eq!(view.routes[&group("shop")].share, 10);
-    assert_eq!(plain("weights").published(&world.book, 0, 0, &view), Ok(()));
+    assert_eq!(plain("weights").published(&world.env.book, 0, 0, &view), Ok(()));
     let with = |how: fn(&mut crate::kernel::domain::Route)| {
         let mut view = view.clone();
         how(Arc::make_mut(&mut view.routes).get_mut(&group("shop")).expect("it is there"));
-        plain("weights").published(&world.book, 0, 0, &view)
+        plain("weights").published(&world.env.book, 0, 0, &view)
     };
     finds(with(|route| route.share = 0), "are sent elsewhere, and its route says 0 %");
     finds(with(|route| route.plane = plane("west")), "does not lead to west");
@@ -184,9 +184,9 @@ fn what_the_calendar_begins_twice_or_passes_over_is_found() {
     assert_eq!(world.findings(), []);
     let view = view_of(&world, 0);
     let mut oracle = plain("calendar");
-    assert_eq!(oracle.published(&world.book, 0, 0, &view), Ok(()));
-    let end = |view: &View| End { at: world.now, ..end_of(&[], vec![view.clone()], true) };
-    assert_eq!(oracle.ended(&world.book, &end(&view)), Ok(()));
+    assert_eq!(oracle.published(&world.env.book, 0, 0, &view), Ok(()));
+    let end = |view: &View| End { at: world.env.now, ..end_of(&[], vec![view.clone()], true) };
+    assert_eq!(oracle.ended(&world.env.book, &end(&view)), Ok(()));
     let twice = changed(&view, |ledger| {
         let drills = ledger["drills"]["kept"].as_object_mut().expect("an object");
         let (id, mut drill) = drills.clone().into_iter().next().expect("it began");
@@ -194,9 +194,9 @@ fn what_the_calendar_begins_twice_or_passes_over_is_found() {
         drill["id"] = other.clone().into();
         drills.insert(other, drill);
     });
-    finds(oracle.published(&world.book, 0, 0, &twice), "both began for");
+    finds(oracle.published(&world.env.book, 0, 0, &twice), "both began for");
     let never = changed(&view, |ledger| ledger["groups"]["shop"]["scheduled"] = 1.into());
-    finds(oracle.ended(&world.book, &end(&never)), "was passed over");
+    finds(oracle.ended(&world.env.book, &end(&never)), "was passed over");
 }
 
 #[test]

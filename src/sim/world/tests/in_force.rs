@@ -9,7 +9,7 @@ use crate::sim::oracle::Settings;
 
 /// As if another configuration had been in force from the beginning.
 fn under(world: &mut World, cluster: Cluster) {
-    let first = world.book.chain.iter().find(|entry| configures(entry)).expect("it is there");
+    let first = world.env.book.chain.iter().find(|entry| configures(entry)).expect("it is there");
     let mut first = first.clone();
     for command in first.envelope.iter_mut().flat_map(|envelope| &mut envelope.commands) {
         if let Command::Configure(configured) = command {
@@ -20,7 +20,7 @@ fn under(world: &mut World, cluster: Cluster) {
     let mut settings = Settings::default();
     settings.offer(&first);
     assert_eq!(settings.shown(0, &view), Ok(()));
-    world.book.settings = settings;
+    world.env.book.settings = settings;
 }
 
 #[test]
@@ -98,7 +98,7 @@ fn a_configuration_that_is_not_the_one_of_the_log_is_found() {
             let mut commands = commands.clone();
             commands.any(|c| matches!(c, Command::Configure(_) | Command::Reconfigure(_)))
         };
-        let brought: Vec<_> = world.book.chain.iter().filter(brings).collect();
+        let brought: Vec<_> = world.env.book.chain.iter().filter(brings).collect();
         assert_eq!(brought.len(), 3);
         let log = brought.iter().enumerate().filter(|(nth, _)| *nth != skip);
         log.for_each(|(_, entry)| settings.offer(entry));
@@ -156,7 +156,7 @@ fn a_group_that_comes_again_begins_anew() {
     }
     world.run_until(11 * SECOND, |_| {});
     assert_eq!(world.violation(), None);
-    let settings = &world.book.settings;
+    let settings = &world.env.book.settings;
     let last = view_of(&world, 0).applied;
     let index = |number| (1..=last).find(|index| settings.number_at(*index) == number);
     let [third, fifth] = [3, 5].map(|number| index(number).expect("it is in force"));
@@ -180,11 +180,11 @@ fn what_is_done_to_the_outside_without_a_word_in_the_log_is_found() {
         ("shop.biplane.test".to_owned(), "10.1.0.1:53".to_owned().try_into().expect("fixed"));
     let ask = Effect::AskDns { member: MemberId(1), server, name };
     finds(performed(&ask), "no switchover whose group has the name shop.biplane.test is verified");
-    let route = world.cluster.routes.values().next().expect("there is one");
+    let route = world.env.cluster.routes.values().next().expect("there is one");
     let endpoint = route.front_door.clone().expect("it has one");
     let knock = Effect::KnockFrontDoor { endpoint, checks: Vec::new() };
     finds(performed(&knock), "no switchover with the front door");
-    let (target, settings) = world.cluster.notify.iter().next().expect("somebody is told");
+    let (target, settings) = world.env.cluster.notify.iter().next().expect("somebody is told");
     let id = Some(EventId { index: 9_999, nth: 0 });
     let told = |id| {
         let (target, settings) = (target.clone(), settings.clone());
@@ -195,7 +195,7 @@ fn what_is_done_to_the_outside_without_a_word_in_the_log_is_found() {
     // What is shown in the same turn explains it, or does not.
     let mut oracle = plain("intent");
     assert_eq!(oracle.performed(0, None, &ask), Ok(()));
-    finds(oracle.published(&world.book, world.now, 0, &view), "is verified");
+    finds(oracle.published(&world.env.book, world.env.now, 0, &view), "is verified");
 }
 
 /// A view with another route of `shop`.
@@ -228,7 +228,7 @@ fn answers_and_gateways_that_say_what_nobody_showed_are_found() {
     assert_eq!(show(oracle.as_mut(), &world, &view), Ok(()));
     assert_eq!(oracle.answered(0, &shop, Some(0)), Ok(()));
     finds(oracle.answered(0, &shop, Some(1)), "sends shop to west, and its node shows east");
-    let mut gateway = world.gateways[0].clone();
+    let mut gateway = world.gateways.all[0].clone();
     assert_eq!(oracle.gateway(0, &gateway), Ok(()));
     gateway.take(&leading(&view, |route| {
         route.epoch = route.epoch.next();

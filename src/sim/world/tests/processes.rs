@@ -1,4 +1,4 @@
-//! Processes that die or stand still.
+//! Processes that die, stand still or are replayed.
 
 use super::*;
 
@@ -24,4 +24,34 @@ fn a_paused_process_handles_its_input_with_the_time_it_had_read() {
     assert_eq!(world.counts().of(Class::PauseAfterRead), 1);
     let on = view_of(&world, 1).routes[&group("shop")].plane.clone();
     assert_eq!(on, plane(PLANES[1]));
+}
+
+#[test]
+fn other_outputs_of_the_same_inputs_are_found() {
+    let boot = Boot {
+        me: MemberId(1),
+        cluster: Arc::new(cluster(&Shape::default())),
+        text: Arc::from(""),
+        certificate_until: None,
+        recovered: crate::kernel::consensus::Recovered::default(),
+        seed: 1,
+        log_entries: 100,
+    };
+    let mut controller = Controller::start(Moment::ZERO, boot.clone()).expect("an empty disk");
+    let mut faithful = Recorder::new(Moment::ZERO, boot.clone());
+    let mut forgetful = Recorder::new(Moment::ZERO, boot);
+    for step in 0..200u64 {
+        let now = Moment::from_micros(step * 50_000);
+        faithful.took(now, &Input::TimePassed);
+        if step != 150 {
+            forgetful.took(now, &Input::TimePassed);
+        }
+        controller.handle(now, Input::TimePassed);
+        while let Some(output) = controller.poll() {
+            faithful.gave(&output);
+            forgetful.gave(&output);
+        }
+    }
+    assert_eq!(faithful.replay(), Ok(()));
+    finds(forgetful.replay(), "other outputs");
 }

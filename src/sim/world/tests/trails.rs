@@ -25,10 +25,10 @@ fn an_audit_trail_with_a_changed_a_skipped_or_another_link_is_found() {
     let view = view_of(&world, 0);
     let given: Vec<_> = links.iter().filter(|link| link.index <= view.applied).cloned().collect();
     let (mut shown, _) = told(&given);
-    assert_eq!(shown.published(&world.book, 0, 0, &view), Ok(()));
+    assert_eq!(shown.published(&world.env.book, 0, 0, &view), Ok(()));
     let mut older = view;
     older.applied = links[5].index;
-    finds(shown.published(&world.book, 0, 0, &older), "shows a trail of");
+    finds(shown.published(&world.env.book, 0, 0, &older), "shows a trail of");
 
     let mut changed = links.clone();
     changed[7].data = Bytes::from("another");
@@ -76,11 +76,11 @@ fn a_process_goes_on_with_its_trail_where_its_snapshot_ends() {
 #[test]
 fn an_applied_entry_without_a_link_is_found() {
     let (world, links) = trail();
-    let entry = world.book.committed(links[3].index).expect("it is there");
-    assert_eq!(told(&links).0.committed(&world.book, entry), Ok(()));
-    finds(told(&links[..3]).0.committed(&world.book, entry), "no audit trail has it");
+    let entry = world.env.book.committed(links[3].index).expect("it is there");
+    assert_eq!(told(&links).0.committed(&world.env.book, entry), Ok(()));
+    finds(told(&links[..3]).0.committed(&world.env.book, entry), "no audit trail has it");
     let other = Committed { term: entry.term + 1, ..entry.clone() };
-    finds(told(&links).0.committed(&world.book, &other), "the entry of term");
+    finds(told(&links).0.committed(&world.env.book, &other), "the entry of term");
 }
 
 #[test]
@@ -103,12 +103,12 @@ fn used() -> (World, Box<dyn Oracle>) {
     let mut oracle = plain("linearizable");
     let mut seen = 0;
     world.run_until(12 * SECOND, |world| {
-        for entry in &world.book.chain[seen..] {
-            assert_eq!(oracle.committed(&world.book, entry), Ok(()));
+        for entry in &world.env.book.chain[seen..] {
+            assert_eq!(oracle.committed(&world.env.book, entry), Ok(()));
         }
-        seen = world.book.chain.len();
+        seen = world.env.book.chain.len();
         if let Some(view) = world.view(0) {
-            assert_eq!(oracle.published(&world.book, world.now, 0, view), Ok(()));
+            assert_eq!(oracle.published(&world.env.book, world.env.now, 0, view), Ok(()));
         }
     });
     assert_eq!(world.violation(), None);
@@ -118,9 +118,10 @@ fn used() -> (World, Box<dyn Oracle>) {
 #[test]
 fn what_clients_heard_of_a_group_fits_or_is_found() {
     let (world, mut oracle) = used();
-    let history = &world.history;
+    let history = &world.clients.history;
     assert!(history.iter().all(Op::settled), "{history:?}");
-    let mut told = |history: &[Op]| oracle.ended(&world.book, &end_of(history, Vec::new(), true));
+    let mut told =
+        |history: &[Op]| oracle.ended(&world.env.book, &end_of(history, Vec::new(), true));
     assert_eq!(told(history), Ok(()));
     // The requests, by their order: read, switch, read, freeze, read.
     let with = |place: usize, heard: Option<&Heard>| {

@@ -1,0 +1,226 @@
+//! Messages between lease holders and nodes: requests, responses and lease tables.
+
+use std::sync::Arc;
+
+use super::agents::{Holders, LOOKS};
+use super::env::Env;
+use super::event::{Event, HolderEvent};
+use super::fences::renewed;
+use super::processes::Processes;
+use crate::kernel::controller::{Action as Asked, ClientRequest, Input, RequestId, Response, View};
+use crate::kernel::lease::{AgentInput, AgentOutput, Answer};
+use crate::kernel::ledger;
+use crate::sim::action::Outsider;
+use crate::sim::counts::Class;
+use crate::sim::holders::{gateway_of, host_name};
+use crate::sim::queue::{MS, Micros};
+
+/// What an agent said in a request, as far as its answer needs it.
+#[derive(Debug)]
+pub(super) struct Said {
+    which: usize,
+    life: u32,
+    node: usize,
+    sent: Micros,
+    what: AgentOutput,
+}
+
+impl Holders {
+    /// From outside of nodes it reaches them so.
+    fn way(which: usize) -> Outsider {
+        if gateway_of(which).is_some() { Outsider::Gateway } else { Outsider::Agents }
+    }
+
+    /// A request to a node: to the one that it follows, or now and then to another.
+    pub(super) fn say_to_node(&mut self, env: &mut Env, which: usize, what: AgentOutput) {
+        let node = if env.streams.workload.chance(200) {
+            env.streams.workload.place(env.cluster.members.len())
+        } else {
+            self.hosts[which].follows
+        };
+        if self.hosts[which].cut_until > env.now {
+            return;
+        }
+        let Some(passage) = env.passes(node, Self::way(which)) else { return };
+        let host = host_name(which);
+        let holder = self.holder(env, which);
+        let asked = match what.clone() {
+            AgentOutput::Register(groups) => {
+                let planes = [self.plane_name(env, which)].into();
+                let after = self.hosts[which].ran.clone();
+                self.hosts[which].ran.insert(holder.run);
+                let after = after.into_iter().filter(|run| *run != holder.run).collect();
+                let gateway = gateway_of(which).is_some();
+                Asked::Register { holder, host, planes, groups, after, gateway }
+            }
+            AgentOutput::Renew(renewals) => {
+                self.renews(env, which, &renewals);
+                Asked::Renew(renewals.into())
+            }
+            AgentOutput::Started(acts) => {
+                Asked::Started { holder, acts, unwell: Default::default() }
+            }
+            AgentOutput::Unwell(unwell) => {
+                Asked::Started { holder, acts: Default::default(), unwell }
+            }
+            AgentOutput::Return(fences) => {
+                let ran = &self.hosts[which].ran;
+                let after = ran.iter().copied().filter(|run| *run != holder.run).collect();
+                Asked::Return { holder, fences, after, resigns: Default::default() }
+            }
+            AgentOutput::Resign(resigns) => {
+                let (fences, after) = Default::default();
+                Asked::Return { holder, fences, after, resigns }
+            }
+            _ => return,
+        };
+        let after = 100 + env.streams.workload.small(2 * MS);
+        let life = self.hosts[which].life;
+        let mut lates = vec![passage.late];
+        lates.extend(passage.again);
+        let (echoed, later) = self.hosts[which].echo;
+        if echoed > env.now {
+            lates.push(passage.late + later);
+        }
+        for late in lates {
+            let id = RequestId(env.next_number());
+            let said = Said { which, life, node, sent: env.now, what: what.clone() };
+            self.said.insert(id, said);
+            let asked = asked.clone();
+            env.queue
+                .put(env.now + after + late, Event::AgentAsks { node, id, asked: Box::new(asked) });
+        }
+    }
+
+    /// A request of an agent arrives at a node. Returns the node's input, unless the request is lost.
+    pub(super) fn agent_asks(
+        &mut self,
+        env: &Env,
+        processes: &Processes,
+        node: usize,
+        id: RequestId,
+        action: Asked,
+    ) -> Option<Input> {
+        let way = Self::way(self.said.get(&id)?.which);
+        if !processes.nodes[node].lives() || env.ways.is_shut(node, way) {
+            self.said.remove(&id);
+            return None;
+        }
+        let principal = "agent".to_owned();
+        let request = ClientRequest { id, principal, action };
+        Some(Input::Request(request))
+    }
+
+    /// A node answers an agent. Whether it was an agent that had asked.
+    pub(super) fn answer_agent(
+        &mut self,
+        env: &mut Env,
+        id: RequestId,
+        response: &Response,
+    ) -> bool {
+        let Some(Said { which, life, node, sent, what }) = self.said.remove(&id) else {
+            return false;
+        };
+        if let Response::Renewed(answers) = response {
+            renewed(env, sent, answers);
+        }
+        let Some(passage) = env.passes(node, Self::way(which)) else { return true };
+        let (refused, unseated) = match response {
+            Response::Leases { refused } => {
+                let unseated = refused.iter().filter(|(_, why)| why.is_unseated());
+                let unseated = unseated.map(|(group, _)| group.clone()).collect();
+                (refused.keys().cloned().collect(), unseated)
+            }
+            Response::Renewed(_) => Default::default(),
+            _ => return true,
+        };
+        let mut bad_news = false;
+        let input = match (what, response) {
+            (AgentOutput::Renew(_), Response::Renewed(answers)) => {
+                bad_news = answers.iter().any(|answer| matches!(answer, Answer::Refused(..)));
+                if bad_news {
+                    env.see(Class::RenewalRefused);
+                }
+                AgentInput::Renewed(answers.clone())
+            }
+            (AgentOutput::Register(asked), _) => AgentInput::Registered { asked, refused },
+            (AgentOutput::Started(acts), _) => {
+                let epochs = acts.into_iter().map(|(group, (_, epoch))| (group, epoch));
+                AgentInput::StartedTold { told: epochs.collect(), unseated }
+            }
+            (AgentOutput::Unwell(told), _) => AgentInput::UnwellTold { told, unseated },
+            (AgentOutput::Return(fences), _) => AgentInput::Returned(fences),
+            (AgentOutput::Resign(groups), _) => AgentInput::Resigned(groups),
+            _ => return true,
+        };
+        if self.hosts[which].cut_until > env.now {
+            return true;
+        }
+        let after = 100 + env.streams.workload.small(2 * MS);
+        let mut lates = vec![passage.late];
+        lates.extend(passage.again);
+        for late in lates {
+            let late = late + self.hosts[which].late(env.now, bad_news, &mut env.streams.workload);
+            let input = Box::new(input.clone());
+            env.queue.put(
+                env.now + after + late,
+                Event::Holder(HolderEvent::AgentHears { which, life, input }),
+            );
+        }
+        true
+    }
+
+    /// Every so often, and when a node shows something new: its table sets out for the agents that follow it.
+    pub(super) fn show_leases(
+        &mut self,
+        env: &mut Env,
+        processes: &Processes,
+        node: usize,
+        view: &Arc<View>,
+    ) {
+        for which in 0..self.hosts.len() {
+            if self.hosts[which].follows == node {
+                self.show_lease(env, processes, which, node, view);
+            }
+        }
+    }
+
+    fn show_lease(
+        &mut self,
+        env: &mut Env,
+        processes: &Processes,
+        which: usize,
+        node: usize,
+        view: &Arc<View>,
+    ) {
+        if env.ways.is_shut(node, Self::way(which)) || processes.nodes[node].pause.is_some() {
+            return;
+        }
+        let Some(passage) = env.passes(node, Self::way(which)) else { return };
+        let input = Box::new(AgentInput::Followed(ledger::lease_entries(&view.ledger)));
+        if self.hosts[which].cut_until > env.now {
+            return;
+        }
+        let host = &mut self.hosts[which];
+        let at = host.shown.max(env.now + MS + passage.late);
+        host.shown = at.max(host.late_until);
+        let (at, life) = (host.shown, host.life);
+        env.queue.put(at, Event::Holder(HolderEvent::AgentHears { which, life, input }));
+    }
+
+    /// It takes what it missed, and goes to another node if this one is silent or out of touch.
+    pub(super) fn agent_looks(&mut self, env: &mut Env, processes: &Processes, which: usize) {
+        env.queue.put(env.now + LOOKS, Event::Holder(HolderEvent::AgentLooks { which }));
+        if !self.hosts[which].is_awake() {
+            return;
+        }
+        let follows = self.hosts[which].follows;
+        let node = &processes.nodes[follows];
+        let view = node.view.clone().filter(|view| view.in_quorum && node.pause.is_none());
+        let cut = self.hosts[which].cut_until > env.now;
+        match view.filter(|_| !cut && !env.ways.is_shut(follows, Self::way(which))) {
+            Some(view) => self.show_lease(env, processes, which, follows, &view),
+            None => self.hosts[which].follows = (follows + 1) % env.cluster.members.len(),
+        }
+    }
+}

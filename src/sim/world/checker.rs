@@ -1,0 +1,100 @@
+//! The oracles of a run and their findings.
+
+use std::sync::Arc;
+
+use super::params::Params;
+use crate::kernel::ledger::Cluster;
+use crate::sim::oracle::{self, Finding, Oracle};
+use crate::sim::queue::Micros;
+
+/// What an oracle found, or a panic of the kernel.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Violation {
+    /// The oracle's name, or `panic`.
+    pub oracle: &'static str,
+    /// What is wrong.
+    pub what: String,
+    /// True time.
+    pub at: Micros,
+}
+
+/// Whole states are compared at every index in one of sixteen runs, and at every sixteenth in the others.
+const fn compared(seed: u64) -> u64 {
+    if seed.is_multiple_of(16) { 1 } else { 16 }
+}
+
+/// Asks the oracles and keeps the first finding of each.
+#[derive(Debug)]
+pub(super) struct Checker {
+    /// `None` once an oracle has found something: it is not asked again.
+    oracles: Vec<Option<Box<dyn Oracle>>>,
+    /// The indexes of the oracles that check every turn.
+    hear_turns: Vec<usize>,
+    findings: Vec<Violation>,
+    /// Whether the first finding ends the run.
+    first_only: bool,
+    over: bool,
+}
+
+impl Checker {
+    pub(super) fn new(cluster: &Arc<Cluster>, params: &Params) -> Self {
+        let oracles = oracle::all(cluster, compared(params.seed));
+        Self {
+            hear_turns: (0..oracles.len()).filter(|place| oracles[*place].hears_turns()).collect(),
+            oracles: oracles.into_iter().map(Some).collect(),
+            findings: Vec::new(),
+            first_only: params.first_only,
+            over: false,
+        }
+    }
+
+    pub(super) fn findings(&self) -> &[Violation] {
+        &self.findings
+    }
+
+    /// Whether a finding has ended the run.
+    pub(super) const fn is_over(&self) -> bool {
+        self.over
+    }
+
+    /// Records a finding that ends the run.
+    pub(super) fn abort(&mut self, violation: Violation) {
+        self.findings.push(violation);
+        self.over = true;
+    }
+
+    /// Asks every oracle. Returns the new findings.
+    pub(super) fn ask_all(
+        &mut self,
+        at: Micros,
+        ask: impl Fn(&mut dyn Oracle) -> Finding,
+    ) -> &[Violation] {
+        let known = self.findings.len();
+        for place in 0..self.oracles.len() {
+            self.ask_one(at, place, &ask);
+        }
+        &self.findings[known..]
+    }
+
+    /// Asks the oracles that check every turn. Returns the new findings.
+    pub(super) fn ask_of_turn(
+        &mut self,
+        at: Micros,
+        ask: impl Fn(&mut dyn Oracle) -> Finding,
+    ) -> &[Violation] {
+        let known = self.findings.len();
+        for nth in 0..self.hear_turns.len() {
+            self.ask_one(at, self.hear_turns[nth], &ask);
+        }
+        &self.findings[known..]
+    }
+
+    fn ask_one(&mut self, at: Micros, place: usize, ask: &impl Fn(&mut dyn Oracle) -> Finding) {
+        let Some(oracle) = &mut self.oracles[place] else { return };
+        if let Err(what) = ask(oracle.as_mut()) {
+            self.findings.push(Violation { oracle: oracle.name(), what, at });
+            self.oracles[place] = None;
+            self.over |= self.first_only;
+        }
+    }
+}

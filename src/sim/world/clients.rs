@@ -1,0 +1,144 @@
+//! API clients: they send requests, hear responses and retry.
+
+use std::collections::BTreeMap;
+
+use super::drawing::{draw_answer, draw_request};
+use super::env::Env;
+use super::event::Event;
+use super::goals::{Goals, Taken};
+use super::processes::Processes;
+use crate::kernel::controller::{ClientRequest, Input, RequestId, Response};
+use crate::kernel::ledger::AskState;
+use crate::sim::action::Outsider;
+use crate::sim::client::{Heard, Known, Op, Wish};
+use crate::sim::counts::Class;
+use crate::sim::queue::{MS, Micros, SECOND};
+use crate::sim::trace::Note;
+
+/// A client asks another node after this long without an answer.
+const CLIENT_PATIENCE: Micros = 4 * SECOND;
+
+/// The API clients and their operations.
+#[derive(Debug, Default)]
+pub(super) struct Clients {
+    pub(super) history: Vec<Op>,
+    /// Requests that a node has received and not answered.
+    requests: BTreeMap<RequestId, Taken>,
+}
+
+impl Clients {
+    /// A reply leaves the node; it may still be lost on its way to the client.
+    pub(super) fn answer(
+        &mut self,
+        env: &mut Env,
+        goals: &Goals,
+        id: RequestId,
+        response: &Response,
+    ) {
+        let Some(taken) = self.requests.remove(&id) else { return };
+        goals.answered(env, taken, &self.history[taken.op].wish, response);
+        if let Response::Accepted { repeated: true, .. } = response {
+            env.see(Class::RepeatedRequest);
+        }
+        let Some(passage) = env.passes(taken.node, Outsider::Clients) else { return };
+        let after = 100 + env.streams.workload.small(2 * MS) + passage.late;
+        let heard = Heard::from(response);
+        let heard = Event::ClientHears { op: taken.op, node: taken.node, heard };
+        env.queue.put(env.now + after, heard);
+    }
+
+    /// Which op a wish becomes; it is asked at once.
+    pub(super) fn wish(&mut self, env: &mut Env, node: usize, wish: Wish) {
+        let serial = self.history.len() as u64;
+        let asked = env.now;
+        self.history.push(Op {
+            serial,
+            wish,
+            asked,
+            tries: 0,
+            doubled: false,
+            answered: None,
+            heard: None,
+        });
+        self.ask(env, self.history.len() - 1, node);
+    }
+
+    /// Sends a request on its way.
+    fn ask(&mut self, env: &mut Env, op: usize, node: usize) {
+        let after = 100 + env.streams.workload.small(2 * MS);
+        self.history[op].tries += 1;
+        let tries = self.history[op].tries;
+        let passage = env.passes(node, Outsider::Clients);
+        if let Some(passage) = passage {
+            env.queue.put(env.now + after + passage.late, Event::ClientAsks { op, node });
+        }
+        // What has no key is done twice when it comes twice: connections carry each request once.
+        let again = passage.and_then(|passage| passage.again);
+        if let Some(late) = again.filter(|_| self.history[op].has_key()) {
+            env.see(Class::DoubledFromOutside);
+            self.history[op].doubled = true;
+            env.queue.put(env.now + after + late, Event::ClientAsks { op, node });
+        }
+        env.queue.put(env.now + CLIENT_PATIENCE, Event::ClientGivesUp { op, tries });
+    }
+
+    /// A request arrives at a node. Returns the node's input, unless the request is lost.
+    pub(super) fn arrives(
+        &mut self,
+        env: &mut Env,
+        processes: &Processes,
+        goals: &Goals,
+        op: usize,
+        node: usize,
+    ) -> Option<Input> {
+        if !processes.nodes[node].lives() || env.ways.is_shut(node, Outsider::Clients) {
+            return None;
+        }
+        let id = RequestId(env.next_number());
+        let view = processes.nodes[node].view.as_ref();
+        let open = view.and_then(|view| {
+            let mut asks = view.ledger.asks().values();
+            asks.find(|ask| matches!(ask.state, AskState::Open {})).map(|ask| ask.id)
+        });
+        let newest = view.and_then(|view| view.ledger.switchovers().keys().next_back().copied());
+        let drill = view.and_then(|view| view.ledger.drills().live.values().max().copied());
+        let shift = view.and_then(|view| view.ledger.shifts().live.values().max().copied());
+        let action = self.history[op].action(&env.cluster, Known { open, newest, drill, shift });
+        let principal = self.history[op].principal().to_owned();
+        self.requests.insert(id, goals.taken(env, processes, op, node));
+        env.note(Note::Client(self.history[op].serial, "arrives"));
+        draw_request(env, &self.history[op], node);
+        let request = ClientRequest { id, principal, action };
+        Some(Input::Request(request))
+    }
+
+    /// An answer arrives at the client.
+    pub(super) fn hears(&mut self, env: &mut Env, op: usize, heard: Heard) {
+        let history = &mut self.history[op];
+        if history.settled() {
+            return;
+        }
+        if heard == Heard::Unknown {
+            env.counts.see(Class::UnknownRequest);
+        }
+        if heard == Heard::Done && matches!(history.wish, Wish::Answer { .. }) {
+            env.counts.see(Class::AskAnswered);
+        }
+        history.answered = Some(env.now);
+        history.heard = Some(heard);
+        let serial = history.serial;
+        env.note(Note::Client(serial, "is answered"));
+        draw_answer(env, &self.history[op]);
+    }
+
+    /// The client waited long enough: it asks another node where that is safe.
+    pub(super) fn gives_up(&mut self, env: &mut Env, op: usize, tries: u32) {
+        let history = &self.history[op];
+        let waits = matches!(history.heard, None | Some(Heard::Unknown));
+        if !waits || history.tries != tries || !history.may_repeat() {
+            return;
+        }
+        let node = env.streams.workload.place(env.cluster.members.len());
+        self.ask(env, op, node);
+    }
+}

@@ -1,0 +1,161 @@
+//! The environment in which every part of the world runs.
+
+use std::sync::Arc;
+
+use super::checker::{Checker, Violation};
+use super::event::Event;
+use super::params::Params;
+use super::watching::Watch;
+use crate::kernel::ledger::Cluster;
+use crate::sim::action::Outsider;
+use crate::sim::clock::wall_at;
+use crate::sim::counts::{Class, Counts};
+use crate::sim::network::Network;
+use crate::sim::oracle::{Book, Finding, Oracle};
+use crate::sim::picture::Recorder;
+use crate::sim::queue::{MS, Micros, Queue};
+use crate::sim::rng::{Rng, Stream};
+use crate::sim::trace::{Note, Trace};
+use crate::sim::ways::{Passage, Ways};
+
+/// The streams of randomness that a running world draws from.
+#[derive(Debug)]
+pub(super) struct Streams {
+    pub(super) network: Rng,
+    pub(super) disk: Rng,
+    pub(super) clock: Rng,
+    pub(super) workload: Rng,
+    pub(super) planes: Rng,
+}
+
+impl Streams {
+    fn of(seed: u64) -> Self {
+        let stream = |which| Rng::stream(seed, which);
+        Self {
+            network: stream(Stream::Network),
+            disk: stream(Stream::Disk),
+            clock: stream(Stream::Clock),
+            workload: stream(Stream::Workload),
+            planes: stream(Stream::Planes),
+        }
+    }
+}
+
+/// Virtual time, randomness, the network and the records of the run. It holds no process.
+#[derive(Debug)]
+pub(super) struct Env {
+    pub(super) now: Micros,
+    pub(super) params: Params,
+    pub(super) cluster: Arc<Cluster>,
+    /// The newest configuration that any node has published, and its version.
+    pub(super) in_force: (u64, Arc<Cluster>),
+    pub(super) queue: Queue<Event>,
+    pub(super) streams: Streams,
+    pub(super) network: Network,
+    /// From outside to the API and the DNS server of each node.
+    pub(super) ways: Ways,
+    pub(super) checker: Checker,
+    pub(super) book: Book,
+    pub(super) watch: Watch,
+    pub(super) counts: Counts,
+    pub(super) trace: Trace,
+    pub(super) picture: Option<Box<Recorder>>,
+    last_number: u64,
+}
+
+fn draw_findings(picture: Option<&mut Recorder>, findings: &[Violation]) {
+    let Some(picture) = picture else { return };
+    for found in findings {
+        picture.violated(found.at, found.oracle, &found.what);
+    }
+}
+
+impl Env {
+    pub(super) fn new(params: Params) -> Self {
+        let cluster = params.cluster();
+        let members = cluster.members.len();
+        Self {
+            now: 0,
+            in_force: (0, Arc::clone(&cluster)),
+            queue: Queue::default(),
+            streams: Streams::of(params.seed),
+            network: Network::new(members + cluster.observers.len(), params.weather),
+            ways: Ways::new(members),
+            checker: Checker::new(&cluster, &params),
+            book: Book {
+                worst_ppm: params.drift_ppm.unsigned_abs(),
+                wall_began: Some(wall_at(params.ahead)),
+                ..Book::new(members)
+            },
+            watch: Watch::default(),
+            counts: Counts::default(),
+            trace: Trace::new(params.trace),
+            picture: None,
+            last_number: 0,
+            cluster,
+            params,
+        }
+    }
+
+    /// A new number for a request or a hook.
+    pub(super) const fn next_number(&mut self) -> u64 {
+        self.last_number += 1;
+        self.last_number
+    }
+
+    /// Records a finding that ends the run.
+    pub(super) fn report(&mut self, oracle: &'static str, what: String) {
+        self.draw(|picture, at| picture.violated(at, oracle, &what));
+        self.checker.abort(Violation { oracle, what, at: self.now });
+    }
+
+    /// Asks every oracle.
+    pub(super) fn ask_oracles(&mut self, ask: impl Fn(&mut dyn Oracle, &Book) -> Finding) {
+        let found = self.checker.ask_all(self.now, |oracle| ask(oracle, &self.book));
+        draw_findings(self.picture.as_deref_mut(), found);
+    }
+
+    /// Asks the oracles that check every turn.
+    pub(super) fn ask_of_turn(&mut self, ask: impl Fn(&mut dyn Oracle, &Book) -> Finding) {
+        let found = self.checker.ask_of_turn(self.now, |oracle| ask(oracle, &self.book));
+        draw_findings(self.picture.as_deref_mut(), found);
+    }
+
+    /// When an outsider that a node turns to has answered; nothing when that is later than the node waits.
+    pub(super) fn reach(&mut self, place: usize, to: Outsider, timeout: Micros) -> Option<Micros> {
+        let shut = self.ways.is_shut(place, to);
+        let passage = if shut { None } else { self.passes(place, to) };
+        passage.map(|passage| MS + passage.late).filter(|after| *after < timeout)
+    }
+
+    /// Tells the picture, if there is one.
+    pub(super) fn draw(&mut self, draw: impl FnOnce(&mut Recorder, Micros)) {
+        if let Some(picture) = &mut self.picture {
+            draw(picture, self.now);
+        }
+    }
+
+    /// Whether two hosts hear each other.
+    pub(super) fn hear_each_other(&self, one: usize, other: usize) -> bool {
+        !self.network.is_cut(one, other) && !self.network.is_cut(other, one)
+    }
+
+    /// Adds an event to the trace and the picture.
+    pub(super) fn note(&mut self, note: Note) {
+        self.draw(|picture, at| picture.note(at, &note));
+        self.trace.note(self.now, note);
+    }
+
+    /// Counts a situation that the run reached.
+    pub(super) fn see(&mut self, class: Class) {
+        self.counts.see(class);
+    }
+
+    /// Something is to pass between a node and outsiders: when it arrives; nothing when it is lost.
+    pub(super) fn passes(&mut self, node: usize, from: Outsider) -> Option<Passage> {
+        if self.ways.is_rough(node, from) {
+            self.see(Class::RoughWay);
+        }
+        self.ways.fate(node, from, &mut self.streams.workload)
+    }
+}

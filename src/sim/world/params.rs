@@ -1,0 +1,85 @@
+//! The parameters of a run.
+
+use std::sync::Arc;
+
+use crate::kernel::ledger::Cluster;
+use crate::sim::cluster::{self, Shape};
+use crate::sim::disk::{Pace, Storage};
+use crate::sim::network::Weather;
+use crate::sim::queue::{MS, Micros};
+use crate::sim::rng::{Rng, Stream};
+
+/// Everything that is drawn or given before a run.
+#[derive(Clone, Debug)]
+pub struct Params {
+    /// The seed of every stream.
+    pub seed: u64,
+    /// The settings of the built-in cluster.
+    pub shape: Shape,
+    /// Another cluster in place of the built-in one: [`crate::sim::adopt`] made it of somebody's file.
+    pub cluster: Option<Arc<Cluster>>,
+    /// The network between members.
+    pub weather: Weather,
+    /// The disks.
+    pub pace: Pace,
+    /// Probes in a thousand whose packets are lost.
+    pub probe_loss: u32,
+    /// Round trips to planes take mostly less than this longer than the shortest.
+    pub probe_spread: Micros,
+    /// Largest error of a clock's rate, in millionths.
+    pub drift_ppm: i64,
+    /// Whether one process's inputs are kept and replayed.
+    pub replay: bool,
+    /// Whether every event is kept for a trace.
+    pub trace: bool,
+    /// Whether a picture is drawn.
+    pub picture: bool,
+    /// Whether disks carry the store of production; the model log otherwise.
+    pub redb: bool,
+    /// Entries above which a log is compacted.
+    pub log_entries: usize,
+    /// How many gateways there are: one or two.
+    pub gateways: usize,
+    /// How far wall clocks are ahead of where they usually begin: a minute begins so much sooner.
+    pub ahead: Micros,
+    /// Whether the run ends with the first finding. Else it goes on, and every oracle has its say.
+    pub first_only: bool,
+}
+
+impl Params {
+    /// Nothing goes wrong by itself.
+    pub fn fair(seed: u64) -> Self {
+        Self {
+            seed,
+            shape: Shape::default(),
+            cluster: None,
+            weather: Weather::FAIR,
+            pace: Pace::FAIR,
+            probe_loss: 0,
+            probe_spread: 4 * MS,
+            drift_ppm: 50,
+            replay: true,
+            trace: false,
+            picture: false,
+            redb: false,
+            log_entries: 256,
+            gateways: 1,
+            ahead: 0,
+            first_only: false,
+        }
+    }
+
+    /// The cluster under test.
+    pub fn cluster(&self) -> Arc<Cluster> {
+        self.cluster.clone().unwrap_or_else(|| Arc::new(cluster::cluster(&self.shape)))
+    }
+
+    pub(super) fn storage_of(&self, place: usize) -> Storage {
+        if self.redb {
+            let mut rng = Rng::stream(self.seed ^ (place as u64 + 1), Stream::Disk);
+            Storage::Redb(rng.draw())
+        } else {
+            Storage::Model
+        }
+    }
+}

@@ -1,0 +1,127 @@
+//! Probes of members and observers, from the order to the result.
+
+use super::World;
+use super::drawing::draw_probe;
+use super::env::Env;
+use super::event::{Event, ProbeUnderWay};
+use super::processes::Processes;
+use super::sites::{note_outside, reaches_site};
+use crate::kernel::controller::{Input, ObserverInput};
+use crate::kernel::domain::{ProbeFault, ProbeOrder, ProbeResult, ProbeTimings};
+use crate::sim::oracle::ProbeSeen;
+use crate::sim::plane::{Met, Planes, Target, timeout_of};
+use crate::sim::queue::Micros;
+
+impl World {
+    /// A probe ends, or what seemed an answer turns out to be silence.
+    pub(super) fn probed(&mut self, place: usize, mut probe: Box<ProbeUnderWay>) {
+        let (began, began_true) = probe.began;
+        let target = probe.target;
+        if probe.outcome.is_none()
+            && let Some(Target::Service { plane, service }) = target
+        {
+            match self.planes.meet(place, plane, service, &probe.order, 0) {
+                Met::Answer(_, outcome) => probe.outcome = Some(outcome),
+                Met::Silence => {
+                    probe.outcome = Some(Err(ProbeFault::TimedOut));
+                    let at = (began_true + timeout_of(&probe.order)).max(self.env.now);
+                    let life = self.processes.life_at(place);
+                    return self.env.queue.put(at, Event::Probed { node: place, life, probe });
+                }
+            }
+        }
+        let outcome = probe.outcome.unwrap_or(Err(ProbeFault::TimedOut));
+        if let Some(Target::Service { plane, service }) = target {
+            let who =
+                (self.processes.id_of(place), self.processes.incarnation_at(place), service, plane);
+            let passed = outcome.is_ok();
+            self.env.book.probed(who, ProbeSeen { began: began_true, ended: self.env.now, passed });
+        }
+        if let Some(target) = target.filter(|_| outcome.is_ok()) {
+            note_outside(&mut self.env, &self.processes, place, target, began_true);
+        }
+        draw_probe(&mut self.env, &self.planes, place, began_true, &probe.order, &outcome);
+        let total = std::time::Duration::from_micros(self.env.now - began_true);
+        let timings = ProbeTimings { connect: total, total, ..ProbeTimings::default() };
+        let result = ProbeResult { id: probe.order.id, began, outcome, timings };
+        match self.processes.nth_beside(place) {
+            Some(nth) => self.processes.turn_beside(
+                &mut self.env,
+                &self.planes,
+                &mut self.idle,
+                nth,
+                ObserverInput::Probed(result),
+            ),
+            None => self.feed(place, Input::Probed(result)),
+        }
+    }
+}
+
+/// A probe of a member or an observer sets out.
+pub(super) fn begin_probe(
+    env: &mut Env,
+    processes: &Processes,
+    planes: &Planes,
+    place: usize,
+    order: ProbeOrder,
+) {
+    let began = (processes.clock_at(env, place), env.now);
+    let target = planes.target(&order.target);
+    let (after, outcome) = meet(env, processes, planes, place, &order, target);
+    let life = processes.life_at(place);
+    let probe = Box::new(ProbeUnderWay { order, target, began, outcome });
+    env.queue.put(env.now + after, Event::Probed { node: place, life, probe });
+}
+
+/// What a probe meets: when there is something to say, and what, if that is certain already.
+fn meet(
+    env: &mut Env,
+    processes: &Processes,
+    planes: &Planes,
+    place: usize,
+    order: &ProbeOrder,
+    target: Option<Target>,
+) -> (Micros, Option<Result<(), ProbeFault>>) {
+    let timeout = timeout_of(order);
+    let round_trip = 300 + env.streams.planes.small(env.params.probe_spread);
+    let silence = (timeout, Some(Err(ProbeFault::TimedOut)));
+    match target {
+        Some(Target::Service { plane, service }) => {
+            if env.streams.planes.chance(env.params.probe_loss) {
+                note_lost_probe(env);
+                return silence;
+            }
+            let (lost, late) = planes.roughness(place, plane);
+            if lost > 0 && env.streams.planes.chance(lost) {
+                note_lost_probe(env);
+                return silence;
+            }
+            let late = if late > 0 { env.streams.planes.below(late) } else { 0 };
+            match planes.meet(place, plane, service, order, round_trip + late) {
+                // An answer is looked at again when it would arrive.
+                Met::Answer(after, Ok(())) if after < timeout => (after, None),
+                Met::Answer(after, Err(fault)) if after < timeout => (after, Some(Err(fault))),
+                Met::Answer(..) | Met::Silence => silence,
+            }
+        }
+        Some(Target::Member(other)) => {
+            if env.network.is_cut(place, other) || env.network.is_cut(other, place) {
+                silence
+            } else if processes.nodes[other].lives() {
+                (round_trip, Some(Ok(())))
+            } else {
+                (round_trip, Some(Err(ProbeFault::Refused)))
+            }
+        }
+        Some(Target::Reference(site)) if reaches_site(env, place, site) => {
+            (round_trip, Some(Ok(())))
+        }
+        Some(Target::Reference(_)) => silence,
+        None => (round_trip, Some(Err(ProbeFault::Refused))),
+    }
+}
+
+/// A lost packet speaks against a plane as much as a dead one.
+const fn note_lost_probe(env: &mut Env) {
+    env.book.well_since = None;
+}

@@ -1,0 +1,162 @@
+//! The processes of members and observers, addressed by place.
+
+use std::sync::Arc;
+
+use super::beside::Beside;
+use super::env::Env;
+use super::following::DnsServers;
+use super::node::Node;
+use crate::kernel::controller::View;
+use crate::kernel::domain::{Incarnation, MemberId, Moment};
+use crate::sim::action::Who;
+use crate::sim::queue::Micros;
+
+/// The members and observers of the cluster.
+#[derive(Debug, Default)]
+pub(super) struct Processes {
+    pub(super) nodes: Vec<Node>,
+    /// Observers. Their places come after those of the nodes.
+    pub(super) beside: Vec<Beside>,
+}
+
+impl Processes {
+    /// Whom an action strikes now.
+    pub(super) fn who(&self, who: Who) -> Vec<usize> {
+        let leader = self.leader();
+        match who {
+            Who::Node(node) => vec![node.min(self.nodes.len() - 1)],
+            Who::Observer(nth) => {
+                (self.nodes.len()..self.nodes.len() + self.beside.len()).skip(nth).take(1).collect()
+            }
+            Who::Leader => vec![leader.unwrap_or(0)],
+            Who::Follower => {
+                (0..self.nodes.len()).filter(|node| Some(*node) != leader).take(1).collect()
+            }
+            Who::All => (0..self.nodes.len()).collect(),
+        }
+    }
+
+    /// Kills a process, and has it started again after a time, if one is given.
+    pub(super) fn kill(
+        &mut self,
+        env: &mut Env,
+        dns: &mut DnsServers,
+        place: usize,
+        down: Option<Micros>,
+    ) {
+        match (self.nth_beside(place), down) {
+            (Some(nth), Some(down)) => self.crash_beside_for(env, nth, down),
+            (Some(nth), None) => self.crash_beside(env, nth),
+            (None, Some(down)) => self.crash_for(env, dns, place, down),
+            (None, None) => self.crash(env, dns, place),
+        }
+    }
+
+    /// The members that an action strikes. Observers have no API and no log, so actions on those skip them.
+    pub(super) fn members(&self, who: Who) -> Vec<usize> {
+        if matches!(who, Who::Observer(_)) { Vec::new() } else { self.who(who) }
+    }
+
+    /// Which observer beside the members has this place; none for a member's.
+    pub(super) fn nth_beside(&self, place: usize) -> Option<usize> {
+        place.checked_sub(self.nodes.len()).filter(|nth| *nth < self.beside.len())
+    }
+
+    /// The place of a member or an observer.
+    pub(super) fn place_of(&self, id: MemberId) -> Option<usize> {
+        let member = usize::try_from(id.0).ok().and_then(|id| id.checked_sub(1));
+        let member = member.filter(|place| *place < self.nodes.len());
+        let beside = || self.beside.iter().position(|observer| observer.id == id);
+        member.or_else(|| beside().map(|nth| self.nodes.len() + nth))
+    }
+
+    /// The id of whoever is at a place.
+    pub(super) fn id_of(&self, place: usize) -> MemberId {
+        let beside = self.nth_beside(place).map(|nth| self.beside[nth].id);
+        beside.unwrap_or(MemberId(place as u64 + 1))
+    }
+
+    /// Whether the process at a place lives.
+    pub(super) fn lives_at(&self, place: usize) -> bool {
+        match self.nth_beside(place) {
+            Some(nth) => self.beside[nth].lives(),
+            None => self.nodes[place].lives(),
+        }
+    }
+
+    /// Counts the processes at a place.
+    pub(super) fn life_at(&self, place: usize) -> u32 {
+        self.nth_beside(place).map_or_else(|| self.nodes[place].life, |nth| self.beside[nth].life)
+    }
+
+    /// What the clock at a place says now.
+    pub(super) fn clock_at(&self, env: &Env, place: usize) -> Moment {
+        let clock = match self.nth_beside(place) {
+            Some(nth) => &self.beside[nth].clock,
+            None => &self.nodes[place].clock,
+        };
+        clock.read(env.now)
+    }
+
+    /// Which process runs at a place, as it calls itself.
+    pub(super) fn incarnation_at(&self, place: usize) -> Incarnation {
+        match self.nth_beside(place) {
+            Some(nth) => self.beside[nth].incarnation,
+            None => self.nodes[place].incarnation,
+        }
+    }
+
+    pub(super) fn runs_on(&self, place: usize) -> bool {
+        self.nodes[place].lives() && self.nodes[place].pause.is_none()
+    }
+
+    /// Whether a node runs, and others that do are linked to it both ways, enough for a quorum.
+    pub(super) fn reaches_quorum(&self, env: &Env, node: usize) -> bool {
+        let runs = |node: usize| {
+            let node = &self.nodes[node];
+            node.lives() && node.pause.is_none() && !node.disk_failed
+        };
+        let linked =
+            |other: usize| !env.network.is_cut(node, other) && !env.network.is_cut(other, node);
+        let count = self.nodes.len();
+        let others = (0..count).filter(|other| *other != node && runs(*other) && linked(*other));
+        runs(node) && others.count() + 1 > count / 2
+    }
+
+    pub(super) fn runs(&self, place: usize, life: u32) -> bool {
+        self.life_at(place) == life && self.lives_at(place)
+    }
+
+    /// Starts the process at a place.
+    pub(super) fn start_at(&mut self, env: &mut Env, dns: &mut DnsServers, place: usize) {
+        match self.nth_beside(place) {
+            Some(nth) => self.start_beside(env, nth),
+            None => self.start(env, dns, place),
+        }
+    }
+
+    /// Who leads, by the highest term.
+    pub(super) fn leader(&self) -> Option<usize> {
+        let leads = |place: &usize| {
+            let controller = self.nodes[*place].controller.as_ref()?;
+            controller.is_leader().then(|| (controller.term(), *place))
+        };
+        (0..self.nodes.len()).filter_map(|place| leads(&place)).max().map(|(_, place)| place)
+    }
+
+    /// The views of nodes that live and reach another one that does, both ways; of these only, where some have come to rest.
+    pub(super) fn healthy(&self, env: &Env, of: Option<&[usize]>) -> Vec<Arc<View>> {
+        let well = |node: usize| {
+            let node = &self.nodes[node];
+            node.lives() && node.pause.is_none() && !node.disk_failed
+        };
+        let linked = |a: usize, b: usize| {
+            a != b && well(b) && !env.network.is_cut(a, b) && !env.network.is_cut(b, a)
+        };
+        (0..self.nodes.len())
+            .filter(|a| of.is_none_or(|of| of.contains(a)))
+            .filter(|a| well(*a) && (0..self.nodes.len()).any(|b| linked(*a, b)))
+            .filter_map(|a| self.nodes[a].view.clone())
+            .collect()
+    }
+}

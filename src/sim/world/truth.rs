@@ -1,0 +1,67 @@
+//! Changes to the true state of the planes, recorded for the oracles.
+
+use std::sync::Arc;
+
+use super::env::Env;
+use super::gateways::Gateways;
+use crate::kernel::domain::GroupName;
+use crate::sim::counts::Class;
+use crate::sim::plane::{Planes, ServiceState};
+use crate::sim::queue::Micros;
+
+pub(super) fn set_plane(
+    env: &mut Env,
+    planes: &mut Planes,
+    plane: usize,
+    service: Option<usize>,
+    state: ServiceState,
+) {
+    planes.set(plane, service, state);
+    if state == ServiceState::Lies {
+        env.see(Class::LyingPlane);
+    }
+    if state != ServiceState::Up {
+        env.see(if service.is_some() { Class::SickService } else { Class::SickPlane });
+    }
+    let sick = |plane| env.in_force.1.groups.keys().any(|group| !planes.serves(group, plane));
+    if sick(0) && sick(1) {
+        env.see(Class::BothPlanesSick);
+    }
+    note_truth(env, planes);
+}
+
+/// Another configuration is in force, if one is.
+pub(super) fn adopt(env: &mut Env, planes: &mut Planes, gateways: &Gateways) {
+    let Some((number, cluster)) = env.book.settings.newest() else { return };
+    if number == env.in_force.0 {
+        return;
+    }
+    env.in_force = (number, Arc::clone(cluster));
+    planes.adopt(&env.in_force.1);
+    let there = |group: &GroupName| env.in_force.1.groups.contains_key(group);
+    env.book.bad_since.retain(|(group, ..), _| there(group));
+    gateways.carry_traffic(env, planes);
+    note_truth(env, planes);
+}
+
+/// Since when what has been bad, as the oracles may know.
+pub(super) fn note_truth(env: &mut Env, planes: &Planes) {
+    let now: Micros = env.now;
+    for group in env.in_force.1.groups.keys() {
+        for plane in 0..2 {
+            for (service, bad) in planes.bad(group, plane) {
+                let key = (group.clone(), plane, service);
+                if bad {
+                    env.book.bad_since.entry(key).or_insert(now);
+                } else {
+                    env.book.bad_since.remove(&key);
+                }
+            }
+        }
+    }
+    if !planes.all_well() {
+        env.book.well_since = None;
+    } else if env.book.well_since.is_none() {
+        env.book.well_since = Some(now);
+    }
+}

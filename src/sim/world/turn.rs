@@ -1,0 +1,189 @@
+//! One turn of a controller: it takes an input, and its outputs are carried out.
+
+use std::collections::VecDeque;
+use std::panic::{AssertUnwindSafe, catch_unwind};
+
+use super::World;
+use super::event::Event;
+use crate::kernel::controller::{Input, Output, Size};
+use crate::kernel::domain::Moment;
+use crate::sim::action::Doom;
+use crate::sim::counts::Class;
+use crate::sim::oracle;
+use crate::sim::queue::{MS, Micros, SECOND};
+use crate::sim::trace::{self, Note};
+
+/// A process that takes more turns than this in a simulated second does not wait for anything.
+const TURNS_PER_SECOND: u64 = 200_000;
+
+impl World {
+    /// Gives a process an input, now or when its pause ends.
+    pub(super) fn feed(&mut self, place: usize, input: Input) {
+        let node = &mut self.processes.nodes[place];
+        if !node.lives() {
+            return;
+        }
+        let moment = node.clock.read(self.env.now);
+        let Some(pause) = &mut node.pause else { return self.turn(place, moment, input) };
+        if pause.after_read && pause.held.is_none() && pause.waiting.is_empty() {
+            pause.held = Some((moment, input));
+            self.env.see(Class::PauseAfterRead);
+        } else {
+            pause.waiting.push_back(input);
+        }
+    }
+
+    /// A pause ends: what was held is handled with the time that was read before it.
+    pub(super) fn resume(&mut self, place: usize) {
+        let node = &mut self.processes.nodes[place];
+        if node.pause.as_ref().is_some_and(|pause| pause.until > self.env.now) {
+            return;
+        }
+        let Some(pause) = node.pause.take() else { return };
+        if let Some(rate) = pause.rate {
+            node.clock.set_rate(self.env.now, rate);
+        }
+        self.env.note(Note::Node(place, trace::GOES_ON));
+        let life = self.processes.nodes[place].life;
+        if let Some((moment, input)) = pause.held {
+            self.turn(place, moment, input);
+        }
+        for input in pause.waiting {
+            if self.processes.nodes[place].life == life {
+                self.feed(place, input);
+            }
+        }
+        self.processes.queue_wake(&mut self.env, place);
+    }
+
+    /// One turn of the kernel, its outputs carried out in order.
+    fn turn(&mut self, place: usize, moment: Moment, input: Input) {
+        self.turns += 1;
+        if self.turns > (self.env.now / SECOND + 1) * TURNS_PER_SECOND {
+            return self.env.report("busy", format!("node {} never waits", place + 1));
+        }
+        self.env.trace.digest.word(self.env.now);
+        if self.env.params.trace {
+            self.env.note(Note::Took(place, name_of(&input)));
+        }
+        let node = &mut self.processes.nodes[place];
+        if let Some(recorder) = &mut node.recorder {
+            recorder.took(moment, &input);
+        }
+        let Some(mut controller) = node.controller.take() else { return };
+        let spare = std::mem::take(&mut self.outputs);
+        let outputs = catch_unwind(AssertUnwindSafe(|| {
+            controller.handle(moment, input);
+            controller.take_outputs(spare)
+        }));
+        let outputs = match outputs {
+            Ok(outputs) => outputs,
+            Err(panic) => return self.processes.panicked(&mut self.env, place, panic.as_ref()),
+        };
+        let leads = controller.is_leader().then(|| controller.term());
+        let mut large: Vec<Size> = Vec::new();
+        let is_large = |size: &Size| size.is > size.at_most;
+        controller.own_sizes(|size| large.extend(Some(size).filter(is_large)));
+        let index = controller.ledger().index();
+        if std::mem::replace(&mut node.sized, index) != index {
+            large.extend(controller.ledger_sizes().into_iter().filter(is_large));
+        }
+        node.controller = Some(controller);
+        self.env.ask_of_turn(|oracle, _| oracle.turned(place, &large));
+        self.outputs = self.carry_out_all(place, outputs);
+        self.env.draw(|picture, at| picture.led(at, place, leads.is_some()));
+        if let Some(term) = leads {
+            self.env.ask_of_turn(|oracle, book| oracle.led(book, place, term));
+            self.env.watch.led(self.env.now, place, term, &mut self.env.counts);
+        }
+        self.processes.die_after_vote(&mut self.env, &mut self.dns, place);
+        self.processes.queue_wake(&mut self.env, place);
+    }
+
+    /// The list comes back empty, for the next turn.
+    fn carry_out_all(&mut self, place: usize, mut outputs: VecDeque<Output>) -> VecDeque<Output> {
+        let life = self.processes.nodes[place].life;
+        if let Some(recorder) = &mut self.processes.nodes[place].recorder {
+            for output in &outputs {
+                recorder.gave(output);
+            }
+        }
+        for output in outputs.drain(..) {
+            oracle::digest_output(&mut self.env.trace.digest, &output);
+            self.carry_out(place, output);
+            if let Some((Doom::AfterOutputs(left), down)) = &mut self.processes.nodes[place].doom {
+                if *left == 0 {
+                    let down = *down;
+                    self.env.see(Class::CrashBetweenOutputs);
+                    self.processes.crash_for(&mut self.env, &mut self.dns, place, down);
+                } else {
+                    *left -= 1;
+                }
+            }
+            if self.processes.nodes[place].life != life {
+                break;
+            }
+        }
+        outputs
+    }
+
+    /// The queued event came: wake the process, or wait on.
+    pub(super) fn woken(&mut self, place: usize) {
+        if let Some(nth) = self.processes.nth_beside(place) {
+            return self.processes.woken_beside(&mut self.env, &self.planes, &mut self.idle, nth);
+        }
+        // One that an earlier one took the place of; to queue another for it would never end.
+        if self.processes.nodes[place].wake_queued != self.env.now {
+            return;
+        }
+        self.processes.nodes[place].wake_queued = Micros::MAX;
+        if self.processes.nodes[place].pause.is_some() {
+            return;
+        }
+        if self.processes.nodes[place].wake <= self.env.now {
+            self.feed(place, Input::TimePassed);
+        } else {
+            self.processes.queue_wake(&mut self.env, place);
+        }
+    }
+
+    /// The shell tells the wall clock every second.
+    pub(super) fn tell_wall(&mut self, place: usize) {
+        if let Some(nth) = self.processes.nth_beside(place) {
+            return self.processes.tell_wall_beside(
+                &mut self.env,
+                &self.planes,
+                &mut self.idle,
+                nth,
+            );
+        }
+        let node = &self.processes.nodes[place];
+        let wall = node.clock.wall(self.env.now);
+        let life = node.life;
+        self.feed(place, Input::WallClock(wall));
+        if self.processes.nodes[place].life == life {
+            let at = self.env.now + 1000 * MS;
+            self.env.queue.put(at, Event::WallClock { node: place, life });
+        }
+    }
+}
+
+const fn name_of(input: &Input) -> &'static str {
+    match input {
+        Input::TimePassed => "time passed",
+        Input::Peer { .. } => "a frame",
+        Input::PeerUnreachable(_) => "unreachable",
+        Input::BulkSent { .. } => "bulk sent",
+        Input::Persisted { .. } => "persisted",
+        Input::DiskFailed(_) => "disk failed",
+        Input::Probed(_) => "probed",
+        Input::Receipt(_) => "receipt",
+        Input::Request(_) => "request",
+        Input::Hint(_) => "hint",
+        Input::Gateway(_) => "gateway",
+        Input::WallClock(_) => "wall clock",
+        Input::LoginsFailed { .. } => "logins failed",
+        Input::Stopping => "stopping",
+        Input::ClusterFile(_) => "cluster file",
+    }
+}
