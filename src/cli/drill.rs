@@ -288,7 +288,10 @@ fn ended(drill: &Drill) -> Result<Exit, Failure> {
         }
         _ => format!("see every step: biplane drill report {}", drill.id),
     };
-    Err(Failure::failed(format!("drill {} {verdict}: {}", drill.id, printable(&drill.why)), next))
+    Err(Failure::failed(
+        format!("drill {} {verdict}: {}", drill.id, printable(&drill.why.to_string())),
+        next,
+    ))
 }
 
 async fn one(reach: &Reach, args: &WhichArgs) -> Result<DrillReport, Failure> {
@@ -373,8 +376,11 @@ fn words(drill: &Drill) -> String {
         }
     };
     line("reason", drill.reason.clone());
-    line("why", why.clone());
-    line("problem", drill.trouble.clone().filter(|trouble| trouble != why).unwrap_or_default());
+    line("why", why.to_string());
+    line(
+        "problem",
+        drill.trouble.clone().filter(|trouble| trouble != why).unwrap_or_default().to_string(),
+    );
     let done = match kind {
         DrillKind::Controllers => "another controller led after",
         _ => "recovery time",
@@ -407,7 +413,7 @@ fn table(drills: &[Drill]) -> String {
             drill.took_ms.map(millis).unwrap_or_default(),
             drill.goal_ms.map(millis).unwrap_or_default(),
             word.to_owned(),
-            drill.why.clone(),
+            drill.why.to_string(),
         ]);
     }
     if table.is_empty() {

@@ -166,7 +166,7 @@ fn words(it: &Evacuation) -> String {
         }
     }
     for (group, why) in left {
-        text.push_str(&format!("{group} stays: {}\n", printable(why)));
+        text.push_str(&format!("{group} stays: {}\n", printable(&why.to_string())));
     }
     text.push_str(&format!(
         "the evacuation excluded {plane} as a target; to allow it again: biplane undrain {plane}\n"

@@ -52,7 +52,12 @@ fn line(event: &LoggedEvent, json: bool) -> Result<String, Failure> {
         return Ok(text + "\n");
     }
     let LoggedEvent { id, at, kind, text, .. } = event;
-    Ok(format!("{at}  {:<8}  {:<10}  {}\n", id.to_string(), kind.as_str(), printable(text)))
+    Ok(format!(
+        "{at}  {:<8}  {:<10}  {}\n",
+        id.to_string(),
+        kind.as_str(),
+        printable(&text.to_string())
+    ))
 }
 
 fn gap() {
@@ -102,7 +107,8 @@ mod tests {
             at,
             kind,
             group: None,
-            text: "all groups frozen, by\nann".to_owned(),
+            text: "all groups frozen, by\nann".into(),
+            reasons: Default::default(),
         };
         let told = line(&event, false).unwrap();
         assert_eq!(

@@ -258,7 +258,7 @@ fn ended(shift: &Shift) -> Result<Exit, Failure> {
     let Shift { id, group, why, paused, .. } = shift;
     if let Some(paused) = paused {
         return Err(Failure::failed(
-            format!("shift {id} waits for a person: {}", printable(paused)),
+            format!("shift {id} waits for a person: {}", printable(&paused.to_string())),
             format!("run `biplane shift resume {id}` or `biplane shift abort {id}`"),
         ));
     }
@@ -270,7 +270,7 @@ fn ended(shift: &Shift) -> Result<Exit, Failure> {
         Some(_) => format!("see every step: biplane shift status {id}"),
     };
     let verdict = shift.verdict.map_or("not over", Verdict::as_str);
-    Err(Failure::failed(format!("shift {id} {verdict}: {}", printable(why)), next))
+    Err(Failure::failed(format!("shift {id} {verdict}: {}", printable(&why.to_string())), next))
 }
 
 async fn steer(reach: &Reach, args: SteerArgs, what: &str, json: bool) -> Result<Exit, Failure> {
@@ -332,9 +332,12 @@ fn words(shift: &Shift, so_far: Option<&SoFar>) -> String {
         }
     };
     line("reason", &shift.reason);
-    line("why", why);
-    line("waits for a person", shift.paused.as_deref().unwrap_or_default());
-    line("returns because", shift.turned.as_ref().map_or("", |(_, why)| why));
+    line("why", &why.to_string());
+    line("waits for a person", &shift.paused.clone().unwrap_or_default().to_string());
+    line(
+        "returns because",
+        &shift.turned.as_ref().map_or_else(String::new, |(_, why)| why.to_string()),
+    );
     let mut steps =
         Table::new(&["SHARE", "SINCE", "PLANE", "ANSWERED", "FAILED", "MEDIAN", "P99", "RESULT"]);
     for (number, Rung { share, since, compared, .. }) in (1..).zip(&shift.rungs) {
@@ -351,7 +354,7 @@ fn words(shift: &Shift, so_far: Option<&SoFar>) -> String {
         };
         let found = match compared.found {
             Found::Fit => "good".to_owned(),
-            Found::Worse | Found::Unsure => compared.why.clone(),
+            Found::Worse | Found::Unsure => compared.why.to_string(),
         };
         steps.row(seen(first, home.as_str(), &compared.home, String::new()));
         steps.row(seen([String::new(), String::new()], to.as_str(), &compared.to, found));
@@ -382,7 +385,7 @@ fn table(shifts: &[Shift]) -> String {
             shift.by.clone(),
             format!("{} %", shift.share()),
             word.to_owned(),
-            why.clone(),
+            why.to_string(),
         ]);
     }
     if table.is_empty() {
@@ -418,7 +421,7 @@ mod tests {
             let failure = ended(&shift(verdict)).unwrap_err();
             assert!(failure.what.contains("west is worse"), "{failure}");
         }
-        let waits = Shift { paused: Some("too few".to_owned()), verdict: None, ..shift("failed") };
+        let waits = Shift { paused: Some("too few".into()), verdict: None, ..shift("failed") };
         assert!(ended(&waits).unwrap_err().next.contains("resume g9-0"));
     }
 

@@ -209,17 +209,17 @@ pub(super) fn switchover(record: &SwitchoverRecord) -> String {
     line(&mut text, "shift", &record.shift.map(|id| id.to_string()).unwrap_or_default());
     line(&mut text, "because", &record.cause);
     line(&mut text, "outcome", &record.outcome);
-    line(&mut text, "enforcement", record.enforcement.as_deref().unwrap_or_default());
+    line(&mut text, "enforcement", record.handover.enforcement.as_deref().unwrap_or_default());
     line(&mut text, "stuck in", record.stuck_in.as_deref().unwrap_or_default());
-    let known = record.known_lag.as_ref().map(lag_words).unwrap_or_default();
+    let known = record.handover.known_lag.as_ref().map(lag_words).unwrap_or_default();
     line(&mut text, "lag before", &known);
-    line(&mut text, "accepted loss", record.accepted_loss.as_deref().unwrap_or_default());
-    let lost = record.connections_lost.map(|count| count.to_string()).unwrap_or_default();
+    line(&mut text, "accepted loss", record.handover.accepted_loss.as_deref().unwrap_or_default());
+    let lost = record.impact.connections_lost.map(|count| count.to_string()).unwrap_or_default();
     line(&mut text, "connections lost", &lost);
-    let delayed = record.delayed.as_ref();
+    let delayed = record.impact.delayed.as_ref();
     let delayed = delayed.map(|delay| format!("{}, because of: {}", millis(delay.ms), delay.why));
     line(&mut text, "blocked before", &delayed.unwrap_or_default());
-    for hook in &record.hooks {
+    for hook in &record.handover.hooks {
         line(&mut text, &format!("hook `{}`", hook.hook), &hook_words(hook));
     }
     line(&mut text, "skipped", &record.skipped.join(", "));
@@ -228,7 +228,7 @@ pub(super) fn switchover(record: &SwitchoverRecord) -> String {
     section(&mut text, &steps(&record.steps));
     section(&mut text, &leases::fencing(&record.fencing));
     section(&mut text, &ballots(record));
-    if let (Some(ruleset), Some(config)) = (record.ruleset, record.config_version) {
+    if let (Some(ruleset), Some(config)) = (record.decided.ruleset, record.decided.config_version) {
         push(
             &mut text,
             &format!(
@@ -238,7 +238,7 @@ pub(super) fn switchover(record: &SwitchoverRecord) -> String {
         if matches!(kind.as_str(), "planned" | "forced") {
             push(&mut text, "(they only apply to automatic switchovers, not to operators)");
         }
-        text.push_str(&guards(&record.guards).render());
+        text.push_str(&guards(&record.decided.guards).render());
     }
     text
 }

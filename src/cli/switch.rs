@@ -271,7 +271,7 @@ pub(super) async fn ended_of(
     let exit = ended(record, json);
     warn(json, &not_followed(record));
     // The result is final, even if the group cannot be read.
-    if record.enforcement.is_some()
+    if record.handover.enforcement.is_some()
         && let Ok(status) = group_now(reach, &record.group).await
     {
         warn(json, &unreturned(&status));
@@ -382,8 +382,9 @@ pub(super) fn ended(record: &SwitchoverRecord, json: bool) -> Result<Exit, Failu
         return Ok(Exit::Done);
     }
     let SwitchoverRecord { id, state, outcome, group, to, .. } = record;
+    let legacy = record.reasons.legacy("outcome", outcome);
     let mut next = format!("see the full record: biplane explain {id}");
-    if record.enforcement.is_some() && outcome.contains("the target is not up") {
+    if record.handover.enforcement.is_some() && legacy.contains("the target is not up") {
         next = format!(
             "the health checks of {group} must pass on {to} while its service is on standby there: see `services` in the \
              cluster file, or use --forced; {next}"
@@ -391,12 +392,12 @@ pub(super) fn ended(record: &SwitchoverRecord, json: bool) -> Result<Exit, Failu
     }
     if state == "stuck" {
         next = format!("fix the cause, then retry: biplane switchover retry {id}; {next}");
-    } else if outcome.contains("precheck") && record.enforcement.is_none() {
+    } else if legacy.contains("precheck") && record.handover.enforcement.is_none() {
         next = format!(
             "to switch without the prechecks: biplane switch {group} --to {to} --forced; {next}"
         );
     }
-    if outcome.starts_with(LAGGED) {
+    if legacy.starts_with(LAGGED) {
         next = format!(
             "switch again when {to} has caught up, or accept the data loss: biplane switch {group} --to {to} --forced \
              --accept-loss TIME; {next}"

@@ -74,7 +74,9 @@ impl Trouble {
         let next = match group.decision.as_str() {
             // Only a switchover that waits no longer by itself can be retried: its alarm says so.
             _ if let Some(alarm) = stuck => match &group.switchover {
-                Some(id) if alarm.text.contains("switchover retry") => {
+                Some(id)
+                    if alarm.reasons.legacy("text", &alarm.text).contains("switchover retry") =>
+                {
                     format!("fix the cause, then run `biplane switchover retry {id}`")
                 }
                 _ => "fix the cause: the switchover then continues by itself".to_owned(),
@@ -87,7 +89,12 @@ impl Trouble {
             "ask" => format!("`biplane switch {name}` switches it anyway"),
             "switch" => "none: the failover is about to start".to_owned(),
             _ if both => "repair one of the planes".to_owned(),
-            _ if own.iter().any(|alarm| alarm.text.contains(&by_hand)) => by_hand,
+            _ if own
+                .iter()
+                .any(|alarm| alarm.reasons.legacy("text", &alarm.text).contains(&by_hand)) =>
+            {
+                by_hand
+            }
             _ => format!(
                 "wait until this reason no longer applies, or switch manually: `biplane switch {name}`, with --forced if the \
                  other plane is not known to be healthy"

@@ -176,7 +176,7 @@ fn readiness(view: Option<&View>) -> Result<(), String> {
 fn busy() -> Response {
     Response::Refused(Refusal {
         kind: RefusalKind::Unavailable,
-        why: "this node has too many requests at once".to_owned(),
+        why: "this node has too many requests at once".into(),
         next: "try again in a second, or ask another node".to_owned(),
     })
 }

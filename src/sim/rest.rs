@@ -74,7 +74,7 @@ fn goes_on(world: &World, view: &View, s: &Switchover) -> bool {
         State::Done => {
             let last = view.ledger.groups().get(&s.group).and_then(|group| group.switchover);
             let runs = |hooks: &Hooks| hooks.after.is_some();
-            s.owes_after
+            s.handover.owes_after
                 && last == Some(s.id)
                 && ledger::hooks_of(&view.ledger, s).is_some_and(runs)
         }

@@ -212,7 +212,7 @@ fn commands(page: &Page, said: Said) -> Vec<Command> {
         question: None,
         proof,
         converging: Vec::new(),
-        note: String::new(),
+        note: Default::default(),
     };
     let last = || page.saga.as_ref().map_or(SwitchoverId { index: 0, nth: 0 }, |last| last.0);
     // No other key of an entry is as large.

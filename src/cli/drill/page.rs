@@ -25,7 +25,7 @@ pub(super) fn write(report: &DrillReport, all: &[Drill]) -> String {
         "<h1>Drill {} of {}: <span class=\"verdict {word}\">{shown}</span></h1>\n<p>{}</p>\n",
         drill.id,
         text(drill.group.as_str()),
-        text(&drill.why),
+        text(&drill.why.to_string()),
     );
     page.push_str(&facts(report));
     if let Some(there) = &report.there {
@@ -58,11 +58,11 @@ fn facts(report: &DrillReport) -> String {
     fact("recovery time", took_ms.map(millis).unwrap_or_default());
     fact("goal", goal_ms.map_or_else(|| "none".to_owned(), millis));
     let ways = [&report.there, &report.home_again].into_iter().flatten();
-    let lost: Vec<u64> = ways.filter_map(|record| record.connections_lost).collect();
+    let lost: Vec<u64> = ways.filter_map(|record| record.impact.connections_lost).collect();
     if !lost.is_empty() {
         fact("connections lost", lost.iter().sum::<u64>().to_string());
     }
-    fact("problem", trouble.clone().unwrap_or_default());
+    fact("problem", trouble.clone().unwrap_or_default().to_string());
     list + "</dl>\n"
 }
 

@@ -139,14 +139,14 @@ impl Incident {
             }
             state => said.push(format!("The switchover is not over yet ({state}).")),
         }
-        if let Some(delay) = &record.delayed {
+        if let Some(delay) = &record.impact.delayed {
             let (why, ms) = (&delay.why, millis(delay.ms));
             said.push(format!("Before that, the switchover was blocked for {ms}: {why}."));
         }
         if !record.skipped.is_empty() {
             said.push(format!("Skipped by {by}: {}.", record.skipped.join(", ")));
         }
-        said.extend(record.connections_lost.map(connections_lost));
+        said.extend(record.impact.connections_lost.map(connections_lost));
         if state == "done" && !by_force {
             said.push("No action is needed.".to_owned());
         }
@@ -183,7 +183,7 @@ fn located(record: &SwitchoverRecord) -> Vec<Located> {
 /// The stages. The fault may have begun one check interval before it was detected, and is assumed to.
 fn stages(record: &SwitchoverRecord, goals: Option<&Goals>) -> Vec<Stage> {
     let Some(first) = record.steps.first() else { return Vec::new() };
-    let before = record.seen_within_ms.filter(|_| goals.is_some()).unwrap_or_default();
+    let before = record.impact.seen_within_ms.filter(|_| goals.is_some()).unwrap_or_default();
     let mut stages = Vec::new();
     let mut stage = |stage, step: &StepRecord, goal: Option<Duration>| {
         let after_ms = before + ms(step.at.since(first.at));

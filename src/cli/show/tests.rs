@@ -134,6 +134,7 @@ fn an_explanation_shows_guards_conditions_and_the_last_switchover() {
     let mut explained = Explanation {
         group: status_of_a_cluster().groups.remove(0),
         guards: vec![GuardStatus {
+            reasons: Default::default(),
             guard: "dwell".to_owned(),
             open: false,
             value: "20 s left".to_owned(),

@@ -152,8 +152,8 @@ async fn show(state: &ApiState, seen: Seen, version: u64) -> Result<Response, Pr
 
 fn body_of(ledger: &Ledger, version: u64) -> ConfigBody {
     let origin = |kept: &KeptConfig| ConfigOrigin {
-        by: kept.by.clone(),
-        reason: kept.reason.clone(),
+        by: kept.by.to_string(),
+        reason: kept.reason.to_string(),
         at: kept.at,
     };
     let own = ledger.configs().get(&version);

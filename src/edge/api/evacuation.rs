@@ -75,7 +75,7 @@ pub(super) async fn evacuations(seen: Seen) -> Result<Response, Problem> {
     let view = Arc::clone(seen.view());
     seen.answer(move |_, _| {
         let kept = view.ledger.evacuations().values().rev();
-        Ok(kept.map(|it| it.as_ref().clone()).collect::<Vec<_>>())
+        Ok(kept.map(|it| it.shown()).collect::<Vec<_>>())
     })
     .await
 }
@@ -87,7 +87,7 @@ pub(super) async fn evacuation(Named(id): Named, seen: Seen) -> Result<Response,
         let kept = view.ledger.evacuations();
         let newest = || kept.keys().next_back().copied();
         let wanted: Option<EvacuationId> = if id == LAST { newest() } else { id.parse().ok() };
-        let found = wanted.and_then(|id| kept.get(&id)).map(|it| it.as_ref().clone());
+        let found = wanted.and_then(|id| kept.get(&id)).map(|it| it.shown());
         found.ok_or_else(|| no_such("evacuation", &id, "/v1/evacuations"))
     })
     .await
@@ -133,7 +133,7 @@ fn plan(view: &View, plane: PlaneName) -> Result<EvacuationPlan, Problem> {
     let warnings = leave.iter().flat_map(|group| {
         to.map(|to| ledger::passed_over(ledger, group, to, Kind::Planned)).unwrap_or_default()
     });
-    let warnings = warnings.take(WARNINGS).collect();
+    let warnings = warnings.take(WARNINGS).map(|it| it.to_string()).collect();
     Ok(EvacuationPlan { plane, leave, stay, obstacles, warnings })
 }
 

@@ -81,7 +81,7 @@ pub(super) async fn list(Since(since): Since, seen: Seen) -> Result<Response, Pr
     seen.answer(move |_, _| {
         let since = since.unwrap_or_default();
         Ok(EventsBody {
-            events: events.after(since).map(|event| event.as_ref().clone()).collect(),
+            events: events.after(since).map(|event| event.shown()).collect(),
             newest: events.newest(),
             gap: events.gap_after(since),
         })
@@ -205,7 +205,7 @@ impl Watcher {
         }
         for event in events.after(self.last) {
             // JSON by serde_json holds no line break: one data line is enough.
-            let data = serde_json::to_string(event.as_ref()).expect("texts and numbers render");
+            let data = serde_json::to_string(&event.shown()).expect("texts and numbers render");
             let (kind, id) = (event.kind.as_str(), event.id);
             self.ready.push_back(Bytes::from(format!("event: {kind}\nid: {id}\ndata: {data}\n\n")));
             self.last = event.id;

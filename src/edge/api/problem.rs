@@ -9,6 +9,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use crate::kernel::controller::{Refusal, RefusalKind};
+use crate::kernel::domain::Reasons;
 
 /// One error, as sent and as read by the client.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
@@ -17,7 +18,7 @@ pub struct Problem {
     #[serde(rename = "type")]
     pub kind: Cow<'static, str>,
     /// The same for every problem of this type.
-    pub title: Cow<'static, str>,
+    pub title: Box<str>,
     /// The HTTP status.
     pub status: u16,
     /// What is wrong here.
@@ -29,6 +30,9 @@ pub struct Problem {
     /// The URL that tells what became of the request, when that is unknown.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub settle: Option<Box<str>>,
+    /// The structured form of `detail`, if the ledger refused the request.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub reasons: Option<Box<Reasons>>,
 }
 
 /// The problems that the API knows.
@@ -127,11 +131,12 @@ impl Problem {
         let (status, uri, title) = kind.row();
         Self {
             kind: Cow::Borrowed(uri),
-            title: Cow::Borrowed(title),
+            title: title.into(),
             status,
             detail: detail.into(),
             next: next.into(),
             settle: None,
+            reasons: None,
         }
     }
 
@@ -155,7 +160,8 @@ impl From<Refusal> for Problem {
             RefusalKind::Unprocessable => ProblemKind::Unprocessable,
             RefusalKind::Unavailable => ProblemKind::Unavailable,
         };
-        Self::new(kind, refusal.why, refusal.next)
+        let reasons = refusal.why.kind().map(|_| Box::new(Reasons::of("detail", &refusal.why)));
+        Self { reasons, ..Self::new(kind, refusal.why.to_string(), refusal.next) }
     }
 }
 

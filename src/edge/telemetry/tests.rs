@@ -10,7 +10,7 @@ use crate::kernel::controller::{
     Event, GroupStatus, Level, PlaneStatus, ServiceOnPlane, ServiceStatus, Status,
 };
 use crate::kernel::domain::{
-    Epoch, GroupName, LedgerTime, MemberName, PlaneName, ServiceName, SiteName,
+    Epoch, GroupName, LedgerTime, MemberName, PlaneName, Reasons, ServiceName, SiteName,
 };
 use crate::kernel::ledger::Mode;
 
@@ -62,6 +62,7 @@ fn status(groups: usize) -> Status {
     let (east, west) = (PlaneName::new("east").unwrap(), PlaneName::new("west").unwrap());
     let site = SiteName::new("north").unwrap();
     let plane = |name: &PlaneName| PlaneStatus {
+        reasons: Reasons::default(),
         name: name.clone(),
         site: site.clone(),
         drained: None,
@@ -70,6 +71,7 @@ fn status(groups: usize) -> Status {
     let on =
         |verdict: &str| ServiceOnPlane { verdict: verdict.to_owned(), reports: BTreeMap::new() };
     let group = |number: usize| GroupStatus {
+        reasons: Reasons::default(),
         name: GroupName::new(&format!("g{number}")).unwrap(),
         plane: west.clone(),
         epoch: Epoch { generation: 1, counter: 9 },

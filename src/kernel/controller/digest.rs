@@ -132,7 +132,7 @@ impl OutputDigest {
                 plan.obstacles.iter().for_each(|obstacle| self.text(obstacle));
             }
             Response::Refused(refusal) => {
-                self.text(&refusal.why);
+                self.text(&refusal.why.to_string());
                 self.text(&refusal.next);
             }
             Response::Unknown { settle } => self.text(settle),

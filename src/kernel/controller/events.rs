@@ -15,7 +15,7 @@ pub(crate) fn tell_switchover(ledger: &Ledger, out: &mut Sink, id: SwitchoverId)
     let mut text = format!("{id} {}{drill}: {} → {}, {}", s.kind, s.from, s.to, s.state);
     if !s.outcome.is_empty() {
         text.push_str(": ");
-        text.push_str(&s.outcome);
+        text.push_str(&s.outcome.to_string());
     }
     let kind = match s.state {
         // What is practised is counted as a drill.
@@ -78,7 +78,7 @@ pub(crate) fn tell_drill(ledger: &Ledger, out: &mut Sink, id: DrillId) {
     let mut text = format!("{id} ({kind}): {word}");
     if !why.is_empty() {
         text.push_str(": ");
-        text.push_str(why);
+        text.push_str(&why.to_string());
     }
     out.event(Level::Info, "drill", Some(group.clone()), text);
 }

@@ -71,9 +71,9 @@ pub use view::leases::{FenceStatus, FencingRecord, HolderStatus, LeaseStatus, Un
 pub use view::names::NameTable;
 pub use view::published::{GatewaysShown, MemberCard, RouteEntry, RouteTable, View};
 pub use view::status::{
-    Explanation, GatewayStatus, GroupStatus, GuardStatus, HookRecord, LagStatus, MemberStatus,
-    ObserverExplained, PlaneStatus, QuestionStatus, ServiceOnPlane, ServiceStatus, Status,
-    StepRecord, SwitchoverRecord,
+    DecisionRecord, Explanation, GatewayStatus, GroupStatus, GuardStatus, HandoverRecord,
+    HookRecord, ImpactRecord, LagStatus, MemberStatus, ObserverExplained, PlaneStatus,
+    QuestionStatus, ServiceOnPlane, ServiceStatus, Status, StepRecord, SwitchoverRecord,
 };
 pub use view::waiting::{AlarmStatus, AskStatus, CertifiesStatus};
 

@@ -4,6 +4,7 @@ use super::observer::turn::Suspects;
 use super::peer::PeerMessage;
 use super::sink::LeaderAt;
 use super::{Controller, limits};
+use crate::kernel::domain::reasons;
 
 impl Controller {
     pub(super) fn observe(&mut self) {
@@ -23,7 +24,7 @@ impl Controller {
     pub(super) fn tell_suspects(&mut self, suspects: Suspects) {
         if suspects.is_empty() || self.leader.leads() {
             for (service, plane) in &suspects {
-                self.leader.suspect(&self.cx, service, *plane, "a probe failed");
+                self.leader.suspect(&self.cx, service, *plane, reasons::suspected_by_leader());
             }
             return;
         }

@@ -8,7 +8,7 @@ use super::observer::unmade::UNASKED;
 use super::peer::{PeerMessage, Present};
 use super::{Controller, DataPlaneHint, GatewayReport, Input, Level, Sink};
 use crate::kernel::consensus::{FORGOTTEN, SnapshotRecord, WireError, is_answer};
-use crate::kernel::domain::{MemberId, ServiceName, read_json};
+use crate::kernel::domain::{MemberId, ServiceName, read_json, reasons};
 use crate::kernel::ledger::{Command, Ledger};
 
 /// Whether a leader's snapshot can take the place of this node's ledger.
@@ -201,13 +201,13 @@ impl Controller {
         let Some(plane) = config.plane_index(&hint.plane) else { return };
         let critical = |name: &&_| config.services.get(*name).is_some_and(|s| s.critical);
         if let Some(service) = group.services.iter().find(critical) {
-            self.leader.suspect(&self.cx, service, plane, "a gateway could not connect");
+            self.leader.suspect(&self.cx, service, plane, reasons::suspected_by_gateway());
         }
     }
 
     fn on_suspects(&mut self, services: Vec<(ServiceName, u8)>) {
         for (service, plane) in services {
-            self.leader.suspect(&self.cx, &service, plane.into(), "an observer's probe failed");
+            self.leader.suspect(&self.cx, &service, plane.into(), reasons::suspected_by_observer());
         }
     }
 

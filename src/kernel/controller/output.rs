@@ -14,7 +14,7 @@ use super::view::published::View;
 use crate::kernel::consensus::PersistBatch;
 use crate::kernel::domain::{
     Address, AskId, DeviceName, DrillId, Endpoint, Epoch, EvacuationId, EventId, GroupName,
-    HostName, MemberId, Moment, NotifyName, PlaneName, ProbeOrder, ProbeTarget, ShiftId,
+    HostName, MemberId, Moment, NotifyName, PlaneName, ProbeOrder, ProbeTarget, Reason, ShiftId,
     SwitchoverId, Timer,
 };
 use crate::kernel::lease::Answer;
@@ -324,7 +324,7 @@ pub struct Refusal {
     /// For programs.
     pub kind: RefusalKind,
     /// For people: what is wrong.
-    pub why: String,
+    pub why: Reason,
     /// For people: what to do.
     pub next: String,
 }

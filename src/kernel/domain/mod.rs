@@ -18,6 +18,7 @@ pub mod pairs;
 mod probe;
 mod probe_kind;
 mod question;
+mod reason;
 mod request;
 mod route;
 mod state;
@@ -46,8 +47,10 @@ pub use probe_kind::{
 pub use question::{
     AlarmId, AskId, DrillId, EvacuationId, EventId, IdError, QuestionId, ShiftId, SwitchoverId,
 };
+pub(crate) use reason::text_fields;
+pub use reason::{Field, Form, Reason, Reasons, catalogue as reasons};
 pub use request::{BasicAuth, FieldValue, RequestFields};
 pub use route::Route;
 pub use state::{HealthState, StatePair};
-pub use time::{LedgerTime, Moment, Timer, WallTime, span_words, spoken_span};
+pub use time::{LedgerTime, Moment, Timer, WallTime, lag_in_words, span_words, spoken_span};
 pub use verdict::{Stamp, Verdict};

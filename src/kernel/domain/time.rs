@@ -201,6 +201,11 @@ const fn civil_from_days(days: u64) -> (u64, u64, u64) {
     (year, month, day)
 }
 
+/// A replication lag of `ms` milliseconds as text: in seconds if they are whole.
+pub fn lag_in_words(ms: u128) -> String {
+    if ms.is_multiple_of(1_000) { format!("{}s", ms / 1_000) } else { format!("{ms}ms") }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -25,3 +25,5 @@ pub mod limits {
     /// A rehearsed outage fails if no decision is made within this time.
     pub const DECIDED_WITHIN: Duration = Duration::from_secs(60);
 }
+
+crate::kernel::domain::text_fields!(DrillKind);

@@ -8,7 +8,8 @@ use serde::{Deserialize, Serialize};
 
 use super::table::State;
 use crate::kernel::domain::{
-    DrillId, GroupName, LedgerTime, PlaneName, RuleName, Stamp, SwitchoverId, Verdict, WallTime,
+    DrillId, GroupName, LedgerTime, PlaneName, Reason, Reasons, RuleName, Stamp, SwitchoverId,
+    Verdict, WallTime, reasons,
 };
 
 /// What is practised.
@@ -100,10 +101,10 @@ pub struct Drill {
     pub missed: u32,
     /// Why it ends early: somebody aborted it, or the group was not well on the other plane.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub cut_short: Option<String>,
+    pub cut_short: Option<Reason>,
     /// What went wrong, while it goes on.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub trouble: Option<String>,
+    pub trouble: Option<Reason>,
     /// The recovery time: milliseconds from its beginning until users were seen to be served by the other plane, or until the next
     /// leader decided.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -112,8 +113,11 @@ pub struct Drill {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub verdict: Option<Verdict>,
     /// Why that verdict.
-    #[serde(default, skip_serializing_if = "String::is_empty")]
-    pub why: String,
+    #[serde(default, skip_serializing_if = "Reason::is_empty")]
+    pub why: Reason,
+    /// The structured form of the text fields.
+    #[serde(default, skip_serializing_if = "Reasons::is_empty")]
+    pub reasons: Reasons,
 }
 
 #[expect(clippy::trivially_copy_pass_by_ref, reason = "serde hands it over by reference")]
@@ -122,24 +126,35 @@ const fn is_zero(count: &u32) -> bool {
 }
 
 impl Drill {
+    /// The record as the API shows it: every reason is text, and its structured form is in `reasons`.
+    pub fn shown(&self) -> Self {
+        let mut shown = self.clone();
+        shown.reasons.render("why", &mut shown.why);
+        if let Some(why) = &mut shown.cut_short {
+            shown.reasons.render("cut_short", why);
+        }
+        if let Some(why) = &mut shown.trouble {
+            shown.reasons.render("trouble", why);
+        }
+        shown
+    }
+
     /// What came of one that is home again, and why.
-    pub fn judged(&self) -> (Verdict, String) {
+    pub fn judged(&self) -> (Verdict, Reason) {
         if let Some(why) = &self.cut_short {
             return (Verdict::Interrupted, why.clone());
         }
         if let Some(trouble) = &self.trouble {
             return (Verdict::Failed, trouble.clone());
         }
-        let Some(took) = self.took_ms else { return (Verdict::Succeeded, String::new()) };
+        let Some(took) = self.took_ms else { return (Verdict::Succeeded, Reason::default()) };
         let done = match self.kind {
-            DrillKind::Controllers => "another leader decided".to_owned(),
-            _ => format!("users were served by {}", self.to),
+            DrillKind::Controllers => reasons::new_leader_decided(),
+            _ => reasons::users_served(&self.to),
         };
         match self.goal_ms.filter(|goal| took > *goal) {
-            Some(goal) => {
-                (Verdict::Failed, format!("{done} after {took} ms; the goal is {goal} ms"))
-            }
-            None => (Verdict::Succeeded, format!("{done} after {took} ms")),
+            Some(goal) => (Verdict::Failed, reasons::drill_goal_missed(&done, &took, &goal)),
+            None => (Verdict::Succeeded, reasons::drill_took(&done, &took)),
         }
     }
 }
@@ -174,7 +189,8 @@ mod tests {
             trouble: None,
             took_ms: Some(took_ms),
             verdict: None,
-            why: String::new(),
+            why: Reason::default(),
+            reasons: Reasons::default(),
         }
     }
 
@@ -184,10 +200,13 @@ mod tests {
         assert_eq!(drill(500, Some(500)).judged().0, Verdict::Succeeded);
         let (verdict, why) = drill(501, Some(500)).judged();
         assert_eq!(verdict, Verdict::Failed);
-        assert!(why.contains("501 ms") && why.contains("500 ms"), "{why}");
-        let aborted = Drill { cut_short: Some("aborted by bob".to_owned()), ..drill(1, None) };
-        assert_eq!(aborted.judged(), (Verdict::Interrupted, "aborted by bob".to_owned()));
+        assert!(why.legacy().contains("501 ms") && why.legacy().contains("500 ms"), "{why}");
+        let aborted = Drill { cut_short: Some("aborted by bob".into()), ..drill(1, None) };
+        assert_eq!(aborted.judged(), (Verdict::Interrupted, "aborted by bob".into()));
         let trouble = Some("web is down on west".to_owned());
-        assert_eq!(Drill { trouble, ..drill(1, None) }.judged().0, Verdict::Failed);
+        assert_eq!(
+            Drill { trouble: trouble.map(Reason::from), ..drill(1, None) }.judged().0,
+            Verdict::Failed
+        );
     }
 }

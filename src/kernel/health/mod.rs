@@ -19,3 +19,5 @@ pub use report::Debounce;
 pub use seen::{CheckSeen, SampleSeen, Seen};
 pub use settings::{Check, Require, Service};
 pub use verdict::{Verdict, verdict};
+
+crate::kernel::domain::text_fields!(Verdict);

@@ -40,7 +40,7 @@ impl Ledger {
         match Envelope::decode(data) {
             Ok((envelope, unknown)) => apply_envelope(self, &mut entry, envelope, unknown),
             Err(why) => {
-                let reason = RefusalReason::Unknown(why);
+                let reason = RefusalReason::Unknown(why.into());
                 entry.refuse(Refused::Entry, reason);
             }
         }
@@ -64,7 +64,7 @@ fn apply_envelope(
     close_questions(ledger, entry, |_, question| question.until + more <= now);
     pass_time(ledger, entry);
     for (_, why) in unknown {
-        entry.refuse(Refused::Command, RefusalReason::Unknown(why));
+        entry.refuse(Refused::Command, RefusalReason::Unknown(why.into()));
     }
     for command in envelope.commands {
         apply_command(ledger, entry, command);

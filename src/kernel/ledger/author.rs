@@ -6,7 +6,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::limits;
-use crate::kernel::domain::{Incarnation, MemberId, WallTime};
+use crate::kernel::domain::{Incarnation, MemberId, Reason, WallTime};
 
 /// What a person wants of a freeze or a drain.
 #[derive(Debug)]
@@ -14,14 +14,9 @@ pub(crate) struct OperatorChange {
     /// On or off.
     pub(super) on: bool,
     /// Why.
-    pub(super) reason: String,
+    pub(super) reason: Reason,
     /// For how long, in milliseconds.
     pub(super) for_ms: Option<u64>,
-}
-
-/// `: reason`, if there is one.
-pub(super) fn reason_suffix(reason: &str) -> String {
-    if reason.is_empty() { String::new() } else { format!(": {reason}") }
 }
 
 /// A person's reason, cut to its limit at a character.

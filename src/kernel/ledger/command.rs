@@ -13,7 +13,7 @@ use super::switchover::command::{HookReceipt, InterveneCommand};
 use crate::kernel::domain::{
     AlarmId, AskId, DeviceName, DrillId, Epoch, EventId, FreezeName, GatewayName, GroupName,
     HolderName, HostName, Incarnation, MemberId, NotifyName, PlaneName, PrincipalName, QuestionId,
-    ServiceName, ShiftId, StatePair, SwitchoverId, WallTime,
+    Reason, ServiceName, ShiftId, StatePair, SwitchoverId, WallTime,
 };
 use crate::kernel::lease::{Holder, Run, Seat, Unwell};
 use crate::kernel::ledger::alarm::state::Condition;
@@ -86,7 +86,7 @@ pub enum Command {
         /// The configuration that the question is about.
         config: u64,
         /// What made the leader ask, for people.
-        why: String,
+        why: Reason,
     },
     /// An observer's answer, as far as it is new: its states replace those it gave before.
     Ballot {
@@ -126,10 +126,10 @@ pub enum Command {
         proof: Option<FenceProof>,
         /// Who has not shown the new epoch.
         #[serde(default, skip_serializing_if = "Vec::is_empty")]
-        converging: Vec<String>,
+        converging: Vec<Reason>,
         /// What happened, or what a person has to do.
-        #[serde(default, skip_serializing_if = "String::is_empty")]
-        note: String,
+        #[serde(default, skip_serializing_if = "Reason::is_empty")]
+        note: Reason,
     },
     /// Nothing automatic for these groups (all, when empty).
     Freeze {
@@ -162,7 +162,7 @@ pub enum Command {
         /// Which.
         ask: AskId,
         /// Why.
-        why: String,
+        why: Reason,
     },
     /// A person answers an ask. Since ruleset 3.
     Answer {
@@ -349,7 +349,7 @@ pub enum Command {
         at: WallTime,
         /// Why there is none.
         #[serde(default, skip_serializing_if = "Option::is_none")]
-        skip: Option<String>,
+        skip: Option<Reason>,
     },
     /// A freeze window has begun. Since ruleset 6.
     FreezeWindow {
@@ -374,7 +374,7 @@ pub enum Command {
         /// Which.
         drill: DrillId,
         /// Why.
-        why: String,
+        why: Reason,
     },
     /// A drill ends early: its group stays at home, or comes home at once. Since ruleset 5.
     AbortDrill {
@@ -439,7 +439,7 @@ pub enum Command {
         /// The entries that fenced, by group.
         fences: BTreeMap<GroupName, u64>,
         /// In words, with the newest of what it wrote.
-        why: String,
+        why: Reason,
     },
     /// A person says that nobody acts any more on any host of a plane that is fenced; another one has to approve. Since ruleset 4.
     Certify {

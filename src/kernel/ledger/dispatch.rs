@@ -65,10 +65,10 @@ pub(super) fn apply_command(l: &mut Ledger, e: &mut Entry, command: Command) {
         Command::Lost { switchover, connections } => l.switchovers.note_lost(switchover, connections),
 
         Command::Freeze { request, by, groups, on, reason, for_ms, abort } =>
-            once(l, e, request, |l, e| freeze(l, e, by, groups, OperatorChange { on, reason, for_ms }, abort)),
+            once(l, e, request, |l, e| freeze(l, e, by, groups, OperatorChange { on, reason: reason.into(), for_ms }, abort)),
         Command::FreezeWindow { name, at, left_ms } => freeze_window(l, e, &name, at, left_ms),
         Command::Drain { request, by, plane, on, reason, for_ms } =>
-            once(l, e, request, |l, e| drain(l, e, by, plane, OperatorChange { on, reason, for_ms })),
+            once(l, e, request, |l, e| drain(l, e, by, plane, OperatorChange { on, reason: reason.into(), for_ms })),
 
         Command::Ask { question, moves } => request_approval(l, e, question, moves),
         Command::AskOver { ask, why } => ask_over(l, e, ask, why),
@@ -99,7 +99,7 @@ pub(super) fn apply_command(l: &mut Ledger, e: &mut Entry, command: Command) {
         Command::ForgetSeats { group, seats } => forget_seats(l, e, &group, &seats),
         Command::Dissolve { group, proof } => dissolve(l, e, &group, proof),
         Command::AskDevice { device, host, fences } => ask_device(l, e, device, host, fences),
-        Command::Confirm { device, host, asked, fences, said } => confirm(l, e, DeviceWord { device, host, asked, fences, said }),
+        Command::Confirm { device, host, asked, fences, said } => confirm(l, e, DeviceWord { device, host, asked, fences, said: said.into() }),
         Command::DeviceFailed { device, host, asked, fences, why: said } =>
             device_failed(l, e, DeviceWord { device, host, asked, fences, said }),
         Command::Certify { request, by, group, plane, fence, reason } =>
@@ -117,7 +117,7 @@ fn once<T: Into<Outcome>>(
     if let Some(outcome) = ledger.settled.outcome(&request).cloned() {
         return entry.applied.push(Applied::Settled(request, outcome));
     }
-    let outcome = how(ledger, entry).into();
+    let outcome = how(ledger, entry).into().in_form(ledger.form());
     if outcome.is_kept() {
         Arc::make_mut(&mut ledger.settled).settle(request, ledger.time, outcome.clone());
     }
@@ -179,5 +179,5 @@ fn unknown_in(ruleset: u32, command: &Command) -> Option<RefusalReason> {
         | Command::Compared { .. }
         | Command::Steer(_) => return None,
     };
-    (ruleset < since).then(|| RefusalReason::Unknown(why.to_owned()))
+    (ruleset < since).then(|| RefusalReason::Unknown(why.into()))
 }

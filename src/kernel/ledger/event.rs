@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 use super::limits;
 use super::named::named;
 use super::store::store;
-use crate::kernel::domain::{EventId, GroupName, WallTime};
+use crate::kernel::domain::{EventId, GroupName, Reason, Reasons, WallTime};
 
 named! {
     /// What kind of thing happened.
@@ -59,7 +59,19 @@ pub struct LoggedEvent {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub group: Option<GroupName>,
     /// A sentence.
-    pub text: String,
+    pub text: Reason,
+    /// The structured form of the text fields.
+    #[serde(default, skip_serializing_if = "Reasons::is_empty")]
+    pub reasons: Reasons,
+}
+
+impl LoggedEvent {
+    /// The record as the API shows it: every reason is text, and its structured form is in `reasons`.
+    pub fn shown(&self) -> Self {
+        let mut shown = self.clone();
+        shown.reasons.render("text", &mut shown.text);
+        shown
+    }
 }
 
 /// The newest events.

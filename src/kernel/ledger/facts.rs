@@ -7,7 +7,9 @@ use super::guard::rules::rules_against;
 use super::question::verdicts::{Evidence, verdicts};
 use super::since::OWN_DWELL_SINCE;
 use super::{AskState, Ledger};
-use crate::kernel::domain::{GroupName, HealthState, PlaneName, RuleName, ServiceName, SiteName};
+use crate::kernel::domain::{
+    GroupName, HealthState, PlaneName, Reason, RuleName, ServiceName, SiteName,
+};
 use crate::kernel::health::Verdict;
 use crate::kernel::mutants::{self, Mutant};
 use crate::kernel::policy::{Decision, Facts, decide};
@@ -38,8 +40,8 @@ impl Ledger {
             changed_at: state.changed_at,
             left_at_once: self.ruleset() >= OWN_DWELL_SINCE,
             automatic: &state.automatic,
-            frozen: state.frozen.as_deref(),
-            target_drained: self.drained().get(&target.name).map(String::as_str),
+            frozen: state.frozen.as_ref(),
+            target_drained: self.drained().get(&target.name),
             target_unstable: unstable(self, group, &target.name),
             in_flight: self.in_flight(group),
             member_sites: member_sites(self),
@@ -148,7 +150,7 @@ pub(super) fn rules_against_a_wish<'a>(
     ledger: &'a Ledger,
     group: &GroupName,
     to: &PlaneName,
-) -> Vec<(&'a RuleName, String)> {
+) -> Vec<(&'a RuleName, Reason)> {
     let ruled = ledger.config().is_some_and(|config| !config.rules.is_empty());
     if !ruled {
         return Vec::new();

@@ -1,10 +1,10 @@
 //! What the ledger takes of gateways, at apply: that a person removed one, and that one follows a newer route than the cluster knows.
 
 use super::alarm::apply::clear_alarm;
-use super::author::{reason_suffix, shortened};
+use super::author::shortened;
 use super::state::{Entry, Ledger};
 use super::{AlarmKind, Applied, EventKind, Evidence, Outcome, RefusalReason, Refused, limits};
-use crate::kernel::domain::{AlarmId, Epoch, GatewayName, GroupName};
+use crate::kernel::domain::{AlarmId, Epoch, GatewayName, GroupName, Reason, reasons};
 use crate::kernel::switchover::State;
 
 /// A gateway is gone for good: what stands against it is over, and nobody waits for it.
@@ -15,7 +15,7 @@ pub(super) fn remove_gateway(
     name: GatewayName,
     reason: String,
 ) -> Outcome {
-    let text = format!("gateway {name} removed by {by}{}", reason_suffix(&shortened(reason)));
+    let text = reasons::gateway_removed(&name, &by, &shortened(reason));
     ledger.emit(entry, EventKind::Alarm, None, text);
     let about =
         |kind: AlarmKind| ledger.alarms_kept().about(kind, name.as_str()).map(|alarm| alarm.id);
@@ -36,10 +36,7 @@ pub(super) fn outrank(ledger: &mut Ledger, entry: &mut Entry, group: &GroupName,
     }
     let Some(route) = ledger.routing.route_mut(group) else { return };
     route.epoch = above.next();
-    let text = format!(
-        "{} on {} since epoch {}: a gateway followed epoch {above}, which this log does not hold",
-        group, route.plane, route.epoch
-    );
+    let text = reasons::epoch_raised(&group, &route.plane, &route.epoch, &above);
     entry.routed.insert(group.clone());
     entry.applied.push(Applied::Routed(group.clone()));
     ledger.emit(entry, EventKind::Route, Some(group.clone()), text);
@@ -55,23 +52,23 @@ pub fn may_outrank(ledger: &Ledger, group: &GroupName, above: Epoch) -> Result<(
     let route = ledger.routes().get(group).ok_or_else(none)?;
     let state = ledger.groups().get(group).ok_or_else(none)?;
     let config = ledger.config().ok_or(RefusalReason::NotConfigured)?;
-    let no = |why: &str| Err(RefusalReason::Unknown(format!("the epoch of {group} stays: {why}")));
+    let no = |why: Reason| Err(RefusalReason::Unknown(reasons::epoch_kept(&group, &why)));
     if ledger.is_exclusive(group) || ledger.tenures().contains_key(group) {
-        return no("it is exclusive");
+        return no(reasons::epoch_kept_exclusive());
     }
     let near = above.generation == route.epoch.generation
         && above.counter.saturating_sub(route.epoch.counter) <= limits::EPOCHS_RAISED;
     if above <= route.epoch || !near {
-        return no("that is no epoch that it could have had");
+        return no(reasons::epoch_implausible());
     }
     let last = state.switchover.and_then(|id| ledger.switchovers().get(&id));
     let moving = last.is_some_and(|last| !last.state.ended() || last.state == State::Stuck);
     let arranged =
         ledger.drills().live.contains_key(group) || ledger.shifts().live.contains_key(group);
     if moving || arranged {
-        return no("it is being moved");
+        return no(reasons::epoch_kept_moving());
     }
     let plane = config.plane_index(&route.plane).ok_or_else(none)?;
     let sum = ledger.sum(group, plane, Evidence::Reports);
-    if sum.good() { Ok(()) } else { Err(RefusalReason::TargetNotUp(sum.words())) }
+    if sum.good() { Ok(()) } else { Err(RefusalReason::TargetNotUp(sum.reason())) }
 }

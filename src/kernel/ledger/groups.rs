@@ -15,7 +15,7 @@ use super::shift::state::ShiftKey;
 use super::store::store;
 use super::switchover::kept::{HomeWell, KeptBack, SwitchoverKey};
 use crate::kernel::domain::{
-    AskId, GroupName, LedgerTime, QuestionId, Stamp, SwitchoverId, WallTime,
+    AskId, GroupName, LedgerTime, QuestionId, Reason, Stamp, SwitchoverId, WallTime,
 };
 use crate::kernel::shift::Tried;
 use crate::kernel::switchover::KnownLag;
@@ -34,7 +34,7 @@ pub struct GroupState {
     /// When automatic switchovers of it were decided, oldest first.
     pub automatic: Vec<LedgerTime>,
     /// Why it is frozen.
-    pub frozen: Option<String>,
+    pub frozen: Option<Reason>,
     /// By whom, and until when.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub frozen_by: Option<Placed>,
@@ -122,7 +122,7 @@ owners! {
         switchover: Option<SwitchoverId>, changed_at: Option<LedgerTime>, automatic: Vec<LedgerTime>,
         lag: Option<KnownLag>, delays: Vec<KeptBack>, home_well: Option<HomeWell>
     }
-    freeze_mut(FreezeKey) -> FreezeFields { frozen: Option<String>, frozen_by: Option<Placed> }
+    freeze_mut(FreezeKey) -> FreezeFields { frozen: Option<Reason>, frozen_by: Option<Placed> }
     approval_mut(ApprovalKey) -> ApprovalFields { ask: Option<AskId> }
     drill_mut(DrillKey) -> DrillFields { drilled: Option<WallTime>, scheduled: Option<WallTime> }
     shift_mut(ShiftKey) -> ShiftFields { tried: Option<Arc<Tried>> }

@@ -11,6 +11,7 @@ mod approval;
 mod audit;
 mod author;
 mod command;
+mod command_reasons;
 mod dispatch;
 mod drill;
 mod envelope;
@@ -94,7 +95,7 @@ pub use shift::command::{ShiftCommand, Steer, SteerCommand};
 pub use shift::state::Shifts;
 pub use since::{
     ALARMS_SINCE, DRILLS_SINCE, GUARDS_SINCE, KINDS_SINCE, LEASES_SINCE, MONTHS_SINCE,
-    RECONFIGURE_SINCE, TOKENS_SINCE, WATCHED_SINCE,
+    REASONS_SINCE, RECONFIGURE_SINCE, TOKENS_SINCE, WATCHED_SINCE,
 };
 pub use snapshot::SnapshotError;
 pub use state::Ledger;

@@ -8,8 +8,9 @@ use serde::{Deserialize, Serialize};
 
 use super::{Phase, RequestKey, limits};
 use crate::kernel::domain::{
-    AlarmId, AskId, DeviceName, DrillId, Epoch, EvacuationId, GatewayName, GroupName, HostName,
-    MemberId, PlaneName, PrincipalName, QuestionId, RuleName, ServiceName, ShiftId, SwitchoverId,
+    AlarmId, AskId, DeviceName, DrillId, Epoch, EvacuationId, Field, Form, GatewayName, GroupName,
+    HostName, MemberId, PlaneName, PrincipalName, QuestionId, Reason, RuleName, ServiceName,
+    ShiftId, SwitchoverId, reasons,
 };
 use crate::kernel::lease::TenureError;
 use crate::kernel::mutants::{self, Mutant};
@@ -46,6 +47,24 @@ pub enum Outcome {
 }
 
 impl Outcome {
+    /// The same outcome, with its reasons in `form`.
+    pub(super) fn in_form(mut self, form: Form) -> Self {
+        match &mut self {
+            Self::Refused(why) => why.convert_reasons(form),
+            Self::Leases { refused } => {
+                refused.values_mut().for_each(|why| why.convert_reasons(form))
+            }
+            Self::Switchover(..)
+            | Self::Configured(_)
+            | Self::Done {}
+            | Self::Asked(_)
+            | Self::Drill(_)
+            | Self::Shift(_)
+            | Self::Evacuation(_) => {}
+        }
+        self
+    }
+
     /// Whether it is kept for who asks again. What holders of leases say may be said twice: they could name any number of groups.
     pub(super) fn is_kept(&self) -> bool {
         if mutants::active(Mutant::M64RefusalForgotten) && matches!(self, Self::Refused(_)) {
@@ -68,20 +87,16 @@ impl<T: Into<Self>> From<Result<T, RefusalReason>> for Outcome {
 }
 
 /// Why a command was refused.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, thiserror::Error)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum RefusalReason {
     /// This version does not know the command.
-    #[error("this version does not know the command: {0}")]
-    Unknown(String),
+    Unknown(Reason),
     /// There is no configuration yet.
-    #[error("the cluster has no configuration yet")]
     NotConfigured,
     /// There is one already.
-    #[error("the cluster has a configuration already")]
     AlreadyConfigured,
     /// A newer configuration is in force than the one that this was based on.
-    #[error("based on configuration {base}, but {current} is in force")]
     StaleConfiguration {
         /// The number that the command was based on.
         base: u64,
@@ -89,16 +104,13 @@ pub enum RefusalReason {
         current: u64,
     },
     /// This part of the configuration cannot be changed while the cluster runs.
-    #[error("{0} cannot be changed while the cluster runs")]
-    Fixed(String),
+    Fixed(Reason),
     /// A switchover is using services that the new configuration takes away from this group.
-    #[error("switchover {1} is using services of group `{0}` that would go")]
     Busy(GroupName, SwitchoverId),
     /// Users of a name or a route would be moved by it.
-    #[error("{what} is on `{from}`, and by the route of group `{group}` it would be on `{to}`")]
     WouldMove {
         /// Which.
-        what: String,
+        what: Reason,
         /// Where they are.
         from: PlaneName,
         /// Where they would be.
@@ -107,78 +119,50 @@ pub enum RefusalReason {
         group: GroupName,
     },
     /// There is a token of this name already, or it was revoked.
-    #[error("the name `{0}` was given to a token before")]
     NameTaken(PrincipalName),
     /// The log holds as many tokens as it can.
-    #[error(
-        "there are {} tokens already, revoked ones among them, and none whose time is long over",
-        limits::TOKENS
-    )]
     TooManyTokens,
     /// An admin has no scope.
-    #[error("an admin may do all: there is no admin of some groups")]
     NoScope,
     /// Nobody revokes himself.
-    #[error("nobody revokes himself")]
     Oneself,
     /// No such ask, or it was forgotten.
-    #[error("there is no ask {0}")]
     NoSuchAsk(AskId),
     /// Somebody answered it, or it is over: its state.
-    #[error("ask {0} is {1} already")]
     AskAnswered(AskId, String),
     /// Another person has said the same, and it waits for an approval: to approve is to answer that.
-    #[error("another person has said so, and {0} waits for an approval")]
     AskOpen(AskId),
     /// Who has certified something does not approve of it, too.
-    #[error("whoever certified or proposed what {0} is about does not approve of it, too")]
     SamePerson(AskId),
     /// The configuration in force has no such device for that host.
-    #[error("no device `{0}` is configured to cut off `{1}` for that group")]
     NoSuchDevice(DeviceName, HostName),
     /// No such open alarm.
-    #[error("there is no open alarm {0}")]
     NoSuchAlarm(AlarmId),
     /// No such drill, or it was forgotten.
-    #[error("there is no drill {0}")]
     NoSuchDrill(DrillId),
     /// There is a verdict already.
-    #[error("drill {0} has ended")]
     DrillEnded(DrillId),
     /// A plane is left by all already.
-    #[error("{0} goes on: one plane is left at a time")]
     Evacuating(EvacuationId),
     /// None is.
-    #[error("no plane is being left")]
     NoEvacuation,
     /// No such shift, or it was forgotten.
-    #[error("there is no shift {0}")]
     NoSuchShift(ShiftId),
     /// That cannot be done to it as it stands.
-    #[error("shift {0} is {1}")]
     ShiftIs(ShiftId, shift::State),
     /// Not every member runs a version that knows this part of the configuration: the ruleset that it takes.
-    #[error(
-        "it has parts that need ruleset {0}, and a member runs a version that does not know it"
-    )]
     NeedsRuleset(u32),
     /// It is about another configuration than the one in force.
-    #[error("configuration {0} is not in force")]
     OtherConfiguration(u64),
     /// No such group.
-    #[error("there is no group `{0}`")]
     NoSuchGroup(GroupName),
     /// No such plane.
-    #[error("there is no plane `{0}`")]
     NoSuchPlane(PlaneName),
     /// No such question, or it is closed.
-    #[error("the question {0} is closed")]
     QuestionClosed(QuestionId),
     /// No such switchover.
-    #[error("there is no switchover {0}")]
     NoSuchSwitchover(SwitchoverId),
     /// The route has changed since.
-    #[error("based on epoch {base}, but the route is at {current}")]
     StaleEpoch {
         /// The epoch that the command was based on.
         base: Epoch,
@@ -186,67 +170,69 @@ pub enum RefusalReason {
         current: Epoch,
     },
     /// The group is there already.
-    #[error("the group is on `{0}` already")]
     AlreadyThere(PlaneName),
     /// A guard is closed.
-    #[error("{}", self.each().join("; "))]
     Held(Vec<Hold>),
     /// The ballots do not say that the target is up.
-    #[error("the target is not up: {0}")]
-    TargetNotUp(String),
+    TargetNotUp(Reason),
     /// The switchover is not in a state for this.
-    #[error("the switchover is {0}")]
     NotNow(State),
     /// An observer's older words.
-    #[error("older than what member {0} said before")]
     OldNews(MemberId),
     /// The same idempotency key with another body.
-    #[error("the idempotency key `{0}` was used for another request")]
     KeyReused(String),
     /// The lease of the group is not in a state for this.
-    #[error("{0}")]
     Lease(TenureError),
     /// The group has no lease: both planes may act.
-    #[error("group `{0}` is not exclusive")]
     NotExclusive(GroupName),
     /// A plane is opened only with the word that nobody acts on the other.
-    #[error("nothing says that nobody acts on the plane that was fenced")]
     NoProof,
     /// The plane that was to be routed to may not act.
-    #[error("plane {0} may not act")]
     NotActive(PlaneName),
     /// A group of this name was removed or made shared, and somebody may still act for it.
-    #[error("`{0}` was exclusive, and somebody may still act for it")]
     StillFenced(GroupName),
     /// The target's data is too far behind: in words.
-    #[error("the target is not caught up: {0}")]
-    Behind(String),
+    Behind(Reason),
     /// Whoever skips the wait for a target that is behind says how much may be lost.
-    #[error("the target is not caught up, and no loss is accepted")]
     NoLossNamed,
     /// The program that comes before has not ended well.
-    #[error("its hook `before` has not ended well")]
     NotPrepared,
     /// The plane was opened: what it wrote would be lost on the way back.
-    #[error(
-        "plane {0} could act: what it wrote would be lost on the way back, unless a person knows better"
-    )]
     MayHaveWritten(PlaneName),
     /// The plane that this switchover leaves was opened, and users were never sent there.
-    #[error("users were never sent to {0}: there is no way back to it")]
     NoWayBack(PlaneName),
     /// A group becomes exclusive or shared while nothing moves it: in words, what does.
-    #[error("the kind of group `{0}` cannot be changed now: {1}")]
-    KindHeld(GroupName, String),
+    KindHeld(GroupName, Reason),
     /// One person alone does not move this group.
-    #[error("two persons have to want a move of `{0}`")]
     TwoPersons(GroupName),
     /// No such safety rule.
-    #[error("there is no rule `{0}`")]
     NoSuchRule(RuleName),
 }
 
 impl RefusalReason {
+    /// Brings the reasons inside it into `form`.
+    fn convert_reasons(&mut self, form: Form) {
+        if let Self::Unknown(why)
+        | Self::Fixed(why)
+        | Self::WouldMove { what: why, .. }
+        | Self::TargetNotUp(why)
+        | Self::Behind(why)
+        | Self::KindHeld(_, why) = self
+        {
+            form.convert(why);
+        }
+        let Self::Held(holds) = self else { return };
+        for hold in holds {
+            if let Hold::TargetNotGood(why)
+            | Hold::TargetDrained(why)
+            | Hold::Frozen(why)
+            | Hold::Rule(_, why) = hold
+            {
+                form.convert(why);
+            }
+        }
+    }
+
     /// In words, each guard that is closed by itself.
     pub fn each(&self) -> Vec<String> {
         match self {
@@ -348,6 +334,74 @@ impl fmt::Display for Refused {
             Self::Step(id, event) => write!(f, "{event} of {id}"),
             Self::Lease(group) => write!(f, "lease of {group}"),
             Self::Hook(id, hook) => write!(f, "hook `{hook}` of {id}"),
+        }
+    }
+}
+
+impl std::error::Error for RefusalReason {}
+
+impl fmt::Display for RefusalReason {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        self.reason().fmt(f)
+    }
+}
+
+impl Field for RefusalReason {
+    fn reason(&self) -> Reason {
+        match self {
+            Self::Unknown(why) => reasons::unknown_command(&why),
+            Self::NotConfigured => reasons::not_configured(),
+            Self::AlreadyConfigured => reasons::already_configured(),
+            Self::StaleConfiguration { base, current } => {
+                reasons::stale_configuration(&base, &current)
+            }
+            Self::Fixed(what) => reasons::setting_fixed(&what),
+            Self::Busy(group, switchover) => reasons::services_in_use(&switchover, &group),
+            Self::WouldMove { what, from, to, group } => {
+                reasons::would_move(&what, &from, &group, &to)
+            }
+            Self::NameTaken(name) => reasons::name_taken(&name),
+            Self::TooManyTokens => reasons::too_many_tokens(&limits::TOKENS),
+            Self::NoScope => reasons::scoped_admin(),
+            Self::Oneself => reasons::self_revocation(),
+            Self::NoSuchAsk(ask) => reasons::no_such_ask(&ask),
+            Self::AskAnswered(ask, state) => reasons::ask_answered(&ask, &state),
+            Self::AskOpen(ask) => reasons::ask_open(&ask),
+            Self::SamePerson(ask) => reasons::same_person(&ask),
+            Self::NoSuchDevice(device, host) => reasons::no_such_device(&device, &host),
+            Self::NoSuchAlarm(alarm) => reasons::no_such_alarm(&alarm),
+            Self::NoSuchDrill(drill) => reasons::no_such_drill(&drill),
+            Self::DrillEnded(drill) => reasons::drill_ended(&drill),
+            Self::Evacuating(evacuation) => reasons::evacuating(&evacuation),
+            Self::NoEvacuation => reasons::no_evacuation(),
+            Self::NoSuchShift(shift) => reasons::no_such_shift(&shift),
+            Self::ShiftIs(shift, state) => reasons::wrong_shift_state(&shift, &state),
+            Self::NeedsRuleset(ruleset) => reasons::needs_ruleset(&ruleset),
+            Self::OtherConfiguration(version) => reasons::other_configuration(&version),
+            Self::NoSuchGroup(group) => reasons::no_such_group(&group),
+            Self::NoSuchPlane(plane) => reasons::no_such_plane(&plane),
+            Self::QuestionClosed(question) => reasons::question_closed(&question),
+            Self::NoSuchSwitchover(switchover) => reasons::no_such_switchover(&switchover),
+            Self::StaleEpoch { base, current } => reasons::stale_epoch(&base, &current),
+            Self::AlreadyThere(plane) => reasons::already_there(&plane),
+            Self::Held(holds) => reasons::several(holds),
+            Self::TargetNotUp(health) => reasons::target_not_up(&health),
+            Self::NotNow(state) => reasons::wrong_switchover_state(&state),
+            Self::OldNews(member) => reasons::stale_report(&member),
+            Self::KeyReused(key) => reasons::key_reused(&key),
+            Self::Lease(error) => error.reason(),
+            Self::NotExclusive(group) => reasons::not_exclusive(&group),
+            Self::NoProof => reasons::no_proof(),
+            Self::NotActive(plane) => reasons::not_active(&plane),
+            Self::StillFenced(group) => reasons::still_fenced(&group),
+            Self::Behind(why) => reasons::target_behind(&why),
+            Self::NoLossNamed => reasons::no_loss_named(),
+            Self::NotPrepared => reasons::not_prepared(),
+            Self::MayHaveWritten(plane) => reasons::may_have_written(&plane),
+            Self::NoWayBack(plane) => reasons::no_way_back(&plane),
+            Self::KindHeld(group, why) => reasons::group_kind_locked(&group, &why),
+            Self::TwoPersons(group) => reasons::two_persons(&group),
+            Self::NoSuchRule(rule) => reasons::no_such_rule(&rule),
         }
     }
 }

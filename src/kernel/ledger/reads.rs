@@ -10,7 +10,7 @@ use super::{
 };
 use crate::kernel::domain::{
     AskId, EvacuationId, GroupName, LedgerTime, MemberId, PlaneName, PrincipalName, QuestionId,
-    Route, ServiceName, Stamp, SwitchoverId, WallTime,
+    Reason, Route, ServiceName, Stamp, SwitchoverId, WallTime,
 };
 use crate::kernel::lease::Tenure;
 use crate::kernel::switchover::Switchover;
@@ -127,7 +127,7 @@ impl Ledger {
     }
 
     /// Drained planes, each with the reason.
-    pub const fn drained(&self) -> &BTreeMap<PlaneName, String> {
+    pub const fn drained(&self) -> &BTreeMap<PlaneName, Reason> {
         self.freezes.drained()
     }
 

@@ -12,6 +12,7 @@ use super::event::{EventKind, EventStore, LoggedEvent};
 use super::freeze::placed::FreezeStore;
 use super::groups::GroupStore;
 use super::lease::state::LeaseStore;
+use super::limits;
 use super::outage::month::OutageStore;
 use super::question::state::VoteStore;
 use super::request_outcomes::Settled;
@@ -19,9 +20,10 @@ use super::routing::RouteStore;
 use super::settings::kept::SettingsStore;
 use super::shift::state::ShiftStore;
 use super::since::EVENTS_SINCE;
+use super::since::REASONS_SINCE;
 use super::switchover::state::SwitchoverStore;
 use super::{Applied, Audit, RefusalReason, Refused};
-use crate::kernel::domain::{EventId, GroupName, LedgerTime, WallTime};
+use crate::kernel::domain::{EventId, Form, GroupName, LedgerTime, Reason, Reasons, WallTime};
 
 /// What the cluster has agreed. Any capability can read any store, but changes that of another only through its functions.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -92,19 +94,30 @@ impl Ledger {
         entry: &mut Entry,
         kind: EventKind,
         group: Option<GroupName>,
-        text: String,
+        text: Reason,
     ) -> Option<EventId> {
         if self.ruleset() < EVENTS_SINCE {
             return None;
         }
         let id = EventId { index: entry.index, nth: entry.told };
         entry.told += 1;
-        self.events.push(LoggedEvent { id, at: self.wall, kind, group, text });
+        let (text, reasons) = (self.form().of(text), Reasons::default());
+        self.events.push(LoggedEvent { id, at: self.wall, kind, group, text, reasons });
         Some(id)
     }
 
     /// The rules by which commands are ratified: [`super::RULESET`] of the oldest member.
     pub fn ruleset(&self) -> u32 {
         self.ruleset.max(1)
+    }
+
+    /// The form in which this ruleset stores reasons. Every reason passes through it on its way into the state or the log.
+    pub const fn form(&self) -> Form {
+        if self.ruleset >= REASONS_SINCE { Form::Structured } else { Form::Legacy }
+    }
+
+    /// `reason` in the form of this ruleset, cut to [`limits::REASON_MAX`].
+    pub(crate) fn bounded(&self, reason: Reason) -> Reason {
+        self.form().of(reason).shortened(limits::REASON_MAX)
     }
 }

@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 
 use super::settings::{Budget, Mode, OutWhen, Policy};
 use super::sum::PlaneSum;
-use crate::kernel::domain::{LedgerTime, PlaneName, RuleName, ServiceName};
+use crate::kernel::domain::{Field, LedgerTime, PlaneName, Reason, RuleName, ServiceName, reasons};
 use crate::kernel::mutants::{self, Mutant};
 
 /// What is known of a group when a decision is due.
@@ -33,9 +33,9 @@ pub struct Facts<'a> {
     /// When automatic switchovers of this group were decided, oldest first.
     pub automatic: &'a [LedgerTime],
     /// Why the group is frozen, if it is.
-    pub frozen: Option<&'a str>,
+    pub frozen: Option<&'a Reason>,
     /// Why the target is drained, if it is.
-    pub target_drained: Option<&'a str>,
+    pub target_drained: Option<&'a Reason>,
     /// Whether the target flapped too often.
     pub target_unstable: bool,
     /// Whether a switchover of the group is under way.
@@ -51,7 +51,7 @@ pub struct Facts<'a> {
     /// What both planes use and is down.
     pub shared_down: Option<&'a ServiceName>,
     /// The safety rules that the move would break, and how.
-    pub rules: Vec<(&'a RuleName, String)>,
+    pub rules: Vec<(&'a RuleName, Reason)>,
 }
 
 impl Facts<'_> {
@@ -61,10 +61,10 @@ impl Facts<'_> {
     }
 
     /// The safety rules that the move would break, and what both planes use and is down, in words.
-    pub fn forbidden(&self) -> Vec<String> {
+    pub fn forbidden(&self) -> Vec<Reason> {
         let shared = self.shared_down.map(|service| Hold::SharedDown(service.clone()));
         let rules = self.rules.iter().map(|(rule, why)| Hold::Rule((*rule).clone(), why.clone()));
-        shared.into_iter().chain(rules).map(|hold| hold.to_string()).collect()
+        shared.into_iter().chain(rules).map(|hold| hold.reason()).collect()
     }
 
     /// Who decides now.
@@ -90,13 +90,13 @@ pub enum Hold {
     /// Both planes are bad: switching would not help.
     BothDown,
     /// The target is not known to be good; the text says what is missing.
-    TargetNotGood(String),
+    TargetNotGood(Reason),
     /// The target is drained; the text says why.
-    TargetDrained(String),
+    TargetDrained(Reason),
     /// The target flapped too often.
     TargetUnstable,
     /// The group is frozen; the text says why.
-    Frozen(String),
+    Frozen(Reason),
     /// The last change of the route was too short a time ago.
     Dwell {
         /// Milliseconds of ledger time that are left.
@@ -118,60 +118,38 @@ pub enum Hold {
     /// The group asks a person first.
     Asks,
     /// A safety rule forbids the move; the text says how it would be broken.
-    Rule(RuleName, String),
+    Rule(RuleName, Reason),
     /// This service, which both planes use, is down.
     SharedDown(ServiceName),
 }
 
 impl fmt::Display for Hold {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::InFlight => f.write_str("a switchover of this group is under way"),
-            Self::NoData => f.write_str("too few observers can see the active plane"),
-            Self::Partial => {
-                f.write_str("observers disagree about the active plane: a path is broken")
-            }
-            Self::Degraded => f.write_str("the active plane is degraded, not out"),
-            Self::NotEnoughDown => {
-                f.write_str("fewer critical services are down than the group demands")
-            }
-            Self::BothDown => f.write_str("both planes are bad: switching cannot help"),
-            Self::TargetNotGood(what) => write!(f, "the target is not known to be good: {what}"),
-            Self::TargetDrained(why) => write!(f, "the target is drained: {why}"),
-            Self::TargetUnstable => f.write_str("the target flapped too often: unstable (`biplane ack` of that alarm takes it as calm)"),
-            Self::Frozen(why) => write!(f, "the group is frozen: {why}"),
-            Self::Dwell { left_ms } => {
-                write!(f, "dwell: {} left since the last change", Span(*left_ms))
-            }
-            Self::Budget { used, left_ms } => {
-                let left = Span(*left_ms);
-                write!(f, "budget: {used} automatic switchovers used, {left} until one is free")
-            }
-            Self::TooFewSites => {
-                f.write_str("automation is off: observers stand at fewer than three sites")
-            }
-            Self::OneSiteVoted => {
-                f.write_str("the ballots against the active plane do not come from two sites")
-            }
-            Self::Observed => f.write_str("the group is only observed"),
-            Self::Asks => f.write_str("the group asks a person first"),
-            Self::SharedDown(service) => {
-                write!(f, "`{service}`, which both planes use, is down: switching cannot help")
-            }
-            Self::Rule(rule, why) => write!(f, "rule `{rule}`: {why}"),
-        }
+        self.reason().fmt(f)
     }
 }
 
-/// Milliseconds in the largest unit that still tells ten of them apart.
-struct Span(u64);
-
-impl fmt::Display for Span {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self.0 {
-            ms @ 0..10_000 => write!(f, "{ms} ms"),
-            ms @ 10_000..600_000 => write!(f, "{} s", ms.div_ceil(1_000)),
-            ms => write!(f, "{} min", ms.div_ceil(60_000)),
+impl Field for Hold {
+    fn reason(&self) -> Reason {
+        match self {
+            Self::InFlight => reasons::hold_in_flight(),
+            Self::NoData => reasons::hold_no_data(),
+            Self::Partial => reasons::hold_partial(),
+            Self::Degraded => reasons::hold_degraded(),
+            Self::NotEnoughDown => reasons::hold_not_enough_down(),
+            Self::BothDown => reasons::hold_both_down(),
+            Self::TargetNotGood(what) => reasons::hold_target_not_good(&what),
+            Self::TargetDrained(why) => reasons::hold_target_drained(&why),
+            Self::TargetUnstable => reasons::hold_target_unstable(),
+            Self::Frozen(why) => reasons::hold_frozen(&why),
+            Self::Dwell { left_ms } => reasons::hold_dwell(&left_ms),
+            Self::Budget { used, left_ms } => reasons::hold_budget(&used, &left_ms),
+            Self::TooFewSites => reasons::hold_too_few_sites(),
+            Self::OneSiteVoted => reasons::hold_one_site_voted(),
+            Self::Observed => reasons::hold_observed(),
+            Self::Asks => reasons::hold_asks(),
+            Self::SharedDown(service) => reasons::hold_shared_down(&service),
+            Self::Rule(rule, why) => reasons::hold_rule(&rule, &why),
         }
     }
 }
@@ -233,11 +211,11 @@ pub fn drill_holds(facts: &Facts<'_>, outage: bool) -> Vec<Hold> {
     let mut holds = target_holds(facts);
     for hold in holds.iter_mut().filter(|hold| **hold == Hold::BothDown) {
         // The other one is well, or that is told by itself.
-        *hold = Hold::TargetNotGood(facts.target.words());
+        *hold = Hold::TargetNotGood(facts.target.reason());
     }
     holds.extend(facts.in_flight.then_some(Hold::InFlight));
     if !outage {
-        holds.extend(facts.frozen.map(|why| Hold::Frozen(why.to_owned())));
+        holds.extend(facts.frozen.map(|why| Hold::Frozen(why.clone())));
         return holds;
     }
     match facts.mode() {
@@ -245,7 +223,7 @@ pub fn drill_holds(facts: &Facts<'_>, outage: bool) -> Vec<Hold> {
             let own = own_holds(facts).into_iter().filter(|hold| *hold != Hold::OneSiteVoted);
             holds.extend(own);
         }
-        Mode::Ask => holds.extend(facts.frozen.map(|why| Hold::Frozen(why.to_owned()))),
+        Mode::Ask => holds.extend(facts.frozen.map(|why| Hold::Frozen(why.clone()))),
         Mode::Observe => holds.push(Hold::Observed),
     }
     holds
@@ -254,7 +232,7 @@ pub fn drill_holds(facts: &Facts<'_>, outage: bool) -> Vec<Hold> {
 /// What speaks against an exercise that moves nobody.
 pub fn still_holds(facts: &Facts<'_>) -> Vec<Hold> {
     let in_flight = facts.in_flight.then_some(Hold::InFlight);
-    in_flight.into_iter().chain(facts.frozen.map(|why| Hold::Frozen(why.to_owned()))).collect()
+    in_flight.into_iter().chain(facts.frozen.map(|why| Hold::Frozen(why.clone()))).collect()
 }
 
 /// What bars Biplane from moving the group by itself, whatever the planes are like.
@@ -263,7 +241,7 @@ fn own_holds(facts: &Facts<'_>) -> Vec<Hold> {
     if let Some(why) = facts.frozen
         && !mutants::active(Mutant::M38FreezeIgnored)
     {
-        holds.push(Hold::Frozen(why.to_owned()));
+        holds.push(Hold::Frozen(why.clone()));
     }
     holds.extend(dwell(facts));
     holds.extend(budget(facts));
@@ -300,11 +278,11 @@ pub(super) fn target_holds(facts: &Facts<'_>) -> Vec<Hold> {
         if target.down > 0 {
             holds.push(Hold::BothDown);
         } else {
-            holds.push(Hold::TargetNotGood(target.words()));
+            holds.push(Hold::TargetNotGood(target.reason()));
         }
     }
     if let Some(why) = facts.target_drained {
-        holds.push(Hold::TargetDrained(why.to_owned()));
+        holds.push(Hold::TargetDrained(why.clone()));
     }
     if facts.target_unstable {
         holds.push(Hold::TargetUnstable);
@@ -353,11 +331,14 @@ pub(super) fn left_until(now: LedgerTime, from: LedgerTime, span: Duration) -> u
 
 #[cfg(test)]
 mod tests {
-    use super::*;
+    use super::reasons;
 
     #[test]
     fn what_is_left_is_told_in_a_unit_that_people_read() {
-        let spans = [1, 9_999, 10_001, 57_626, 600_000, 86_400_000].map(|ms| Span(ms).to_string());
+        let spans = [1, 9_999, 10_001, 57_626, 600_000, 86_400_000].map(|ms: u64| {
+            let text = reasons::hold_dwell(&ms).legacy();
+            text.replace("dwell: ", "").replace(" left since the last change", "")
+        });
         assert_eq!(spans, ["1 ms", "9999 ms", "11 s", "58 s", "10 min", "1440 min"]);
     }
 }

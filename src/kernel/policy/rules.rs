@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
 
-use crate::kernel::domain::{GroupName, PlaneName, RuleName};
+use crate::kernel::domain::{GroupName, PlaneName, Reason, RuleName, reasons};
 
 /// What a rule wants of its groups.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -84,7 +84,7 @@ impl Rule {
         &self,
         going: &Going<'_>,
         presence: impl Fn(&GroupName) -> Presence,
-    ) -> Option<String> {
+    ) -> Option<Reason> {
         let Going { group, planes, to, out } = *going;
         if !self.of.contains(group) {
             return None;
@@ -94,29 +94,22 @@ impl Rule {
             Demand::AtLeast { count } => {
                 let from = planes[1 - to];
                 let left = others.filter(|other| presence(other).stays(1 - to)).count();
-                (!out && self.binds(from) && left < *count).then(|| {
-                    format!(
-                        "{left} of {} would be left on {from}, and {count} have to stay",
-                        words(&self.of)
-                    )
-                })
+                (!out && self.binds(from) && left < *count)
+                    .then(|| reasons::rule_at_least(&left, &self.of, &from, &count))
             }
             Demand::AtMost { count, yields } => {
                 let gives_way = !out || yields.contains(group);
                 let counted = others.filter(|other| gives_way || !yields.contains(*other));
                 let there: Vec<&GroupName> =
                     counted.filter(|other| presence(other).0[to]).collect();
-                (self.binds(planes[to]) && there.len() >= *count).then(|| {
-                    let room =
-                        format!("at most {count} of {} may be on {}", words(&self.of), planes[to]);
-                    if there.is_empty() { room } else { format!("{room}, and {} is", words(there)) }
-                })
+                (self.binds(planes[to]) && there.len() >= *count)
+                    .then(|| reasons::rule_at_most(&count, &self.of, &planes[to], &there))
             }
             Demand::After { .. } => None,
             Demand::Gate { groups } => {
                 let first = groups.iter().find(|first| !presence(first).stays(to));
                 let first = first.filter(|_| !out && self.binds(planes[to]))?;
-                Some(format!("{first} goes to {} first", planes[to]))
+                Some(reasons::rule_gate(&first, &planes[to]))
             }
         }
     }

@@ -1,6 +1,6 @@
 //! Verdicts of services → what a plane is worth to a group.
 
-use crate::kernel::domain::ServiceName;
+use crate::kernel::domain::{Reason, ServiceName, reasons};
 use crate::kernel::health::Verdict;
 use crate::kernel::policy::settings::OutWhen;
 
@@ -70,16 +70,16 @@ impl PlaneSum {
 
     /// In words: `all 3 critical services up`, or the first that is not.
     pub fn words(&self) -> String {
+        self.reason().to_string()
+    }
+
+    /// The health of the plane, as records store it.
+    pub fn reason(&self) -> Reason {
         match &self.first_not_up {
-            None if self.rehearsed => {
-                format!("an outage is rehearsed (all {} critical services up)", self.critical)
-            }
-            None => format!("all {} critical services up", self.critical),
+            None if self.rehearsed => reasons::outage_rehearsed(&self.critical),
+            None => reasons::all_services_up(&self.critical),
             Some((service, verdict)) => {
-                format!(
-                    "{} of {} critical services up; {service} {verdict}",
-                    self.up, self.critical
-                )
+                reasons::service_not_up(&self.up, &self.critical, &service, &verdict)
             }
         }
     }

@@ -14,7 +14,7 @@ use jiff::{Timestamp, ToSpan as _};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use crate::kernel::domain::WallTime;
+use crate::kernel::domain::{Reason, WallTime, reasons};
 use cron::Cron;
 
 /// So far ahead the next time is looked for: the 29th of February may be eight years away.
@@ -116,15 +116,15 @@ impl Schedule {
     }
 
     /// Why nothing is done at this time though the schedule names it, in words.
-    pub fn barred(&self, at: WallTime) -> Option<String> {
+    pub fn barred(&self, at: WallTime) -> Option<Reason> {
         let local = Timestamp::from_millisecond(i64::try_from(at.0).ok()?).ok()?;
         let local = local.to_zoned(self.zone.clone()).datetime();
         let within = |window: &&(DateTime, DateTime)| (window.0..window.1).contains(&local);
         if let Some((from, to)) = self.except.iter().find(within) {
-            return Some(format!("`except` has {} to {}", short(*from), short(*to)));
+            return Some(reasons::schedule_excepted(&short(*from), &short(*to)));
         }
         let outside = !self.only.is_empty() && !self.only.iter().any(|window| within(&window));
-        outside.then(|| "it is in none of the times of `only`".to_owned())
+        outside.then(reasons::schedule_outside_windows)
     }
 
     /// A time as the clocks of its zone show it.

@@ -107,7 +107,7 @@ fn windows_go_by_the_clocks_of_the_zone() {
     assert_eq!(said, "`except` has 2026-12-20 to 2027-01-07T12:00");
     assert_eq!(schedule.barred(wall("2027-01-07T11:00:00Z")), None);
     let said = schedule.barred(wall("2027-02-01T02:00:00Z")).expect("only until then");
-    assert!(said.contains("`only`"), "{said}");
+    assert!(said.legacy().contains("`only`"), "{said}");
     assert_eq!(schedule.local(wall("2026-12-22T02:00:00Z")), "Tue 2026-12-22 03:00 CET");
 }
 

@@ -14,6 +14,7 @@ use std::time::Duration;
 
 use super::tally::{BUCKETS, Tally, bucket};
 use super::windows::Windows;
+use crate::kernel::domain::{Reason, reasons};
 use crate::kernel::mutants::{self, Mutant};
 
 /// When it is looked.
@@ -71,34 +72,23 @@ const COUNTS: u64 = 1 << 18;
 const UNFELT: Duration = Duration::from_millis(2);
 
 /// Why the target is worse than the plane that the users come from; nothing where that is not proved.
-pub fn worse(home: &Tally, target: &Tally, windows: &Windows, look: Look) -> Option<String> {
+pub fn worse(home: &Tally, target: &Tally, windows: &Windows, look: Look) -> Option<Reason> {
     if mutants::active(Mutant::M67WorseIsFit) {
         return None;
     }
     if fails_more(home, target, windows, look) {
-        return Some(format!("{} failed, {} where they come from", rate(target), rate(home)));
+        return Some(reasons::more_failures(
+            &target.failed,
+            &target.all(),
+            &home.failed,
+            &home.all(),
+        ));
     }
     if answers_later(home, target, look) {
         let half = |tally: &Tally| tally.waits.within_us(50).unwrap_or_default();
-        return Some(format!(
-            "half of its answers took up to {}, {} where they come from",
-            micros(half(target)),
-            micros(half(home))
-        ));
+        return Some(reasons::slower_answers(&half(target), &half(home)));
     }
     None
-}
-
-fn rate(tally: &Tally) -> String {
-    format!("{} of {}", tally.failed, tally.all())
-}
-
-fn micros(us: u64) -> String {
-    if us < 10_000 {
-        format!("{}.{} ms", us / 1_000, us / 100 % 10)
-    } else {
-        format!("{} ms", us / 1_000)
-    }
 }
 
 fn fails_more(home: &Tally, target: &Tally, windows: &Windows, look: Look) -> bool {

@@ -42,3 +42,5 @@ pub mod limits {
     /// Pause between two steps on the way back. The plane that receives the users again needs time to warm up.
     pub const BACK_PACE: Duration = Duration::from_secs(10);
 }
+
+crate::kernel::domain::text_fields!(State);

@@ -6,7 +6,8 @@ use serde::{Deserialize, Serialize};
 use super::table::State;
 use super::tally::Tally;
 use crate::kernel::domain::{
-    Epoch, GroupName, LedgerTime, PlaneName, ShiftId, Stamp, SwitchoverId, Verdict, WallTime,
+    Epoch, GroupName, LedgerTime, PlaneName, Reason, Reasons, ShiftId, Stamp, SwitchoverId,
+    Verdict, WallTime,
 };
 
 /// What the leader found when it compared the planes.
@@ -53,12 +54,15 @@ pub struct Compared {
     /// What was found.
     pub found: Found,
     /// In words, where it is not `fit`.
-    #[serde(default, skip_serializing_if = "String::is_empty")]
-    pub why: String,
+    #[serde(default, skip_serializing_if = "Reason::is_empty")]
+    pub why: Reason,
     /// The plane that the users come from.
     pub home: Seen,
     /// The other one.
     pub to: Seen,
+    /// The structured form of the text fields.
+    #[serde(default, skip_serializing_if = "Reasons::is_empty")]
+    pub reasons: Reasons,
 }
 
 /// One step of a shift, there or back.
@@ -87,7 +91,19 @@ pub struct Tried {
     /// Whether users were served there as at home.
     pub well: bool,
     /// How many there were, or what was worse.
-    pub why: String,
+    pub why: Reason,
+    /// The structured form of the text fields.
+    #[serde(default, skip_serializing_if = "Reasons::is_empty")]
+    pub reasons: Reasons,
+}
+
+impl Tried {
+    /// The record as the API shows it: every reason is text, and its structured form is in `reasons`.
+    pub fn shown(&self) -> Self {
+        let mut shown = self.clone();
+        shown.reasons.render("why", &mut shown.why);
+        shown
+    }
 }
 
 /// A shift of one group: `GET /v1/shifts/{id}`.
@@ -135,19 +151,38 @@ pub struct Shift {
     pub switchover: Option<SwitchoverId>,
     /// What it waits for a person for.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub paused: Option<String>,
+    pub paused: Option<Reason>,
     /// What will have come of it when its users are back.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub turned: Option<(Verdict, String)>,
+    pub turned: Option<(Verdict, Reason)>,
     /// What came of it, once it has ended.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub verdict: Option<Verdict>,
     /// Why that verdict.
-    #[serde(default, skip_serializing_if = "String::is_empty")]
-    pub why: String,
+    #[serde(default, skip_serializing_if = "Reason::is_empty")]
+    pub why: Reason,
+    /// The structured form of the text fields.
+    #[serde(default, skip_serializing_if = "Reasons::is_empty")]
+    pub reasons: Reasons,
 }
 
 impl Shift {
+    /// The record as the API shows it: every reason is text, and its structured form is in `reasons`.
+    pub fn shown(&self) -> Self {
+        let mut shown = self.clone();
+        shown.reasons.render("why", &mut shown.why);
+        if let Some(why) = &mut shown.paused {
+            shown.reasons.render("paused", why);
+        }
+        if let Some((_, why)) = &mut shown.turned {
+            shown.reasons.render("turned", why);
+        }
+        for compared in shown.rungs.iter_mut().filter_map(|rung| rung.compared.as_mut()) {
+            compared.reasons.render("why", &mut compared.why);
+        }
+        shown
+    }
+
     /// The share of the step that it is at.
     pub fn share(&self) -> u8 {
         self.rungs.last().map_or(0, |rung| rung.share)

@@ -1,5 +1,6 @@
 //! What each guard said of a group at one moment, as values: kept in the record of a switchover that was decided then.
 
+use crate::kernel::domain::{Form, Reason};
 use serde::{Deserialize, Serialize};
 
 /// The guards of a group. Spans are milliseconds of ledger time.
@@ -14,21 +15,21 @@ pub struct Guards {
     /// Whether a person was asked and had approved.
     pub approved: bool,
     /// The group's critical services on the plane that served it, in words.
-    pub source: String,
+    pub source: Reason,
     /// Whether that plane counted as out.
     pub source_out: bool,
     /// The same services on the other plane, in words.
-    pub target: String,
+    pub target: Reason,
     /// Whether every one of them was up there.
     pub target_good: bool,
     /// Why the other plane was drained, if it was.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub drained: Option<String>,
+    pub drained: Option<Reason>,
     /// Whether it had flapped too often.
     pub unstable: bool,
     /// Why the group was frozen, if it was.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub frozen: Option<String>,
+    pub frozen: Option<Reason>,
     /// The dwell of the policy.
     pub dwell_ms: u64,
     /// What was left of it.
@@ -47,11 +48,21 @@ pub struct Guards {
     pub budget_left_ms: u64,
     /// What else forbade the move: safety rules, and what both planes use.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub forbidden: Vec<String>,
+    pub forbidden: Vec<Reason>,
     /// Whether another switchover of the group was under way.
     pub in_flight: bool,
     /// At how many sites observers stood.
     pub sites: u64,
     /// Whether the words against the source came from two sites, one of them not the target's.
     pub two_sites_voted: bool,
+}
+
+impl Guards {
+    /// The same guards, with their reasons in `form`.
+    pub(crate) fn in_form(mut self, form: Form) -> Self {
+        let Self { source, target, drained, frozen, forbidden, .. } = &mut self;
+        let optional = forbidden.iter_mut().chain(drained).chain(frozen);
+        optional.chain([source, target]).for_each(|it| form.convert(it));
+        self
+    }
 }

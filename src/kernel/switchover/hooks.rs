@@ -9,6 +9,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use crate::kernel::domain::{LedgerTime, PlaneName, WallTime, millis};
+use crate::kernel::domain::{Reason, lag_in_words};
 
 /// Which.
 #[derive(
@@ -50,7 +51,7 @@ pub struct HookProgram {
     pub timeout: Duration,
 }
 
-/// Begins the outcome of a switchover whose target did not catch up in time.
+/// Begins the legacy sentence of the outcome of a switchover whose target did not catch up in time.
 pub const LAGGED: &str = "replication lag";
 
 /// How far behind a target may be when it is opened.
@@ -102,7 +103,7 @@ pub struct HookNote {
     /// Whether it ended well.
     pub passed: bool,
     /// How it ended, in words.
-    pub text: String,
+    pub text: Reason,
     /// Of `replication`: how far the target was behind; absent when that is not known.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub lag_ms: Option<u64>,
@@ -189,11 +190,6 @@ pub fn parse_lag(text: &str) -> Option<u64> {
         _ => return None,
     };
     number.checked_mul(factor)
-}
-
-/// The same, written: in whole seconds where it is one of those.
-pub fn lag_in_words(ms: u128) -> String {
-    if ms.is_multiple_of(1_000) { format!("{}s", ms / 1_000) } else { format!("{ms}ms") }
 }
 
 /// What an operator does to a switchover.

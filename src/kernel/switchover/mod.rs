@@ -9,11 +9,15 @@ mod table;
 pub use guards::Guards;
 pub use hooks::{
     AcceptedLoss, Hook, HookNote, HookNotes, HookProgram, Hooks, Intervention, KnownLag, LAGGED,
-    Replication, lag_in_words, parse_lag,
+    Replication, parse_lag,
 };
 pub use plan::{
-    AUTOMATIC_STEPS, FORCED_SKIPS, FORCED_STEPS, FORCED_STEPS_EXCLUSIVE, PLANNED_STEPS,
-    PLANNED_STEPS_EXCLUSIVE,
+    AUTOMATIC_STEPS, FORCED_STEPS, FORCED_STEPS_EXCLUSIVE, PLANNED_STEPS, PLANNED_STEPS_EXCLUSIVE,
+    forced_skips,
 };
-pub use record::{Delay, Fencing, Kind, StepTime, Switchover};
+pub use record::{Delay, Fencing, Handover, Impact, Kind, StepTime, Switchover};
 pub use table::{Event, IllegalEvent, State, TABLE, picture};
+
+pub use crate::kernel::domain::lag_in_words;
+
+crate::kernel::domain::text_fields!(AcceptedLoss, Hook, Kind, State);

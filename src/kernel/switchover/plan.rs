@@ -1,5 +1,6 @@
 //! What a switchover will do, in words: nothing is left to choose at execution time.
 
+use crate::kernel::domain::{Reason, reasons};
 /// The steps of a planned switchover.
 pub const PLANNED_STEPS: &[&str] = &[
     "precheck: a majority of observers, asked anew, see every critical service up on the target",
@@ -34,5 +35,6 @@ pub const FORCED_STEPS_EXCLUSIVE: &[&str] = &[
 pub const AUTOMATIC_STEPS: &[&str] = FORCED_STEPS;
 
 /// What a forced switchover skips, as its record lists it.
-pub const FORCED_SKIPS: &[&str] =
-    &["target verdict", "drain of the target", "flap limit of the target"];
+pub fn forced_skips() -> Vec<Reason> {
+    vec![reasons::skipped_target_verdict(), reasons::skipped_drain(), reasons::skipped_flap_limit()]
+}

@@ -11,8 +11,8 @@ use super::guards::Guards;
 use super::hooks::{AcceptedLoss, HookNotes, KnownLag};
 use super::table::{Event, IllegalEvent, State};
 use crate::kernel::domain::{
-    DrillId, Epoch, EvacuationId, GroupName, HostName, LedgerTime, MemberId, PlaneName, QuestionId,
-    ServiceName, ShiftId, StatePair, SwitchoverId, WallTime,
+    DrillId, Epoch, EvacuationId, Form, GroupName, HostName, LedgerTime, MemberId, PlaneName,
+    QuestionId, Reason, Reasons, ServiceName, ShiftId, StatePair, SwitchoverId, WallTime,
 };
 use crate::kernel::lease::{Enforcement, FencedBy};
 
@@ -71,8 +71,8 @@ pub struct Fencing {
     /// Whether it is sure.
     pub well: bool,
     /// What the device said, or what the people gave as a reason.
-    #[serde(default, skip_serializing_if = "String::is_empty")]
-    pub said: String,
+    #[serde(default, skip_serializing_if = "Reason::is_empty")]
+    pub said: Reason,
     /// Wall clock of the leader that logged it.
     pub wall: WallTime,
 }
@@ -81,9 +81,21 @@ pub struct Fencing {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct Delay {
     /// In words, as they were when it began.
-    pub why: String,
+    pub why: Reason,
     /// For so many milliseconds.
     pub ms: u64,
+    /// The structured form of the text fields.
+    #[serde(default, skip_serializing_if = "Reasons::is_empty")]
+    pub reasons: Reasons,
+}
+
+impl Delay {
+    /// The record as the API shows it: every reason is text, and its structured form is in `reasons`.
+    pub fn shown(&self) -> Self {
+        let mut shown = self.clone();
+        shown.reasons.render("why", &mut shown.why);
+        shown
+    }
 }
 
 /// One move of one group.
@@ -106,9 +118,9 @@ pub struct Switchover {
     /// The epoch of the route that it made.
     pub epoch: Option<Epoch>,
     /// A principal, or `quorum`.
-    pub by: String,
+    pub by: Reason,
     /// Why, in words.
-    pub cause: String,
+    pub cause: Reason,
     /// The question whose ballots decided it.
     pub question: Option<QuestionId>,
     /// Those ballots, for the group's services: two letters a service, one a plane.
@@ -116,6 +128,43 @@ pub struct Switchover {
     /// What each guard said when it was decided; records of earlier rules do not say it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub guards: Option<Arc<Guards>>,
+    /// How a switchover hands the service over: enforcement, hooks and replication lag.
+    #[serde(flatten)]
+    pub handover: Handover,
+    /// The drill that it belongs to.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub drill: Option<DrillId>,
+    /// The evacuation that it belongs to.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub evacuation: Option<EvacuationId>,
+    /// The shift that it belongs to.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub shift: Option<ShiftId>,
+    /// What a switchover cost its users.
+    #[serde(flatten)]
+    pub impact: Impact,
+    /// In which state it got stuck.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub stuck_in: Option<State>,
+    /// What was done to cut off hosts of the plane that was fenced.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub fencing: Vec<Fencing>,
+    /// Prechecks that were skipped.
+    pub skipped: Vec<Reason>,
+    /// What colleagues had put in place or begun, and this one passed over or ended: a freeze, a drill. One sentence each.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub passed_over: Vec<Reason>,
+    /// What was done when.
+    pub steps: Vec<StepTime>,
+    /// Who had not shown the new epoch at the end.
+    pub converging: Vec<Reason>,
+    /// How it ended, or what a person has to do.
+    pub outcome: Reason,
+}
+
+/// How a switchover hands the service over: enforcement, hooks and replication lag.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Handover {
     /// What keeps a plane of an exclusive group from acting after its lease, as the settings said when it was decided.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub enforcement: Option<Enforcement>,
@@ -131,38 +180,17 @@ pub struct Switchover {
     /// Whether it is done and has still to run the program that comes after: one that was configured later is not for it.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub owes_after: bool,
-    /// The drill that it belongs to.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub drill: Option<DrillId>,
-    /// The evacuation that it belongs to.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub evacuation: Option<EvacuationId>,
-    /// The shift that it belongs to.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub shift: Option<ShiftId>,
+}
+
+/// What a switchover cost its users.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Impact {
     /// How many connections gateways lost for it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub connections_lost: Option<u64>,
     /// What kept it from beginning for longest, if anything did for long. Since ruleset 8.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub delayed: Option<Delay>,
-    /// In which state it got stuck.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub stuck_in: Option<State>,
-    /// What was done to cut off hosts of the plane that was fenced.
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub fencing: Vec<Fencing>,
-    /// Prechecks that were skipped.
-    pub skipped: Vec<String>,
-    /// What colleagues had put in place or begun, and this one passed over or ended: a freeze, a drill. One sentence each.
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub passed_over: Vec<String>,
-    /// What was done when.
-    pub steps: Vec<StepTime>,
-    /// Who had not shown the new epoch at the end.
-    pub converging: Vec<String>,
-    /// How it ended, or what a person has to do.
-    pub outcome: String,
 }
 
 /// Most steps that a record keeps. Further ones, such as repeated attempts by an operator, are not recorded.
@@ -171,6 +199,13 @@ const STEPS_MAX: usize = 24;
 const FENCINGS_MAX: usize = 64;
 
 impl Switchover {
+    /// Brings the reasons of the record itself into `form`. Guards, hooks and fencing are converted where they are added.
+    pub(crate) fn convert_reasons(&mut self, form: Form) {
+        let Self { by, cause, outcome, skipped, passed_over, converging, .. } = self;
+        let lists = skipped.iter_mut().chain(passed_over).chain(converging);
+        lists.chain([by, cause, outcome]).for_each(|it| form.convert(it));
+    }
+
     /// Takes an event of the table and notes its time.
     pub fn advance(
         &mut self,
@@ -248,28 +283,23 @@ mod tests {
             state: State::Prechecking,
             base: Epoch { generation: 1, counter: 1 },
             epoch: None,
-            by: String::new(),
-            cause: String::new(),
+            by: Reason::default(),
+            cause: Reason::default(),
             question: None,
             ballots: BTreeMap::new(),
             guards: None,
-            enforcement: None,
-            hooks: HookNotes::new(),
-            known_lag: None,
-            accepted_loss: None,
-            owes_after: false,
+            handover: Handover::default(),
+            impact: Impact::default(),
             drill: None,
             shift: None,
             evacuation: None,
-            connections_lost: None,
-            delayed: None,
             stuck_in: None,
             fencing: Vec::new(),
             skipped: Vec::new(),
             passed_over: Vec::new(),
             steps: Vec::new(),
             converging: Vec::new(),
-            outcome: String::new(),
+            outcome: Reason::default(),
         };
         for noted in 1..=STEPS_MAX + 1 {
             record.note(&noted.to_string(), LedgerTime(0), WallTime(0), 1);
@@ -280,7 +310,7 @@ mod tests {
             host: HostName::new(&format!("host-{at}")).expect("a good name"),
             by: FencedBy::People { certified: "ada".to_owned(), approved: "bob".to_owned() },
             well,
-            said: String::new(),
+            said: Reason::default(),
             wall: WallTime(0),
         };
         record.note_fencing(fencing(0, true));

@@ -250,13 +250,13 @@ impl Book {
         let decides = |command: &Command| match command {
             Command::Decide { moves, .. } => moves.iter().any(|moved| moved.group == s.group),
             // Others may have asked for the same in this entry, and were refused. Reasons name requests.
-            Command::Switch(switch) => switch.moved.group == s.group && switch.reason == s.cause,
+            Command::Switch(switch) => switch.moved.group == s.group && s.cause == switch.reason,
             // What comes later of a drill begins when all of an entry is done.
             Command::Drill(drill) => {
                 drill.group == s.group && s.drill.is_some_and(|drill| drill.index == s.id.index)
             }
             // What another person approves of begins with that.
-            Command::Answer { approve: true, .. } => s.by.contains(", approved by "),
+            Command::Answer { approve: true, .. } => s.by.legacy().contains(", approved by "),
             Command::Compared { shift, .. } => s.shift == Some(*shift),
             Command::Steer(steer) => s.shift == Some(steer.shift),
             _ => false,

@@ -50,9 +50,11 @@ fn unexplained(view: Option<&View>, effect: &Effect) -> Option<String> {
             let known = view.ledger.switchovers().get(&id);
             let wanted = known.is_some_and(|s| match order.hook {
                 // What has ended, as the log has it, is not run again.
-                Hook::Before => s.state == State::Preparing && !s.hooks.contains_key(&order.hook),
+                Hook::Before => {
+                    s.state == State::Preparing && !s.handover.hooks.contains_key(&order.hook)
+                }
                 Hook::Replication => s.state == State::Fencing,
-                Hook::After => s.state == State::Done && s.owes_after,
+                Hook::After => s.state == State::Done && s.handover.owes_after,
             });
             (!wanted).then(|| format!("{id} is not where its hook `{}` is run", order.hook))
         }

@@ -68,7 +68,7 @@ impl Linearizable {
             base: s.base.counter,
             to,
             forced: s.kind == Kind::Forced,
-            request: by_request.then(|| s.cause.clone()),
+            request: by_request.then(|| s.cause.to_string()),
             epoch: None,
             shown: at,
             free: None,

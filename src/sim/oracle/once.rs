@@ -37,7 +37,7 @@ impl Oracle for Once {
             if !asked || by_itself {
                 continue;
             }
-            let first = *self.made.entry(switchover.cause.clone()).or_insert(*id);
+            let first = *self.made.entry(switchover.cause.to_string()).or_insert(*id);
             if first != *id {
                 return Err(format!("{} was carried out as {first} and as {id}", switchover.cause));
             }

@@ -22,7 +22,7 @@ fn has(s: &Switchover, steps: &[&str]) -> bool {
 }
 
 fn was_ready(s: &Switchover) -> Finding {
-    let note = s.hooks.get(&Hook::Before);
+    let note = s.handover.hooks.get(&Hook::Before);
     if note.is_some_and(|note| note.passed || note.skipped_by.is_some()) {
         return Ok(());
     }
@@ -31,9 +31,9 @@ fn was_ready(s: &Switchover) -> Finding {
 
 fn was_near(s: &Switchover, hooks: &Hooks) -> Finding {
     let Some(replication) = &hooks.replication else { return Ok(()) };
-    let lag = s.hooks.get(&Hook::Replication).and_then(|note| note.lag_ms);
+    let lag = s.handover.hooks.get(&Hook::Replication).and_then(|note| note.lag_ms);
     let near = lag.is_some_and(|lag| u128::from(lag) <= replication.max_lag.as_millis());
-    if near || s.accepted_loss.is_some_and(|loss| loss.covers(lag)) {
+    if near || s.handover.accepted_loss.is_some_and(|loss| loss.covers(lag)) {
         return Ok(());
     }
     Err(format!("{} opened {}, which is {lag:?} ms behind, and nobody accepts that", s.id, s.to))

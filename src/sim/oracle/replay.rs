@@ -256,7 +256,7 @@ fn digest_response(into: &mut Digest, response: &Response) {
         }
         Response::ConfigPlan(plan) => into.word(plan.version),
         Response::Plan(plan) => into.bytes(plan.to.as_bytes()),
-        Response::Refused(refusal) => into.bytes(refusal.why.as_bytes()),
+        Response::Refused(refusal) => into.bytes(refusal.why.to_string().as_bytes()),
         Response::Asked { ask } => into.word(ask.index),
         Response::Drill { drill } => into.word(drill.index),
         Response::Evacuation { evacuation } => into.word(evacuation.index),

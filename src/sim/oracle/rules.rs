@@ -59,7 +59,7 @@ fn always_binds(rule: &Rule, group: &GroupName) -> bool {
 
 fn judge(view: &View, cluster: &Cluster, s: &Switchover, binds: impl Fn(&Rule) -> bool) -> Finding {
     for (name, rule) in cluster.rules.iter().filter(|(_, rule)| binds(rule)) {
-        let named = s.skipped.contains(&format!("rule {name}"));
+        let named = s.skipped.iter().any(|skip| *skip == format!("rule {name}"));
         if !named && rule.of.contains(&s.group) && is_broken(view, cluster, rule, s) {
             return Err(format!(
                 "{} moves {} to {}, and breaks the rule {name}",

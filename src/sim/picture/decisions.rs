@@ -5,7 +5,7 @@ use std::sync::Arc;
 use super::model::Class;
 use super::recorder::{ROUTE, Recorder, SWITCHOVER};
 use crate::kernel::controller::{Event as Said, Level, View};
-use crate::kernel::domain::{GroupName, MemberId, PlaneName};
+use crate::kernel::domain::{GroupName, MemberId, PlaneName, Reason};
 use crate::kernel::ledger::{Ballot, Question};
 use crate::kernel::switchover::Switchover;
 use crate::sim::queue::Micros;
@@ -184,7 +184,7 @@ fn story(view: &View, s: &Switchover) -> String {
         text.push_str(&what);
     };
     if !s.outcome.is_empty() {
-        add(s.outcome.clone());
+        add(s.outcome.to_string());
     }
     add(format!("by {}: {}", s.by, s.cause));
     if let Some(question) = s.question {
@@ -195,10 +195,10 @@ fn story(view: &View, s: &Switchover) -> String {
         add(format!("{question}: {}", said.collect::<Vec<_>>().join("; ")));
     }
     if !s.skipped.is_empty() {
-        add(format!("skipped: {}", s.skipped.join(", ")));
+        add(format!("skipped: {}", Reason::join(&s.skipped, ", ")));
     }
     if !s.converging.is_empty() {
-        add(format!("not yet there: {}", s.converging.join(", ")));
+        add(format!("not yet there: {}", Reason::join(&s.converging, ", ")));
     }
     text
 }

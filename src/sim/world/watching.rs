@@ -279,7 +279,7 @@ impl Watch {
                     }
                     domain::Verdict::Refused => Class::ShiftRefused,
                 });
-                self.mark(at, Mark::Shifted(shift.group.clone(), verdict, shift.why.clone()));
+                self.mark(at, Mark::Shifted(shift.group.clone(), verdict, shift.why.to_string()));
             }
         }
     }
@@ -294,7 +294,7 @@ impl Watch {
                     domain::Verdict::Failed | domain::Verdict::Interrupted => Class::DrillCutShort,
                     domain::Verdict::Refused => Class::DrillRefused,
                 });
-                self.mark(at, Mark::Drilled(drill.group.clone(), verdict, drill.why.clone()));
+                self.mark(at, Mark::Drilled(drill.group.clone(), verdict, drill.why.to_string()));
             }
         }
     }
@@ -365,7 +365,7 @@ impl Watch {
             }
             if s.state.ended() {
                 let well = s.state == State::Done;
-                let why = if well { String::new() } else { s.outcome.clone() };
+                let why = if well { String::new() } else { s.outcome.to_string() };
                 self.mark(at, Mark::Ended(group, s.state, why));
             }
         }

@@ -121,7 +121,7 @@ async fn the_next_controller_is_asked_when_one_is_gone_or_cannot() {
     let (dead, busy, good) = (nobody().await, accepting(), accepting());
     let refusal = Refusal {
         kind: RefusalKind::Unavailable,
-        why: "no leader".to_owned(),
+        why: "no leader".into(),
         next: "wait".to_owned(),
     };
     busy.reply(Some(Response::Refused(refusal)));

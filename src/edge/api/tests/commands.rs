@@ -137,7 +137,7 @@ async fn each_refusal_has_its_status_and_says_what_to_do() {
         (RefusalKind::Unavailable, 503),
     ] {
         let (why, next) = ("because so".to_owned(), "do this".to_owned());
-        node.reply(Some(Response::Refused(Refusal { kind, why, next })));
+        node.reply(Some(Response::Refused(Refusal { kind, why: why.into(), next })));
         let problem = post(server.address, SWITCH, "{}").await.problem(status);
         assert!(problem.contains("because so") && problem.contains("do this"), "{problem}");
     }

@@ -99,7 +99,7 @@ async fn each_refusal_has_its_status() {
     let server = start(&node, Limits::default()).await;
     let (why, next) = ("because so".to_owned(), "do this".to_owned());
     let kind = RefusalKind::StaleConfiguration;
-    node.reply(Some(Response::Refused(Refusal { kind, why, next })));
+    node.reply(Some(Response::Refused(Refusal { kind, why: why.into(), next })));
     let answer = request(server.address, "PUT", PATH, &[JSON, MATCH], br#"{"text":"good"}"#).await;
     answer.problem(412);
     assert_eq!(answer.json()["type"], "urn:biplane:problem:stale-configuration");

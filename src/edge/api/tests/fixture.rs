@@ -194,6 +194,7 @@ impl Shows for Shown {
             config_version: 1,
             warnings: vec!["two sites only".to_owned()],
             planes: vec![PlaneStatus {
+                reasons: Reasons::default(),
                 name: plane("east"),
                 site: site(),
                 drained: None,
@@ -256,6 +257,7 @@ impl Shows for Shown {
 fn group_status(number: usize) -> GroupStatus {
     let name = if number == 0 { "shop".to_owned() } else { format!("shop-{number}") };
     GroupStatus {
+        reasons: Reasons::default(),
         name: GroupName::new(&name).unwrap(),
         plane: plane("east"),
         epoch: Epoch { generation: 1, counter: 7 },
@@ -284,15 +286,13 @@ fn group_status(number: usize) -> GroupStatus {
 
 fn record(id: &str) -> SwitchoverRecord {
     SwitchoverRecord {
-        hooks: Vec::new(),
-        known_lag: None,
-        accepted_loss: None,
+        reasons: Reasons::default(),
+        decided: DecisionRecord::default(),
+        handover: HandoverRecord::default(),
+        impact: ImpactRecord::default(),
         drill: None,
         shift: None,
         evacuation: None,
-        connections_lost: None,
-        delayed: None,
-        seen_within_ms: None,
         stuck_in: None,
         id: id.to_owned(),
         group: GroupName::new("shop").unwrap(),
@@ -305,10 +305,6 @@ fn record(id: &str) -> SwitchoverRecord {
         by: "ann".to_owned(),
         cause: "a drill".to_owned(),
         ballots: BTreeMap::new(),
-        ruleset: None,
-        config_version: None,
-        guards: Vec::new(),
-        enforcement: None,
         fencing: Vec::new(),
         passed_over: Vec::new(),
         skipped: Vec::new(),

@@ -81,7 +81,7 @@ async fn a_read_without_quorum_is_refused_and_says_how_to_read_stale() {
     let server = start(&node, limits).await;
     let refusal = Refusal {
         kind: RefusalKind::Unavailable,
-        why: "no leader".to_owned(),
+        why: "no leader".into(),
         next: "wait for an election".to_owned(),
     };
     node.reply(Some(Response::Refused(refusal)));

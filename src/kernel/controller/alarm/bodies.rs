@@ -5,7 +5,9 @@ use std::sync::Arc;
 use serde::Serialize;
 
 use crate::kernel::controller::Context;
-use crate::kernel::domain::{AlarmId, EventId, GroupName, MemberName, PlaneName, WallTime};
+use crate::kernel::domain::{
+    AlarmId, EventId, GroupName, MemberName, PlaneName, Reasons, WallTime,
+};
 use crate::kernel::ledger::{Alarm, AlarmKind, Cluster, Done, Notice, Phase};
 
 /// What is sent of a notice.
@@ -25,7 +27,9 @@ struct Message<'a> {
     group: Option<&'a GroupName>,
     #[serde(skip_serializing_if = "Option::is_none")]
     plane: Option<&'a PlaneName>,
-    text: &'a str,
+    text: String,
+    #[serde(skip_serializing_if = "Reasons::is_empty")]
+    reasons: Reasons,
     raised_at: WallTime,
     #[serde(skip_serializing_if = "Option::is_none")]
     acknowledged: Option<&'a Done>,
@@ -44,7 +48,8 @@ impl<'a> Message<'a> {
             subject: &condition.subject,
             group: condition.group.as_ref(),
             plane: condition.plane.as_ref(),
-            text: &condition.text,
+            text: condition.shown_text(),
+            reasons: Reasons::of("text", &condition.text),
             raised_at: alarm.at,
             acknowledged: alarm.acknowledged.as_ref(),
         }

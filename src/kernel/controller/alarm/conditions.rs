@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use crate::kernel::domain::GroupName;
+use crate::kernel::domain::{GroupName, Reason};
 use crate::kernel::ledger::{AlarmKind, Condition};
 
 /// What an alarm is about: its kind and its subject.
@@ -13,14 +13,14 @@ pub(crate) type About = (AlarmKind, String);
 pub(crate) struct Conditions(pub(crate) BTreeMap<About, Condition>);
 
 impl Conditions {
-    pub(crate) fn add(&mut self, kind: AlarmKind, subject: &str, text: String) -> &mut Condition {
+    pub(crate) fn add(&mut self, kind: AlarmKind, subject: &str, text: Reason) -> &mut Condition {
         let subject = subject.to_owned();
         let condition =
             Condition { kind, subject: subject.clone(), group: None, plane: None, text };
         self.0.entry((kind, subject)).or_insert(condition)
     }
 
-    pub(crate) fn add_of_group(&mut self, kind: AlarmKind, group: &GroupName, text: String) {
+    pub(crate) fn add_of_group(&mut self, kind: AlarmKind, group: &GroupName, text: Reason) {
         self.add(kind, group.as_str(), text).group = Some(group.clone());
     }
 }

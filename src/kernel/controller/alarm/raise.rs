@@ -10,7 +10,7 @@ use serde::{Deserialize, Serialize};
 
 use super::conditions::{About, Conditions};
 use crate::kernel::controller::{Context, limits};
-use crate::kernel::domain::{AlarmId, MemberId, Moment, pairs};
+use crate::kernel::domain::{AlarmId, MemberId, Moment, pairs, reasons};
 use crate::kernel::ledger::{Alarm, AlarmKind, Condition, Ledger, limits as ledger_limits};
 
 /// How many of each kind stand and find no place.
@@ -95,8 +95,7 @@ impl Alarming {
         let open = cx.ledger.alarms_kept().open.values().map(|alarm| &alarm.condition);
         let new = open.filter(|old| old.kind.is_reworded()).filter_map(|old| {
             let now = conditions.0.get(&(old.kind, old.subject.clone()))?;
-            // A long text is kept shortened.
-            let same = now.text.starts_with(old.text.trim_end_matches('…'));
+            let same = old.text.is(&cx.ledger.bounded(now.text.clone()));
             (!same).then(|| now.clone())
         });
         let new: Vec<Condition> = new.collect();
@@ -151,10 +150,7 @@ impl Alarming {
             }
             told.insert(*kind, *count);
             let (kind, places) = (kind.as_str(), ledger_limits::ALARMS_OF_KIND);
-            let text = format!(
-                "at least {count} more alarms of the kind {kind} than the {places} that are listed: `biplane status` shows \
-                 all"
-            );
+            let text = reasons::more_alarms(&count, &kind, &places);
             let subject = kind.to_owned();
             all.push(Condition { kind: AlarmKind::More, subject, group: None, plane: None, text });
         }
@@ -223,7 +219,7 @@ mod tests {
 
     fn held() -> Conditions {
         let mut all = Conditions::default();
-        all.add_of_group(AlarmKind::Held, &shop(), "held".to_owned());
+        all.add_of_group(AlarmKind::Held, &shop(), "held".into());
         all
     }
 

@@ -11,7 +11,7 @@ use super::bodies::{alive, bundle, message, still_open};
 use crate::kernel::controller::retry::backoff;
 use crate::kernel::controller::{Context, Sink, limits};
 use crate::kernel::controller::{Effect, EffectId, Level, Receipt, ReceiptOutcome};
-use crate::kernel::domain::{AlarmId, EventId, Moment, NotifyName};
+use crate::kernel::domain::{AlarmId, EventId, Moment, NotifyName, Reason, reasons};
 use crate::kernel::ledger::{Alarm, AlarmKind, Cluster, Command, Format, Ledger, Notice, Notify};
 use crate::kernel::mutants::{self, Mutant};
 
@@ -26,7 +26,7 @@ type Letter = (Option<EventId>, String, bool);
 struct PassedOver {
     at: Moment,
     /// What it was about, and the receiver's words.
-    what: String,
+    what: Reason,
     /// Whether it has taken another one since.
     takes: bool,
 }
@@ -228,7 +228,7 @@ impl Receiver {
             Ok(ReceiptOutcome::Refused(why)) => {
                 let both = aside.map(|oldest| oldest.id).into_iter().chain([notice]);
                 let words = both.filter_map(|id| notice_in_words(&cx.ledger, name, id));
-                let of = words.reduce(|one, other| format!("{one}, and {other}"));
+                let of = words.reduce(|one, other| reasons::notices(&one, &other));
                 self.refused(notice, of, why, now)
             }
             Ok(ReceiptOutcome::Busy { why, after_ms }) => {
@@ -253,21 +253,17 @@ impl Receiver {
     }
 
     /// What people should know, as a sentence.
-    pub(crate) fn trouble(&self, name: &NotifyName, now: Moment) -> Option<String> {
+    pub(crate) fn trouble(&self, name: &NotifyName, now: Moment) -> Option<Reason> {
         if self.failures >= limits::NOTIFY_FAILS {
-            return Some(format!("`{name}` cannot receive alarms: {}", self.why));
+            return Some(reasons::receiver_failing(&name, &self.why));
         }
         let stands =
             |over: &&PassedOver| !over.takes || now.since(over.at) < limits::NOTIFY_REFUSED_STANDS;
         if let Some(over) = self.passed_over.as_ref().filter(stands) {
-            return Some(format!(
-                "`{name}` refused a message, which was skipped: {}; to send a test message, run `biplane notify test \
-                 {name}` on a controller",
-                over.what
-            ));
+            return Some(reasons::receiver_refused(&name, &over.what));
         }
         (self.unseen >= limits::NOTIFY_FAILS)
-            .then(|| format!("`{name}` does not accept heartbeats: {}", self.unseen_why))
+            .then(|| reasons::receiver_heartbeats_failing(&name, &self.unseen_why))
     }
 
     /// Whether the oldest message is left out this time: a receiver that answers it with an error each time may take the next one.
@@ -303,21 +299,21 @@ impl Receiver {
     }
 
     /// It will never take a message.
-    fn refused(&mut self, notice: EventId, of: Option<String>, why: &str, now: Moment) -> News {
+    fn refused(&mut self, notice: EventId, of: Option<Reason>, why: &str, now: Moment) -> News {
         (self.failures, self.answered) = (0, 0);
         self.done_with(notice, now);
         self.passed_over(of, why, now)
     }
 
     /// Notes that a message was given up; of one about this receiver's own trouble it is only told.
-    fn passed_over(&mut self, of: Option<String>, why: &str, now: Moment) -> News {
+    fn passed_over(&mut self, of: Option<Reason>, why: &str, now: Moment) -> News {
         let what = match of {
             Some(of) => {
-                let what = format!("{of}: {why}");
+                let what = reasons::notice_refused(&of, &why);
                 self.passed_over = Some(PassedOver { at: now, what: what.clone(), takes: false });
                 what
             }
-            None => why.to_owned(),
+            None => why.into(),
         };
         Some((Level::Warn, format!("refused a message, which was skipped: {what}")))
     }
@@ -368,13 +364,13 @@ impl Receiver {
 }
 
 /// What a notice is about; nothing of one that says that this very receiver cannot be told: it would be news for ever.
-fn notice_in_words(ledger: &Ledger, name: &NotifyName, id: EventId) -> Option<String> {
+fn notice_in_words(ledger: &Ledger, name: &NotifyName, id: EventId) -> Option<Reason> {
     let notices = &ledger.alarms_kept().notices;
     let at = notices.binary_search_by_key(&id, |notice| notice.id).ok()?;
     let Notice { phase, alarm, .. } = notices[at].as_ref();
     let (kind, subject) = (alarm.condition.kind, &alarm.condition.subject);
     let own = kind == AlarmKind::Notify && subject == name.as_str();
-    let words = || format!("{} {}: {} of {subject}", alarm.id, phase.as_str(), kind.as_str());
+    let words = || reasons::notice(&alarm.id, &phase.as_str(), &kind.as_str(), &subject);
     (!own).then(words)
 }
 
@@ -390,7 +386,8 @@ mod tests {
             let id = AlarmId { index: 1, nth };
             let (subject, text) = (nth.to_string(), String::new());
             let kind = AlarmKind::Held;
-            let condition = Condition { kind, subject, group: None, plane: None, text };
+            let condition =
+                Condition { kind, subject, group: None, plane: None, text: text.into() };
             (id, Arc::new(Alarm { id, condition, at: WallTime(0), acknowledged: None }))
         };
         let count = u32::try_from(limits::REPEATED).expect("not that many") + 1;

@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 
 use super::receiver::Receiver;
 use crate::kernel::controller::{Context, Receipt, Sink};
-use crate::kernel::domain::{Moment, NotifyName};
+use crate::kernel::domain::{Moment, NotifyName, Reason};
 
 /// Delivers notices to every configured receiver.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
@@ -20,7 +20,7 @@ pub(crate) struct Notifying {
 
 impl Notifying {
     /// Those who cannot be told, or were not told of something, in words.
-    pub(crate) fn failing(&self, now: Moment) -> impl Iterator<Item = (&NotifyName, String)> {
+    pub(crate) fn failing(&self, now: Moment) -> impl Iterator<Item = (&NotifyName, Reason)> {
         let words = move |(name, it): (_, &Receiver)| Some((name, it.trouble(name, now)?));
         self.by_name.iter().filter_map(words)
     }
@@ -85,7 +85,7 @@ mod tests {
         cluster.notify.insert(NotifyName::new("pager").unwrap(), pager);
         let mut f = Fixture::new(cluster);
         let (kind, subject, text) = (AlarmKind::Held, "shop".to_owned(), "held".to_owned());
-        let raised = vec![Condition { kind, subject, group: None, plane: None, text }];
+        let raised = vec![Condition { kind, subject, group: None, plane: None, text: text.into() }];
         f.log(Command::Alarms { raised, cleared: Vec::new() });
         (f, Notifying::default())
     }

@@ -23,7 +23,7 @@ use crate::kernel::controller::switchover::followers::behind_in_words;
 use crate::kernel::controller::switchover::hooks::RunningHooks;
 use crate::kernel::controller::view::show::{card_warnings, denied};
 use crate::kernel::controller::{Context, limits};
-use crate::kernel::domain::{GroupName, PlaneName};
+use crate::kernel::domain::{GroupName, PlaneName, Reason, reasons};
 use crate::kernel::ledger::{
     self, AlarmKind, AskState, DRILLS_SINCE, Evidence, KINDS_SINCE, Ledger,
 };
@@ -67,7 +67,7 @@ impl Survey<'_> {
             // What a person certifies or proposes is approved by its own name alone.
             let by_name = ask.certifies.is_some() || ask.proposes.is_some();
             let which = if by_name { ask.id.to_string() } else { group.to_string() };
-            let text = format!("{}: `biplane approve {which}` or `deny`", ask.question());
+            let text = reasons::approval_pending(&ask.question(), &which);
             // Who has seen the one of a rehearsal has not seen that of a real outage.
             let drill = ledger::rehearsed(&self.cx.ledger, group)
                 .map(|drill| format!("{group} for {drill}"));
@@ -80,10 +80,7 @@ impl Survey<'_> {
             self.condition_of_held(group, all);
         }
         for (group, plane) in ledger::unstable_planes(&self.cx.ledger) {
-            let text = format!(
-                "{plane} has flapped too often to be a failover target of {group}; `biplane ack` accepts it as a target \
-                 again"
-            );
+            let text = reasons::plane_flapping(&plane, &group);
             let subject = format!("{group} on {plane}");
             let condition = all.add(AlarmKind::Unstable, &subject, text);
             condition.group = Some(group);
@@ -93,7 +90,7 @@ impl Survey<'_> {
         for switchover in stuck {
             let last = self.cx.ledger.groups().get(&switchover.group).and_then(|g| g.switchover);
             if last == Some(switchover.id) {
-                let text = format!("{} is stuck: {}", switchover.id, switchover.outcome);
+                let text = reasons::switchover_stuck(&switchover.id, &switchover.outcome);
                 all.add_of_group(AlarmKind::Stuck, &switchover.group, text);
             }
         }
@@ -130,26 +127,24 @@ impl Survey<'_> {
             return;
         }
         if let Some((ask, done)) = ledger::denied_ask(&self.cx.ledger, group) {
-            let text = format!("{group} is not moved: {}", denied(ask, done));
+            let text = reasons::group_held(&group, &denied(ask, done));
             return all.add_of_group(AlarmKind::Held, group, text);
         }
-        let Some(reasons) = self.held_by(group) else { return };
-        let budget = reasons.iter().any(|hold| matches!(hold, Hold::Budget { .. }));
+        let Some(holds) = self.held_by(group) else { return };
+        let budget = holds.iter().any(|hold| matches!(hold, Hold::Budget { .. }));
         // What only bars Biplane from moving it by itself bars no person.
         let own = |hold: &Hold| {
             matches!(hold, Hold::Dwell { .. } | Hold::TooFewSites | Hold::OneSiteVoted)
         };
-        let by_hand = if reasons.iter().all(own) {
-            format!("; `biplane switch {group}` moves it now")
+        let why = reasons::several(&holds);
+        let text = if holds.iter().all(own) {
+            reasons::group_held_by_policy(&group, &why)
         } else {
-            String::new()
+            reasons::group_held(&group, &why)
         };
-        let text = format!("{group} is not moved: {}{by_hand}", Decision::Hold(reasons));
         all.add_of_group(AlarmKind::Held, group, text);
         if budget {
-            let text = format!(
-                "{group}: the budget of automatic switchovers is used up; `biplane ack` opens a new one"
-            );
+            let text = reasons::budget_exhausted(&group);
             all.add_of_group(AlarmKind::Budget, group, text);
         }
     }
@@ -182,29 +177,28 @@ impl Survey<'_> {
         for (id, known, _) in config.all_observers() {
             let (id, name) = (&id, known.as_str());
             let voter = config.members.contains_key(id);
-            let what = if voter { "controller" } else { "standalone observer" };
+
             let state = self.cx.ledger.observers().get(id);
             if self.soft.peers.apart().contains(id) {
-                let text = format!(
-                    "controller {name} runs, but takes no part in consensus: its log says why"
-                );
+                let text = reasons::controller_apart(&name);
                 all.add(AlarmKind::MemberApart, name, text);
             } else if state.is_some_and(|state| state.lost)
                 || self.soft.peers.never_heard(self.cx, *id)
             {
                 let text = if voter {
-                    format!("controller {name} is unreachable; its health reports are ignored")
+                    reasons::controller_unreachable(&name)
                 } else {
-                    format!(
-                        "standalone observer {name} is unreachable; its health reports are ignored"
-                    )
+                    reasons::observer_unreachable(&name)
                 };
                 all.add(AlarmKind::MemberLost, name, text);
             } else if let Some(text) = self.reach.out_of_touch(self.cx, &self.soft.peers, *id) {
                 all.add(AlarmKind::MemberApart, name, text);
             } else if state.is_some_and(|state| state.isolated) {
-                let text =
-                    format!("{what} {name} cannot reach other sites: its votes do not count");
+                let text = if voter {
+                    reasons::controller_isolated(&name)
+                } else {
+                    reasons::observer_isolated(&name)
+                };
                 all.add(AlarmKind::MemberIsolated, name, text);
             }
             let card = cards.get(id);
@@ -216,9 +210,7 @@ impl Survey<'_> {
                 all.add(AlarmKind::Certificate, name, text);
             }
             if self.alarming.logins_fail_at(self.cx, *id) {
-                let text = format!(
-                    "controller {name} gets requests with invalid tokens: see `biplane events`"
-                );
+                let text = reasons::invalid_tokens(&name);
                 all.add(AlarmKind::Logins, name, text);
             }
         }
@@ -233,12 +225,7 @@ impl Survey<'_> {
             }
         }
         for (device, host, groups, why) in self.devices.failing() {
-            let of = groups.iter().map(|group| group.as_str()).collect::<Vec<_>>().join(", ");
-            let text = format!(
-                "fencing device {device} has not cut off {host}, where {of} may still be running: {why}. Biplane tries \
-                 again. Otherwise make sure that the host is off, and confirm it: `biplane switch GROUP --certify-fenced \
-                 PLANE`"
-            );
+            let text = reasons::device_failing(&device, &host, &groups, &why);
             let subject = format!("{host} by {device}");
             let condition = all.add(AlarmKind::DeviceFailed, &subject, text);
             condition.group = groups.first().map(|group| (*group).clone());
@@ -271,7 +258,7 @@ impl Survey<'_> {
 
 /// What is left when a switchover has ended elsewhere than where it stopped: an exclusive group whose users are sent to a plane
 /// that may not act.
-fn users_meet_nobody(ledger: &Ledger, group: &GroupName, users: &PlaneName) -> Option<String> {
+fn users_meet_nobody(ledger: &Ledger, group: &GroupName, users: &PlaneName) -> Option<Reason> {
     let tenure = ledger.tenure(group)?;
     let acts = tenure.active().map(|(plane, _)| plane);
     let last = ledger.groups().get(group).and_then(|state| state.switchover);
@@ -282,13 +269,8 @@ fn users_meet_nobody(ledger: &Ledger, group: &GroupName, users: &PlaneName) -> O
         return None;
     }
     Some(match acts {
-        Some(plane) => format!(
-            "{group} may run on {plane}, but its users are sent to {users}: `biplane switch {group} --to {plane}`, or \
-             --to {users} --forced"
-        ),
-        None => format!(
-            "{group} may run on neither plane: `biplane switch {group} --to PLANE --forced`"
-        ),
+        Some(plane) => reasons::users_on_inactive_plane(&group, &plane, &users),
+        None => reasons::no_plane_may_run(&group),
     })
 }
 

@@ -8,7 +8,7 @@ use crate::kernel::controller::retry::Retry;
 use crate::kernel::controller::shift::compare::Shifting;
 use crate::kernel::controller::switchover::losses::Losses;
 use crate::kernel::controller::{Context, Effect, Receipt, Sink, limits};
-use crate::kernel::domain::{DrillId, GroupName, Moment};
+use crate::kernel::domain::{DrillId, GroupName, Moment, Reason, reasons};
 use crate::kernel::drill::{AbortRule, State};
 use crate::kernel::ledger::Command;
 
@@ -22,7 +22,7 @@ struct Watched {
     /// The runs of its check.
     retry: Retry,
     /// What speaks against it; proposed once.
-    against: Option<String>,
+    against: Option<Reason>,
     told: bool,
 }
 
@@ -92,8 +92,8 @@ impl Watching {
         // What was lost on the way there is the switchover's.
         let new = lost.saturating_sub(recent.max(watched.lost));
         if rule.losses.is_some_and(|most| new > most) {
-            let span = limits::LOSSES_BEFORE.as_secs();
-            watched.against = Some(format!("gateways lost {new} connections within {span} s"));
+            let seconds = limits::LOSSES_BEFORE.as_secs();
+            watched.against = Some(reasons::drill_connections_lost(&new, &seconds));
         }
         let there = cx.ledger.routes().get(group).map(|route| shifting.tally_of(group, route));
         if let (Some(most), Some(there)) = (rule.failed, there) {
@@ -101,8 +101,8 @@ impl Watching {
             if all >= limits::ABORT_COUNTED
                 && u128::from(failed) * 100 > u128::from(most) * u128::from(all)
             {
-                let span = limits::LOSSES_BEFORE.as_secs();
-                let why = format!("{failed} of {all} connections failed there within {span} s");
+                let seconds = limits::LOSSES_BEFORE.as_secs();
+                let why = reasons::drill_connections_failed(&failed, &all, &seconds);
                 watched.against = Some(why);
             }
         }
@@ -130,7 +130,7 @@ impl Watching {
         if let Err(why) = &receipt.outcome
             && watched.retry.failures() >= limits::ABORT_FAILURES
         {
-            watched.against = Some(format!("the check of `abort` fails: {why}"));
+            watched.against = Some(reasons::drill_check_failed(&why));
         }
         true
     }

@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::kernel::controller::{Context, SwitchoverRecord, View};
 use crate::kernel::domain::{
-    DrillId, GroupName, PlaneName, RuleName, SwitchoverId, Verdict, span_words,
+    DrillId, GroupName, PlaneName, Reason, RuleName, SwitchoverId, Verdict, reasons,
 };
 use crate::kernel::drill::{Drill, DrillKind, State};
 use crate::kernel::ledger::{self, Group, Ledger, Mode};
@@ -55,7 +55,7 @@ pub struct DrillReport {
 }
 
 /// Groups whose licence has run out, in words.
-pub(crate) fn overdue_drills(cx: &Context) -> Vec<(GroupName, String)> {
+pub(crate) fn overdue_drills(cx: &Context) -> Vec<(GroupName, Reason)> {
     let Some(config) = cx.ledger.config() else { return Vec::new() };
     let wall = cx.wall_now();
     let regular = failed_by_schedule(&cx.ledger);
@@ -64,24 +64,17 @@ pub(crate) fn overdue_drills(cx: &Context) -> Vec<(GroupName, String)> {
         let text = if let Some(license) =
             license.filter(|_| !ledger::licensed_at(&cx.ledger, name, wall))
         {
-            let within = span_words(license);
-            format!(
-                "no drill of {name} has succeeded within {within}, so a failover needs a person's approval; run \
-                 `biplane drill start {name}`"
-            )
+            let within = license;
+            reasons::drill_license_expired(&name, &within)
         } else if let Some(goal) =
             config.goals.drill.filter(|_| !ledger::drilled_lately(&cx.ledger, name, wall))
         {
-            let within = span_words(goal);
-            format!(
-                "no drill of {name} has succeeded within {within}; run `biplane drill start {name}`"
-            )
+            let within = goal;
+            reasons::drill_overdue(&name, &within)
         } else {
             let Drill { id, verdict, why, .. } = regular.get(name)?.as_ref();
             let verdict = verdict.map_or("not over", Verdict::as_str);
-            format!(
-                "scheduled drill {id} {verdict}: {why}; `biplane drill plan {name}` shows what prevents another one"
-            )
+            reasons::scheduled_drill_failed(&id, &verdict, &why, &name)
         };
         Some((name.clone(), text))
     };
@@ -106,7 +99,7 @@ fn failed_by_schedule(ledger: &Ledger) -> BTreeMap<&GroupName, &Arc<Drill>> {
 }
 
 /// Groups that a drill took away and did not bring home, in words, until they are moved again.
-pub(crate) fn left_away(ledger: &Ledger) -> Vec<(GroupName, String)> {
+pub(crate) fn left_away(ledger: &Ledger) -> Vec<(GroupName, Reason)> {
     let mut newest = BTreeMap::new();
     for drill in ledger.drills().kept.values().filter(|drill| drill.away.is_some()) {
         newest.insert(&drill.group, drill);
@@ -124,9 +117,7 @@ pub(crate) fn left_away(ledger: &Ledger) -> Vec<(GroupName, String)> {
     };
     let words = |drill: &Arc<Drill>| {
         let Drill { id, group, home, to, .. } = drill.as_ref();
-        let text = format!(
-            "{id} has left {group} on {to}: `biplane switch {group} --to {home}` switches it back"
-        );
+        let text = reasons::drill_left_group_away(&id, &group, &to, &home);
         (group.clone(), text)
     };
     newest.into_values().filter(is_away).map(words).collect()
@@ -177,17 +168,24 @@ impl View {
             }
         };
         let obstacles = ledger::against_drill(&self.ledger, (group, kind), overrides, stay_ms);
-        Some(DrillPlan { group: group.clone(), kind, home, to, steps, obstacles })
+        Some(DrillPlan {
+            group: group.clone(),
+            kind,
+            home,
+            to,
+            steps,
+            obstacles: obstacles.iter().map(ToString::to_string).collect(),
+        })
     }
 
     /// The drills that are kept, newest first.
     pub fn drills(&self) -> Vec<Drill> {
-        self.ledger.drills().kept.values().rev().map(|drill| drill.as_ref().clone()).collect()
+        self.ledger.drills().kept.values().rev().map(|drill| drill.shown()).collect()
     }
 
     /// One drill, whole.
     pub fn drill(&self, id: DrillId) -> Option<DrillReport> {
-        let drill = self.ledger.drills().kept.get(&id)?.as_ref().clone();
+        let drill = self.ledger.drills().kept.get(&id)?.shown();
         let record = |id| self.ledger.switchovers().get(&id).map(|s| self.record(s));
         let there = drill.away.and_then(record);
         let home_again = drill.back.and_then(record);

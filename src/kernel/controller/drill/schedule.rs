@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::kernel::controller::member::health::Cards;
 use crate::kernel::controller::{Context, Sink, limits};
-use crate::kernel::domain::{FreezeName, GroupName, MemberId, Moment, WallTime, span_words};
+use crate::kernel::domain::{FreezeName, GroupName, MemberId, Moment, WallTime, reasons};
 use crate::kernel::drill::RegularDrill;
 use crate::kernel::ledger::{self, Cluster, Command, DRILLS_SINCE, FreezeWindow, KINDS_SINCE};
 use crate::kernel::schedule::Schedule;
@@ -132,8 +132,7 @@ impl Schedules {
         let schedule = Schedule::read(&drill.when).ok()?;
         let group = group.clone();
         if !in_time {
-            let (was, span) = (schedule.local(at), span_words(drill.late));
-            let skip = Some(format!("it was due on {was}, but could not start within {span}"));
+            let skip = Some(reasons::drill_start_missed(&schedule.local(at), &drill.late));
             // Whatever else was due until then is as late.
             return Some(Command::Scheduled { group, at: WallTime(wall.0 - late), skip });
         }

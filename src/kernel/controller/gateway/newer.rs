@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::registry::{Gateways, Newer};
 use crate::kernel::controller::alarm::conditions::Conditions;
 use crate::kernel::controller::{Sink, limits};
-use crate::kernel::domain::{Epoch, GatewayName, GroupName};
+use crate::kernel::domain::{Epoch, GatewayName, GroupName, reasons};
 use crate::kernel::ledger::{self, AlarmKind, Command, Ledger, WATCHED_SINCE};
 
 /// Gateways that are ahead still, by name.
@@ -24,22 +24,12 @@ fn all_newer<'a>(
 pub(crate) fn conditions_of_newer(ledger: &Ledger, gateways: &Gateways, all: &mut Conditions) {
     for (name, newer, own) in all_newer(ledger, gateways) {
         let Newer { groups, group, follows } = newer;
-        let of = if *groups == 1 {
-            group.to_string()
-        } else {
-            format!("{group} and {} more", groups - 1)
-        };
+        let more = (*groups != 1).then(|| groups - 1);
         let next = match ledger::may_outrank(ledger, group, *follows) {
-            Ok(()) => format!("{group} gets a newer epoch now, and {name} follows again"),
-            Err(why) => format!(
-                "Biplane does not raise the epoch automatically ({why}). Each `biplane switch {group}` raises it by \
-                 one: {name} follows again above {follows}"
-            ),
+            Ok(()) => reasons::epoch_will_be_raised(&group, &name),
+            Err(why) => reasons::epoch_not_raised(&why, &group, &name, &follows),
         };
-        let text = format!(
-            "gateway {name} follows epoch {follows} of {of}, but the cluster is at epoch {own}: data directories were \
-             restored from copies. Its users stay on the route of epoch {follows}: {next}"
-        );
+        let text = reasons::gateway_ahead(&name, &follows, &group, &more, &own, &next);
         all.add(AlarmKind::Ahead, name.as_str(), text).group = Some(group.clone());
     }
 }

@@ -4,6 +4,7 @@
 use super::registry::Gateways;
 use crate::kernel::controller::alarm::conditions::Conditions;
 use crate::kernel::controller::{Action, Context, Refusal, RefusalKind, limits};
+use crate::kernel::domain::reasons;
 use crate::kernel::ledger::AlarmKind;
 
 pub(crate) fn conditions_of_silent(cx: &Context, gateways: &Gateways, all: &mut Conditions) {
@@ -12,10 +13,7 @@ pub(crate) fn conditions_of_silent(cx: &Context, gateways: &Gateways, all: &mut 
         cx.now.since(heard.at) > limits::GATEWAY_LOST && !heard.report.groups.is_empty()
     });
     let mut add = |name: &str| {
-        let text = format!(
-            "gateway {name} is unreachable: check its log and its connection to the API. If it is gone for good: \
-             `biplane gateway remove {name}`"
-        );
+        let text = reasons::gateway_unreachable(&name);
         all.add(AlarmKind::GatewayLost, name, text);
     };
     silent.for_each(|(name, _)| add(name.as_str()));
@@ -35,13 +33,13 @@ pub(crate) fn gateway_lives(cx: &Context, gateways: &Gateways, action: &Action) 
         let alarm = cx.ledger.alarms_kept().about(AlarmKind::GatewayLost, name.as_str());
         return alarm.is_none().then(|| Refusal {
             kind: RefusalKind::NotFound,
-            why: format!("there is no gateway `{name}`"),
+            why: format!("there is no gateway `{name}`").into(),
             next: "`biplane status` lists the known gateways".to_owned(),
         });
     };
     (cx.now.since(heard.at) <= limits::GATEWAY_LOST).then(|| Refusal {
         kind: RefusalKind::Conflict,
-        why: format!("gateway {name} is still reporting"),
+        why: format!("gateway {name} is still reporting").into(),
         next: format!(
             "stop it first; you can remove it {:?} after its last report",
             limits::GATEWAY_LOST

@@ -32,7 +32,7 @@ use super::switchover::steps::Steps;
 use super::switchover::verify::Verifying;
 use super::{Context, Level, Receipt, Sink, limits};
 use crate::kernel::consensus::Consensus;
-use crate::kernel::domain::{GroupName, MemberId, Moment, ServiceName, Timer};
+use crate::kernel::domain::{GroupName, MemberId, Moment, Reason, ServiceName, Timer};
 use crate::kernel::ledger::{
     self, ALARMS_SINCE, AlarmKind, Command, Ledger, limits as ledger_limits,
 };
@@ -206,7 +206,7 @@ impl Leader {
         cx: &Context,
         service: &ServiceName,
         plane: usize,
-        why: &'static str,
+        why: Reason,
     ) {
         if self.leads() {
             self.questions.suspect(cx, service, plane, why);

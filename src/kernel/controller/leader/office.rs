@@ -104,7 +104,8 @@ impl Office {
         }
         let Some(at) = self.ledger_now(cx) else { return };
         while !out.commands().is_empty() {
-            let commands = out.take_batch();
+            let mut commands = out.take_batch();
+            commands.iter_mut().for_each(|it| it.convert_reasons(cx.ledger.form()));
             let envelope =
                 Envelope { format: FORMAT, at, wall: cx.wall_now(), by: cx.me, commands };
             let taken = consensus.propose(envelope.encode());

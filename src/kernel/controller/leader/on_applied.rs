@@ -5,7 +5,7 @@ use crate::kernel::controller::switchover::hooks::wants_after;
 use crate::kernel::controller::switchover::precheck::Prechecks;
 use crate::kernel::controller::switchover::verify::Verifying;
 use crate::kernel::controller::{Context, Level, Measure, Output, Sink};
-use crate::kernel::domain::{AskId, GroupName, QuestionId, SwitchoverId};
+use crate::kernel::domain::{AskId, GroupName, QuestionId, SwitchoverId, reasons};
 use crate::kernel::ledger::{self, Applied, AskState, Ledger, RefusalReason, Refused};
 use crate::kernel::switchover::{State, Switchover};
 
@@ -110,7 +110,7 @@ impl Leader {
                 &cx.ledger,
                 out,
                 &ask.group,
-                &format!("{} approved {id}", done.by),
+                &reasons::approved_by(&done.by, &id),
             );
         }
     }

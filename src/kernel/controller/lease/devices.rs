@@ -11,7 +11,9 @@ use crate::kernel::controller::question::standby::is_up_by_reports;
 use crate::kernel::controller::retry::backoff;
 use crate::kernel::controller::{Context, Sink, limits};
 use crate::kernel::controller::{Effect, EffectId, FenceOrder, Receipt, ReceiptOutcome};
-use crate::kernel::domain::{DeviceName, GroupName, HostName, Moment, PlaneName, pairs};
+use crate::kernel::domain::{
+    DeviceName, GroupName, HostName, Moment, PlaneName, Reason, pairs, reasons,
+};
 use crate::kernel::lease::{Standing, Tenure};
 use crate::kernel::ledger::{Command, Device, Ledger};
 use crate::kernel::mutants::{self, Mutant};
@@ -48,7 +50,7 @@ struct Request {
     stage: Stage,
     not_before: Moment,
     failures: u32,
-    why: String,
+    why: Reason,
 }
 
 /// The leader's requests to fencing devices.
@@ -97,10 +99,10 @@ impl Devices {
     /// Hosts that a device did not cut off when it was asked: which, for which groups, and why.
     pub(crate) fn failing(
         &self,
-    ) -> impl Iterator<Item = (&DeviceName, &HostName, Vec<&GroupName>, &str)> {
+    ) -> impl Iterator<Item = (&DeviceName, &HostName, Vec<&GroupName>, &Reason)> {
         let failing = self.by_host.iter().filter(|(_, request)| request.failures > 0);
         failing.map(|((device, host), request)| {
-            (device, host, request.fences.keys().collect(), request.why.as_str())
+            (device, host, request.fences.keys().collect(), &request.why)
         })
     }
 
@@ -127,9 +129,7 @@ impl Devices {
             request.fences.clone_from(&fences);
             if let Some(plane) = needed_on(&cx.ledger, &key.1, &fences) {
                 request.failures = request.failures.max(1);
-                request.why = format!(
-                    "an agent of plane {plane} runs there too, as `host` in its agent.toml says: one of the two is wrong"
-                );
+                request.why = reasons::device_host_shared(&plane);
                 due = due.min(cx.now + limits::DEVICE_PAUSE);
             } else if request.not_before > cx.now {
                 due = due.min(request.not_before);
@@ -166,7 +166,7 @@ impl Devices {
             })
             .collect();
         for (key, asked) in late {
-            self.failed(cx, out, &key, asked, "it gave no answer before its deadline".to_owned());
+            self.failed(cx, out, &key, asked, reasons::device_timed_out());
         }
     }
 
@@ -208,11 +208,10 @@ impl Devices {
                 self.confirmed(cx, out, key, asked, said.clone());
             }
             Ok(_) => {
-                let why = "it confirmed after its deadline, so the time of the cut-off is unknown"
-                    .to_owned();
+                let why = reasons::device_confirmed_late();
                 self.failed(cx, out, &key, asked, why);
             }
-            Err(why) => self.failed(cx, out, &key, asked, why.clone()),
+            Err(why) => self.failed(cx, out, &key, asked, why.as_str().into()),
         }
         true
     }
@@ -236,7 +235,7 @@ impl Devices {
         self.wake(cx);
     }
 
-    fn failed(&mut self, cx: &Context, out: &mut Sink, key: &Key, asked: u64, why: String) {
+    fn failed(&mut self, cx: &Context, out: &mut Sink, key: &Key, asked: u64, why: Reason) {
         let now = cx.now;
         let Some(request) = self.by_host.get_mut(key) else { return };
         request.stage = Stage::Idle;

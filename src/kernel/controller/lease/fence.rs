@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 use super::waits::LeaseWaits;
 use crate::kernel::controller::switchover::steps::Steps;
 use crate::kernel::controller::{Context, Sink, limits};
-use crate::kernel::domain::{GroupName, Moment, SwitchoverId};
+use crate::kernel::domain::{GroupName, Moment, Reason, SwitchoverId};
 use crate::kernel::lease::Seat;
 use crate::kernel::ledger::Command;
 use crate::kernel::mutants::{self, Mutant};
@@ -24,7 +24,7 @@ pub(crate) struct Fencing {
     /// Switchovers whose target this leader asked about since it is sure that nobody acts on the source.
     asked: BTreeSet<SwitchoverId>,
     /// Since when nobody acts though the source is waited for no more, and why.
-    nobody: BTreeMap<SwitchoverId, (Moment, String)>,
+    nobody: BTreeMap<SwitchoverId, (Moment, Reason)>,
 }
 
 impl Fencing {
@@ -72,7 +72,7 @@ impl Fencing {
     }
 
     /// Nobody acts on either plane, and this is why: what lasts is told to people. It goes on by itself when that is over.
-    pub(crate) fn nobody_acts(&mut self, cx: &Context, id: SwitchoverId, why: String) {
+    pub(crate) fn nobody_acts(&mut self, cx: &Context, id: SwitchoverId, why: Reason) {
         let since = self.nobody.get(&id).map_or(cx.now, |(since, _)| *since);
         self.nobody.insert(id, (since, why));
     }
@@ -81,10 +81,10 @@ impl Fencing {
     pub(crate) fn nobody_acts_for_long(
         &self,
         cx: &Context,
-    ) -> impl Iterator<Item = (SwitchoverId, &str)> {
+    ) -> impl Iterator<Item = (SwitchoverId, &Reason)> {
         let long = |since: Moment| cx.now.since(since) >= limits::NOBODY_ACTS;
         let all = self.nobody.iter().filter(move |(_, (since, _))| long(*since));
-        all.map(|(id, (_, why))| (*id, why.as_str()))
+        all.map(|(id, (_, why))| (*id, why))
     }
 }
 
@@ -154,7 +154,7 @@ mod tests {
         f.pass(limits::NOBODY_ACTS);
         fencing.nobody_acts(&f.cx, id, "second".into());
         fencing.on_step(id, State::Undoing);
-        assert_eq!(fencing.nobody_acts_for_long(&f.cx).next(), Some((id, "second")));
+        assert_eq!(fencing.nobody_acts_for_long(&f.cx).next(), Some((id, &"second".into())));
         fencing.on_step(id, State::Undone);
         assert_eq!(fencing.nobody_acts_for_long(&f.cx).next(), None);
     }

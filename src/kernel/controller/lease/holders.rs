@@ -106,7 +106,7 @@ impl Holders {
             let (name, plane) = (&holder.name, &seat.plane);
             Some(Refusal {
                 kind: RefusalKind::Conflict,
-                why: format!("another agent is called {name}: it runs on {}, for {plane}", known.host),
+                why: format!("another agent is called {name}: it runs on {}, for {plane}", known.host).into(),
                 next: "give each agent its own `name` in agent.toml; if this one replaces the other, stop that one: this \
                     one is accepted about 15 seconds later"
                     .to_owned(),
@@ -143,7 +143,7 @@ pub(crate) fn too_many_groups(action: &Action) -> Option<Refusal> {
         {
             return Some(Refusal {
                 kind: RefusalKind::Unprocessable,
-                why: format!("it speaks for {} processes before it", after.len()),
+                why: format!("it speaks for {} processes before it", after.len()).into(),
                 next: format!("speak for {RUNS_TOGETHER} at the most"),
             });
         }
@@ -155,7 +155,7 @@ pub(crate) fn too_many_groups(action: &Action) -> Option<Refusal> {
     };
     (groups > GROUPS_TOGETHER).then(|| Refusal {
         kind: RefusalKind::Unprocessable,
-        why: format!("it speaks of {groups} groups"),
+        why: format!("it speaks of {groups} groups").into(),
         next: format!("speak of {GROUPS_TOGETHER} at a time"),
     })
 }

@@ -8,9 +8,9 @@ use serde::{Deserialize, Serialize};
 use crate::kernel::controller::retry::Retry;
 use crate::kernel::controller::switchover::hooks::receipt_of;
 use crate::kernel::controller::{Context, Effect, HookOrder, Receipt, Sink, limits};
-use crate::kernel::domain::{GroupName, Moment, PlaneName};
+use crate::kernel::domain::{GroupName, Moment, PlaneName, Reason, reasons};
 use crate::kernel::ledger::{self, Command, Ledger};
-use crate::kernel::switchover::{Hook, Replication, lag_in_words};
+use crate::kernel::switchover::{Hook, Replication};
 
 /// What a leader remembers of one group.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
@@ -19,7 +19,7 @@ struct Asked {
     /// The plane that the current run asks about.
     plane: Option<PlaneName>,
     /// What came of the last run that failed; empty when the last one ended well.
-    why: String,
+    why: Reason,
 }
 
 /// Polls the replication lag of each group that has a program for it.
@@ -127,27 +127,19 @@ impl Lags {
     }
 
     /// What people are told of it: that nobody can say it, or that a switch would wait for longer than a planned one waits.
-    pub(crate) fn troubles(&self, ledger: &Ledger) -> Vec<(GroupName, String)> {
+    pub(crate) fn troubles(&self, ledger: &Ledger) -> Vec<(GroupName, Reason)> {
         let told = self.by_group.iter().filter_map(|(group, asked)| {
             let settings = replication(ledger, group)?;
             if asked.retry.failures() >= limits::LAG_FAILURES {
                 let why = &asked.why;
-                let text = format!(
-                    "the replication lag of {group} is unknown: {why}: a switchover would wait; check the program of its \
-                     `replication`"
-                );
+                let text = reasons::lag_unmeasured(&group, &why);
                 return Some((group.clone(), text));
             }
             let known = ledger::known_lag(ledger, group)?;
             let most = settings.max_lag + settings.within;
             (u128::from(known.lag_ms) > most.as_millis()).then(|| {
-                let text = format!(
-                    "{} is {} behind for {group}: a planned switchover would be rolled back, and any other would wait until \
-                     it is at most {} behind",
-                    known.plane,
-                    lag_in_words(known.lag_ms.into()),
-                    lag_in_words(settings.max_lag.as_millis()),
-                );
+                let text =
+                    reasons::lag_too_high(&known.plane, &known.lag_ms, &group, &settings.max_lag);
                 (group.clone(), text)
             })
         });

@@ -6,7 +6,7 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 
 use crate::kernel::controller::{Context, limits};
-use crate::kernel::domain::{GroupName, Moment};
+use crate::kernel::domain::{GroupName, Moment, Reason, reasons};
 use crate::kernel::lease::Notes;
 use crate::kernel::ledger::{Command, FenceProof, Ledger};
 use crate::kernel::mutants::{self, Mutant};
@@ -96,21 +96,16 @@ impl LeaseWaits {
     pub(crate) fn names_not_free<'a>(
         &self,
         cx: &'a Context,
-    ) -> impl Iterator<Item = (&'a GroupName, String)> {
+    ) -> impl Iterator<Item = (&'a GroupName, Reason)> {
         cx.ledger.tenures().iter().filter_map(|(group, tenure)| {
             let fence = tenure.fence_standing()?;
-            let told =
-                self.0.waited(group, fence.index, cx.now, limits::NOBODY_ACTS);
+            let told = self.0.waited(group, fence.index, cx.now, limits::NOBODY_ACTS);
             if cx.ledger.is_exclusive(group) || !tenure.keeps() || !told {
                 return None;
             }
-            let hosts: Vec<&str> =
-                tenure.hosts_waited_for().into_iter().map(|host| host.as_str()).collect();
-            let (plane, hosts) = (&fence.plane, hosts.join(", "));
-            let text = format!(
-                "{group} is no longer exclusive, but it may still be running on {hosts}, so its name is not free. Make sure \
-                 that these hosts are off, then run `biplane switch {group} --certify-fenced {plane}`"
-            );
+
+            let (plane, hosts) = (&fence.plane, tenure.hosts_waited_for());
+            let text = reasons::group_name_not_free(&group, &hosts, &plane);
             Some((group, text))
         })
     }

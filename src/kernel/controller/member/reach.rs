@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 
 use super::peers::Peers;
 use crate::kernel::controller::{Context, limits};
-use crate::kernel::domain::{MemberId, Moment};
+use crate::kernel::domain::{MemberId, Moment, Reason, reasons};
 
 /// What the leader remembers of a member that it hears.
 #[derive(Clone, Copy, Debug, Serialize, Deserialize)]
@@ -54,28 +54,19 @@ impl Reach {
         cx: &Context,
         peers: &Peers,
         member: MemberId,
-    ) -> Option<String> {
+    ) -> Option<Reason> {
         let reached = self.0.get(&member)?;
         let name = &cx.file.members.get(&member)?.name;
         let me = &cx.file.members.get(&cx.me)?.name;
         let long = |since: Moment| cx.now.since(since) >= limits::UNREACHED;
         if long(reached.answered) {
             let address = &cx.file.members.get(&member)?.member_address;
-            return Some(format!(
-                "{me} receives messages from controller {name}, but cannot reach it at {address}: it takes no part in \
-                 consensus, and the loss of one more controller may end the quorum. Check that {name} listens there \
-                 (`member` in cluster.toml, `member_listen` in its node.toml), and that no firewall blocks connections from \
-                 {me}"
-            ));
+            return Some(reasons::controller_one_way(&me, &name, &address));
         }
         let applied = peers.applied().get(&member).copied().unwrap_or_default();
         long(reached.mark.1).then(|| {
             let lag = cx.ledger.index().saturating_sub(applied);
-            format!(
-                "controller {name} answers, but stays {lag} entries behind the log: until it has caught up, the loss of one \
-                 more controller may end the quorum. Check its disk and its load, and whether large packets from {me} reach \
-                 it (`ping -M do -s 1400`)"
-            )
+            reasons::controller_lagging(&name, &lag, &me)
         })
     }
 }
@@ -92,9 +83,13 @@ mod tests {
         peers.hear(member, f.cx.now);
         reach.watch(&f.cx, &peers);
         f.pass(limits::UNREACHED);
-        assert!(reach.out_of_touch(&f.cx, &peers, member).unwrap().contains("cannot reach"));
+        assert!(
+            reach.out_of_touch(&f.cx, &peers, member).unwrap().legacy().contains("cannot reach")
+        );
         reach.answered(member, f.cx.now);
-        assert!(reach.out_of_touch(&f.cx, &peers, member).unwrap().contains("entries behind"));
+        assert!(
+            reach.out_of_touch(&f.cx, &peers, member).unwrap().legacy().contains("entries behind")
+        );
         peers.hear(member, f.cx.now);
         peers.on_heartbeat(member, f.cx.ledger.index(), 1);
         reach.watch(&f.cx, &peers);

@@ -12,7 +12,9 @@ use super::turn::LocalObserver;
 use crate::kernel::controller::alarm::conditions::Conditions;
 use crate::kernel::controller::member::peers::Peers;
 use crate::kernel::controller::{Context, Sink, limits};
-use crate::kernel::domain::{CheckName, MemberId, MemberName, Moment, PlaneName, ServiceName};
+use crate::kernel::domain::{
+    CheckName, MemberId, MemberName, Moment, PlaneName, Reason, ServiceName, reasons,
+};
 use crate::kernel::health::{CheckSeen, Prober, Seen};
 use crate::kernel::ledger::{ALARMS_SINCE, AlarmKind, Cluster, Ledger};
 
@@ -52,9 +54,9 @@ type Which = (ServiceName, PlaneName, CheckName);
 #[derive(Default)]
 struct Gathered {
     /// By check: who, and why, as the first of them says.
-    checks: BTreeMap<Which, (Vec<MemberName>, String)>,
+    checks: BTreeMap<Which, (Vec<MemberName>, Reason)>,
     /// Observers that can make hardly any, and why not the first.
-    blind: Vec<(MemberName, String)>,
+    blind: Vec<(MemberName, Reason)>,
 }
 
 /// What the observers told.
@@ -101,7 +103,7 @@ impl Unmade {
         told.insert(cx.me, Arc::new(unmade_of(local.prober(), config, cx.now)));
         for (id, name, _) in config.all_observers() {
             let Some(seen) = told.get(&id) else { continue };
-            let mut found: Vec<(Which, String)> = Vec::new();
+            let mut found: Vec<(Which, Reason)> = Vec::new();
             for (service, planes) in seen.iter() {
                 let checks = planes.iter().flat_map(|(plane, checks)| {
                     checks.iter().map(move |(check, what)| (plane, check, what))
@@ -147,9 +149,11 @@ impl Unmade {
         }
         let Gathered { checks, blind } = self.gather(cx, local);
         let mut all: Vec<String> =
-            blind.iter().map(|(name, why)| blind_in_words(name, why)).collect();
+            blind.iter().map(|(name, why)| blind_in_words(name, why).to_string()).collect();
         all.extend(
-            checks.iter().map(|(which, (who, why))| unmade_in_words(&cx.ledger, which, who, why)),
+            checks.iter().map(|(which, (who, why))| {
+                unmade_in_words(&cx.ledger, which, who, why).to_string()
+            }),
         );
         let more = all.len().saturating_sub(limits::UNMADE_SHOWN);
         all.truncate(limits::UNMADE_SHOWN);
@@ -160,32 +164,23 @@ impl Unmade {
     }
 }
 
-fn unmade_in_words(ledger: &Ledger, which: &Which, who: &[MemberName], why: &str) -> String {
+fn unmade_in_words(ledger: &Ledger, which: &Which, who: &[MemberName], why: &Reason) -> Reason {
     let (service, plane, check) = which;
     let config = ledger.config();
     let observers: BTreeSet<&MemberName> =
         config.iter().flat_map(|config| config.all_observers()).map(|(_, name, _)| name).collect();
-    let names: Vec<&str> = who.iter().map(|name| name.as_str()).collect();
-    let names = names.join(", ");
+    let names = who;
     if who.len() == observers.len() {
-        return format!(
-            "no observer can run check `{check}` of {service} on {plane} ({names}), so its health there is unknown: \
-             {why}"
-        );
+        return reasons::check_runs_nowhere(&check, &service, &plane, &names, &why);
     }
-    format!(
-        "check `{check}` of {service} on {plane} cannot run on {names}, so no result from there counts: {why}"
-    )
+    reasons::check_cannot_run(&check, &service, &plane, &names, &why)
 }
 
-fn blind_in_words(name: &MemberName, why: &str) -> String {
-    format!(
-        "observer {name} cannot run {} or more of its checks, and its results for them do not count: {why}",
-        limits::UNMADE_TOLD
-    )
+fn blind_in_words(name: &MemberName, why: &Reason) -> Reason {
+    reasons::observer_cannot_check(&name, &limits::UNMADE_TOLD, &why)
 }
 
-fn reason_of(what: &CheckSeen) -> String {
+fn reason_of(what: &CheckSeen) -> Reason {
     let error = what.samples.first().and_then(|sample| sample.error.clone());
-    error.unwrap_or_else(|| "its probes do not end".to_owned())
+    error.map_or_else(reasons::probes_hang, Reason::from)
 }

@@ -1,6 +1,5 @@
 //! When the leader asks: while anything speaks against a route and no question is open for its group.
 
-use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
@@ -8,7 +7,9 @@ use serde::{Deserialize, Serialize};
 
 use super::times::AskTimes;
 use crate::kernel::controller::{Context, Sink, limits};
-use crate::kernel::domain::{GroupName, HealthState, MemberId, Moment, ServiceName};
+use crate::kernel::domain::{
+    GroupName, HealthState, MemberId, Moment, Reason, ServiceName, reasons,
+};
 use crate::kernel::ledger::{self, Command, Evidence, Ledger};
 
 /// Pauses between questions about one group.
@@ -26,7 +27,7 @@ pub(crate) struct Questions {
     ask_at: AskTimes,
     backoff: BTreeMap<GroupName, Backoff>,
     /// The last failed probe or hint against each group's route. The ledger holds neither.
-    suspected: BTreeMap<GroupName, (Moment, Cow<'static, str>)>,
+    suspected: BTreeMap<GroupName, (Moment, Reason)>,
     /// Groups in a question that was proposed and is not applied.
     asking: BTreeSet<GroupName>,
 }
@@ -60,11 +61,11 @@ impl Questions {
         cx: &Context,
         service: &ServiceName,
         plane: usize,
-        why: &'static str,
+        why: Reason,
     ) {
         let Some(group) = cx.ledger.group_of(service).cloned() else { return };
         if carries_users(&cx.ledger, &group, service, plane) {
-            self.suspected.insert(group.clone(), (cx.now, Cow::Borrowed(why)));
+            self.suspected.insert(group.clone(), (cx.now, why));
             self.cut_backoff(&group);
             self.ask_soon(cx, &group);
         }
@@ -108,11 +109,7 @@ impl Questions {
     }
 
     /// What speaks against a group's route now; nothing if nothing does.
-    pub(crate) fn evidence_against_route(
-        &self,
-        cx: &Context,
-        group: &GroupName,
-    ) -> Option<Cow<'static, str>> {
+    pub(crate) fn evidence_against_route(&self, cx: &Context, group: &GroupName) -> Option<Reason> {
         let window = cx.ledger.config()?.timing.question_window;
         if let Some((at, why)) = self.suspected.get(group)
             && cx.now.since(*at) < window
@@ -120,14 +117,15 @@ impl Questions {
             return Some(why.clone());
         }
         if ledger::rehearsed(&cx.ledger, group).is_some() {
-            return Some(Cow::Borrowed("an outage is rehearsed"));
+            return Some(reasons::suspected_by_drill());
         }
-        is_reported(&cx.ledger, group).then_some(Cow::Borrowed("a report is not up"))
+        is_reported(&cx.ledger, group).then(reasons::suspected_by_report)
     }
 
     /// Asks about every group that is due, in as few questions as the batch allows.
     pub(crate) fn ask_due(&mut self, cx: &Context, out: &mut Sink) {
-        let mut by_reason: BTreeMap<Cow<'static, str>, BTreeSet<GroupName>> = BTreeMap::new();
+        // The key orders the questions, so it is the legacy sentence and not the wording.
+        let mut by_reason: BTreeMap<String, (Reason, BTreeSet<GroupName>)> = BTreeMap::new();
         while let Some(group) = self.ask_at.take_due(cx.now) {
             let open = cx.ledger.groups().get(&group).is_none_or(|g| g.question.is_some());
             if open || self.asking.contains(&group) || cx.ledger.in_flight(&group) {
@@ -135,7 +133,11 @@ impl Questions {
             }
             match self.evidence_against_route(cx, &group) {
                 Some(why) => {
-                    by_reason.entry(why).or_default().insert(group);
+                    by_reason
+                        .entry(why.legacy())
+                        .or_insert_with(|| (why, BTreeSet::new()))
+                        .1
+                        .insert(group);
                 }
                 None => {
                     self.backoff.remove(&group);
@@ -143,7 +145,7 @@ impl Questions {
                 }
             }
         }
-        for (why, groups) in by_reason {
+        for (why, groups) in by_reason.into_values() {
             self.ask_about(&cx.ledger, out, groups, &why);
         }
     }
@@ -153,14 +155,14 @@ impl Questions {
         ledger: &Ledger,
         out: &mut Sink,
         groups: BTreeSet<GroupName>,
-        why: &str,
+        why: &Reason,
     ) {
         let config = ledger.config_version();
         let groups: Vec<GroupName> = groups.into_iter().collect();
         for chunk in groups.chunks(limits::ENTRY_WEIGHT) {
             let groups: BTreeSet<GroupName> = chunk.iter().cloned().collect();
             self.asking.extend(groups.iter().cloned());
-            out.propose(Command::Question { groups, config, why: why.to_owned() });
+            out.propose(Command::Question { groups, config, why: why.clone() });
         }
     }
 
@@ -176,7 +178,7 @@ impl Questions {
         ledger: &Ledger,
         out: &mut Sink,
         group: &GroupName,
-        why: &str,
+        why: &Reason,
     ) {
         self.backoff.remove(group);
         self.ask_at.remove(group);
@@ -253,7 +255,7 @@ mod tests {
     fn only_a_suspicion_of_the_active_plane_is_asked_about_and_only_once() {
         let (mut f, mut questions) = (Fixture::new(shared()), Questions::default());
         for (plane, asked) in [(1, 0), (0, 1), (0, 1)] {
-            questions.suspect(&f.cx, &web(), plane, "a probe failed");
+            questions.suspect(&f.cx, &web(), plane, reasons::suspected_by_leader());
             questions.ask_due(&f.cx, &mut f.out);
             assert_eq!(f.out.commands().len(), asked);
         }
@@ -275,7 +277,7 @@ mod tests {
     fn a_question_is_about_so_many_groups_and_one_more_is_asked_about_in_another() {
         let mut out = Sink::default();
         let groups = (0..=limits::ENTRY_WEIGHT).map(|at| group(&format!("g-{at}"))).collect();
-        Questions::default().ask_about(&Ledger::default(), &mut out, groups, "a test");
+        Questions::default().ask_about(&Ledger::default(), &mut out, groups, &"a test".into());
         let of = |command: &Command| match command {
             Command::Question { groups, .. } => Some(groups.len()),
             _ => None,

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use serde::{Deserialize, Serialize};
 
-use crate::kernel::domain::{GroupName, PlaneName};
+use crate::kernel::domain::{GroupName, PlaneName, Reason, reasons};
 use crate::kernel::ledger::{Evidence, Ledger};
 
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
@@ -30,7 +30,7 @@ impl Standby {
 }
 
 /// What is not well on the plane to which a group would go; nothing while the group is not well where it is: then it is held.
-pub(crate) fn standby_in_words(ledger: &Ledger, group: &GroupName) -> Option<String> {
+pub(crate) fn standby_in_words(ledger: &Ledger, group: &GroupName) -> Option<Reason> {
     let config = ledger.config()?;
     let active = config.plane_index(&ledger.routes().get(group)?.plane)?;
     let other = &config.planes[1 - active].name;
@@ -38,7 +38,7 @@ pub(crate) fn standby_in_words(ledger: &Ledger, group: &GroupName) -> Option<Str
     let well = ledger.sum(group, active, Evidence::Reports).good();
     let wanted = !ledger.drained().contains_key(other);
     (standby.down > 0 && well && wanted)
-        .then(|| format!("{group} could not fail over now: on {other} {}", standby.words()))
+        .then(|| reasons::standby_down(&group, &other, &standby.reason()))
 }
 
 pub(crate) fn is_up_by_reports(ledger: &Ledger, group: &GroupName, plane: &PlaneName) -> bool {

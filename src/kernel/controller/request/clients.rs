@@ -332,7 +332,7 @@ impl Requests {
         let why = "no quorum: no leader confirmed the request in time; nothing was changed";
         let next = "get a majority of the controllers running and connected: `biplane status` shows which are unreachable";
         let (kind, why, next) = (RefusalKind::Unavailable, why.to_owned(), next.to_owned());
-        self.reply(out, id, Response::Refused(Refusal { kind, why, next }));
+        self.reply(out, id, Response::Refused(Refusal { kind, why: why.into(), next }));
     }
 
     pub(crate) fn reply(&mut self, out: &mut Sink, id: RequestId, response: Response) {

@@ -36,7 +36,13 @@ pub(crate) fn configure_command(
         let by = if let Command::Reconfigure(it) = &command { it.by.as_str() } else { "" };
         let in_force = same || ledger::is_repeated_config(ledger, base, &wish.text, by);
         let obstacle = against.filter(|_| !in_force).map(|refusal| refusal.why);
-        let plan = ConfigPlan { version, changes, all, in_force, obstacle };
+        let plan = ConfigPlan {
+            version,
+            changes,
+            all,
+            in_force,
+            obstacle: obstacle.map(|why| why.to_string()),
+        };
         return ControlFlow::Break(Response::ConfigPlan(plan));
     }
     // What is stale may be a request whose answer was lost: the log knows. Anything else need not be logged to be
@@ -70,7 +76,7 @@ fn against_config(ledger: &Ledger, base: u64, new: &Cluster, command: &Command) 
             limits::COMMAND_BYTES
         );
         let next = "remove services or comments".to_owned();
-        return Some(Refusal { kind: RefusalKind::Unprocessable, why, next });
+        return Some(Refusal { kind: RefusalKind::Unprocessable, why: why.into(), next });
     }
     stale
 }

@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 use crate::kernel::controller::alarm::conditions::Conditions;
 use crate::kernel::controller::sink::LeaderAt;
 use crate::kernel::controller::{Context, Sink, limits};
-use crate::kernel::domain::{MemberId, Moment};
+use crate::kernel::domain::{MemberId, Moment, reasons};
 use crate::kernel::ledger::{self, ALARMS_SINCE, AlarmKind, Command};
 
 const DAY_MS: u64 = 86_400_000;
@@ -79,11 +79,7 @@ pub(crate) fn conditions_of_tokens(cx: &Context, all: &mut Conditions) {
         let lasts = until.0.saturating_sub(token.made.at.0) > 2 * soon;
         let left = until.0.saturating_sub(now.0);
         if lasts && left > 0 && left <= soon {
-            let text = format!(
-                "token {name} expires in {} days: create another one, give it to the users of this one, and revoke this \
-                 one",
-                left / DAY_MS
-            );
+            let text = reasons::token_expiring(&name, &(left / DAY_MS));
             all.add(AlarmKind::Certificate, &format!("token {name}"), text);
         }
     }

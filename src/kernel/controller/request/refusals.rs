@@ -1,7 +1,7 @@
 //! What the ledger refuses, in words for people: what to do next.
 
 use crate::kernel::controller::{Refusal, RefusalKind};
-use crate::kernel::domain::{GroupName, RuleName, nearest};
+use crate::kernel::domain::{Field, GroupName, RuleName, nearest};
 use crate::kernel::ledger::{Ledger, RefusalReason};
 use crate::kernel::policy::Hold;
 
@@ -12,7 +12,7 @@ pub(crate) fn refusal(ledger: &Ledger, reason: &RefusalReason) -> Refusal {
         Some(meant) => format!("did you mean `{meant}`? {next}"),
         None => next.to_owned(),
     };
-    Refusal { kind, why: reason.to_string(), next }
+    Refusal { kind, why: reason.reason(), next }
 }
 
 fn meant<'a>(ledger: &'a Ledger, reason: &RefusalReason) -> Option<&'a str> {
@@ -43,7 +43,7 @@ pub(crate) fn all_know(ledger: &Ledger, needed: u32) -> Result<(), Refusal> {
     );
     let next =
         "see `biplane status`: upgrade every controller to this version, and check that it runs";
-    Err(Refusal { kind: RefusalKind::Unavailable, why, next: next.to_owned() })
+    Err(Refusal { kind: RefusalKind::Unavailable, why: why.into(), next: next.to_owned() })
 }
 
 /// The class of a refusal, and what to do next.

@@ -30,12 +30,12 @@ impl Controller {
         if let Some(why) = self.participation.why_apart() {
             let next =
                 "ask another controller; the reason above and this node's log say what to do here";
-            return Some(Refusal { kind, why, next: next.to_owned() });
+            return Some(Refusal { kind, why: why.into(), next: next.to_owned() });
         }
         let (pending, _) = self.requests.sizes();
         if pending >= limits::REQUESTS {
             let why = format!("{} requests are under way already", limits::REQUESTS);
-            return Some(Refusal { kind, why, next: "try again soon".to_owned() });
+            return Some(Refusal { kind, why: why.into(), next: "try again soon".to_owned() });
         }
         all_know(&self.cx.ledger, needs(action))
             .err()

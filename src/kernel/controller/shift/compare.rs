@@ -9,7 +9,9 @@ use serde::{Deserialize, Serialize};
 
 use crate::kernel::controller::peer::PeerMessage;
 use crate::kernel::controller::{Context, GatewayReport, Sink, SoFar, limits};
-use crate::kernel::domain::{Epoch, GatewayName, GroupName, LedgerTime, Moment, Route, ShiftId};
+use crate::kernel::domain::{
+    Epoch, GatewayName, GroupName, LedgerTime, Moment, Reason, Reasons, Route, ShiftId, reasons,
+};
 use crate::kernel::ledger::{Command, DRILLS_SINCE, Ledger};
 use crate::kernel::shift::{
     Compared, Found, Look, Seen, Shift, State, Tally, Traffic, Windows, limits as of_shifts,
@@ -205,7 +207,7 @@ impl Shifting {
         } else if enough && let Some(why) = worse(&home, &to, windows, Look::Last) {
             (Found::Worse, why)
         } else if enough && poor.is_none() {
-            (Found::Fit, String::new())
+            (Found::Fit, Reason::default())
         } else {
             let more = shift.bake_ms.saturating_mul(u64::from(of_shifts::BAKES - 1));
             let counted = home.all() + to.all() > 0;
@@ -223,40 +225,28 @@ impl Shifting {
     }
 }
 
-fn comparison(found: Found, why: String, home: &Tally, to: &Tally) -> Compared {
-    Compared { found, why, home: Seen::from(home), to: Seen::from(to) }
+fn comparison(found: Found, why: Reason, home: &Tally, to: &Tally) -> Compared {
+    Compared { found, why, home: Seen::from(home), to: Seen::from(to), reasons: Reasons::default() }
 }
 
 /// That the other plane answers too few of its users well for more to be admitted; nothing where it does not.
-fn too_many_failures(shift: &Shift, to: &Tally) -> Option<String> {
+fn too_many_failures(shift: &Shift, to: &Tally) -> Option<Reason> {
     let wanted = shift.admit_permille?;
     let well = u128::from(to.answered) * 1_000;
     let enough = well >= u128::from(wanted) * u128::from(to.all());
     let Shift { id, to: plane, .. } = shift;
-    (!enough).then(|| {
-        format!(
-            "{plane} answered {} of {} connections successfully, and the next step needs {}.{} %; `biplane shift resume \
-             {id}` waits for that, and with `--next` it takes the next step now",
-            to.answered,
-            to.all(),
-            wanted / 10,
-            wanted % 10
-        )
-    })
+    (!enough).then(|| reasons::success_rate_too_low(&plane, &to.answered, &to.all(), &wanted, &id))
 }
 
 /// That too little is known, and what a person can do.
-fn too_few_samples(shift: &Shift, wanted: u64, home: &Tally, to: &Tally) -> String {
+fn too_few_samples(shift: &Shift, wanted: u64, home: &Tally, to: &Tally) -> Reason {
     let id = shift.id;
     let what = if home.all() + to.all() == 0 {
-        "no gateway counts its connections: check the new plane yourself".to_owned()
+        reasons::no_samples()
     } else {
-        let counted = format!("{} and {}", home.all(), to.all());
-        format!("gateways counted {counted} connections, and {wanted} on each plane are wanted")
+        reasons::too_few_samples(&home.all(), &to.all(), &wanted)
     };
-    format!(
-        "{what}; `biplane shift resume {id}` waits for more, with `--next` it takes the next step"
-    )
+    reasons::shift_undecided(&what, &id)
 }
 
 #[cfg(test)]

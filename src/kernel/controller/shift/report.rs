@@ -1,7 +1,7 @@
 //! Shifts, as people see them: what one would do, and how it goes.
 
 use crate::kernel::controller::{ShiftPlan, ShiftReport, View};
-use crate::kernel::domain::{GroupName, ShiftId};
+use crate::kernel::domain::{GroupName, Reason, ShiftId, reasons};
 use crate::kernel::ledger::{self, Evidence, Ledger};
 use crate::kernel::mutants::{self, Mutant};
 use crate::kernel::shift::{Shift, State};
@@ -12,17 +12,23 @@ impl View {
         let home = self.ledger.routes().get(group)?.plane.clone();
         let to = self.ledger.config()?.other_plane(&home)?.clone();
         let obstacles = ledger::against_shift(&self.ledger, group, &steps);
-        Some(ShiftPlan { group: group.clone(), home, to, steps, obstacles })
+        Some(ShiftPlan {
+            group: group.clone(),
+            home,
+            to,
+            steps,
+            obstacles: obstacles.iter().map(ToString::to_string).collect(),
+        })
     }
 
     /// The shifts that are kept, newest first.
     pub fn shifts(&self) -> Vec<Shift> {
-        self.ledger.shifts().kept.values().rev().map(|shift| shift.as_ref().clone()).collect()
+        self.ledger.shifts().kept.values().rev().map(|shift| shift.shown()).collect()
     }
 
     /// One shift, and how it goes.
     pub fn shift(&self, id: ShiftId) -> Option<ShiftReport> {
-        let shift = self.ledger.shifts().kept.get(&id)?.as_ref().clone();
+        let shift = self.ledger.shifts().kept.get(&id)?.shown();
         Some(ShiftReport { shift, so_far: self.so_far.get(&id).cloned() })
     }
 
@@ -51,22 +57,17 @@ impl View {
 }
 
 /// That a freeze holds users where nobody serves them.
-fn left_on_a_dead_plane(ledger: &Ledger, shift: &Shift) -> Option<String> {
+fn left_on_a_dead_plane(ledger: &Ledger, shift: &Shift) -> Option<Reason> {
     let Shift { id, group, to, .. } = shift;
     let plane = ledger.config()?.plane_index(to)?;
     let down = ledger.sum(group, plane, Evidence::Reports).down > 0;
     let frozen = ledger.groups().get(group)?.frozen.is_some();
-    (down && frozen && shift.share() > 0).then(|| {
-        format!(
-            "{} % of {group} are on {to}, which is down, and the group is frozen: `biplane shift abort {id}` sends them \
-             back",
-            shift.share()
-        )
-    })
+    (down && frozen && shift.share() > 0)
+        .then(|| reasons::shift_frozen_on_failed_plane(&shift.share(), &group, &to, &id))
 }
 
 /// Shifts that go no further without a person.
-pub(crate) fn waiting_shifts(ledger: &Ledger) -> Vec<(GroupName, String)> {
+pub(crate) fn waiting_shifts(ledger: &Ledger) -> Vec<(GroupName, Reason)> {
     let live = ledger.shifts().live.values();
     let live = live.filter_map(|id| ledger.shifts().kept.get(id));
     let waiting = live.filter_map(|shift| {
@@ -79,10 +80,7 @@ pub(crate) fn waiting_shifts(ledger: &Ledger) -> Vec<(GroupName, String)> {
         if mutants::active(Mutant::M82WaitingShiftSilent) {
             return None;
         }
-        let text = format!(
-            "{id} waits for a person, with {} % of {group} on {to}: {why}; `biplane shift resume`, or `abort`",
-            shift.share()
-        );
+        let text = reasons::shift_waiting(&id, &shift.share(), &group, &to, &why);
         Some((group.clone(), text))
     });
     waiting.collect()

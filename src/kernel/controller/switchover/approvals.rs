@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::kernel::controller::question::ask::Questions;
 use crate::kernel::controller::{Context, Sink, limits};
-use crate::kernel::domain::AskId;
+use crate::kernel::domain::{AskId, Reason, reasons};
 use crate::kernel::ledger::{Ask, AskState, Command, Evidence, Ledger};
 
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
@@ -40,7 +40,6 @@ impl Approvals {
         for ask in asks {
             match why_over(&cx.ledger, &ask) {
                 Some(why) => {
-                    let why = why.to_owned();
                     out.propose(Command::AskOver { ask: ask.id, why });
                 }
                 None if matches!(ask.state, AskState::Approved { .. }) => {
@@ -53,14 +52,14 @@ impl Approvals {
 }
 
 /// Why there is nothing to ask about any more, if there is not.
-fn why_over(ledger: &Ledger, ask: &Ask) -> Option<&'static str> {
+fn why_over(ledger: &Ledger, ask: &Ask) -> Option<Reason> {
     // What people certify is void when its fence ends, and not before.
     if ask.certifies.is_some() {
         return None;
     }
     let route = ledger.routes().get(&ask.group);
     if route.is_none_or(|route| route.epoch != ask.base) {
-        return Some("the route has changed since");
+        return Some(reasons::route_changed());
     }
     if ask.proposes.is_some() {
         return None;
@@ -71,7 +70,7 @@ fn why_over(ledger: &Ledger, ask: &Ask) -> Option<&'static str> {
     let voted = question.and_then(|q| ledger.facts(&ask.group, Evidence::Ballots(q)));
     let voted_out =
         voted.is_some_and(|voted| voted.source.out(voted.out_when, voted.policy.degraded_is_out));
-    (facts.source.good() && !voted_out).then_some("the active plane is healthy again")
+    (facts.source.good() && !voted_out).then_some(reasons::active_plane_recovered())
 }
 
 #[cfg(test)]

@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 
 use super::steps::Steps;
 use crate::kernel::controller::{Level, Sink, limits};
-use crate::kernel::domain::{GroupName, LedgerTime, QuestionId, ServiceName};
+use crate::kernel::domain::{GroupName, LedgerTime, QuestionId, ServiceName, reasons};
 use crate::kernel::ledger::{self, ALARMS_SINCE, Command, Evidence, Ledger, Move};
 use crate::kernel::policy::{Decision, Hold};
 
@@ -188,7 +188,12 @@ impl Decisions {
         let drill = ledger::rehearsed(ledger, group);
         let drill = drill.map_or_else(String::new, |id| format!("{id} rehearses an outage: "));
         let words = format!("{drill}{decision}");
-        let shape: String = words.chars().filter(|c| !c.is_ascii_digit()).collect();
+        let why = match decision {
+            Decision::Hold(holds) => reasons::several(holds).legacy(),
+            Decision::Stay | Decision::Ask | Decision::Switch => decision.word().to_owned(),
+        };
+        let shape: String =
+            drill.chars().chain(why.chars()).filter(|c| !c.is_ascii_digit()).collect();
         let told = Held::Told(shape);
         if self.held.get(group) == Some(&told) {
             return;
@@ -306,7 +311,7 @@ mod tests {
             let (decisions, mut questions) = (holding(groups), Questions::default());
             assert_eq!(held_groups(&f.cx.ledger, &questions, &decisions).len(), judged);
             for (name, group) in &f.cx.file.groups {
-                questions.suspect(&f.cx, &group.services[0], 0, "a probe failed");
+                questions.suspect(&f.cx, &group.services[0], 0, reasons::suspected_by_leader());
                 questions.on_closed(&f.cx, name);
             }
             assert_eq!(questions.paused().len(), groups);

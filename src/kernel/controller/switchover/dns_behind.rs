@@ -5,10 +5,11 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
-use super::verify::member_in;
 use crate::kernel::controller::retry::Retry;
 use crate::kernel::controller::{Context, Effect, Receipt, ReceiptOutcome, Sink, limits};
-use crate::kernel::domain::{Epoch, GroupName, MemberId, Moment, PlaneName, SwitchoverId};
+use crate::kernel::domain::{
+    Epoch, GroupName, MemberId, Moment, PlaneName, Reason, SwitchoverId, reasons,
+};
 use crate::kernel::ledger::{Ledger, WATCHED_SINCE};
 
 /// What a server said last.
@@ -21,7 +22,7 @@ enum DnsAnswer {
     /// Nobody listens there: nobody is sent anywhere by it.
     Absent,
     /// No answer that tells. It may answer others.
-    Silent(String),
+    Silent(Reason),
 }
 
 /// One server.
@@ -62,8 +63,7 @@ impl DnsBehind {
         // Whoever followed this one has made up for those before it.
         self.late.retain(|_, late| late.group != switchover.group);
         for word in &switchover.converging {
-            let named = member_in(word);
-            let member = config.serving().find(|member| Some(member.name.as_str()) == named);
+            let member = config.serving().find(|member| word.is(&reasons::member(&member.name)));
             let Some(member) = member.map(|member| member.id) else { continue };
             let known = self.late.get(&member);
             if known.is_none_or(|known| known.switchover < id) {
@@ -113,32 +113,26 @@ impl DnsBehind {
             }
             Ok(ReceiptOutcome::Dns(record)) => DnsAnswer::Old(record.plane.clone(), record.epoch),
             Ok(ReceiptOutcome::Absent) => DnsAnswer::Absent,
-            Ok(_) => DnsAnswer::Silent("it said something else".to_owned()),
-            Err(why) => DnsAnswer::Silent(why.clone()),
+            Ok(_) => DnsAnswer::Silent(reasons::dns_answer_unexpected()),
+            Err(why) => DnsAnswer::Silent(why.as_str().into()),
         };
         true
     }
 
     /// What people are told of it: the member's name, the group, and a sentence.
-    pub(crate) fn troubles(&self, ledger: &Ledger) -> Vec<(String, GroupName, String)> {
+    pub(crate) fn troubles(&self, ledger: &Ledger) -> Vec<(String, GroupName, Reason)> {
         let Some(config) = ledger.config() else { return Vec::new() };
         let told = self.late.iter().filter_map(|(member, late)| {
             let (name, group) = (config.name_of(*member)?, &late.group);
             let route = ledger.routes().get(group)?;
             let text = match &late.said {
                 DnsAnswer::Nothing | DnsAnswer::Absent => return None,
-                DnsAnswer::Old(plane, epoch) => format!(
-                    "the DNS server of controller {name} still sends users of {group} to {plane} (epoch {epoch}), but the \
-                     route is to {} (epoch {}): check its log and its connection to the other controllers; stop it if this \
-                     lasts",
-                    route.plane, route.epoch
-                ),
-                DnsAnswer::Silent(why) => format!(
-                    "Biplane cannot confirm that the DNS server of controller {name} sends users of {group} to {}: {why}. \
-                     If it answers users, they may be sent to the old plane: check whether it runs, and stop it if this \
-                     lasts",
-                    route.plane
-                ),
+                DnsAnswer::Old(plane, epoch) => {
+                    reasons::dns_behind(&name, &group, &plane, &epoch, &route.plane, &route.epoch)
+                }
+                DnsAnswer::Silent(why) => {
+                    reasons::dns_unconfirmed(&name, &group, &route.plane, &why)
+                }
             };
             Some((name.to_string(), group.clone(), text))
         });
@@ -157,7 +151,7 @@ mod tests {
         let (mut f, mut behind) = (Fixture::new(shared()), DnsBehind::default());
         let old = f.dns();
         f.switch(Kind::Forced, State::Verifying);
-        f.verified(vec!["member b".to_owned()]);
+        f.verified(vec![reasons::member(&"b")]);
         for (answer, late) in [(old, 1), (f.dns(), 0)] {
             behind.ask(&f.cx, &mut f.out);
             let [id] = f.effects();

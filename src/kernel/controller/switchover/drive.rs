@@ -12,7 +12,7 @@ use crate::kernel::controller::lease::waits::LeaseWaits;
 use crate::kernel::controller::question::ask::Questions;
 use crate::kernel::controller::question::standby::is_up_by_reports;
 use crate::kernel::controller::{Context, Sink, limits};
-use crate::kernel::domain::{Moment, QuestionId};
+use crate::kernel::domain::{Moment, QuestionId, Reason, reasons};
 use crate::kernel::health::Verdict;
 use crate::kernel::ledger::{self, Evidence};
 use crate::kernel::mutants::{self, Mutant};
@@ -25,7 +25,7 @@ enum Target {
     /// They are on their way.
     Waiting,
     /// It is not.
-    NotUp(String),
+    NotUp(Reason),
 }
 
 /// Chooses the next step of each queued switchover. It borrows the parts that a step can wait for, for one turn.
@@ -53,14 +53,14 @@ impl Driver<'_> {
     fn drive_one(&mut self, switchover: &Arc<Switchover>) {
         let id = switchover.id;
         match switchover.state {
-            State::Planned => self.steps.advance(self.out, id, Event::Precheck, String::new()),
+            State::Planned => self.steps.advance(self.out, id, Event::Precheck, Reason::default()),
             State::Prechecking => self.drive_precheck(switchover),
-            State::Routing => self.steps.advance(self.out, id, Event::Verify, String::new()),
+            State::Routing => self.steps.advance(self.out, id, Event::Verify, Reason::default()),
             State::Verifying => self.verifying.begin(self.cx, switchover),
             State::Fencing => self.drive_fencing(switchover),
             State::Activating => self.drive_activating(switchover),
             State::Undoing => {
-                let note = format!("{}: routed back to {}", switchover.outcome, switchover.from);
+                let note = reasons::routed_back(&switchover.outcome, &switchover.from);
                 if self.cx.ledger.tenure(&switchover.group).is_some() {
                     self.drive_way_back(switchover, note);
                 } else {
@@ -70,7 +70,7 @@ impl Driver<'_> {
             State::Preparing => self.drive_preparing(switchover),
             State::Done => self.hooks.run_after(self.cx, self.out, switchover),
             State::Paused if mutants::active(Mutant::M75PausedGoesOn) => {
-                self.steps.advance(self.out, id, Event::Resume, String::new());
+                self.steps.advance(self.out, id, Event::Resume, Reason::default());
             }
             State::Paused | State::Undone | State::Stuck | State::Overtaken => {}
         }
@@ -85,11 +85,18 @@ impl Driver<'_> {
             false => Event::Route,
         };
         if switchover.kind == Kind::Forced {
-            return self.steps.advance(self.out, id, event, String::new());
+            return self.steps.advance(self.out, id, event, Reason::default());
         }
         match self.prechecks.judge(&self.cx.ledger, self.questions, switchover) {
             Precheck::Passed(question) => {
-                self.steps.advance_with(self.out, id, event, Some(question), None, String::new());
+                self.steps.advance_with(
+                    self.out,
+                    id,
+                    event,
+                    Some(question),
+                    None,
+                    Reason::default(),
+                );
             }
             Precheck::Waiting => {}
             Precheck::Failed(why) => self.steps.advance(self.out, id, Event::Abandon, why),
@@ -99,12 +106,12 @@ impl Driver<'_> {
     /// The program that comes before: when it has ended well the prechecks are made anew, for it may have taken long.
     fn drive_preparing(&mut self, switchover: &Arc<Switchover>) {
         let id = switchover.id;
-        match switchover.hooks.get(&Hook::Before) {
+        match switchover.handover.hooks.get(&Hook::Before) {
             Some(note) if note.passed => {
-                self.steps.advance(self.out, id, Event::Precheck, String::new());
+                self.steps.advance(self.out, id, Event::Precheck, Reason::default());
             }
             Some(note) => {
-                let note = format!("hook `before` failed: {}", note.text);
+                let note = reasons::before_hook_failed(&note.text);
                 self.steps.advance(self.out, id, Event::Abandon, note);
             }
             None => self.hooks.run(self.cx, self.out, switchover, Hook::Before, None),
@@ -128,7 +135,7 @@ impl Driver<'_> {
                             Event::Activate,
                             question,
                             Some(proof),
-                            String::new(),
+                            Reason::default(),
                         );
                     }
                     CatchUp::Waiting(why) => self.fencing.nobody_acts(self.cx, id, why),
@@ -158,8 +165,8 @@ impl Driver<'_> {
             }
             let again = sure && !self.fencing.asked_of_target(*id);
             self.prechecks.want(group);
-            let late = "the observers did not confirm in time that the target is up";
-            return if again { Target::NotUp(late.to_owned()) } else { Target::Waiting };
+            let late = reasons::target_unconfirmed();
+            return if again { Target::NotUp(late) } else { Target::Waiting };
         };
         let Some(facts) = self.cx.ledger.facts(group, Evidence::Ballots(question)) else {
             return Target::Waiting;
@@ -171,14 +178,14 @@ impl Driver<'_> {
         }
         match &facts.target.first_not_up {
             Some((service, verdict @ (Verdict::Down | Verdict::Degraded))) if sure => {
-                Target::NotUp(format!("{service} is {verdict} on {to}"))
+                Target::NotUp(reasons::target_service_unhealthy(&service, &verdict, &to))
             }
             _ => Target::Waiting,
         }
     }
 
     /// What never acted on the target can go on at the source, if that is good.
-    fn go_back_or_wait(&mut self, switchover: &Switchover, why: String) {
+    fn go_back_or_wait(&mut self, switchover: &Switchover, why: Reason) {
         let Switchover { id, group, from, .. } = switchover;
         let fenced = self.cx.ledger.tenure(group).and_then(|tenure| tenure.fence_standing());
         let source = fenced.is_some_and(|fence| fence.plane == *from);
@@ -196,7 +203,7 @@ impl Driver<'_> {
         let (Some(tenure), Some(epoch)) = (self.cx.ledger.tenure(group), *epoch) else { return };
         let (seats, acting) = tenure.acting(to, epoch);
         if acting > 0 {
-            return self.steps.advance(self.out, *id, Event::Route, String::new());
+            return self.steps.advance(self.out, *id, Event::Route, Reason::default());
         }
         let exclusive = self.cx.ledger.config().and_then(|c| c.groups.get(group)?.exclusive);
         let start = exclusive.map_or(limits::RECEIPT_LOST, |exclusive| exclusive.start);
@@ -206,20 +213,16 @@ impl Driver<'_> {
             return;
         }
         let who = if seats == 0 {
-            "no agent is registered there: start one".to_owned()
+            reasons::no_agent_registered()
         } else {
-            format!(
-                "none of its {seats} lease holders has reported the service as started: check the hooks of their agents"
-            )
+            reasons::no_holder_started(&seats)
         };
-        let note = format!(
-            "{to} may act since epoch {epoch}, and after {start:?} {who}, then `biplane switchover retry {id}`"
-        );
+        let note = reasons::activation_timed_out(&to, &epoch, &start, &who, &id);
         self.steps.advance(self.out, *id, Event::Strand, note);
     }
 
     /// The way back: the source is opened again when nobody acts on the plane that was fenced.
-    fn drive_way_back(&mut self, switchover: &Arc<Switchover>, note: String) {
+    fn drive_way_back(&mut self, switchover: &Arc<Switchover>, note: Reason) {
         match self.waits.fence_proof(self.cx, &switchover.group) {
             Ok(proof) => {
                 self.steps.advance_with(
@@ -242,8 +245,8 @@ impl Driver<'_> {
         self.fencing.wait_until(switchover.id, due);
         let keeps = self.cx.ledger.tenure(&switchover.group).is_some_and(|tenure| tenure.keeps());
         if keeps && due == Moment::NEVER {
-            let why = "its agents have not confirmed that they stopped, and no timeout ends this wait (on_loss = \"keep\")";
-            self.fencing.nobody_acts(self.cx, switchover.id, why.to_owned());
+            let why = reasons::agents_not_stopped();
+            self.fencing.nobody_acts(self.cx, switchover.id, why);
         }
     }
 }

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use crate::kernel::controller::gateway::registry::{Behind, GatewayHeard, Gateways};
 use crate::kernel::controller::{Context, limits};
-use crate::kernel::domain::{Epoch, GatewayName, GroupName};
+use crate::kernel::domain::{Epoch, GatewayName, GroupName, Reason, reasons};
 
 /// How gateways follow the route of one switchover.
 #[derive(Default)]
@@ -22,25 +22,23 @@ pub(crate) struct Followers<'a> {
 
 impl Followers<'_> {
     /// Who does not follow, in words, the first so many by name.
-    pub(crate) fn missing(&self) -> Vec<String> {
+    pub(crate) fn missing(&self) -> Vec<Reason> {
         let names = self.behind.iter().map(|(name, _)| *name).chain(self.silent.iter().copied());
-        let mut missing: Vec<String> =
-            names.take(limits::CONVERGING_NAMED).map(|name| format!("gateway {name}")).collect();
+        let mut missing: Vec<Reason> =
+            names.take(limits::CONVERGING_NAMED).map(|name| reasons::gateway(&name)).collect();
         let more = (self.behind.len() + self.silent.len()).saturating_sub(missing.len());
         if more > 0 {
-            missing.push(format!("{more} more gateways"));
+            missing.push(reasons::more_gateways(&more));
         }
         missing
     }
 
     /// How many are heard and behind, and who is furthest; empty when nobody is.
-    pub(crate) fn worst(&self) -> Option<String> {
+    pub(crate) fn worst(&self) -> Option<Reason> {
         let (name, epoch) = self.behind.iter().min_by_key(|(_, epoch)| *epoch)?;
         Some(match self.behind.len() {
-            1 => format!("gateway {name} still follows epoch {epoch}"),
-            count => format!(
-                "{count} gateways follow old routes; {name} has the oldest, of epoch {epoch}"
-            ),
+            1 => reasons::gateway_on_old_epoch(&name, &epoch),
+            count => reasons::gateways_on_old_epochs(&count, &name, &epoch),
         })
     }
 }
@@ -50,16 +48,11 @@ pub(crate) fn behind_in_words(
     cx: &Context,
     name: &GatewayName,
     heard: &GatewayHeard,
-) -> Option<String> {
+) -> Option<Reason> {
     let Behind { groups, worst, follows, current } = heard.behind.as_ref()?;
-    let whose = if *groups == 1 { String::new() } else { format!(" of {groups} groups") };
+    let groups = (*groups != 1).then_some(groups);
     let silent = cx.now.since(heard.at) > limits::GATEWAY_LOST;
-    (!silent).then(|| {
-        format!(
-            "gateway {name} follows outdated routes{whose}; for {worst}, it follows epoch {follows} instead of \
-             {current}: its users may still be on the old plane; check its log, and restart it"
-        )
-    })
+    (!silent).then(|| reasons::gateway_behind(&name, &groups, &worst, &follows, &current))
 }
 
 /// How gateways follow a group's route of this epoch; who carries nothing of the group is not asked.

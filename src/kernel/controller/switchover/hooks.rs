@@ -11,9 +11,9 @@ use crate::kernel::controller::lease::waits::LeaseWaits;
 use crate::kernel::controller::retry::Retry;
 use crate::kernel::controller::{Context, Sink, limits};
 use crate::kernel::controller::{Effect, HookOrder, Level, Receipt, ReceiptOutcome};
-use crate::kernel::domain::{Moment, SwitchoverId, span_words};
+use crate::kernel::domain::{Field, Moment, Reason, SwitchoverId, reasons};
 use crate::kernel::ledger::{self, Command, HookReceipt, Ledger};
-use crate::kernel::switchover::{Hook, LAGGED, Replication, State, Switchover, parse_lag};
+use crate::kernel::switchover::{Hook, Replication, State, Switchover, parse_lag};
 
 /// One that runs, or was tried.
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -35,9 +35,9 @@ pub(crate) enum CatchUp {
     /// It is, or that is accepted.
     Near,
     /// It is not yet, or nobody has said: in words.
-    Waiting(String),
+    Waiting(Reason),
     /// It was not in time: in words.
-    Late(String),
+    Late(Reason),
 }
 
 /// The current hook of each switchover.
@@ -80,10 +80,10 @@ impl RunningHooks {
         self.run(cx, out, switchover, Hook::Replication, Some(fence));
         let since = self.by_switchover.get(&switchover.id).map_or(cx.now, |it| it.since);
         if cx.now.since(since) < within {
-            return CatchUp::Waiting(why.to_string());
+            return CatchUp::Waiting(why.reason());
         }
-        let (within, most) = (span_words(within), span_words(max_lag));
-        CatchUp::Late(format!("{LAGGED}: after {within} {why}; max_lag is {most}"))
+
+        CatchUp::Late(reasons::catch_up_timed_out(&within, &why, &max_lag))
     }
 
     /// What people are told when nobody acts on either plane.
@@ -92,30 +92,21 @@ impl RunningHooks {
         cx: &Context,
         waits: &LeaseWaits,
         switchover: &Switchover,
-        why: &str,
-    ) -> String {
+        why: &Reason,
+    ) -> Reason {
         let Switchover { id, group, from, to, .. } = switchover;
         let behind = ledger::caught_up(&cx.ledger, switchover).is_err()
             && self.by_switchover.get(id).is_some_and(|it| it.hook == Hook::Replication);
         let unsaid = cx.ledger.tenure(group).is_some_and(|tenure| tenure.keeps())
             && waits.fence_proof(cx, group).is_err();
         let way_out = if unsaid {
-            format!(
-                "`biplane explain {group}` names their hosts: get these agents running, or, if the hosts are certainly off, \
-                 run `biplane switch {group} --certify-fenced PLANE`"
-            )
+            reasons::advice_certify_fence(&group)
         } else if behind {
-            format!(
-                "the switchover continues when {to} has caught up; or accept the loss of the missing data: `biplane \
-                 switchover skip {id} --accept-loss TIME`"
-            )
+            reasons::advice_accept_loss(&to, &id)
         } else {
-            format!(
-                "repair {to}, and the switchover continues; or return to {from}: `biplane switch {group} --to {from} \
-                 --forced`"
-            )
+            reasons::advice_repair_target(&to, &from, &group)
         };
-        format!("{group} has no active plane: {why}: {way_out}")
+        reasons::no_active_plane(&group, &why, &way_out)
     }
 
     /// Runs one, unless it runs already or has just run.
@@ -152,7 +143,7 @@ impl RunningHooks {
             to: switchover.to.to_string(),
             kind: switchover.kind.to_string(),
             epoch: switchover.epoch.unwrap_or(switchover.base),
-            reason: switchover.cause.clone(),
+            reason: switchover.cause.to_string(),
             drill: switchover.drill,
         };
         known.retry.order(cx, out, Effect::Hook(Box::new(order)), settings.timeout);
@@ -174,7 +165,7 @@ impl RunningHooks {
                 _ => None,
             };
             let hook = running.hook;
-            let ended = hook != Hook::Replication && switchover.hooks.contains_key(&hook);
+            let ended = hook != Hook::Replication && switchover.handover.hooks.contains_key(&hook);
             let goes_on = wanted == Some(hook) && !ended;
             if goes_on {
                 steps.wake(*id);
@@ -209,14 +200,14 @@ impl RunningHooks {
 /// Whether a switchover that is done has a program to run that it has not run.
 pub(crate) fn wants_after(ledger: &Ledger, switchover: &Switchover) -> bool {
     let last = ledger.groups().get(&switchover.group).and_then(|state| state.switchover);
-    switchover.owes_after
+    switchover.handover.owes_after
         && last == Some(switchover.id)
         && ledger::hooks_of(ledger, switchover).is_some_and(|hooks| hooks.after.is_some())
 }
 
 fn no_such_hook(out: &mut Sink, id: SwitchoverId, hook: Hook, fence: Option<u64>) {
     if hook == Hook::Before {
-        let text = "there is none any more".to_owned();
+        let text = reasons::hook_removed();
         let receipt = HookReceipt { hook, passed: true, text, lag_ms: None, fence };
         out.propose(Command::HookEnded { switchover: id, receipt });
     }
@@ -225,10 +216,10 @@ fn no_such_hook(out: &mut Sink, id: SwitchoverId, hook: Hook, fence: Option<u64>
 /// Whether the record would be another with this; what is asked every second is not logged every second.
 fn says_something_new(ledger: &Ledger, id: SwitchoverId, said: &HookReceipt) -> bool {
     let switchover = ledger.switchovers().get(&id);
-    let note = switchover.and_then(|switchover| switchover.hooks.get(&said.hook));
+    let note = switchover.and_then(|switchover| switchover.handover.hooks.get(&said.hook));
     note.is_none_or(|note| {
-        (note.passed, &note.text, note.lag_ms, note.fence)
-            != (said.passed, &said.text, said.lag_ms, said.fence)
+        (note.passed, note.lag_ms, note.fence) != (said.passed, said.lag_ms, said.fence)
+            || !note.text.is(&said.text)
     })
 }
 
@@ -238,21 +229,21 @@ pub(crate) fn receipt_of(
     fence: Option<u64>,
     outcome: &Result<ReceiptOutcome, String>,
 ) -> HookReceipt {
-    let failed = |text: String| HookReceipt { hook, passed: false, text, lag_ms: None, fence };
+    let failed = |text: Reason| HookReceipt { hook, passed: false, text, lag_ms: None, fence };
     let said = match outcome {
         Ok(ReceiptOutcome::Hook(said)) => said,
-        Ok(_) => return failed("its receipt is another's".to_owned()),
-        Err(why) => return failed(why.clone()),
+        Ok(_) => return failed(reasons::hook_receipt_mismatch()),
+        Err(why) => return failed(why.as_str().into()),
     };
     let first = said.lines().next().unwrap_or("").trim();
     if hook != Hook::Replication {
-        return HookReceipt { hook, passed: true, text: first.to_owned(), lag_ms: None, fence };
+        return HookReceipt { hook, passed: true, text: first.into(), lag_ms: None, fence };
     }
     match parse_lag(first) {
         Some(lag) => {
-            HookReceipt { hook, passed: true, text: first.to_owned(), lag_ms: Some(lag), fence }
+            HookReceipt { hook, passed: true, text: first.into(), lag_ms: Some(lag), fence }
         }
-        None => failed(format!("its first line is no span of time like 350ms or 12s: `{first}`")),
+        None => failed(reasons::hook_output_invalid(&first)),
     }
 }
 

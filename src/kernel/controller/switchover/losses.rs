@@ -163,7 +163,7 @@ impl Losses {
         let (now, gateways) = (cx.now, gateways.heard());
         let carried = |group| gateways.values().any(|it| it.report.groups.contains_key(group));
         let kept = cx.ledger.switchovers();
-        let logged = |id| kept.get(id).is_none_or(|s| s.connections_lost.is_some());
+        let logged = |id| kept.get(id).is_none_or(|s| s.impact.connections_lost.is_some());
         let due = self.open.iter().filter(|(id, open)| {
             let late = open.ended.is_some_and(|ended| now.since(ended) >= limits::LOSSES_AFTER);
             late && !open.told && known && !logged(*id) && carried(&open.group)

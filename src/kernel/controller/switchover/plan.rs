@@ -61,7 +61,8 @@ pub(crate) fn plan(cx: &Context, holders: &Holders, command: &SwitchCommand, by:
 fn before_a_switch(cx: &Context, holders: &Holders, moved: &Move, kind: Kind) -> Vec<String> {
     let Move { group, to, .. } = moved;
     let mut warnings = holders.listener(cx).before_a_switch(&cx.ledger, group, to);
-    warnings.extend(ledger::passed_over(&cx.ledger, group, to, kind));
+    warnings
+        .extend(ledger::passed_over(&cx.ledger, group, to, kind).iter().map(ToString::to_string));
     let tried = cx.ledger.groups().get(group).and_then(|state| state.tried.as_ref());
     let bad = tried.filter(|tried| !tried.well && tried.plane == *to);
     warnings.extend(bad.map(|tried| {

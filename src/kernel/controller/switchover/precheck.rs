@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::kernel::controller::Sink;
 use crate::kernel::controller::question::ask::Questions;
-use crate::kernel::domain::{GroupName, QuestionId, SwitchoverId};
+use crate::kernel::domain::{GroupName, QuestionId, Reason, SwitchoverId, reasons};
 use crate::kernel::health::Verdict;
 use crate::kernel::ledger::{Evidence, Ledger};
 use crate::kernel::switchover::{Kind, Switchover};
@@ -15,7 +15,7 @@ use crate::kernel::switchover::{Kind, Switchover};
 pub(crate) enum Precheck {
     Passed(QuestionId),
     Waiting,
-    Failed(String),
+    Failed(Reason),
 }
 
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
@@ -43,7 +43,7 @@ impl Prechecks {
     pub(crate) fn ask(&mut self, ledger: &Ledger, out: &mut Sink, questions: &mut Questions) {
         if !self.to_ask.is_empty() {
             let groups = std::mem::take(&mut self.to_ask);
-            questions.ask_about(ledger, out, groups, "prechecks of a switchover");
+            questions.ask_about(ledger, out, groups, &reasons::prechecks());
         }
     }
 
@@ -56,17 +56,13 @@ impl Prechecks {
         let Switchover { id, group, kind, base, .. } = switchover;
         let current = ledger.routes().get(group).map(|route| route.epoch);
         if current != Some(*base) {
-            return Precheck::Failed(format!("the route has changed since epoch {base}"));
+            return Precheck::Failed(reasons::precheck_route_changed(&base));
         }
         let Some(question) = ledger.groups().get(group).and_then(|state| state.question) else {
             return if questions.is_asking(group) {
                 Precheck::Waiting
             } else if self.asked.contains(id) {
-                Precheck::Failed(
-                    "the observers did not confirm in time that the target is up (and, for an automatic switchover, that \
-                     the source has failed)"
-                        .to_owned(),
-                )
+                Precheck::Failed(reasons::precheck_timed_out())
             } else {
                 self.asked.insert(*id);
                 self.want(group);
@@ -88,7 +84,7 @@ impl Prechecks {
         // A target that a majority calls down or degraded will not come up by waiting.
         match &facts.target.first_not_up {
             Some((service, verdict @ (Verdict::Down | Verdict::Degraded))) => {
-                Precheck::Failed(format!("precheck: {service} is {verdict} on {}", switchover.to))
+                Precheck::Failed(reasons::precheck_failed(&service, &verdict, &switchover.to))
             }
             _ => Precheck::Waiting,
         }

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use serde::{Deserialize, Serialize};
 
 use crate::kernel::controller::Sink;
-use crate::kernel::domain::{GroupName, QuestionId, SwitchoverId};
+use crate::kernel::domain::{GroupName, QuestionId, Reason, SwitchoverId};
 use crate::kernel::ledger::{Command, FenceProof, Ledger};
 
 use crate::kernel::switchover::Event;
@@ -35,7 +35,7 @@ impl Steps {
         std::mem::take(&mut self.due)
     }
 
-    pub(crate) fn advance(&mut self, out: &mut Sink, id: SwitchoverId, event: Event, note: String) {
+    pub(crate) fn advance(&mut self, out: &mut Sink, id: SwitchoverId, event: Event, note: Reason) {
         self.advance_with(out, id, event, None, None, note);
     }
 
@@ -47,7 +47,7 @@ impl Steps {
         event: Event,
         question: Option<QuestionId>,
         proof: Option<FenceProof>,
-        note: String,
+        note: Reason,
     ) {
         if self.proposed.entry(switchover).or_default().insert(event) {
             let converging = Vec::new();
@@ -61,8 +61,8 @@ impl Steps {
         out: &mut Sink,
         switchover: SwitchoverId,
         event: Event,
-        converging: Vec<String>,
-        note: String,
+        converging: Vec<Reason>,
+        note: Reason,
     ) {
         if self.proposed.entry(switchover).or_default().insert(event) {
             let (question, proof) = (None, None);
@@ -93,12 +93,12 @@ mod tests {
     fn a_step_is_proposed_once_and_a_refusal_queues_it_again() {
         let (mut f, mut steps) = (Fixture::new(shared()), Steps::default());
         let id = SwitchoverId { index: 9, nth: 0 };
-        steps.advance(&mut f.out, id, Event::Route, String::new());
-        steps.advance(&mut f.out, id, Event::Route, String::new());
+        steps.advance(&mut f.out, id, Event::Route, Reason::default());
+        steps.advance(&mut f.out, id, Event::Route, Reason::default());
         assert_eq!(f.out.commands().len(), 1);
         steps.on_refused(id, Event::Route);
         assert_eq!(steps.take_due(), [id].into());
-        steps.advance(&mut f.out, id, Event::Route, String::new());
+        steps.advance(&mut f.out, id, Event::Route, Reason::default());
         assert_eq!(f.out.commands().len(), 2);
     }
 }

@@ -22,7 +22,8 @@ use crate::kernel::controller::member::peers::Peers;
 use crate::kernel::controller::question::standby::is_up_by_reports;
 use crate::kernel::controller::{Context, Effect, EffectId, Receipt, ReceiptOutcome, Sink, limits};
 use crate::kernel::domain::{
-    Endpoint, GroupName, MemberId, MemberName, Moment, ProbeTarget, Quorum, SwitchoverId, pairs,
+    Endpoint, GroupName, MemberId, Moment, ProbeTarget, Quorum, Reason, SwitchoverId, pairs,
+    reasons,
 };
 use crate::kernel::ledger::{Cluster, Ledger};
 use crate::kernel::mutants::{self, Mutant};
@@ -77,19 +78,9 @@ struct Standing<'a> {
     shown: bool,
     followers: Followers<'a>,
     /// Who does not show the new epoch, in words.
-    missing: Vec<String>,
+    missing: Vec<Reason>,
     /// Whether DNS servers are among them: one that follows a moment later is not to be called late.
     dns_missing: bool,
-}
-
-/// What a DNS server that has not followed is called in a record.
-fn member_words(name: &MemberName) -> String {
-    format!("member {name}")
-}
-
-/// The name of the member in such words.
-pub(crate) fn member_in(words: &str) -> Option<&str> {
-    words.strip_prefix("member ")
 }
 
 impl Verifying {
@@ -246,17 +237,15 @@ impl Verifying {
         let to = &switchover.to;
         match worst {
             None if shown && (lingered || !dns_missing) => {
-                let note = format!("verified: users are sent to {to}");
+                let note = reasons::verified(&to);
                 steps.conclude(out, id, Event::Verified, missing, note);
             }
             Some(worst) if shown && late && some_follow => {
-                let note = format!("verified: users are sent to {to}; {worst}");
+                let note = reasons::verified_with_late_gateways(&to, &worst);
                 steps.conclude(out, id, Event::Verified, missing, note);
             }
             Some(worst) if shown && late => {
-                let note = format!(
-                    "the route is to {to}, but no gateway follows it ({worst}): check the gateways, or switch by hand"
-                );
+                let note = reasons::no_gateway_follows(&to, &worst);
                 steps.conclude(out, id, Event::Strand, missing, note);
             }
             _ if late => verification_failed(&cx.ledger, out, steps, switchover, missing),
@@ -318,28 +307,21 @@ fn verification_failed(
     out: &mut Sink,
     steps: &mut Steps,
     switchover: &Switchover,
-    missing: Vec<String>,
+    missing: Vec<Reason>,
 ) {
     let Switchover { id, group, from, .. } = switchover;
     let up =
         is_up_by_reports(ledger, group, from) || mutants::active(Mutant::M80WayBackNotLookedAt);
-    let what = missing.join(", ");
+
     if ledger.tenure(group).is_some() {
-        let note = format!(
-            "not verified in time ({what}), and a rollback would lose what {} wrote: make sure that these follow the \
-             route, or switch by hand",
-            switchover.to
-        );
+        let note = reasons::unverified_exclusive(&missing, &switchover.to);
         return steps.conclude(out, *id, Event::Strand, missing, note);
     }
     if up {
-        let note = format!("not verified in time ({what})");
+        let note = reasons::unverified(&missing);
         steps.conclude(out, *id, Event::Undo, missing, note);
     } else {
-        let note = format!(
-            "not verified in time ({what}), and {from} is not up, so there is no rollback: make sure that these follow \
-             the route, or switch by hand"
-        );
+        let note = reasons::unverified_source_down(&missing, &from);
         steps.conclude(out, *id, Event::Strand, missing, note);
     }
 }
@@ -367,7 +349,7 @@ fn standing<'a>(
         if shows && (named || has_applied(cx, peers, *member, running.since)) {
             showing += 1;
         } else {
-            missing.push(member_words(&settings.name));
+            missing.push(reasons::member(&settings.name));
         }
     }
     let mut shown = showing >= enough(serving);
@@ -382,8 +364,8 @@ fn standing<'a>(
             && !running.good.contains(vantage)
         {
             let why = running.shut.get(&endpoint.to_string());
-            let why = why.map(|why| format!(" ({why})")).unwrap_or_default();
-            missing.push(format!("front door {endpoint}{why}"));
+
+            missing.push(reasons::front_door(&endpoint, &why));
             shown = false;
         }
     }

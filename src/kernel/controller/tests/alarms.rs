@@ -371,7 +371,7 @@ fn failed_logins_are_told_to_the_log_once_and_raise_an_alarm() {
     trio.run(Duration::from_secs(60));
     let view = trio.view(1);
     let logins = view.ledger.events().kept.iter().filter(|e| e.kind.as_str() == "login");
-    let texts: Vec<&str> = logins.map(|event| event.text.as_str()).collect();
+    let texts: Vec<String> = logins.map(|event| event.text.legacy()).collect();
     assert_eq!(texts.len(), 2, "{texts:?}");
     assert!(texts[0].starts_with("4 failed logins at"), "{texts:?}");
 }

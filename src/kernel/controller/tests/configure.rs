@@ -101,7 +101,7 @@ fn a_command_that_an_entry_just_holds_is_taken_and_one_byte_more_is_refused() {
         Some(refusal.why)
     };
     let why = refusal(&mut trio, 1, limits::COMMAND_BYTES).expect("the settings have no room");
-    let bytes = why.split_whitespace().find_map(|word| word.parse::<usize>().ok());
+    let bytes = why.legacy().split_whitespace().find_map(|word| word.parse::<usize>().ok());
     let beside = bytes.expect("it says how many") - limits::COMMAND_BYTES;
     let most = limits::COMMAND_BYTES - beside;
     let leader = trio.leader().expect("steady").0;

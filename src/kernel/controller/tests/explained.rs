@@ -99,17 +99,17 @@ fn a_record_tells_the_guards_of_then_and_an_explanation_those_of_now() {
     let named = |guards: &[GuardStatus]| -> Vec<String> {
         guards.iter().map(|guard| guard.guard.clone()).collect()
     };
-    assert_eq!(named(&record.guards), named(&explained.guards));
-    assert!(record.guards.iter().all(|guard| guard.open), "{:?}", record.guards);
-    assert_eq!(said(&record.guards, "dwell"), (true, "10m have passed".to_owned()));
+    assert_eq!(named(&record.decided.guards), named(&explained.guards));
+    assert!(record.decided.guards.iter().all(|guard| guard.open), "{:?}", record.decided.guards);
+    assert_eq!(said(&record.decided.guards, "dwell"), (true, "10m have passed".to_owned()));
     assert!(
-        said(&record.guards, "budget").1.starts_with("0 of 3 used in 1h"),
+        said(&record.decided.guards, "budget").1.starts_with("0 of 3 used in 1h"),
         "{:?}",
-        record.guards
+        record.decided.guards
     );
     assert!(!said(&explained.guards, "dwell").0, "{:?}", explained.guards);
     assert!(said(&explained.guards, "budget").1.starts_with("1 of 3 "), "{:?}", explained.guards);
-    assert_eq!((record.ruleset, record.config_version), (Some(RULESET), Some(1)));
+    assert_eq!((record.decided.ruleset, record.decided.config_version), (Some(RULESET), Some(1)));
 }
 
 #[test]

@@ -14,7 +14,9 @@ use crate::kernel::controller::switchover::precheck::Prechecks;
 use crate::kernel::controller::switchover::steps::Steps;
 use crate::kernel::controller::switchover::verify::Verifying;
 pub(crate) use crate::kernel::domain::HealthState::{Down, Up};
-use crate::kernel::domain::{GroupName, HolderName, HostName, LedgerTime, ServiceName, StatePair};
+use crate::kernel::domain::{
+    GroupName, HolderName, HostName, LedgerTime, Reason, ServiceName, StatePair,
+};
 use crate::kernel::lease::{Holder, Run};
 use crate::kernel::ledger::{
     Applied, Command, Envelope, FORMAT, Move, RULESET, RequestKey, SwitchCommand,
@@ -143,7 +145,7 @@ impl Fixture {
 
     /// Opens a question about the group, and answers it.
     pub(crate) fn vote(&mut self, planes: [HealthState; 2]) {
-        self.log(Command::Question { groups: [shop()].into(), config: 1, why: String::new() });
+        self.log(Command::Question { groups: [shop()].into(), config: 1, why: Reason::default() });
         self.report(planes);
     }
 
@@ -213,9 +215,9 @@ impl Fixture {
     }
 
     /// Ends the verification.
-    pub(crate) fn verified(&mut self, converging: Vec<String>) {
+    pub(crate) fn verified(&mut self, converging: Vec<Reason>) {
         let (id, event) = (self.switchover().id, switchover::Event::Verified);
-        Steps::default().conclude(&mut self.out, id, event, converging, String::new());
+        Steps::default().conclude(&mut self.out, id, event, converging, Reason::default());
         self.commit();
     }
 

@@ -69,7 +69,7 @@ fn what_gateways_lost_for_a_switchover_stands_in_its_record_whoever_leads_then()
     trio.gateway_lost(new, 11);
     let last = |t: &Trio, id: u64| {
         let last = t.view(id).ledger.switchovers().values().next_back().cloned();
-        last.map(|last| (last.state, last.connections_lost))
+        last.map(|last| (last.state, last.impact.connections_lost))
     };
     trio.run_until("done", |t| last(t, 2).is_some_and(|(state, _)| state.ended()));
     assert_eq!(last(&trio, 2).map(|(_, lost)| lost), Some(None), "more may come");

@@ -37,12 +37,16 @@ fn newest(trio: &Trio) -> SwitchoverRecord {
 }
 
 fn hook(record: &SwitchoverRecord, hook: Hook) -> Option<&HookRecord> {
-    record.hooks.iter().find(|note| note.hook == hook)
+    record.handover.hooks.iter().find(|note| note.hook == hook)
 }
 
 fn has_alarm(trio: &Trio, words: &str) -> bool {
     let view = trio.view(1);
-    view.ledger.alarms_kept().open.values().any(|alarm| alarm.condition.text.contains(words))
+    view.ledger
+        .alarms_kept()
+        .open
+        .values()
+        .any(|alarm| alarm.condition.text.legacy().contains(words))
 }
 
 #[test]
@@ -186,7 +190,7 @@ fn a_forced_switch_loses_only_what_was_named() {
     assert!(matches!(intervene(&mut trio, Intervention::Skip, twelve), Response::Done));
     until(&mut trio, &mut [&mut west], "verified");
     let record = newest(&trio);
-    assert_eq!(record.accepted_loss.as_deref(), Some("12s"));
+    assert_eq!(record.handover.accepted_loss.as_deref(), Some("12s"));
     assert_eq!(hook(&record, Hook::Replication).expect("it was asked").lag_ms, Some(12_000));
     assert!(west.acts(trio.now) && !east.acts(trio.now));
     lag(&mut trio, "0s");
@@ -204,7 +208,7 @@ fn whoever_forces_names_the_loss_at_once_and_any_covers_what_nobody_knows() {
     assert!(matches!(trio.ask(1, request), Response::Accepted { .. }));
     until(&mut trio, &mut [&mut west], "verified");
     let record = newest(&trio);
-    assert_eq!(record.accepted_loss.as_deref(), Some("any"));
+    assert_eq!(record.handover.accepted_loss.as_deref(), Some("any"));
     assert_eq!(hook(&record, Hook::Replication).expect("it was asked").lag_ms, None);
 }
 
@@ -219,7 +223,7 @@ fn one_that_is_stuck_is_tried_again_or_goes_on_without_and_is_not_aborted_where_
         assert_eq!(newest(&trio).stuck_in.as_deref(), Some("activating"));
         let abort = intervene(&mut trio, Intervention::Abort, None);
         assert!(
-            matches!(&abort, Response::Refused(why) if why.why.contains("could act")),
+            matches!(&abort, Response::Refused(why) if why.why.legacy().contains("could act")),
             "{abort:?}"
         );
         for senseless in [Intervention::Pause, Intervention::Resume] {
@@ -397,7 +401,7 @@ fn what_was_said_last_of_a_target_is_known_when_nobody_can_say_it_any_more() {
     trio.run_until("the fence", |t| took(t, "fencing"));
     let view = trio.view(one.0);
     let record = view.switchovers().next().expect("there is one");
-    let known = record.known_lag.expect("it was known");
+    let known = record.handover.known_lag.expect("it was known");
     assert_eq!((known.plane.as_str(), known.lag_ms, known.at), ("west", 350, at));
 }
 

@@ -127,7 +127,7 @@ fn a_ballot_that_changed_while_it_was_under_way_is_sent_again() {
     let mut alone = Alone::new();
     alone.turns(10, true);
     let groups = [group("shop")].into();
-    alone.log(vec![Command::Question { groups, config: 1, why: "test".to_owned() }]);
+    alone.log(vec![Command::Question { groups, config: 1, why: "test".into() }]);
     let id = *alone.controller.ledger().questions().keys().next().expect("a question");
     let ballot = |alone: &mut Alone| {
         alone.now = alone.now + limits::RESEND;
@@ -152,7 +152,7 @@ fn a_question_that_closed_in_what_a_snapshot_skipped_is_answered_no_more() {
     let mut alone = Alone::new();
     alone.turns(5, true);
     let groups = [group("shop")].into();
-    alone.log(vec![Command::Question { groups, config: 1, why: "test".to_owned() }]);
+    alone.log(vec![Command::Question { groups, config: 1, why: "test".into() }]);
     alone.turns(5, true);
     let id = *alone.controller.ledger().questions().keys().next().expect("a question");
     let mut leader = alone.controller.ledger().clone();

@@ -34,7 +34,7 @@ fn begun(trio: &Trio) -> Vec<(String, Option<Verdict>)> {
 fn skipped(trio: &Trio) -> Vec<String> {
     let view = trio.views().max_by_key(|view| view.applied).expect("somebody lives");
     let events = view.ledger.events().kept.iter();
-    events.map(|event| event.text.clone()).filter(|text| text.contains("skipped")).collect()
+    events.map(|event| event.text.legacy()).filter(|text| text.contains("skipped")).collect()
 }
 
 #[test]
@@ -190,8 +190,8 @@ fn a_drill_by_the_calendar_that_could_not_begin_is_an_alarm_until_one_succeeds()
     });
     trio.run_until("people are told", |t| !overdue(t).is_empty());
     assert!(
-        overdue(&trio)[0].starts_with("scheduled drill")
-            && overdue(&trio)[0].contains(" refused: "),
+        overdue(&trio)[0].legacy().starts_with("scheduled drill")
+            && overdue(&trio)[0].legacy().contains(" refused: "),
         "{:?}",
         overdue(&trio)
     );
@@ -211,7 +211,9 @@ fn a_group_that_nobody_practises_with_is_told() {
     let told = |trio: &Trio| {
         let view = trio.views().max_by_key(|view| view.applied).expect("somebody lives");
         let mut open = view.ledger.alarms_kept().open.values();
-        open.any(|alarm| alarm.condition.text.contains("no drill of shop has succeeded within"))
+        open.any(|alarm| {
+            alarm.condition.text.legacy().contains("no drill of shop has succeeded within")
+        })
     };
     trio.run_until("people are told", told);
     assert!(trio.view(1).status(trio.now).groups[0].drill_overdue);

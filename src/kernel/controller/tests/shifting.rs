@@ -109,7 +109,7 @@ fn a_plane_that_fails_many_is_left_before_the_step_is_over() {
     trio.counts("edge-1", epoch, 200, 40);
     trio.run_until("it is over", |t| shifted(t).state == State::Ended);
     let why = shifted(&trio).why;
-    assert!(why.contains("40 of 240 failed, 0 of 200 where they come from"), "{why}");
+    assert!(why.legacy().contains("40 of 240 failed, 0 of 200 where they come from"), "{why}");
     assert!(trio.all_on("east"));
 }
 
@@ -118,7 +118,7 @@ fn where_nobody_counts_or_too_little_is_answered_a_person_is_waited_for() {
     let mut trio = shifting();
     trio.run_until("it waits", |t| shifted(t).state == State::Paused);
     let why = shifted(&trio).paused.expect("it says why");
-    assert!(why.contains("no gateway counts"), "{why}");
+    assert!(why.legacy().contains("no gateway counts"), "{why}");
     let mut trio = shifting();
     let epoch = trio.epoch();
     trio.counts("edge-1", epoch, 999, 0);
@@ -126,7 +126,7 @@ fn where_nobody_counts_or_too_little_is_answered_a_person_is_waited_for() {
     assert_eq!(shifted(&trio).state, State::Comparing);
     trio.run(Duration::from_secs(4));
     let why = shifted(&trio).paused.expect("it waits");
-    assert!(why.contains("999 and 999 connections, and 1000"), "{why}");
+    assert!(why.legacy().contains("999 and 999 connections, and 1000"), "{why}");
 }
 
 #[test]
@@ -142,7 +142,8 @@ fn more_users_are_admitted_only_while_so_many_are_answered_well() {
             trio.run_until("it waits", |t| shifted(t).state == State::Paused);
             let why = shifted(&trio).paused.expect("it says why");
             assert!(
-                why.contains("9799 of 10000 connections successfully") && why.contains("98.0 %"),
+                why.legacy().contains("9799 of 10000 connections successfully")
+                    && why.legacy().contains("98.0 %"),
                 "{why}"
             );
         }

@@ -72,7 +72,7 @@ fn a_receiver_that_refuses_everything_is_an_alarm_and_no_endless_news() {
     assert!(alarm(&trio, AlarmKind::Notify).is_some(), "it has taken nothing since");
     let view = trio.view(1);
     let events = view.ledger.events().kept.iter();
-    let about = events.filter(|event| event.text.contains("notify")).count();
+    let about = events.filter(|event| event.text.legacy().contains("notify")).count();
     assert!(about <= 2, "{about}");
 }
 

@@ -154,9 +154,9 @@ fn a_record_names_so_many_gateways_and_counts_the_rest() {
     };
     let named = missing(limits::CONVERGING_NAMED);
     assert_eq!(named.len(), limits::CONVERGING_NAMED);
-    assert!(named.iter().all(|name| name.starts_with("gateway edge-")));
+    assert!(named.iter().all(|name| name.legacy().starts_with("gateway edge-")));
     let beyond = missing(limits::CONVERGING_NAMED + 1);
-    assert_eq!(beyond.last().map(String::as_str), Some("1 more gateways"));
+    assert_eq!(beyond.last().map(|it| it.legacy()).as_deref(), Some("1 more gateways"));
     assert_eq!(beyond.len(), limits::CONVERGING_NAMED + 1);
 }
 

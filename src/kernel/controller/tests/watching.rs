@@ -38,7 +38,7 @@ fn fails(mut trio: Trio, why: &str) {
     trio.run_until("it is over", |t| drilled(t).state == State::Ended);
     let drill = drilled(&trio);
     assert_eq!(drill.verdict, Some(Verdict::Failed), "{}", drill.why);
-    assert!(drill.why.contains(why), "{}", drill.why);
+    assert!(drill.why.legacy().contains(why), "{}", drill.why);
     assert!(trio.all_on("east"));
 }
 

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 
 use super::leases::{LeaseStatus, Trouble, UnreturnedStatus};
 use crate::kernel::controller::lease::heard::Listener;
-use crate::kernel::domain::{GroupName, HolderName, HostName, PlaneName};
+use crate::kernel::domain::{GroupName, PlaneName, Reason, reasons};
 use crate::kernel::lease::{Registration, Seat, Standing, Tenure};
 use crate::kernel::ledger::{Cluster, Ledger};
 
@@ -67,7 +67,7 @@ impl Listener<'_> {
         seats
             .filter_map(|(seat, known)| {
                 let trouble = self.trouble(tenure, seat, known)?;
-                Some(trouble.words(group, plane, (&seat.holder.name, &known.host)))
+                Some(trouble.words(group, plane, (&seat.holder.name, &known.host)).to_string())
             })
             .next()
     }
@@ -88,14 +88,14 @@ impl Listener<'_> {
             }
         }
         warnings.extend(nobody_stands_by(tenure, group, to));
-        warnings
+        warnings.iter().map(ToString::to_string).collect()
     }
 
     /// What stands against agents: one thing for each, in words, with the first group that it concerns.
     pub(crate) fn agents_in_trouble(
         &self,
         ledger: &Ledger,
-    ) -> BTreeMap<String, (GroupName, String)> {
+    ) -> BTreeMap<String, (GroupName, Reason)> {
         let mut all = BTreeMap::new();
         for (group, tenure) in ledger.tenures() {
             for (seat, known) in tenure.seats() {
@@ -120,8 +120,8 @@ impl Listener<'_> {
             for (name, left) in here {
                 let Some(group) = left.groups.first() else { continue };
                 let more = left.groups.len() - 1;
-                let others = if more > 0 { format!(" and {more} more") } else { String::new() };
-                let text = never_stopped(name, host, &format!("{group}{others}"));
+                let more = (more > 0).then_some(more);
+                let text = reasons::agent_stop_unconfirmed(&name, &host, &group, &more);
                 all.insert(format!("{name} on {host}"), (group.clone(), text));
             }
         }
@@ -129,24 +129,10 @@ impl Listener<'_> {
     }
 }
 
-/// What may run on after another plane was opened.
-pub(crate) fn never_stopped(name: &HolderName, host: &HostName, groups: &str) -> String {
-    format!(
-        "agent {name} on {host} never confirmed that it had stopped {groups}, and another plane is active now: make sure \
-         that nothing of it runs there, or start that agent, which stops it; if the host is gone for good, `biplane holder \
-         remove {name}`"
-    )
-}
-
 /// That nobody would act on a plane, where agents run what acts.
-fn nobody_stands_by(tenure: &Tenure, group: &GroupName, to: &PlaneName) -> Option<String> {
+fn nobody_stands_by(tenure: &Tenure, group: &GroupName, to: &PlaneName) -> Option<Reason> {
     let is_agent = |known: &Registration| !known.gateway && known.standing == (Standing::Live {});
     let mut agents = tenure.seats().iter().filter(|(_, known)| is_agent(known)).peekable();
     agents.peek()?;
-    agents.all(|(seat, _)| seat.plane != *to).then(|| {
-        format!(
-            "no agent of {group} is registered on {to}, so the service would not start there. Start `biplane agent` on its \
-             hosts; if it is running, its log says why it is rejected"
-        )
-    })
+    agents.all(|(seat, _)| seat.plane != *to).then(|| reasons::no_standby_agent(&group, &to))
 }

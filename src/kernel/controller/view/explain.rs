@@ -7,7 +7,7 @@ use super::published::View;
 use crate::kernel::controller::drill::next::next_freeze;
 use crate::kernel::controller::{Explanation, GuardStatus, ObserverExplained, QuestionStatus};
 use crate::kernel::domain::{
-    CheckName, GroupName, HealthState, MemberId, MemberName, Moment, PlaneName, RuleName,
+    CheckName, GroupName, HealthState, MemberId, MemberName, Moment, PlaneName, Reasons, RuleName,
     ServiceName, SiteName, StatePair,
 };
 use crate::kernel::ledger::{self, Cluster};
@@ -68,10 +68,15 @@ impl View {
     /// What real users met on the other plane when it was last tried: it bars nothing, and a person may want to know.
     fn trial_words(&self, group: &GroupName) -> Option<GuardStatus> {
         let tried = self.ledger.groups().get(group)?.tried.as_ref()?;
-        let Tried { shift, plane, at, well, why } = tried.as_ref();
+        let Tried { shift, plane, at, well, why, .. } = tried.as_ref();
         let verdict = if *well { "well" } else { "not well" };
         let value = format!("{plane} served users {verdict} on {at}: {why} ({shift})");
-        Some(GuardStatus { guard: "trial".to_owned(), open: true, value })
+        Some(GuardStatus {
+            guard: "trial".to_owned(),
+            open: true,
+            value,
+            reasons: Reasons::default(),
+        })
     }
 
     fn would_switch_if(&self, facts: &Facts<'_>, group: &GroupName) -> Vec<String> {
@@ -96,8 +101,13 @@ impl View {
     fn question_status(&self, group: &GroupName) -> Option<QuestionStatus> {
         let id = self.ledger.groups().get(group)?.question?;
         let question = self.ledger.questions().get(&id)?;
-        let (why, asked) = (question.why.clone(), question.asked_wall);
-        Some(QuestionStatus { id: id.to_string(), why, asked })
+        let (why, asked) = (question.why.to_string(), question.asked_wall);
+        Some(QuestionStatus {
+            id: id.to_string(),
+            why,
+            asked,
+            reasons: Reasons::of("why", &question.why),
+        })
     }
 
     fn sums(&self, config: &Cluster, group: &GroupName) -> BTreeMap<PlaneName, String> {

@@ -3,51 +3,35 @@
 use std::time::Duration;
 
 use crate::kernel::controller::GuardStatus;
-use crate::kernel::domain::span_words;
+use crate::kernel::domain::{Field, Reasons, reasons, span_words};
 use crate::kernel::policy::Hold;
 use crate::kernel::switchover::Guards;
 
 /// Each guard with its value, in the order of their importance.
 pub(crate) fn guard_words(guards: &Guards) -> Vec<GuardStatus> {
-    let guard = |guard: &str, open: bool, value: String| GuardStatus {
-        guard: guard.to_owned(),
-        open,
-        value,
-    };
     // What only bars Biplane from moving a group by itself does not bar a person who approved.
     let own = |name: &str, hold: Option<Hold>, otherwise: String| match hold {
-        Some(hold) if guards.approved => guard(name, true, format!("{hold}; a person approved")),
-        Some(hold) => guard(name, false, hold.to_string()),
-        None => guard(name, true, otherwise),
+        Some(hold) if guards.approved => GuardStatus {
+            value: format!("{hold}; a person approved"),
+            ..guard_for(name, true, &hold)
+        },
+        hold => held_by(name, hold, &otherwise),
     };
     let Guards { source, source_out, target, target_good, .. } = guards;
     let drained = guards.drained.clone().map(Hold::TargetDrained);
     let not_out = if *source_out { "" } else { "not out: " };
     let mut all = vec![
-        guard("source", *source_out, format!("{not_out}{source}")),
-        guard("target", *target_good, target.clone()),
-        guard(
-            "drain",
-            drained.is_none(),
-            drained.map_or_else(|| "not drained".to_owned(), |hold| hold.to_string()),
-        ),
-        guard(
-            "flap",
-            !guards.unstable,
-            if guards.unstable { Hold::TargetUnstable.to_string() } else { "calm".to_owned() },
-        ),
+        GuardStatus {
+            value: format!("{not_out}{source}"),
+            ..guard_for("source", *source_out, source)
+        },
+        guard_for("target", *target_good, target),
+        held_by("drain", drained, "not drained"),
+        held_by("flap", guards.unstable.then_some(Hold::TargetUnstable), "calm"),
         own("freeze", guards.frozen.clone().map(Hold::Frozen), "not frozen".to_owned()),
         own("dwell", dwell_hold(guards), dwell_words(guards)),
         own("budget", budget_hold(guards), budget_words(guards)),
-        guard(
-            "in-flight",
-            !guards.in_flight,
-            if guards.in_flight {
-                Hold::InFlight.to_string()
-            } else {
-                "no switchover under way".to_owned()
-            },
-        ),
+        held_by("in-flight", guards.in_flight.then_some(Hold::InFlight), "no switchover under way"),
         sites(guards, own),
         guard(
             "mode",
@@ -60,7 +44,7 @@ pub(crate) fn guard_words(guards: &Guards) -> Vec<GuardStatus> {
         ),
     ];
     if !guards.forbidden.is_empty() {
-        all.push(guard("rules", false, guards.forbidden.join("; ")));
+        all.push(guard_for("rules", false, &reasons::several(&guards.forbidden)));
     }
     all
 }
@@ -107,4 +91,22 @@ fn sites(guards: &Guards, own: impl Fn(&str, Option<Hold>, String) -> GuardStatu
         "no health votes against the active plane"
     };
     own("sites", hold, otherwise.to_owned())
+}
+
+fn guard(name: &str, open: bool, value: String) -> GuardStatus {
+    GuardStatus { guard: name.to_owned(), open, value, reasons: Reasons::default() }
+}
+
+/// A guard whose value is a reason.
+fn guard_for(name: &str, open: bool, why: &dyn Field) -> GuardStatus {
+    let why = why.reason();
+    GuardStatus { reasons: Reasons::of("value", &why), ..guard(name, open, why.to_string()) }
+}
+
+/// A guard that is closed by `hold`, or open with the value `otherwise`.
+fn held_by(name: &str, hold: Option<Hold>, otherwise: &str) -> GuardStatus {
+    hold.map_or_else(
+        || guard(name, true, otherwise.to_owned()),
+        |hold| guard_for(name, false, &hold),
+    )
 }

@@ -6,7 +6,8 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use crate::kernel::domain::{
-    DeviceName, Epoch, GroupName, HolderName, HostName, PlaneName, WallTime,
+    DeviceName, Epoch, GroupName, HolderName, HostName, PlaneName, Reason, Reasons, WallTime,
+    reasons,
 };
 use crate::kernel::lease::{Exclusive, FencedBy, Registration, Seat, Standing, Tenure};
 use crate::kernel::ledger::Cluster;
@@ -43,19 +44,11 @@ impl Trouble {
         group: &GroupName,
         plane: &PlaneName,
         (name, host): (&HolderName, &HostName),
-    ) -> String {
+    ) -> Reason {
         match self {
-            Self::Stopped => format!(
-                "agent {name} on {host} has stopped {group}, because its check failed. Repair the service and restart the \
-                 agent, or run `biplane switch {group}` if the other plane is healthy"
-            ),
-            Self::Failing => format!(
-                "the check of agent {name} on {host} fails, but {group} keeps running: see what is wrong with {group} there"
-            ),
-            Self::Silent(_) => format!(
-                "agent {name} on {host} has stopped reporting. {group} may still be running there, and a switch away from \
-                 {plane} will not stop it. Restart the agent; if it is running, its log says why its reports are rejected"
-            ),
+            Self::Stopped => reasons::agent_stopped_service(&name, &host, &group),
+            Self::Failing => reasons::agent_check_failing(&name, &host, &group),
+            Self::Silent(_) => reasons::agent_silent(&name, &host, &group, &plane),
         }
     }
 }
@@ -156,6 +149,9 @@ pub struct FencingRecord {
     pub said: String,
     /// Wall clock of the leader that logged it.
     pub at: WallTime,
+    /// The structured form of the text fields.
+    #[serde(default, skip_serializing_if = "Reasons::is_empty")]
+    pub reasons: Reasons,
 }
 
 impl From<&Fencing> for FencingRecord {
@@ -165,8 +161,9 @@ impl From<&Fencing> for FencingRecord {
             FencedBy::Device { device } => (Some(device), None, None),
             FencedBy::People { certified, approved } => (None, Some(certified), Some(approved)),
         };
-        let (host, said, at) = (host.clone(), said.clone(), *wall);
-        Self { host, done: *well, device, certified_by, approved_by, said, at }
+        let reasons = Reasons::of("said", said);
+        let (host, said, at) = (host.clone(), said.to_string(), *wall);
+        Self { host, done: *well, device, certified_by, approved_by, said, at, reasons }
     }
 }
 

@@ -16,8 +16,8 @@ use crate::kernel::controller::lease::heard::Listener;
 use crate::kernel::controller::limits;
 use crate::kernel::controller::member::participation::{BEHIND, SLOW_DISK};
 use crate::kernel::domain::{
-    GroupName, HealthState, MemberId, MemberName, Moment, PlaneName, QuestionId, ServiceName,
-    WallTime,
+    GroupName, HealthState, MemberId, MemberName, Moment, PlaneName, QuestionId, Reason, Reasons,
+    ServiceName, WallTime, reasons,
 };
 use crate::kernel::lease::Tenure;
 use crate::kernel::ledger::{
@@ -74,16 +74,7 @@ impl View {
                 .warnings
                 .push("automation is off: observers are at fewer than three sites".to_owned());
         }
-        status.planes = config
-            .planes
-            .iter()
-            .map(|plane| PlaneStatus {
-                name: plane.name.clone(),
-                site: plane.site.clone(),
-                drained: ledger.drained().get(&plane.name).cloned(),
-                drained_by: ledger.drains().get(&plane.name).map(PlacedBy::from),
-            })
-            .collect();
+        status.planes = config.planes.iter().map(|plane| plane_status(ledger, plane)).collect();
         status.members = self.member_statuses(config, now, &mut status.warnings);
         status.groups = config
             .groups
@@ -153,7 +144,7 @@ impl View {
             let card = self.cards.get(&id);
             let days = card.and_then(|card| days_left(self.wall, card.certificate_until?));
             let CardWarnings { clock, certificate } = card_warnings(name, card, self.wall);
-            warnings.extend(clock.into_iter().chain(certificate));
+            warnings.extend(clock.into_iter().chain(certificate).map(|it| it.to_string()));
             let state = self.ledger.observers().get(&id);
             let lost = self.silent(config, id, now) || state.is_some_and(|state| state.lost);
             let unreached = !lost && self.told_apart(name).is_some();
@@ -184,9 +175,9 @@ impl View {
     }
 
     /// The alarm that a member takes no part in consensus, which the leader alone can see of one that is heard.
-    fn told_apart(&self, name: &MemberName) -> Option<&str> {
+    fn told_apart(&self, name: &MemberName) -> Option<String> {
         let alarm = self.ledger.alarms_kept().about(AlarmKind::MemberApart, name.as_str())?;
-        Some(&alarm.condition.text)
+        Some(alarm.condition.shown_text())
     }
 
     /// What is wrong with a member, or an observer beside them, in words.
@@ -208,7 +199,7 @@ impl View {
         } else if silent || state.is_some_and(|state| state.lost) {
             Some(format!("{what} {name} is unreachable: it has stopped responding"))
         } else if let Some(text) = self.told_apart(&name) {
-            Some(text.to_owned())
+            Some(text)
         } else if state.is_some_and(|state| state.isolated) {
             Some(format!("{what} {name} is isolated: its votes do not count"))
         } else {
@@ -256,12 +247,13 @@ impl View {
             mode: settings.policy.decides(ledger::licensed(&self.ledger, name)),
             decision: decision.word().to_owned(),
             because: self.because(name, &decision, &listener),
-            frozen: state.frozen.clone(),
+            frozen: state.frozen.as_ref().map(ToString::to_string),
+            reasons: Reasons::of("frozen", &state.frozen),
             frozen_by: state.frozen_by.as_ref().map(PlacedBy::from),
             ask: state.ask.filter(|id| self.ask(*id).is_some_and(|ask| ask.left_ms.is_some())),
             drilled: state.drilled,
             drill_overdue: !ledger::drilled_lately(&self.ledger, name, self.wall),
-            tried: state.tried.as_deref().cloned(),
+            tried: state.tried.as_ref().map(|tried| tried.shown()),
             drill: self.ledger.drills().live.get(name).copied(),
             next_drill: next_drill(&self.ledger, name),
             goes_home: ledger::goes_home(&self.ledger, name),
@@ -318,7 +310,7 @@ impl View {
         }
         match ledger::denied_ask(&self.ledger, group) {
             None => format!("{decision}: `biplane approve {group}`"),
-            Some((ask, done)) => denied(ask, done),
+            Some((ask, done)) => denied(ask, done).to_string(),
         }
     }
 
@@ -416,8 +408,8 @@ fn days_left(now: WallTime, until: WallTime) -> Option<i64> {
 
 /// What people should know of a member's clock and certificate.
 pub(crate) struct CardWarnings {
-    pub(crate) clock: Option<String>,
-    pub(crate) certificate: Option<String>,
+    pub(crate) clock: Option<Reason>,
+    pub(crate) certificate: Option<Reason>,
 }
 
 pub(crate) fn card_warnings(
@@ -428,20 +420,18 @@ pub(crate) fn card_warnings(
     let clock = card.filter(|card| card.clock_sure).map(|card| card.clock_least_ms);
     let clock = clock.filter(|ms| ms.abs() > limits::CLOCK_DIFFERENCE_MS);
     let clock = clock.map(|ms| {
-        format!("the clock of controller {name} differs by {ms} ms: records and expiry times use the leader's clock")
+        if ms < 0 {
+            reasons::clock_behind(&name, &ms.unsigned_abs())
+        } else {
+            reasons::clock_ahead(&name, &ms.unsigned_abs())
+        }
     });
     let days = card.and_then(|card| days_left(now, card.certificate_until?));
     let certificate = days.filter(|days| *days <= limits::CERTIFICATE_DAYS).map(|days| {
         if days < 0 {
-            format!(
-                "the certificate of controller {name} has expired, so the others reject it; renew it: \
-                 docs/guides/access-control.md"
-            )
+            reasons::certificate_expired(&name)
         } else {
-            format!(
-                "the certificate of controller {name} expires in {days} days, and then the others reject it; renew it: \
-                 docs/guides/access-control.md"
-            )
+            reasons::certificate_expiring(&name, &days.unsigned_abs())
         }
     });
     CardWarnings { clock, certificate }
@@ -452,7 +442,17 @@ fn millis(span: Duration) -> u64 {
 }
 
 /// That a person said no, and what moves the group all the same.
-pub(crate) fn denied(ask: &Ask, done: &Done) -> String {
+pub(crate) fn denied(ask: &Ask, done: &Done) -> Reason {
     let Ask { id, group, to, .. } = ask;
-    format!("{} denied {id}: `biplane switch {group} --to {to}` moves it anyway", done.by)
+    reasons::move_denied(&done.by, &id, &group, &to)
+}
+
+fn plane_status(ledger: &ledger::Ledger, plane: &ledger::Plane) -> PlaneStatus {
+    PlaneStatus {
+        name: plane.name.clone(),
+        site: plane.site.clone(),
+        drained: ledger.drained().get(&plane.name).map(ToString::to_string),
+        reasons: Reasons::of("drained", &ledger.drained().get(&plane.name)),
+        drained_by: ledger.drains().get(&plane.name).map(PlacedBy::from),
+    }
 }

@@ -9,7 +9,7 @@ use super::leases::{FencingRecord, LeaseStatus};
 use crate::kernel::controller::drill::next::NextDrill;
 use crate::kernel::domain::{
     AskId, CheckName, DrillId, Epoch, EvacuationId, GatewayName, GroupName, HealthState,
-    LedgerTime, MemberId, MemberName, PlaneName, ServiceName, ShiftId, SiteName, WallTime,
+    LedgerTime, MemberId, MemberName, PlaneName, Reasons, ServiceName, ShiftId, SiteName, WallTime,
 };
 use crate::kernel::health::Seen;
 use crate::kernel::ledger::{GoesHome, Mode, PlacedBy};
@@ -72,6 +72,9 @@ pub struct PlaneStatus {
     /// By whom, and until when.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub drained_by: Option<PlacedBy>,
+    /// The structured form of the text fields.
+    #[serde(default, skip_serializing_if = "Reasons::is_empty")]
+    pub reasons: Reasons,
 }
 
 /// One member, or one observer beside the members.
@@ -154,6 +157,9 @@ pub struct GroupStatus {
     pub lag: Option<LagStatus>,
     /// Its services.
     pub services: Vec<ServiceStatus>,
+    /// The structured form of the text fields.
+    #[serde(default, skip_serializing_if = "Reasons::is_empty")]
+    pub reasons: Reasons,
 }
 
 /// How far a plane's data is behind that of the plane that acts.
@@ -233,28 +239,12 @@ pub struct SwitchoverRecord {
     pub cause: String,
     /// The ballots that decided it: observer → service → plane → state.
     pub ballots: BTreeMap<MemberName, BTreeMap<ServiceName, BTreeMap<PlaneName, HealthState>>>,
-    /// The rules by which it was decided; absent in records of rulesets below 3, like the two that follow.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub ruleset: Option<u32>,
-    /// The number of the configuration that was in force.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub config_version: Option<u64>,
-    /// What each guard said when it was decided: what bars Biplane from moving a group by itself, and no operator.
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub guards: Vec<GuardStatus>,
-    /// `cooperative`, `bounded` or `strong`: what keeps a plane of an exclusive group from acting after its lease, as the settings
-    /// said when it was decided; absent for a shared group.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub enforcement: Option<String>,
-    /// What came of the programs that it ran; of several runs of one the last.
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub hooks: Vec<HookRecord>,
-    /// How far the target was behind, in milliseconds, when it was last asked before the source was fenced.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub known_lag: Option<LagStatus>,
-    /// How much of what the source wrote somebody was ready to lose: a span of time like `12s`, or `any`.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub accepted_loss: Option<String>,
+    /// The rules and conditions under which a switchover was decided.
+    #[serde(flatten)]
+    pub decided: DecisionRecord,
+    /// How a switchover hands the service over: enforcement, hooks and replication lag.
+    #[serde(flatten)]
+    pub handover: HandoverRecord,
     /// The drill that it belongs to.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub drill: Option<DrillId>,
@@ -264,16 +254,9 @@ pub struct SwitchoverRecord {
     /// The shift that it belongs to.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub shift: Option<ShiftId>,
-    /// Connections that gateways lost for it, from 10 s before it began until 3 s after it ended; absent until then, and where no
-    /// gateway carries the group.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub connections_lost: Option<u64>,
-    /// A fault of a critical service is told by an observer within so many milliseconds, by the configuration in force.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub seen_within_ms: Option<u64>,
-    /// What kept Biplane from moving the group for longest while its plane was out, if that was a second or more.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub delayed: Option<Delay>,
+    /// What a switchover cost its users.
+    #[serde(flatten)]
+    pub impact: ImpactRecord,
     /// In which state it got stuck, while it is.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub stuck_in: Option<String>,
@@ -291,6 +274,56 @@ pub struct SwitchoverRecord {
     pub converging: Vec<String>,
     /// How it ended, or what a person has to do.
     pub outcome: String,
+    /// The structured form of the text fields.
+    #[serde(default, skip_serializing_if = "Reasons::is_empty")]
+    pub reasons: Reasons,
+}
+
+/// The rules and conditions under which a switchover was decided.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub struct DecisionRecord {
+    /// The rules by which it was decided; absent in records of rulesets below 3, like the two that follow.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub ruleset: Option<u32>,
+    /// The number of the configuration that was in force.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub config_version: Option<u64>,
+    /// What each guard said when it was decided: what bars Biplane from moving a group by itself, and no operator.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub guards: Vec<GuardStatus>,
+}
+
+/// How a switchover hands the service over: enforcement, hooks and replication lag.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub struct HandoverRecord {
+    /// `cooperative`, `bounded` or `strong`: what keeps a plane of an exclusive group from acting after its lease, as the settings
+    /// said when it was decided; absent for a shared group.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub enforcement: Option<String>,
+    /// What came of the programs that it ran; of several runs of one the last.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub hooks: Vec<HookRecord>,
+    /// How far the target was behind, in milliseconds, when it was last asked before the source was fenced.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub known_lag: Option<LagStatus>,
+    /// How much of what the source wrote somebody was ready to lose: a span of time like `12s`, or `any`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub accepted_loss: Option<String>,
+}
+
+/// What a switchover cost its users.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub struct ImpactRecord {
+    /// Connections that gateways lost for it, from 10 s before it began until 3 s after it ended; absent until then, and where no
+    /// gateway carries the group.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub connections_lost: Option<u64>,
+    /// A fault of a critical service is told by an observer within so many milliseconds, by the configuration in force.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub seen_within_ms: Option<u64>,
+    /// What kept Biplane from moving the group for longest while its plane was out, if that was a second or more.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub delayed: Option<Delay>,
 }
 
 /// What came of a program of a switchover.
@@ -312,6 +345,9 @@ pub struct HookRecord {
     pub at: LedgerTime,
     /// Wall clock of the leader that logged it.
     pub wall: WallTime,
+    /// The structured form of the text fields.
+    #[serde(default, skip_serializing_if = "Reasons::is_empty")]
+    pub reasons: Reasons,
 }
 
 /// One step of a switchover.
@@ -358,6 +394,9 @@ pub struct GuardStatus {
     pub open: bool,
     /// Its value, in words.
     pub value: String,
+    /// The structured form of the text fields.
+    #[serde(default, skip_serializing_if = "Reasons::is_empty")]
+    pub reasons: Reasons,
 }
 
 /// A question to the observers.
@@ -369,6 +408,9 @@ pub struct QuestionStatus {
     pub why: String,
     /// When, by the wall clock of the leader.
     pub asked: WallTime,
+    /// The structured form of the text fields.
+    #[serde(default, skip_serializing_if = "Reasons::is_empty")]
+    pub reasons: Reasons,
 }
 
 /// One observer, in an explanation.

@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 
 use super::published::View;
 use crate::kernel::domain::{
-    AlarmId, AskId, Epoch, GroupName, LedgerTime, PlaneName, SwitchoverId, WallTime,
+    AlarmId, AskId, Epoch, GroupName, LedgerTime, PlaneName, Reasons, SwitchoverId, WallTime,
 };
 use crate::kernel::ledger::{Alarm, AlarmKind, Ask, AskState, Certifies, Done};
 
@@ -46,6 +46,9 @@ pub struct AskStatus {
     /// Why it is over without one.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub why: Option<String>,
+    /// The structured form of the text fields.
+    #[serde(default, skip_serializing_if = "Reasons::is_empty")]
+    pub reasons: Reasons,
 }
 
 /// That nobody acts any more on any host of a plane that is fenced.
@@ -81,6 +84,9 @@ pub struct AlarmStatus {
     /// By whom it was acknowledged.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub acknowledged: Option<Done>,
+    /// The structured form of the text fields.
+    #[serde(default, skip_serializing_if = "Reasons::is_empty")]
+    pub reasons: Reasons,
 }
 
 impl View {
@@ -143,14 +149,14 @@ fn ask_status(ask: &Ask, now: LedgerTime) -> AskStatus {
             answered = Some(done.clone());
         }
         AskState::Switched { switchover: id } => switchover = Some(*id),
-        AskState::Over { why: reason } => why = Some(reason.clone()),
+        AskState::Over { why: reason } => why = Some(reason),
     }
     AskStatus {
         id: ask.id,
         group: ask.group.clone(),
         to: ask.to.clone(),
         base: ask.base,
-        cause: ask.cause.clone(),
+        cause: ask.cause.to_string(),
         certifies: ask.certifies.as_ref().map(|Certifies { by, plane, fence }| CertifiesStatus {
             by: by.clone(),
             plane: plane.clone(),
@@ -162,7 +168,8 @@ fn ask_status(ask: &Ask, now: LedgerTime) -> AskStatus {
         left_ms,
         answered,
         switchover,
-        why,
+        why: why.map(ToString::to_string),
+        reasons: Reasons::of("cause", &ask.cause).and("why", &why),
     }
 }
 
@@ -174,7 +181,8 @@ fn alarm_status(alarm: &Alarm) -> AlarmStatus {
         subject: condition.subject.clone(),
         group: condition.group.clone(),
         plane: condition.plane.clone(),
-        text: condition.text.clone(),
+        text: condition.shown_text(),
+        reasons: Reasons::of("text", &condition.text),
         at: alarm.at,
         acknowledged: alarm.acknowledged.clone(),
     }

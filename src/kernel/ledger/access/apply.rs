@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use super::token::{TokenChange, TokenState};
-use crate::kernel::domain::{AccessRole, Incarnation, MemberId, PrincipalName};
+use crate::kernel::domain::{AccessRole, Incarnation, MemberId, PrincipalName, reasons};
 use crate::kernel::ledger::author::{Done, millis};
 use crate::kernel::ledger::since::EXPIRED_GO_SINCE;
 use crate::kernel::ledger::state::{Entry, Ledger};
@@ -17,8 +17,8 @@ pub(crate) fn change_token(
     change: TokenChange,
 ) -> Outcome {
     let text = match &change {
-        TokenChange::Create { role, .. } => format!("token of {name} made, {role}, by {by}"),
-        TokenChange::Revoke {} => format!("{name} revoked, by {by}"),
+        TokenChange::Create { role, .. } => reasons::token_created(&name, &role, &by),
+        TokenChange::Revoke {} => reasons::token_revoked(&name, &by),
     };
     let made = Done { by, at: ledger.wall };
     let outcome = match change {
@@ -78,9 +78,7 @@ fn drop_expired(
     let first = ledger.tokens().iter().filter_map(over).min().filter(|_| known);
     let Some((expired, name)) = first else { return Err(RefusalReason::TooManyTokens) };
     Arc::make_mut(&mut ledger.access.tokens).remove(&name);
-    let text = format!(
-        "token of {name}, expired since {expired}, dropped: its place is needed for {for_whom}"
-    );
+    let text = reasons::token_dropped(&name, &expired, &for_whom);
     ledger.emit(entry, EventKind::Token, None, text);
     Ok(())
 }
@@ -107,7 +105,7 @@ pub(crate) fn logins_failed(
     }
     ledger.access.logins.insert(member, word);
     let from: String = from.chars().take(limits::ADDRESS_CHARS).collect();
-    let text = format!("{count} failed logins at {}, the last from {from}", known.name);
+    let text = reasons::logins_failed(&count, &known.name, &from);
     ledger.emit(entry, EventKind::Login, None, text);
     entry.applied.push(Applied::Logins(member));
 }

@@ -5,8 +5,8 @@ use std::sync::Arc;
 
 use super::kind::AlarmKind;
 use super::state::{Alarm, Condition, Notice, Phase};
-use crate::kernel::domain::{AlarmId, EventId, NotifyName};
-use crate::kernel::ledger::author::{Done, reason_suffix, shortened};
+use crate::kernel::domain::{AlarmId, EventId, NotifyName, reasons};
+use crate::kernel::ledger::author::{Done, shortened};
 use crate::kernel::ledger::question::reports::forget_flaps;
 use crate::kernel::ledger::state::{Entry, Ledger};
 use crate::kernel::ledger::switchover::budget::reset_budget;
@@ -28,7 +28,9 @@ pub(crate) fn update_alarms(
     for condition in raised {
         let kind = condition.kind;
         match ledger.alarms_kept().about(kind, &condition.subject).map(|known| known.id) {
-            Some(known) if kind.is_reworded() => ledger.alarms.reword(known, condition.text),
+            Some(known) if kind.is_reworded() => {
+                ledger.alarms.reword(known, ledger.bounded(condition.text))
+            }
             Some(_) => {}
             None if ledger.alarms_kept().room_for(kind) > 0 => {
                 raise_alarm(ledger, entry, condition)
@@ -41,7 +43,7 @@ pub(crate) fn update_alarms(
 pub(super) fn raise_alarm(ledger: &mut Ledger, entry: &mut Entry, condition: Condition) {
     let id = AlarmId { index: entry.index, nth: entry.raised };
     entry.raised += 1;
-    let condition = Condition { text: shortened(condition.text), ..condition };
+    let condition = Condition { text: ledger.bounded(condition.text), ..condition };
     let alarm = Arc::new(Alarm { id, condition, at: ledger.wall, acknowledged: None });
     Arc::make_mut(&mut ledger.alarms.alarms).open.insert(id, Arc::clone(&alarm));
     tell_alarm(ledger, entry, Phase::Raised, &alarm, None);
@@ -91,13 +93,13 @@ fn tell_alarm(
     let Condition { kind, subject, text, group, .. } = &alarm.condition;
     let id = alarm.id;
     let said = match phase {
-        Phase::Raised => format!("{id} {}: {text}", kind.as_str()),
+        Phase::Raised => reasons::alarm_raised(&id, &kind.as_str(), &text),
         // Its text says how it ended.
-        Phase::Cleared if *kind == AlarmKind::Failover => format!("{id} is over: {text}"),
-        Phase::Cleared => format!("{id} {} of {subject} is over", kind.as_str()),
+        Phase::Cleared if *kind == AlarmKind::Failover => reasons::alarm_resolved(&id, &text),
+        Phase::Cleared => reasons::alarm_cleared(&id, &kind.as_str(), &subject),
         Phase::Acknowledged => {
             let by = alarm.acknowledged.as_ref().map_or("", |done| done.by.as_str());
-            format!("{id} acknowledged by {by}{}", reason_suffix(reason.unwrap_or_default()))
+            reasons::alarm_acknowledged(&id, &by, &reason)
         }
     };
     entry.applied.push(Applied::Alarm(id, phase));

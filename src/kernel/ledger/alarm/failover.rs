@@ -4,15 +4,13 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
-use std::time::Duration;
 
 use super::apply::{clear_alarm, raise_alarm};
 use super::kind::AlarmKind;
 use super::state::{Alarm, Condition};
 use crate::kernel::domain::{
-    GroupName, HealthState, PlaneName, ServiceName, SwitchoverId, spoken_span,
+    Field, GroupName, HealthState, PlaneName, Reason, ServiceName, SwitchoverId, reasons,
 };
-use crate::kernel::ledger::author::reason_suffix;
 use crate::kernel::ledger::outage::months::seen_within_ms;
 use crate::kernel::ledger::state::{Entry, Ledger};
 use crate::kernel::ledger::{Applied, FAILBACK, WATCHED_SINCE, limits};
@@ -37,13 +35,10 @@ fn subject((from, to): &Way) -> String {
 }
 
 /// The first few, and how many more there are.
-fn few<T: ToString>(all: &[T]) -> String {
+fn few<T: Field>(all: &[T]) -> Reason {
     let named = all.len().min(limits::FAILOVERS_NAMED);
-    let words: Vec<String> = all[..named].iter().map(ToString::to_string).collect();
-    match all.len() - named {
-        0 => words.join(", "),
-        more => format!("{} and {more} more", words.join(", ")),
-    }
+    let more = (all.len() > named).then_some(all.len() - named);
+    reasons::first_names(&&all[..named], &more)
 }
 
 /// An entry is applied: what it means for the notices of failovers.
@@ -91,28 +86,24 @@ fn begin_failovers(ledger: &mut Ledger, entry: &mut Entry, way: &Way, begun: &[A
     }
     let groups: Vec<&GroupName> = begun.iter().map(|switchover| &switchover.group).collect();
     let (from, to) = way;
-    let text = format!(
-        "{} groups and maybe more fail over from {from} to {to}: {}; `biplane status` shows all",
-        groups.len(),
-        few(&groups)
-    );
+    let text = reasons::failovers_started(&groups.len(), &from, &to, &few(&groups));
     let (subject, plane) = (subject(way), Some(from.clone()));
     let kind = AlarmKind::Failover;
     raise_alarm(ledger, entry, Condition { kind, subject, group: None, plane, text });
 }
 
 /// What is said when one begins.
-fn begins(ledger: &Ledger, switchover: &Switchover) -> String {
+fn begins(ledger: &Ledger, switchover: &Switchover) -> Reason {
     let Switchover { group, from, to, by, cause, .. } = switchover;
     if by == FAILBACK {
-        return format!("{group} goes home from {from} to {to}{}", reason_suffix(cause));
+        return reasons::failback_started(&group, &from, &to, &cause);
     }
     let why = seen_down(ledger, switchover).unwrap_or_else(|| cause.clone());
-    format!("{group} fails over from {from} to {to}{}", reason_suffix(&why))
+    reasons::failover_started(&group, &from, &to, &why)
 }
 
 /// `web is down on east (2 of 3 observers)`, by the ballots that decided.
-fn seen_down(ledger: &Ledger, switchover: &Switchover) -> Option<String> {
+fn seen_down(ledger: &Ledger, switchover: &Switchover) -> Option<Reason> {
     let config = ledger.config()?;
     let plane = config.plane_index(&switchover.from)?;
     let mut down: BTreeMap<&ServiceName, usize> = BTreeMap::new();
@@ -125,10 +116,9 @@ fn seen_down(ledger: &Ledger, switchover: &Switchover) -> Option<String> {
     }
     let least = down.values().min()?;
     let services: Vec<&ServiceName> = down.keys().copied().collect();
-    let (is, all) =
-        (if services.len() == 1 { "is" } else { "are" }, config.all_observers().count());
+    let (count, observers) = (services.len(), config.all_observers().count());
     let (services, from) = (few(&services), &switchover.from);
-    Some(format!("{services} {is} down on {from} ({least} of {all} observers)"))
+    Some(reasons::services_down(&services, &count, &from, &least, &observers))
 }
 
 fn end_failovers(ledger: &mut Ledger, entry: &mut Entry) {
@@ -140,7 +130,7 @@ fn end_failovers(ledger: &mut Ledger, entry: &mut Entry) {
             None => all_ended(ledger, &alarm),
         };
         if let Some(text) = said {
-            ledger.alarms.reword(alarm.id, text);
+            ledger.alarms.reword(alarm.id, ledger.bounded(text));
             clear_alarm(ledger, entry, alarm.id);
         }
     }
@@ -156,34 +146,22 @@ fn switchovers_since<'a>(
 }
 
 /// What is said when the failover of one group has ended; nothing while it goes on.
-fn ended(ledger: &Ledger, alarm: &Alarm, group: &GroupName) -> Option<String> {
+fn ended(ledger: &Ledger, alarm: &Alarm, group: &GroupName) -> Option<Reason> {
     let Some(switchover) =
         switchovers_since(ledger, alarm).find(|switchover| switchover.group == *group)
     else {
-        return Some(format!("{group} is not moved any more: it is not in the configuration"));
+        return Some(reasons::failover_group_removed(&group));
     };
     let Switchover { id, from, to, outcome, by, .. } = &**switchover;
-    let what = if by == FAILBACK { "way home" } else { "failover" };
+    let what = if by == FAILBACK { reasons::failback() } else { reasons::failover() };
     match switchover.state {
         State::Done => {
-            let after = out_for(ledger, switchover).map_or_else(String::new, |ms| {
-                format!(", {} after the fault at the most", spoken_span(Duration::from_millis(ms)))
-            });
-            Some(format!("{group} has moved from {from} to {to}, and is served there{after}"))
+            let outage_ms = out_for(ledger, switchover);
+            Some(reasons::failover_done(&group, &from, &to, &outage_ms))
         }
-        State::Undone => Some(format!(
-            "the {what} of {group} to {to} did not work, and its route leads to {from} again{}; `biplane explain {group}` says how it \
-             is now",
-            reason_suffix(outcome)
-        )),
-        State::Stuck => Some(format!(
-            "the {what} of {group} from {from} to {to} is stuck, and a person has to act{}; `biplane explain {id}` says more",
-            reason_suffix(outcome)
-        )),
-        State::Overtaken => Some(format!(
-            "another move took the place of the {what} of {group} to {to}{}",
-            reason_suffix(outcome)
-        )),
+        State::Undone => Some(reasons::failover_undone(&what, &group, &to, &from, &outcome)),
+        State::Stuck => Some(reasons::failover_stuck(&what, &group, &from, &to, &outcome, &id)),
+        State::Overtaken => Some(reasons::failover_overtaken(&what, &group, &to, &outcome)),
         _ => None,
     }
 }
@@ -198,7 +176,7 @@ fn out_for(ledger: &Ledger, switchover: &Switchover) -> Option<u64> {
 }
 
 /// The same of all that one alarm tells of.
-fn all_ended(ledger: &Ledger, alarm: &Alarm) -> Option<String> {
+fn all_ended(ledger: &Ledger, alarm: &Alarm) -> Option<Reason> {
     let own = |switchover: &&Arc<Switchover>| {
         unasked(switchover) && alarm.condition.subject == subject(&way(switchover))
     };
@@ -224,22 +202,10 @@ fn all_ended(ledger: &Ledger, alarm: &Alarm) -> Option<String> {
         }
     }
     let way = &alarm.condition.subject;
-    let after = longest.map_or_else(String::new, |ms| {
-        format!(", {} after the fault at the most", spoken_span(Duration::from_millis(ms)))
-    });
-    let mut text =
-        format!("{} groups have moved from {way}, and are served there{after}", moved.len());
-    if !stuck.is_empty() {
-        text += &format!(
-            "; {} stuck, and a person has to act: {}",
-            if stuck.len() == 1 { "1 is".to_owned() } else { format!("{} are", stuck.len()) },
-            few(&stuck)
-        );
-    }
-    if !others.is_empty() {
-        text += &format!("; {} did not move to the end: {}", others.len(), few(&others));
-    }
-    Some(text + "; `biplane status` shows all")
+    let stuck = (!stuck.is_empty()).then(|| reasons::failovers_stuck(&stuck.len(), &few(&stuck)));
+    let unfinished =
+        (!others.is_empty()).then(|| reasons::failovers_unfinished(&others.len(), &few(&others)));
+    Some(reasons::failovers_done(&moved.len(), &way, &longest, &stuck, &unfinished))
 }
 
 #[cfg(test)]
@@ -248,7 +214,7 @@ mod tests {
 
     #[test]
     fn so_many_are_named_and_further_ones_are_counted() {
-        let all = [1, 2, 3, 4];
+        let all = [1_u8, 2, 3, 4];
         assert_eq!(few(&all[..limits::FAILOVERS_NAMED]), "1, 2, 3");
         assert_eq!(few(&all), "1, 2, 3 and 1 more");
     }

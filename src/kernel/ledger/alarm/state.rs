@@ -7,7 +7,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::kind::AlarmKind;
-use crate::kernel::domain::{AlarmId, EventId, GroupName, NotifyName, PlaneName, WallTime};
+use crate::kernel::domain::{AlarmId, EventId, GroupName, NotifyName, PlaneName, Reason, WallTime};
 use crate::kernel::ledger::author::{Done, shortened};
 use crate::kernel::ledger::named::named;
 use crate::kernel::ledger::store::store;
@@ -27,7 +27,7 @@ pub struct Condition {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub plane: Option<PlaneName>,
     /// A sentence.
-    pub text: String,
+    pub text: Reason,
 }
 
 /// An open alarm.
@@ -138,9 +138,9 @@ store! {
 
 impl AlarmStore {
     /// Replaces the text of an alarm. Nobody is notified.
-    pub(super) fn reword(&mut self, id: AlarmId, text: String) {
+    pub(super) fn reword(&mut self, id: AlarmId, text: Reason) {
         if let Some(alarm) = Arc::make_mut(&mut self.alarms).open.get_mut(&id) {
-            Arc::make_mut(alarm).condition.text = shortened(text);
+            Arc::make_mut(alarm).condition.text = text;
         }
     }
 
@@ -158,5 +158,12 @@ impl AlarmStore {
         if config.notify.is_empty() {
             alarms.notices.clear();
         }
+    }
+}
+
+impl Condition {
+    /// The text shown to people, of at most [`limits::REASON_MAX`] characters.
+    pub fn shown_text(&self) -> String {
+        shortened(self.text.to_string())
     }
 }

@@ -4,8 +4,8 @@ use std::sync::Arc;
 
 use super::apply::end_ask;
 use super::ask::AskState;
-use crate::kernel::domain::AskId;
-use crate::kernel::ledger::author::{Done, reason_suffix, shortened};
+use crate::kernel::domain::{AskId, Field, reasons};
+use crate::kernel::ledger::author::{Done, shortened};
 use crate::kernel::ledger::lease::device::approve_certificate;
 use crate::kernel::ledger::question::apply::close_questions;
 use crate::kernel::ledger::state::{Entry, Ledger};
@@ -43,8 +43,11 @@ fn take_answer(
     let Some(ask) = ledger.asks().get(&id).cloned() else {
         return Outcome::Refused(RefusalReason::NoSuchAsk(id));
     };
-    let word = if approve { "approved" } else { "denied" };
-    let text = format!("{id} {word} by {by}{}", reason_suffix(&reason));
+    let text = if approve {
+        reasons::approval_granted(&id, &by, &reason)
+    } else {
+        reasons::approval_denied(&id, &by, &reason)
+    };
     let done = Done { by, at: ledger.wall };
     if let Some(certifies) = ask.certifies.as_ref().filter(|_| approve) {
         return approve_certificate(ledger, entry, &ask, certifies, done, &reason);
@@ -95,7 +98,7 @@ fn approve_proposal(
     };
     match begun {
         Ok(mut switchover) => {
-            switchover.by = format!("{}, approved by {}", switch.by, done.by);
+            switchover.by = reasons::approved_author(&switch.by, &done.by);
             let asks = Arc::make_mut(&mut ledger.approvals.asks);
             if let Some(ask) = asks.get_mut(&id).map(Arc::make_mut) {
                 ask.state = AskState::Approved { done: done.clone(), index: entry.index };
@@ -105,7 +108,7 @@ fn approve_proposal(
             Outcome::Done {}
         }
         Err(why) => {
-            end_ask(ledger, entry, id, AskState::Over { why: why.to_string() });
+            end_ask(ledger, entry, id, AskState::Over { why: why.reason() });
             ledger.set_timers();
             Outcome::Refused(why)
         }

@@ -4,8 +4,8 @@
 use std::sync::Arc;
 
 use super::ask::{ApprovalKey, Ask, AskState};
-use crate::kernel::domain::{AskId, GroupName, QuestionId, SwitchoverId};
-use crate::kernel::ledger::author::{Done, shortened};
+use crate::kernel::domain::{AskId, GroupName, QuestionId, Reason, SwitchoverId, reasons};
+use crate::kernel::ledger::author::Done;
 use crate::kernel::ledger::state::{Entry, Ledger};
 use crate::kernel::ledger::switchover::checks::{check_base, check_question};
 use crate::kernel::ledger::{Applied, EventKind, Evidence, KINDS_SINCE, Move};
@@ -47,8 +47,8 @@ fn open_ask(ledger: &mut Ledger, entry: &mut Entry, question: QuestionId, moved:
         return;
     }
     let from = ledger.routes().get(&moved.group).map(|route| route.plane.clone());
-    let (words, expires) = (facts.source.words(), facts.policy.ask_expires);
-    let cause = from.map_or_else(|| words.clone(), |from| format!("{words} on {from}"));
+    let (health, expires) = (facts.source.reason(), facts.policy.ask_expires);
+    let cause = from.map_or_else(|| health.clone(), |from| reasons::plane_health(&health, &from));
     let id = AskId { index: entry.index, nth: entry.asked };
     entry.asked += 1;
     let Move { group, to, base } = moved;
@@ -62,10 +62,10 @@ fn open_ask(ledger: &mut Ledger, entry: &mut Entry, question: QuestionId, moved:
 }
 
 /// What was asked about is over, says the leader.
-pub(crate) fn ask_over(ledger: &mut Ledger, entry: &mut Entry, id: AskId, why: String) {
+pub(crate) fn ask_over(ledger: &mut Ledger, entry: &mut Entry, id: AskId, why: Reason) {
     let Some(ask) = ledger.asks().get(&id) else { return };
     if ask.state.live() {
-        end_ask(ledger, entry, id, AskState::Over { why: shortened(why) });
+        end_ask(ledger, entry, id, AskState::Over { why: ledger.bounded(why) });
     } else if ledger.groups().get(&ask.group).is_some_and(|state| state.ask == Some(id)) {
         let_go_of_ask(ledger, id);
     }
@@ -73,15 +73,18 @@ pub(crate) fn ask_over(ledger: &mut Ledger, entry: &mut Entry, id: AskId, why: S
 }
 
 /// Ends an ask; its group may be asked about again.
-pub(crate) fn end_ask(ledger: &mut Ledger, entry: &mut Entry, id: AskId, state: AskState) {
+pub(crate) fn end_ask(ledger: &mut Ledger, entry: &mut Entry, id: AskId, mut state: AskState) {
+    if let AskState::Over { why } = &mut state {
+        ledger.form().convert(why);
+    }
     let asks = Arc::make_mut(&mut ledger.approvals.asks);
     let Some(ask) = asks.get_mut(&id).map(Arc::make_mut) else { return };
     let text = match &state {
-        AskState::Switched { switchover } => format!("{id} carried out as {switchover}"),
-        AskState::Over { why } => format!("{id} over: {why}"),
-        AskState::Certified { done } => format!("{id} certified: approved by {}", done.by),
+        AskState::Switched { switchover } => reasons::approval_carried_out(&id, &switchover),
+        AskState::Over { why } => reasons::approval_ended(&id, &why),
+        AskState::Certified { done } => reasons::approval_certified(&id, &done.by),
         AskState::Open {} | AskState::Approved { .. } | AskState::Denied { .. } => {
-            format!("{id} {}", state.word())
+            reasons::approval_in_state(&id, &state.word())
         }
     };
     ask.state = state;
@@ -116,7 +119,7 @@ pub(crate) fn ask_is_moot(
     if approved {
         end_ask(ledger, entry, id, AskState::Switched { switchover: by });
     } else if live {
-        end_ask(ledger, entry, id, AskState::Over { why: format!("{by} moves the group") });
+        end_ask(ledger, entry, id, AskState::Over { why: reasons::approval_superseded(&by) });
     } else {
         let_go_of_ask(ledger, id);
     }
@@ -133,28 +136,25 @@ pub(crate) fn expire_asks(ledger: &mut Ledger, entry: &mut Entry) {
         current.filter(|id| ledger.asks().get(id).is_none_or(|ask| ask.until <= now)).collect();
     for id in late {
         let why = match ledger.asks().get(&id).map(|ask| &ask.state) {
-            Some(AskState::Open {}) => "nobody answered in time",
-            Some(AskState::Approved { .. }) => match held_in_words(ledger, id) {
-                Some(held) => &format!("approved, but {held}"),
-                None => {
-                    "approved, but the observers, asked anew, did not say in time that the active plane is out and \
-                     the other one up"
-                }
+            Some(AskState::Open {}) => reasons::approval_expired(),
+            Some(AskState::Approved { .. }) => match held_by(ledger, id) {
+                Some(held) => reasons::approved_but_held(&held),
+                None => reasons::approved_but_unconfirmed(),
             },
             _ => {
                 let_go_of_ask(ledger, id);
                 continue;
             }
         };
-        end_ask(ledger, entry, id, AskState::Over { why: why.to_owned() });
+        end_ask(ledger, entry, id, AskState::Over { why });
     }
 }
 
 /// Which safety rule, or what both planes use, keeps the group that an ask is about where it is.
-fn held_in_words(ledger: &Ledger, id: AskId) -> Option<String> {
+fn held_by(ledger: &Ledger, id: AskId) -> Option<Reason> {
     let group = &ledger.asks().get(&id)?.group;
     let forbidden = ledger.facts(group, Evidence::Reports)?.forbidden();
-    (!forbidden.is_empty() && ledger.ruleset() >= KINDS_SINCE).then(|| forbidden.join("; "))
+    (!forbidden.is_empty() && ledger.ruleset() >= KINDS_SINCE).then(|| reasons::several(&forbidden))
 }
 
 /// The configuration has no such group any more.
@@ -168,7 +168,7 @@ pub(crate) fn drop_asks_of_gone_groups(ledger: &mut Ledger, entry: &mut Entry) {
         .map(|ask| ask.id)
         .collect();
     for id in gone {
-        end_ask(ledger, entry, id, AskState::Over { why: "the group is gone".to_owned() });
+        end_ask(ledger, entry, id, AskState::Over { why: reasons::group_removed() });
     }
 }
 
@@ -186,7 +186,7 @@ pub(crate) fn end_proposals(
         let state = if approved {
             AskState::Switched { switchover: by }
         } else {
-            AskState::Over { why: format!("{by} moves the group") }
+            AskState::Over { why: reasons::approval_superseded(&by) }
         };
         end_ask(ledger, entry, id, state);
     }
@@ -196,7 +196,7 @@ pub(crate) fn end_proposals(
 pub(crate) fn void_proposals(ledger: &mut Ledger, entry: &mut Entry) {
     let all: Vec<AskId> = ledger.approvals.live_proposals().map(|(ask, _)| ask.id).collect();
     for id in all {
-        let why = "the configuration has changed since".to_owned();
+        let why = reasons::config_changed();
         end_ask(ledger, entry, id, AskState::Over { why });
     }
 }
@@ -210,14 +210,16 @@ pub(crate) fn void_certificates(ledger: &mut Ledger, entry: &mut Entry, group: &
         .map(|ask| ask.id)
         .collect();
     for id in void {
-        let why = "the fence that it was about has ended".to_owned();
+        let why = reasons::fence_ended();
         end_ask(ledger, entry, id, AskState::Over { why });
     }
 }
 
 /// Stores a new request for approval and announces it.
-pub(crate) fn insert_ask(ledger: &mut Ledger, entry: &mut Entry, ask: Ask) {
-    let (id, group, text) = (ask.id, ask.group.clone(), format!("{}: {}", ask.id, ask.question()));
+pub(crate) fn insert_ask(ledger: &mut Ledger, entry: &mut Entry, mut ask: Ask) {
+    ledger.form().convert(&mut ask.cause);
+    let (id, group, text) =
+        (ask.id, ask.group.clone(), reasons::approval_requested(&ask.id, &ask.question()));
     Arc::make_mut(&mut ledger.approvals.asks).insert(id, Arc::new(ask));
     entry.applied.push(Applied::Ask(id));
     ledger.emit(entry, EventKind::Ask, Some(group), text);

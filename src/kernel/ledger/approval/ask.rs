@@ -6,7 +6,7 @@ use std::sync::Arc;
 use serde::{Deserialize, Serialize};
 
 use crate::kernel::domain::{
-    AskId, Epoch, GroupName, LedgerTime, PlaneName, SwitchoverId, WallTime,
+    AskId, Epoch, GroupName, LedgerTime, PlaneName, Reason, SwitchoverId, WallTime, reasons,
 };
 use crate::kernel::ledger::store::store;
 use crate::kernel::ledger::{Done, Proposal, SwitchCommand, limits};
@@ -42,7 +42,7 @@ pub enum AskState {
     /// Over without a move.
     Over {
         /// Why.
-        why: String,
+        why: Reason,
     },
 }
 
@@ -89,7 +89,7 @@ pub struct Ask {
     /// The epoch of the route that is asked about.
     pub base: Epoch,
     /// What speaks against the active plane.
-    pub cause: String,
+    pub cause: Reason,
     /// When, by the wall clock of the leader.
     pub at: WallTime,
     /// Until when it stands in the way of another: for an answer while open, for ballots once approved.
@@ -106,14 +106,12 @@ pub struct Ask {
 
 impl Ask {
     /// What is asked, in words.
-    pub fn question(&self) -> String {
+    pub fn question(&self) -> Reason {
         let Self { group, to, cause, certifies, .. } = self;
         match certifies {
-            None => format!("may {group} be moved to {to}? {cause}"),
+            None => reasons::approve_move(&group, &to, &cause),
             Some(Certifies { plane, fence, .. }) => {
-                format!(
-                    "is {plane} fenced for {group} (fence {fence}), so that {to} may act? {cause}"
-                )
+                reasons::approve_fence(&plane, &group, &fence, &to, &cause)
             }
         }
     }

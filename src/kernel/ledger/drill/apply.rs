@@ -8,10 +8,10 @@ use super::next::{Next, next_of_drill};
 use super::obstacles::{against_drill, drill_obstacles};
 use super::state::DrillKey;
 use super::status::rehearses;
-use crate::kernel::domain::{DrillId, LedgerTime, Verdict};
+use crate::kernel::domain::{DrillId, Field, LedgerTime, Reason, Reasons, Verdict, reasons};
 use crate::kernel::drill::{self, Drill, DrillKind, Event, State};
 use crate::kernel::ledger::approval::apply::{end_ask, let_go_of_ask};
-use crate::kernel::ledger::author::{reason_suffix, shortened};
+use crate::kernel::ledger::author::shortened;
 use crate::kernel::ledger::facts::unstable;
 use crate::kernel::ledger::guard::rules::known_rules;
 use crate::kernel::ledger::state::{Entry, Ledger};
@@ -59,7 +59,7 @@ pub(super) fn begin_drill(
         Some(_) => drill_obstacles(ledger, &group, kind, &overrides),
     };
     let reason = shortened(reason);
-    let text = format!("{id} begun: {kind} of {group}, by {by}{}", reason_suffix(&reason));
+    let text = reasons::drill_started(&id, &kind, &group, &by, &reason);
     ledger.emit(entry, EventKind::Drill, Some(group.clone()), text);
     let late = ledger.settings.group(&group);
     let late = late.and_then(|group| Some(ledger.time + group.abort.as_ref()?.within?));
@@ -88,21 +88,22 @@ pub(super) fn begin_drill(
         trouble: None,
         took_ms: None,
         verdict: None,
-        why: String::new(),
+        why: Reason::default(),
+        reasons: Reasons::default(),
     };
     let drills = Arc::make_mut(&mut ledger.drills.drills);
     drills.kept.insert(id, Arc::new(drill));
     if !obstacles.is_empty() {
-        end_drill(ledger, entry, id, Verdict::Refused, obstacles.join("; "));
+        end_drill(ledger, entry, id, Verdict::Refused, reasons::several(&obstacles));
     } else if kind == DrillKind::DryRun {
-        let why = "nothing would keep a planned switchover from beginning".to_owned();
+        let why = reasons::dry_run_passed();
         end_drill(ledger, entry, id, Verdict::Succeeded, why);
     } else {
         Arc::make_mut(&mut ledger.drills.drills).live.insert(group, id);
         if kind == DrillKind::Switch
             && let Err(reason) = drill_moves(ledger, entry, id)
         {
-            end_drill(ledger, entry, id, Verdict::Refused, reason.to_string());
+            end_drill(ledger, entry, id, Verdict::Refused, reason.reason());
         }
     }
     entry.applied.push(Applied::Drill(id));
@@ -119,9 +120,9 @@ fn drill_moves(ledger: &mut Ledger, entry: &mut Entry, id: DrillId) -> Result<()
     let base = base.ok_or_else(|| RefusalReason::NoSuchGroup(drill.group.clone()))?;
     let moved = Move { group: drill.group.clone(), to: to.clone(), base };
     let cause = if homeward {
-        format!("{id} ends{}", reason_suffix(drill.cut_short.as_deref().unwrap_or_default()))
+        reasons::drill_returns(&id, &drill.cut_short)
     } else {
-        format!("{id}{}", reason_suffix(&drill.reason))
+        reasons::on_behalf_of(&id, &drill.reason)
     };
     // Nothing hurries, unless the group is not well where it is.
     if homeward && drill.cut_short.is_none() && unstable(ledger, &drill.group, to) {
@@ -140,15 +141,16 @@ pub(crate) fn end_drill(
     entry: &mut Entry,
     id: DrillId,
     verdict: Verdict,
-    mut why: String,
+    mut why: Reason,
 ) {
     let stamp = ledger.stamp();
     let Some(drill) = ledger.drills().kept.get(&id).cloned() else { return };
     let there = ledger.routes().get(&drill.group).map(|route| &route.plane);
     let moves = ledger.ruleset() >= MONTHS_SINCE && ledger.in_flight(&drill.group);
     if let Some(there) = there.filter(|there| **there != drill.home && !moves) {
-        why = format!("{why}; {} is on {there}", drill.group);
+        why = reasons::drill_ended_away(&why, &drill.group, &there);
     }
+    ledger.form().convert(&mut why);
     if rehearses(&drill) && drill.away.is_none() {
         forget_rehearsed_ask(ledger, entry, &drill);
     }
@@ -167,7 +169,7 @@ pub(crate) fn end_drill(
         *state.drilled = Some(stamp.wall);
     }
     let group = Some(drill.group.clone());
-    ledger.emit(entry, EventKind::Drill, group, format!("{id} {verdict}{}", reason_suffix(&why)));
+    ledger.emit(entry, EventKind::Drill, group, reasons::ended_with_verdict(&id, &verdict, &why));
     ledger.drills.forget_old(id);
 }
 
@@ -176,7 +178,7 @@ fn forget_rehearsed_ask(ledger: &mut Ledger, entry: &mut Entry, drill: &Drill) {
     let ask = ledger.groups().get(&drill.group).and_then(|state| state.ask);
     let Some(ask) = ask.filter(|ask| ask.index >= drill.id.index) else { return };
     if ledger.asks().get(&ask).is_some_and(|ask| ask.state.live()) {
-        let why = format!("{} has ended", drill.id);
+        let why = reasons::drill_over(&drill.id);
         end_ask(ledger, entry, ask, AskState::Over { why });
     } else {
         let_go_of_ask(ledger, ask);
@@ -194,7 +196,7 @@ pub(crate) fn abort_drill(
         None => Outcome::Refused(RefusalReason::NoSuchDrill(id)),
         Some(State::Ended) => Outcome::Refused(RefusalReason::DrillEnded(id)),
         Some(_) => {
-            let by = format!("{by}{}", reason_suffix(&shortened(reason)));
+            let by = reasons::author(&by, &shortened(reason));
             turn_drill_back(ledger, entry, id, &by);
             Outcome::Done {}
         }
@@ -202,27 +204,27 @@ pub(crate) fn abort_drill(
 }
 
 /// What has changed no route yet ends where it began; what has comes home at once.
-fn turn_drill_back(ledger: &mut Ledger, entry: &mut Entry, id: DrillId, by: &str) {
-    let now = ledger.time;
+fn turn_drill_back(ledger: &mut Ledger, entry: &mut Entry, id: DrillId, by: &Reason) {
+    let (now, why) = (ledger.time, ledger.form().of(reasons::aborted_by(&by)));
     ledger.drills.change(id, |drill| {
-        drill.cut_short.get_or_insert_with(|| format!("aborted by {by}"));
+        drill.cut_short.get_or_insert_with(|| why.clone());
         if drill.state == State::Away {
             drill.until = Some(now);
         }
     });
     let Some(drill) = ledger.drills().kept.get(&id).cloned() else { return };
     if drill.state == State::Away && mutants::active(Mutant::M58AbortStaysAway) {
-        return end_drill(ledger, entry, id, Verdict::Interrupted, format!("aborted by {by}"));
+        return end_drill(ledger, entry, id, Verdict::Interrupted, why);
     }
     if drill.state != State::Leaving {
         return;
     }
     match drill.away {
-        None => end_drill(ledger, entry, id, Verdict::Interrupted, format!("aborted by {by}")),
+        None => end_drill(ledger, entry, id, Verdict::Interrupted, why),
         Some(away) => {
             // Where that is refused it goes on, and comes home as soon as it is there.
             if let Some(Ok(event)) = ledger.switchovers().get(&away).map(|away| aborted(away)) {
-                let note = format!("{id} aborted by {by}");
+                let note = reasons::operation_aborted(&id, &by);
                 advance_switchover(
                     ledger,
                     entry,
@@ -237,7 +239,7 @@ fn turn_drill_back(ledger: &mut Ledger, entry: &mut Entry, id: DrillId, by: &str
 }
 
 /// Something speaks against it: it has failed, and turns back or comes home at once.
-pub(crate) fn cut_drill_short(ledger: &mut Ledger, entry: &mut Entry, id: DrillId, why: String) {
+pub(crate) fn cut_drill_short(ledger: &mut Ledger, entry: &mut Entry, id: DrillId, why: Reason) {
     let now = ledger.time;
     let Some(drill) = ledger.drills().kept.get(&id).cloned() else { return };
     let turns = match drill.state {
@@ -248,6 +250,7 @@ pub(crate) fn cut_drill_short(ledger: &mut Ledger, entry: &mut Entry, id: DrillI
     if turns {
         return;
     }
+    let why = ledger.form().of(why);
     ledger.drills.change(id, |drill| {
         // What nobody waited for on the way there is no reason to stay.
         drill.trouble = Some(why.clone());
@@ -255,7 +258,12 @@ pub(crate) fn cut_drill_short(ledger: &mut Ledger, entry: &mut Entry, id: DrillI
             drill.until = Some(now);
         }
     });
-    ledger.emit(entry, EventKind::Drill, Some(drill.group.clone()), format!("{id}: {why}"));
+    ledger.emit(
+        entry,
+        EventKind::Drill,
+        Some(drill.group.clone()),
+        reasons::drill_cut_short(&id, &why),
+    );
     let away = drill.away.filter(|_| drill.state == State::Leaving);
     // Where that is refused it goes on, and comes home as soon as it is there.
     if let Some(away) = away
@@ -282,7 +290,7 @@ pub(crate) fn follow_drills(ledger: &mut Ledger, entry: &mut Entry) {
 }
 
 fn take_next(ledger: &mut Ledger, entry: &mut Entry, drill: &Drill, next: Next) {
-    let (id, now) = (drill.id, ledger.time);
+    let (id, now, form) = (drill.id, ledger.time, ledger.form());
     let later = now + drill::limits::HOME_PAUSE;
     match next {
         Next::Arrived(at, skipped) => {
@@ -294,26 +302,26 @@ fn take_next(ledger: &mut Ledger, entry: &mut Entry, drill: &Drill, next: Next) 
                     || mutants::active(Mutant::M66StayNotKept);
                 let stay = if ends { 0 } else { drill.stay_ms };
                 drill.until = Some(LedgerTime(now.0.saturating_add(stay)));
-                drill.trouble = drill.trouble.take().or(skipped);
+                drill.trouble = drill.trouble.take().or_else(|| skipped.map(|it| form.of(it)));
             });
             let text = match drill.kind {
-                DrillKind::Controllers => format!("{id}: another leader decides"),
-                _ => format!("{id}: {} is on {}", drill.group, drill.to),
+                DrillKind::Controllers => reasons::drill_leader_changed(&id),
+                _ => reasons::drill_arrived(&id, &drill.group, &drill.to),
             };
             ledger.emit(entry, EventKind::Drill, Some(drill.group.clone()), text);
         }
         Next::Troubled(trouble, by_quorum) => ledger.drills.change(id, |drill| {
-            drill.cut_short = Some(trouble);
+            drill.cut_short = Some(form.of(trouble));
             // The quorum moves it as in any outage, and at once; where it does not, the drill does.
             drill.until = Some(if by_quorum { later } else { now });
         }),
         Next::Late(why) => cut_drill_short(ledger, entry, id, why),
         Next::Return if mutants::active(Mutant::M57DrillStaysAway) => {
-            end_drill(ledger, entry, id, Verdict::Succeeded, "its stay is over".to_owned());
+            end_drill(ledger, entry, id, Verdict::Succeeded, reasons::drill_stay_over());
         }
         Next::Return => match drill_moves(ledger, entry, id) {
             Ok(()) => ledger.drills.advance(id, Event::Return),
-            Err(reason) => missed_home(ledger, entry, drill, reason.to_string(), later),
+            Err(reason) => missed_home(ledger, entry, drill, reason.reason(), later),
         },
         Next::Missed(why) => {
             ledger.drills.advance(id, Event::Miss);
@@ -328,7 +336,7 @@ fn missed_home(
     ledger: &mut Ledger,
     entry: &mut Entry,
     drill: &Drill,
-    why: String,
+    why: Reason,
     later: LedgerTime,
 ) {
     ledger.drills.change(drill.id, |drill| {
@@ -336,7 +344,7 @@ fn missed_home(
         drill.until = Some(later);
     });
     if drill.missed + 1 >= drill::limits::HOME_TRIES {
-        let why = format!("it could not be brought home: {why}");
+        let why = reasons::drill_return_failed(&why);
         end_drill(ledger, entry, drill.id, Verdict::Failed, why);
     }
 }

@@ -2,10 +2,9 @@
 
 use std::sync::Arc;
 
-use crate::kernel::domain::{LedgerTime, PlaneName, Verdict};
+use crate::kernel::domain::{LedgerTime, PlaneName, Reason, Verdict, reasons};
 use crate::kernel::drill::{Drill, DrillKind, State};
 use crate::kernel::ledger::approval::apply::denied_ask;
-use crate::kernel::ledger::author::reason_suffix;
 use crate::kernel::ledger::{Evidence, GroupState, Ledger};
 use crate::kernel::mutants::{self, Mutant};
 use crate::kernel::policy::{Decision, PlaneSum};
@@ -15,17 +14,17 @@ use crate::kernel::switchover::{self, Switchover};
 #[derive(Debug)]
 pub(crate) enum Next {
     /// The group is on the other plane: since when, by the ledger's time, and what nobody waited for.
-    Arrived(LedgerTime, Option<String>),
+    Arrived(LedgerTime, Option<Reason>),
     /// It is not well there. Whether the quorum may bring it home: then that comes first.
-    Troubled(String, bool),
+    Troubled(Reason, bool),
     /// Home.
     Return,
     /// Users are not there in time.
-    Late(String),
+    Late(Reason),
     /// The way home was not open, and nothing was changed.
-    Missed(String),
+    Missed(Reason),
     /// There is a verdict.
-    End(Verdict, String),
+    End(Verdict, Reason),
 }
 
 /// What comes next of a drill; nothing while it waits.
@@ -34,13 +33,13 @@ pub(super) fn next_of_drill(ledger: &Ledger, drill: &Drill) -> Option<Next> {
         return None;
     }
     let Some(state) = ledger.groups().get(&drill.group) else {
-        return Some(Next::End(Verdict::Interrupted, "the group is gone".to_owned()));
+        return Some(Next::End(Verdict::Interrupted, reasons::group_removed()));
     };
     let last = state.switchover.and_then(|id| ledger.switchovers().get(&id));
     let newest = last.filter(|last| last.id.index >= drill.id.index);
     if let Some(other) = newest.filter(|last| last.drill != Some(drill.id)) {
         let Switchover { id, kind, cause, .. } = &**other;
-        let why = format!("{id} ({kind}) came in between{}", reason_suffix(cause));
+        let why = reasons::interrupted_by_switchover(&id, &kind, &cause);
         return Some(Next::End(Verdict::Interrupted, why));
     }
     if drill.kind == DrillKind::Controllers {
@@ -68,15 +67,15 @@ fn next_of_rehearsed(ledger: &Ledger, drill: &Drill, state: &GroupState) -> Opti
     let Drill { home, group, .. } = drill;
     let end = |why| Some(Next::End(Verdict::Interrupted, why));
     if let Some(why) = &state.frozen {
-        return end(format!("the group is frozen{}", reason_suffix(why)));
+        return end(reasons::drill_frozen(&why));
     }
     let reported = reported(ledger, drill, home)?;
     if reported.down > 0 {
         // From here on it is a real one.
-        return end(format!("{home} is out: {}", reported.words()));
+        return end(reasons::drill_home_down(&home, &reported.reason()));
     }
     if let Some((ask, done)) = denied_ask(ledger, group) {
-        return end(format!("{} denied {}", done.by, ask.id));
+        return end(reasons::drill_denied(&done.by, &ask.id));
     }
     // Whoever is asked has the time that he would have.
     let asked = state.ask.and_then(|id| ledger.asks().get(&id)).is_some_and(|ask| ask.state.live());
@@ -84,10 +83,10 @@ fn next_of_rehearsed(ledger: &Ledger, drill: &Drill, state: &GroupState) -> Opti
     (late && !asked).then(|| {
         let decision = ledger.decision(group, Evidence::Reports);
         let words = match decision {
-            Some(Decision::Hold(reasons)) => Decision::Hold(reasons).to_string(),
-            _ => "the observers, asked anew, did not say enough in time".to_owned(),
+            Some(Decision::Hold(holds)) => reasons::several(&holds),
+            _ => reasons::drill_votes_missing(),
         };
-        Next::End(Verdict::Failed, format!("nobody was moved: {words}"))
+        Next::End(Verdict::Failed, reasons::drill_not_moved(&words))
     })
 }
 
@@ -95,7 +94,7 @@ fn next_of_rehearsed(ledger: &Ledger, drill: &Drill, state: &GroupState) -> Opti
 fn next_of_controllers(ledger: &Ledger, drill: &Drill) -> Option<Next> {
     let home = reported(ledger, drill, &drill.home)?;
     if home.down > 0 {
-        let why = format!("{} is out: {}", drill.home, home.words());
+        let why = reasons::drill_home_down(&drill.home, &home.reason());
         return Some(Next::End(Verdict::Interrupted, why));
     }
     let over = drill.until.is_some_and(|until| until <= ledger.time);
@@ -104,7 +103,7 @@ fn next_of_controllers(ledger: &Ledger, drill: &Drill) -> Option<Next> {
             Some(Next::Arrived(ledger.time, None))
         }
         State::Leaving if over => {
-            let why = "no other member took over from the leader in time".to_owned();
+            let why = reasons::drill_no_new_leader();
             Some(Next::End(Verdict::Failed, why))
         }
         State::Away if over => {
@@ -121,16 +120,13 @@ fn next_of_late(ledger: &Ledger, drill: &Drill, away: &Switchover) -> Option<Nex
     let late = drill.began.at + within <= ledger.time
         && !away.state.ended()
         && !mutants::active(Mutant::M70LateDrillGoesOn);
-    (late && drill.trouble.is_none()).then(|| {
-        let within = crate::kernel::domain::span_words(within);
-        Next::Late(format!("users were not served by {} within {within}", drill.to))
-    })
+    (late && drill.trouble.is_none()).then(|| Next::Late(reasons::drill_late(&drill.to, &within)))
 }
 
 fn next_of_away(ledger: &Ledger, drill: &Drill, frozen: bool) -> Option<Next> {
     let (home, to) = (reported(ledger, drill, &drill.home)?, reported(ledger, drill, &drill.to)?);
     if home.down > 0 {
-        let why = format!("{} is out: {}", drill.home, home.words());
+        let why = reasons::drill_home_down(&drill.home, &home.reason());
         return Some(Next::End(Verdict::Interrupted, why));
     }
     if frozen {
@@ -138,7 +134,7 @@ fn next_of_away(ledger: &Ledger, drill: &Drill, frozen: bool) -> Option<Next> {
         return None;
     }
     if to.down > 0 && home.good() && drill.cut_short.is_none() {
-        let words = format!("{} was not well on {}: {}", drill.group, drill.to, to.words());
+        let words = reasons::drill_target_unhealthy(&drill.group, &drill.to, &to.reason());
         let decision = ledger.decision(&drill.group, Evidence::Reports);
         return Some(Next::Troubled(words, decision == Some(Decision::Switch)));
     }
@@ -148,12 +144,11 @@ fn next_of_away(ledger: &Ledger, drill: &Drill, frozen: bool) -> Option<Next> {
 fn next_of_leaving(drill: &Drill, group: &GroupState, away: &Arc<Switchover>) -> Option<Next> {
     if away.state == switchover::State::Done {
         // A rule that the drill names was broken on purpose.
-        let named =
-            |skip: &&String| drill.overrides.iter().any(|rule| **skip == format!("rule {rule}"));
-        let skipped: Vec<&str> =
-            away.skipped.iter().filter(|it| !named(it)).map(String::as_str).collect();
-        let skipped =
-            (!skipped.is_empty()).then(|| format!("not waited for: {}", skipped.join(", ")));
+        let named = |skip: &&Reason| {
+            drill.overrides.iter().any(|rule| skip.is(&reasons::skipped_rule(&rule)))
+        };
+        let skipped: Vec<&Reason> = away.skipped.iter().filter(|it| !named(it)).collect();
+        let skipped = (!skipped.is_empty()).then(|| reasons::drill_steps_skipped(&skipped));
         return Some(Next::Arrived(verified_at(away), skipped));
     }
     if !away.state.ended() {
@@ -161,11 +156,9 @@ fn next_of_leaving(drill: &Drill, group: &GroupState, away: &Arc<Switchover>) ->
     }
     let (verdict, why) = match (&drill.cut_short, &group.frozen) {
         (Some(why), _) => (Verdict::Interrupted, why.clone()),
-        (None, Some(why)) => {
-            (Verdict::Interrupted, format!("the group is frozen{}", reason_suffix(why)))
-        }
+        (None, Some(why)) => (Verdict::Interrupted, reasons::drill_frozen(&why)),
         (None, None) => {
-            let why = format!("the way there ended {}{}", away.state, reason_suffix(&away.outcome));
+            let why = reasons::drill_outbound_ended(&away.state, &away.outcome);
             (Verdict::Failed, why)
         }
     };
@@ -184,7 +177,7 @@ fn next_of_returning(drill: &Drill, back: &Switchover) -> Option<Next> {
             Some(Next::Missed(back.outcome.clone()))
         }
         state if state.ended() => {
-            let why = format!("the way home ended {state}{}", reason_suffix(&back.outcome));
+            let why = reasons::drill_return_ended(&state, &back.outcome);
             Some(Next::End(Verdict::Failed, why))
         }
         _ => None,

@@ -3,14 +3,14 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use crate::kernel::domain::{GroupName, RuleName};
+use crate::kernel::domain::{Field, GroupName, Reason, RuleName, reasons};
 use crate::kernel::drill::DrillKind;
 use crate::kernel::ledger::guard::rules::{depend, known_rules};
 use crate::kernel::ledger::switchover::admit::takes_two;
 use crate::kernel::ledger::switchover::hooks::known_lag;
 use crate::kernel::ledger::{Evidence, Ledger, RefusalReason, limits};
 use crate::kernel::policy::Hold;
-use crate::kernel::switchover::{self, Switchover, lag_in_words};
+use crate::kernel::switchover::{self, Switchover};
 
 /// What keeps a drill that a person wants from beginning now, in words. `stay_ms`: for how long the group is to be away.
 pub fn against_drill(
@@ -18,9 +18,9 @@ pub fn against_drill(
     (group, kind): (&GroupName, DrillKind),
     overrides: &BTreeSet<RuleName>,
     stay_ms: u64,
-) -> Vec<String> {
+) -> Vec<Reason> {
     if let Err(unknown) = known_rules(ledger, overrides) {
-        return vec![unknown.to_string()];
+        return vec![unknown.reason()];
     }
     let mut obstacles = drill_obstacles(ledger, group, kind, overrides);
     if kind != DrillKind::Controllers {
@@ -30,12 +30,11 @@ pub fn against_drill(
 }
 
 /// Where two persons move a group, one of them does not leave it away for long.
-fn too_long_alone(ledger: &Ledger, group: &GroupName, stay_ms: u64) -> Option<String> {
+fn too_long_alone(ledger: &Ledger, group: &GroupName, stay_ms: u64) -> Option<Reason> {
     let long = u128::from(stay_ms) > limits::DRILL_ALONE.as_millis();
     (long && takes_two(ledger, group)).then(|| {
-        let most = crate::kernel::domain::span_words(limits::DRILL_ALONE);
         let two = RefusalReason::TwoPersons(group.clone());
-        format!("{two}: alone, it stays away for {most} at most")
+        reasons::drill_stay_too_long(&two, &limits::DRILL_ALONE)
     })
 }
 
@@ -46,39 +45,36 @@ pub fn drill_obstacles(
     group: &GroupName,
     kind: DrillKind,
     overrides: &BTreeSet<RuleName>,
-) -> Vec<String> {
+) -> Vec<Reason> {
     let Some(facts) = ledger.facts(group, Evidence::Reports) else {
-        return vec![RefusalReason::NoSuchGroup(group.clone()).to_string()];
+        return vec![RefusalReason::NoSuchGroup(group.clone()).reason()];
     };
     let mut obstacles = Vec::new();
     if let Some(id) = ledger.drills().live.get(group) {
-        obstacles.push(format!("{id} goes on"));
+        obstacles.push(reasons::in_progress(&id));
     } else if ledger.drills().live.len() >= limits::DRILLS_AT_ONCE {
-        obstacles.push(format!("{} drills go on", limits::DRILLS_AT_ONCE));
+        obstacles.push(reasons::too_many_drills(&limits::DRILLS_AT_ONCE));
     }
     let tied = ledger
         .drills()
         .live
         .iter()
         .find(|(other, _)| *other != group && depend(ledger, group, other));
-    obstacles.extend(
-        tied.map(|(other, id)| {
-            format!("{id} goes on, and {group} and {other} depend on each other")
-        }),
-    );
-    obstacles.extend(ledger.shifts().live.get(group).map(|id| format!("{id} goes on")));
+    obstacles.extend(tied.map(|(other, id)| reasons::drill_of_dependency(&id, &group, &other)));
+    obstacles.extend(ledger.shifts().live.get(group).map(|id| reasons::in_progress(&id)));
     if !facts.source.good() {
-        obstacles.push(format!("the active plane is not well: {}", facts.source.words()));
+        obstacles.push(reasons::active_plane_unhealthy(&facts.source.reason()));
     }
     let last = ledger.last_switchover(group);
     let open = |last: &&Arc<Switchover>| {
         let stuck = last.state == switchover::State::Stuck;
         !last.state.in_flight() && (stuck || !last.state.ended())
     };
-    obstacles.extend(last.filter(open).map(|last| format!("{} is {}", last.id, last.state)));
+    obstacles
+        .extend(last.filter(open).map(|last| reasons::switchover_in_state(&last.id, &last.state)));
     if kind == DrillKind::Controllers {
         let holds = crate::kernel::policy::still_holds(&facts);
-        obstacles.extend(holds.iter().map(ToString::to_string));
+        obstacles.extend(holds.iter().map(Field::reason));
         return obstacles;
     }
     obstacles.extend(too_far_behind(ledger, group));
@@ -87,20 +83,19 @@ pub fn drill_obstacles(
         let rule = if let Hold::Rule(rule, _) = hold { Some(rule) } else { None };
         kind != DrillKind::Outage && rule.is_some_and(|rule| overrides.contains(rule))
     };
-    obstacles.extend(holds.iter().filter(|hold| !named(hold)).map(ToString::to_string));
+    obstacles.extend(holds.iter().filter(|hold| !named(hold)).map(Field::reason));
     if kind == DrillKind::Outage && !overrides.is_empty() {
-        obstacles
-            .push("a rehearsed outage overrides no rule: the quorum moves the group".to_owned());
+        obstacles.push(reasons::drill_cannot_override());
     }
-    obstacles.extend(known_rules(ledger, overrides).err().map(|reason| reason.to_string()));
+    obstacles.extend(known_rules(ledger, overrides).err().map(|reason| reason.reason()));
     obstacles
 }
 
 /// That the other plane lacks more than it may when it is opened: nobody loses data for an exercise.
-fn too_far_behind(ledger: &Ledger, group: &GroupName) -> Option<String> {
+fn too_far_behind(ledger: &Ledger, group: &GroupName) -> Option<Reason> {
     let known = known_lag(ledger, group)?;
     let hooks = &ledger.settings.group(group)?.hooks;
     let most = hooks.replication.as_ref()?.max_lag.as_millis();
     let far = u128::from(known.lag_ms) > most;
-    far.then(|| format!("{} is {} behind", known.plane, lag_in_words(known.lag_ms.into())))
+    far.then(|| reasons::plane_lags(&known.plane, &known.lag_ms))
 }

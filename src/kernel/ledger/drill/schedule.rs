@@ -3,7 +3,7 @@
 use super::apply::begin_drill;
 use super::command::Wanted;
 use super::state::DrillKey;
-use crate::kernel::domain::{GroupName, WallTime};
+use crate::kernel::domain::{GroupName, Reason, WallTime, reasons};
 use crate::kernel::drill::RegularDrill;
 use crate::kernel::ledger::author::millis;
 use crate::kernel::ledger::state::{Entry, Ledger};
@@ -18,14 +18,14 @@ pub(crate) fn run_schedule(
     entry: &mut Entry,
     group: &GroupName,
     at: WallTime,
-    skip: Option<String>,
+    skip: Option<Reason>,
 ) {
     let settings = ledger.settings.group(group);
     let regular = settings.and_then(|settings| settings.drill.clone());
     let done = ledger.groups().get(group).and_then(|state| state.scheduled);
     let known = ledger.ruleset() >= DRILLS_SINCE;
     let Some(regular) = regular.filter(|_| known && done.is_none_or(|done| done < at)) else {
-        let reason = RefusalReason::Unknown(format!("no drill of {group} is due at {at}"));
+        let reason = RefusalReason::Unknown(reasons::drill_not_due(&group, &at));
         return entry.refuse(Refused::Command, reason);
     };
     if let Some(state) = ledger.groups.drill_mut(group, DrillKey(()))
@@ -35,7 +35,7 @@ pub(crate) fn run_schedule(
     }
     match skip {
         Some(why) => {
-            let text = format!("a drill of {group} was due and is skipped: {why}");
+            let text = reasons::drill_skipped(&group, &why);
             ledger.emit(entry, EventKind::Drill, Some(group.clone()), text);
         }
         None => begin_regular(ledger, entry, group, at, &regular),

@@ -55,8 +55,7 @@ pub fn drilled_lately(ledger: &Ledger, group: &GroupName, wall: WallTime) -> boo
     drilled.is_some_and(|at| u128::from(wall.0.saturating_sub(at.0)) <= goal)
 }
 
-/// That a switchover is an exercise, for whoever reads what is told of it.
-pub(crate) fn of_drill(ledger: &Ledger, switchover: &Switchover) -> String {
-    let drill = switchover.drill.filter(|_| ledger.ruleset() >= MONTHS_SINCE);
-    drill.map_or_else(String::new, |drill| format!(" (an exercise: {drill})"))
+/// The drill that the events of a switchover name.
+pub(crate) fn of_drill(ledger: &Ledger, switchover: &Switchover) -> Option<DrillId> {
+    switchover.drill.filter(|_| ledger.ruleset() >= MONTHS_SINCE)
 }

@@ -5,8 +5,8 @@ use std::sync::Arc;
 
 use super::command::{AbortEvacuationCommand, EvacuateCommand, Evacuation};
 use super::leaving::{Moved, against_evacuation, groups_of, has_guests, keeps_guests, leaves};
-use crate::kernel::domain::{EvacuationId, GroupName, SwitchoverId};
-use crate::kernel::ledger::author::{OperatorChange, reason_suffix, shortened};
+use crate::kernel::domain::{EvacuationId, Form, GroupName, Reasons, SwitchoverId, reasons};
+use crate::kernel::ledger::author::{OperatorChange, shortened};
 use crate::kernel::ledger::facts::is_out;
 use crate::kernel::ledger::freeze::drain::place_drain;
 use crate::kernel::ledger::guard::rules::{gives_way, goes_before};
@@ -27,10 +27,10 @@ pub(crate) fn begin_evacuation(
     // The first of an entry goes on until the entry is done, and refuses any other.
     let id = EvacuationId { index: entry.index, nth: 0 };
     let reason = shortened(reason);
-    let text = format!("{id} begun: all leave {plane}, by {by}{}", reason_suffix(&reason));
+    let text = reasons::evacuation_started(&id, &plane, &by, &reason);
     ledger.emit(entry, EventKind::Evacuation, None, text);
     if !ledger.drained().contains_key(&plane) {
-        let why = format!("{id}{}", reason_suffix(&reason));
+        let why = reasons::on_behalf_of(&id, &reason);
         let drain = OperatorChange { on: true, reason: why, for_ms: None };
         place_drain(ledger, entry, &by, &plane, drain);
     }
@@ -47,6 +47,7 @@ pub(crate) fn begin_evacuation(
         moving: BTreeMap::new(),
         moved: std::collections::BTreeSet::new(),
         left: BTreeMap::new(),
+        reasons: Reasons::default(),
     };
     let kept = Arc::make_mut(&mut ledger.evacuations.evacuations);
     kept.insert(id, Arc::new(evacuation));
@@ -64,11 +65,11 @@ pub(crate) fn abort_evacuation(
     match ledger.evacuating() {
         None => Outcome::Refused(RefusalReason::NoEvacuation),
         Some(id) => {
-            let by = format!("{by}{}", reason_suffix(&shortened(reason)));
+            let by = reasons::author(&by, &shortened(reason));
+            let (why, by) = (ledger.form().of(reasons::aborted_by(&by)), ledger.form().of(by));
             ledger.evacuations.change(id, |it| {
-                let why = || format!("aborted by {by}");
                 let waiting = std::mem::take(&mut it.waiting);
-                it.left.extend(waiting.into_iter().map(|group| (group, why())));
+                it.left.extend(waiting.into_iter().map(|group| (group, why.clone())));
                 it.aborted = Some(by.clone());
             });
             Outcome::Done {}
@@ -104,14 +105,15 @@ fn evacuation_goes_on(
     if none && !(evacuation.moving.is_empty() && evacuation.waiting.is_empty()) {
         return false;
     }
+    let form = ledger.form();
     for (group, moved) in over {
-        ledger.evacuations.change(id, |it| it.settle(group, moved));
+        ledger.evacuations.change(id, |it| it.settle(group, moved, form));
     }
     for group in next {
         let moved = leave(ledger, entry, evacuation, &group);
         ledger.evacuations.change(id, |it| {
             it.waiting.remove(&group);
-            it.settle(group, moved);
+            it.settle(group, moved, form);
         });
     }
     end_evacuation(ledger, entry, id);
@@ -141,8 +143,7 @@ fn end_evacuation(ledger: &mut Ledger, entry: &mut Entry, id: EvacuationId) {
     }
     let ended = ledger.stamp();
     ledger.evacuations.change(id, |it| it.ended = Some(ended));
-    let text =
-        format!("{id} is over: {} left {}, {} stay", it.moved.len(), it.plane, it.left.len());
+    let text = reasons::evacuation_ended(&id, &it.moved.len(), &it.plane, &it.left.len());
     ledger.emit(entry, EventKind::Evacuation, None, text);
 }
 
@@ -154,7 +155,7 @@ fn leave(
     group: &GroupName,
 ) -> Moved {
     let Evacuation { id, by, reason, plane, .. } = evacuation;
-    let cause = format!("{id}{}", reason_suffix(reason));
+    let cause = reasons::on_behalf_of(&id, &reason);
     match leaves(ledger, group, plane, by, cause) {
         Ok(switchover) => {
             let switchover = Switchover { evacuation: Some(*id), ..switchover };
@@ -173,7 +174,7 @@ fn came_of(
 ) -> Option<Moved> {
     let there = ledger.routes().get(group).is_some_and(|route| route.plane == evacuation.plane);
     let Some(switchover) = ledger.switchovers().get(&id) else {
-        let gone = || Moved::Stays("its switchover is not known any more".to_owned());
+        let gone = || Moved::Stays(reasons::evacuation_switchover_unknown());
         return Some(if there { gone() } else { Moved::There });
     };
     if !switchover.state.ended() {
@@ -190,12 +191,15 @@ fn came_of(
         return Some(Moved::Again);
     }
     let Switchover { id, state, outcome, .. } = switchover.as_ref();
-    let stuck = if *state == State::Stuck { ", and a person has to act" } else { "" };
-    Some(Moved::Stays(format!("{id} {state}{stuck}{}", reason_suffix(outcome))))
+    Some(Moved::Stays(if *state == State::Stuck {
+        reasons::evacuation_switchover_stuck(&id, &outcome)
+    } else {
+        reasons::evacuation_switchover_ended(&id, &state, &outcome)
+    }))
 }
 
 impl Evacuation {
-    fn settle(&mut self, group: GroupName, moved: Moved) {
+    fn settle(&mut self, group: GroupName, moved: Moved, form: Form) {
         self.moving.remove(&group);
         match moved {
             Moved::By(switchover) => {
@@ -208,7 +212,7 @@ impl Evacuation {
                 self.waiting.insert(group);
             }
             Moved::Stays(why) => {
-                self.left.insert(group, why);
+                self.left.insert(group, form.of(why));
             }
         }
     }

@@ -6,7 +6,9 @@ use std::sync::Arc;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use crate::kernel::domain::{EvacuationId, GroupName, PlaneName, Stamp, SwitchoverId};
+use crate::kernel::domain::{
+    EvacuationId, GroupName, PlaneName, Reason, Reasons, Stamp, SwitchoverId,
+};
 use crate::kernel::ledger::RequestKey;
 use crate::kernel::ledger::store::store;
 
@@ -59,7 +61,7 @@ pub struct Evacuation {
     pub ended: Option<Stamp>,
     /// Who ended it early, and why: no further group began to move.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub aborted: Option<String>,
+    pub aborted: Option<Reason>,
     /// Groups whose turn has not come.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub waiting: BTreeSet<GroupName>,
@@ -71,7 +73,24 @@ pub struct Evacuation {
     pub moved: BTreeSet<GroupName>,
     /// Groups that did not move, each with the reason.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
-    pub left: BTreeMap<GroupName, String>,
+    pub left: BTreeMap<GroupName, Reason>,
+    /// The structured form of the text fields.
+    #[serde(default, skip_serializing_if = "Reasons::is_empty")]
+    pub reasons: Reasons,
+}
+
+impl Evacuation {
+    /// The record as the API shows it: every reason is text, and its structured form is in `reasons`.
+    pub fn shown(&self) -> Self {
+        let mut shown = self.clone();
+        if let Some(why) = &mut shown.aborted {
+            shown.reasons.render("aborted", why);
+        }
+        for (group, why) in &mut shown.left {
+            shown.reasons.render(&format!("left.{group}"), why);
+        }
+        shown
+    }
 }
 
 /// Those that are kept, the newest last; only that one may go on.

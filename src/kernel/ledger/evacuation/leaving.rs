@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::kernel::domain::{GroupName, PlaneName, SwitchoverId};
+use crate::kernel::domain::{Field, GroupName, PlaneName, Reason, SwitchoverId, reasons};
 use crate::kernel::ledger::facts::is_out;
 use crate::kernel::ledger::guard::rules::{gives_way, goes_before};
 use crate::kernel::ledger::switchover::admit::{admit, takes_two};
@@ -21,7 +21,7 @@ pub(crate) enum Moved {
     /// Its turn comes once more.
     Again,
     /// It does not move.
-    Stays(String),
+    Stays(Reason),
 }
 
 /// Everything that keeps a plane from being left by all now.
@@ -58,27 +58,27 @@ pub(super) fn leaves(
     group: &GroupName,
     plane: &PlaneName,
     by: &str,
-    cause: String,
+    cause: Reason,
 ) -> Result<Switchover, Moved> {
     if has_guests(ledger, group, plane) {
-        let why = "a shift has users there, and the group is frozen: `biplane shift abort` sends them home";
-        return Err(Moved::Stays(why.to_owned()));
+        let why = reasons::evacuation_shift_frozen();
+        return Err(Moved::Stays(why));
     }
     let Some(route) = ledger.routes().get(group).filter(|route| route.plane == *plane) else {
         return Err(arriving(ledger, group, plane).map_or(Moved::There, Moved::By));
     };
     let to = ledger.settings.other_plane(&route.plane).cloned();
-    let to = to.ok_or_else(|| Moved::Stays("there is no other plane".to_owned()))?;
+    let to = to.ok_or_else(|| Moved::Stays(reasons::no_other_plane()))?;
     if takes_two(ledger, group) {
-        return Err(Moved::Stays(RefusalReason::TwoPersons(group.clone()).to_string()));
+        return Err(Moved::Stays(RefusalReason::TwoPersons(group.clone()).reason()));
     }
     let moved = Move { group: group.clone(), to, base: route.epoch };
     admit(ledger, &moved, Kind::Planned, by, cause).map_err(|why| match why {
         RefusalReason::Held(holds) if holds == [Hold::InFlight] => {
             let last = ledger.groups().get(group).and_then(|state| state.switchover);
-            last.map_or_else(|| Moved::Stays("it is moving".to_owned()), Moved::By)
+            last.map_or_else(|| Moved::Stays(reasons::evacuation_group_moving()), Moved::By)
         }
-        why => Moved::Stays(why.to_string()),
+        why => Moved::Stays(why.reason()),
     })
 }
 
@@ -107,7 +107,7 @@ pub fn evacuation_plan(ledger: &Ledger, plane: &PlaneName) -> BTreeMap<GroupName
             if let Some(route) = then.routing.route_mut(&group).filter(|_| begins) {
                 route.plane = to.clone();
             }
-            plan.insert(group, why);
+            plan.insert(group, why.map(|why| why.to_string()));
         }
         there = later;
     }
@@ -115,18 +115,17 @@ pub fn evacuation_plan(ledger: &Ledger, plane: &PlaneName) -> BTreeMap<GroupName
 }
 
 /// Whether a group would begin to leave a plane, and why it would still be there in the end; nothing where it would not.
-fn why_it_stays(ledger: &Ledger, group: &GroupName, plane: &PlaneName) -> (bool, Option<String>) {
+fn why_it_stays(ledger: &Ledger, group: &GroupName, plane: &PlaneName) -> (bool, Option<Reason>) {
     if has_guests(ledger, group, plane) && !keeps_guests(ledger, group) {
         // Its users go home first, a step at a time.
         return (true, None);
     }
-    match leaves(ledger, group, plane, "", String::new()) {
+    match leaves(ledger, group, plane, "", Reason::default()) {
         // It begins, and ends where it began unless the ballots say that the other plane is up.
         Ok(_) => {
             let facts = ledger.facts(group, Evidence::Reports);
             let unfit = facts.filter(|facts| !facts.target.good());
-            let why =
-                unfit.map(|facts| RefusalReason::TargetNotUp(facts.target.words()).to_string());
+            let why = unfit.map(|facts| RefusalReason::TargetNotUp(facts.target.reason()).reason());
             (true, why)
         }
         Err(Moved::Stays(why)) => (false, Some(why)),

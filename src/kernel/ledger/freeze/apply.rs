@@ -4,8 +4,10 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use super::placed::{CALENDAR, FreezeKey, Placed};
-use crate::kernel::domain::{FreezeName, GroupName, LedgerTime, SwitchoverId, WallTime};
-use crate::kernel::ledger::author::{OperatorChange, millis, reason_suffix, shortened};
+use crate::kernel::domain::{
+    FreezeName, GroupName, LedgerTime, Reason, SwitchoverId, WallTime, reasons,
+};
+use crate::kernel::ledger::author::{OperatorChange, millis};
 use crate::kernel::ledger::question::apply::close_questions;
 use crate::kernel::ledger::state::{Entry, Ledger};
 use crate::kernel::ledger::switchover::apply::advance_switchover;
@@ -29,7 +31,7 @@ pub(crate) fn freeze_window(
     let window = ledger.config().and_then(|config| config.freezes.get(name)).cloned();
     let due = ledger.freezes.freeze_windows().get(name).is_some_and(|done| *done < at);
     let Some(window) = window.filter(|_| due) else {
-        let reason = RefusalReason::Unknown(format!("no freeze window `{name}` is due at {at}"));
+        let reason = RefusalReason::Unknown(reasons::freeze_window_not_due(&name, &at));
         return entry.refuse(Refused::Command, reason);
     };
     ledger.freezes.freeze_windows.insert(name.clone(), at);
@@ -78,10 +80,10 @@ pub(crate) fn configure_freezes(ledger: &mut Ledger, old: Option<&Cluster>, new:
     let known =
         |name: &FreezeName| old.and_then(|old| old.freezes.get(name)) == new.freezes.get(name);
     let gone = old.iter().flat_map(|old| old.freezes.keys()).filter(|name| !known(name));
-    let gone: BTreeSet<String> = gone.map(frozen_for).collect();
+    let gone: Vec<Reason> = gone.map(frozen_for).collect();
     let ended = |state: &GroupState| {
         state.frozen_by.as_ref().is_some_and(|by| by.by == CALENDAR)
-            && state.frozen.as_ref().is_some_and(|why| gone.contains(why))
+            && state.frozen.as_ref().is_some_and(|why| gone.iter().any(|window| why.is(window)))
     };
     for name in ledger.groups.select(ended) {
         set_frozen(ledger, &name, None, None);
@@ -105,7 +107,7 @@ fn freeze_newcomers(
     window: &FreezeWindow,
 ) {
     let why = frozen_for(name);
-    let by_it = |state: &&GroupState| state.frozen.as_ref() == Some(&why);
+    let by_it = |state: &&GroupState| state.frozen.as_ref().is_some_and(|known| known.is(&why));
     let placed = ledger.groups().values().find(by_it).and_then(|state| state.frozen_by.clone());
     let Some(placed) = placed.filter(|placed| placed.by == CALENDAR) else { return };
     let added = new.groups.keys().filter(|group| !old.groups.contains_key(*group));
@@ -129,7 +131,7 @@ pub(crate) fn freeze(
         return Outcome::Refused(RefusalReason::NoSuchGroup(unknown.clone()));
     }
     let OperatorChange { on, reason, for_ms } = wish;
-    let reason = shortened(reason);
+    let reason = ledger.bounded(reason);
     tell_frozen(ledger, entry, &named, on, &by, &reason);
     let known = ledger.ruleset() >= ALARMS_SINCE;
     let placed = (on && known).then(|| placed_now(ledger, &by, for_ms));
@@ -142,7 +144,7 @@ pub(crate) fn freeze(
         if let Some(state) = ledger.groups().get(name)
             && !(longest && placed.as_ref().is_some_and(|placed| !ends_before(state, placed)))
         {
-            set_frozen(ledger, name, reason.as_deref(), placed.as_ref());
+            set_frozen(ledger, name, reason.as_ref(), placed.as_ref());
         }
     }
     if on && known {
@@ -173,7 +175,7 @@ fn turn_back(
         })
         .collect();
     for id in live {
-        let note = format!("aborted by a freeze of {by}");
+        let note = reasons::aborted_by_freeze(&by);
         advance_switchover(
             ledger,
             entry,
@@ -192,15 +194,19 @@ fn tell_frozen(
     named: &BTreeSet<GroupName>,
     on: bool,
     by: &str,
-    reason: &str,
+    reason: &Reason,
 ) {
-    let what = if on { "frozen" } else { "thawed" };
-    let text = |whose: &str| format!("{whose} {what}, by {by}{}", reason_suffix(reason));
+    let text = |group: Option<&GroupName>| match (group, on) {
+        (Some(group), true) => reasons::group_frozen(&group, &by, &reason),
+        (Some(group), false) => reasons::group_thawed(&group, &by, &reason),
+        (None, true) => reasons::all_frozen(&by, &reason),
+        (None, false) => reasons::all_thawed(&by, &reason),
+    };
     if named.is_empty() {
-        ledger.emit(entry, EventKind::Freeze, None, text("all groups"));
+        ledger.emit(entry, EventKind::Freeze, None, text(None));
     }
     for group in named {
-        ledger.emit(entry, EventKind::Freeze, Some(group.clone()), text(group.as_str()));
+        ledger.emit(entry, EventKind::Freeze, Some(group.clone()), text(Some(group)));
     }
 }
 
@@ -217,12 +223,12 @@ pub(crate) fn thaw_the_expired(ledger: &mut Ledger, entry: &mut Entry) {
     for name in &thawed {
         set_frozen(ledger, name, None, None);
     }
-    let whose = match thawed.first() {
-        Some(name) if thawed.len() == 1 => name.to_string(),
-        _ => format!("{} groups", thawed.len()),
-    };
+
     let group = thawed.first().filter(|_| thawed.len() == 1).cloned();
-    let text = format!("{whose} thawed: the freeze's time is over");
+    let text = match &group {
+        Some(group) => reasons::freeze_expired(&group),
+        None => reasons::freezes_expired(&thawed.len()),
+    };
     ledger.emit(entry, EventKind::Freeze, group, text);
     forget_ballots_about(ledger, entry, &thawed);
     entry.applied.push(Applied::Guards);
@@ -251,16 +257,17 @@ pub(super) fn placed_now(ledger: &Ledger, by: &str, for_ms: Option<u64>) -> Plac
 }
 
 /// Freezes a group, or thaws it if there is no reason.
-fn set_frozen(ledger: &mut Ledger, group: &GroupName, why: Option<&str>, by: Option<&Placed>) {
+fn set_frozen(ledger: &mut Ledger, group: &GroupName, why: Option<&Reason>, by: Option<&Placed>) {
+    let why = why.map(|why| ledger.form().of(why.clone()));
     if let Some(state) = ledger.groups.freeze_mut(group, FreezeKey(())) {
-        *state.frozen = why.map(str::to_owned);
+        *state.frozen = why;
         *state.frozen_by = by.cloned();
     }
 }
 
 /// Why, as `status` says.
-fn frozen_for(name: &FreezeName) -> String {
-    format!("freeze window {name}")
+fn frozen_for(name: &FreezeName) -> Reason {
+    reasons::freeze_window(&name)
 }
 
 /// Whether a group is not frozen, or no longer than that.

@@ -2,8 +2,8 @@
 
 use super::apply::placed_now;
 use super::placed::Placed;
-use crate::kernel::domain::PlaneName;
-use crate::kernel::ledger::author::{OperatorChange, reason_suffix, shortened};
+use crate::kernel::domain::{PlaneName, reasons};
+use crate::kernel::ledger::author::OperatorChange;
 use crate::kernel::ledger::state::{Entry, Ledger};
 use crate::kernel::ledger::{ALARMS_SINCE, Applied, EventKind, Outcome, RefusalReason};
 
@@ -31,9 +31,12 @@ pub(crate) fn place_drain(
     wish: OperatorChange,
 ) {
     let OperatorChange { on, reason, for_ms } = wish;
-    let reason = shortened(reason);
-    let what = if on { "drained" } else { "may be chosen again" };
-    let text = format!("{plane} {what}, by {by}{}", reason_suffix(&reason));
+    let reason = ledger.bounded(reason);
+    let text = if on {
+        reasons::plane_drained(&plane, &by, &reason)
+    } else {
+        reasons::plane_undrained(&plane, &by, &reason)
+    };
     ledger.emit(entry, EventKind::Drain, None, text);
     ledger.freezes.drains.remove(plane);
     if on {
@@ -61,7 +64,7 @@ pub(crate) fn expire_drains(ledger: &mut Ledger, entry: &mut Entry) {
     for plane in drains {
         ledger.freezes.drained.remove(&plane);
         ledger.freezes.drains.remove(&plane);
-        let text = format!("{plane} may be chosen again: the drain's time is over");
+        let text = reasons::drain_expired(&plane);
         ledger.emit(entry, EventKind::Drain, None, text);
         entry.applied.push(Applied::Guards);
     }

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use crate::kernel::domain::{FreezeName, LedgerTime, PlaneName, WallTime};
+use crate::kernel::domain::{FreezeName, LedgerTime, PlaneName, Reason, WallTime};
 use crate::kernel::ledger::store::store;
 
 /// Who freezes then, as `status` says.
@@ -52,7 +52,7 @@ store! {
         /// Who drained each plane, and until when.
         pub(super) drains: BTreeMap<PlaneName, Placed>,
         /// Why each plane is drained.
-        pub(super) drained: BTreeMap<PlaneName, String>,
+        pub(super) drained: BTreeMap<PlaneName, Reason>,
     }
 }
 

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use crate::kernel::domain::{GroupName, PlaneName, RuleName, ServiceName};
+use crate::kernel::domain::{GroupName, PlaneName, Reason, RuleName, ServiceName};
 use crate::kernel::health::Verdict;
 use crate::kernel::ledger::question::verdicts::verdicts;
 use crate::kernel::ledger::{Ledger, RefusalReason};
@@ -17,7 +17,7 @@ pub fn rules_against<'a>(
     group: &GroupName,
     to: &PlaneName,
     out: bool,
-) -> Vec<(&'a RuleName, String)> {
+) -> Vec<(&'a RuleName, Reason)> {
     let Some(config) = ledger.config().filter(|config| !config.rules.is_empty()) else {
         return Vec::new();
     };

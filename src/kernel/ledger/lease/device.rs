@@ -4,10 +4,12 @@
 use std::collections::BTreeMap;
 
 use super::fence::change_lease;
-use crate::kernel::domain::{AskId, DeviceName, GroupName, HostName, PlaneName};
+use crate::kernel::domain::{
+    AskId, DeviceName, Field, GroupName, HostName, PlaneName, Reason, reasons,
+};
 use crate::kernel::lease::{Asked, FencedBy, Tenure};
 use crate::kernel::ledger::approval::apply::{end_ask, insert_ask};
-use crate::kernel::ledger::author::{Done, reason_suffix, shortened};
+use crate::kernel::ledger::author::{Done, shortened};
 use crate::kernel::ledger::state::{Entry, Ledger};
 use crate::kernel::ledger::{
     Applied, Ask, AskState, Certifies, EventKind, Outcome, RefusalReason, Refused,
@@ -26,7 +28,7 @@ pub(crate) struct DeviceWord {
     /// The entry that said that it is asked.
     pub(crate) asked: u64,
     pub(crate) fences: Fences,
-    pub(crate) said: String,
+    pub(crate) said: Reason,
 }
 
 /// The leader is about to ask a device: the request stands in the log before it is made.
@@ -48,7 +50,7 @@ pub(crate) fn ask_device(
         };
         match done {
             Ok(()) => {
-                let text = format!("device {device} is asked to cut off {host}, for {group}");
+                let text = reasons::device_asked(&device, &host, &group);
                 ledger.emit(entry, EventKind::Lease, Some(group.clone()), text);
                 taken.insert(group, fence);
             }
@@ -63,7 +65,7 @@ pub(crate) fn ask_device(
 /// A device has cut off a host: of the request that the log knows, and of the leader that made it.
 pub(crate) fn confirm(ledger: &mut Ledger, entry: &mut Entry, word: DeviceWord) {
     let DeviceWord { device, host, asked, fences, said } = word;
-    let (asked, said) = (Asked { index: asked, term: entry.term }, shortened(said));
+    let (asked, said) = (Asked { index: asked, term: entry.term }, ledger.bounded(said));
     for (group, fence) in fences {
         let done =
             change_lease(ledger, entry, &group, |tenure| tenure.confirmed(&host, fence, asked));
@@ -74,7 +76,7 @@ pub(crate) fn confirm(ledger: &mut Ledger, entry: &mut Entry, word: DeviceWord) 
         ledger.routing.revise(entry.index);
         let by = FencedBy::Device { device: device.clone() };
         note_fencing(ledger, &group, host.clone(), by, true, &said);
-        let text = format!("{host} is cut off, says device {device}{}", reason_suffix(&said));
+        let text = reasons::device_confirmed(&host, &device, &said);
         ledger.emit(entry, EventKind::Lease, Some(group), text);
     }
 }
@@ -82,7 +84,7 @@ pub(crate) fn confirm(ledger: &mut Ledger, entry: &mut Entry, word: DeviceWord) 
 /// A device has not cut off a host, or nobody knows whether it has.
 pub(crate) fn device_failed(ledger: &mut Ledger, entry: &mut Entry, word: DeviceWord) {
     let DeviceWord { device, host, asked, fences, said } = word;
-    let said = shortened(said);
+    let said = ledger.bounded(said);
     for group in fences.into_keys() {
         let last = ledger.last_tenure(&group).and_then(|tenure| tenure.asked(&host));
         if last != Some(Asked { index: asked, term: entry.term }) {
@@ -90,7 +92,7 @@ pub(crate) fn device_failed(ledger: &mut Ledger, entry: &mut Entry, word: Device
         }
         let by = FencedBy::Device { device: device.clone() };
         note_fencing(ledger, &group, host.clone(), by, false, &said);
-        let text = format!("device {device} did not cut off {host}{}", reason_suffix(&said));
+        let text = reasons::device_failed(&device, &host, &said);
         ledger.emit(entry, EventKind::Lease, Some(group), text);
     }
 }
@@ -118,10 +120,9 @@ pub(crate) fn certify(
     let expires = config.groups.get(group).map_or(ASK_EXPIRES, |group| group.policy.ask_expires);
     let to = config.other_plane(plane).ok_or_else(not_exclusive)?.clone();
     let base = ledger.routes().get(group).map_or_else(|| tenure.last(), |route| route.epoch);
-    let hosts: Vec<&str> = hosts.iter().map(HostName::as_str).collect();
-    let hosts = hosts.join(", ");
-    let reason = reason_suffix(&shortened(reason));
-    let cause = format!("{by} says that nobody acts on {hosts} any more{reason}");
+
+    let reason = shortened(reason);
+    let cause = reasons::fence_certified(&by, &hosts, &reason);
     let id = AskId { index: entry.index, nth: entry.asked };
     entry.asked += 1;
     let certifies = Certifies { by: by.to_owned(), plane: plane.clone(), fence };
@@ -130,7 +131,7 @@ pub(crate) fn certify(
         group: group.clone(),
         to,
         base,
-        cause: shortened(cause),
+        cause: ledger.bounded(cause),
         at: ledger.wall,
         until: ledger.time + expires,
         state: AskState::Open {},
@@ -162,13 +163,13 @@ pub(crate) fn approve_certificate(
         Ok(())
     };
     if let Err(why) = change_lease(ledger, entry, &ask.group, certified) {
-        end_ask(ledger, entry, ask.id, AskState::Over { why: why.to_string() });
+        end_ask(ledger, entry, ask.id, AskState::Over { why: why.reason() });
         return Outcome::Refused(why);
     }
     ledger.routing.revise(entry.index);
     let by = FencedBy::People { certified: by.clone(), approved: done.by.clone() };
     for host in hosts {
-        note_fencing(ledger, &ask.group, host, by.clone(), true, reason);
+        note_fencing(ledger, &ask.group, host, by.clone(), true, &reason.into());
     }
     end_ask(ledger, entry, ask.id, AskState::Certified { done });
     ledger.set_timers();
@@ -182,9 +183,9 @@ fn note_fencing(
     host: HostName,
     by: FencedBy,
     well: bool,
-    said: &str,
+    said: &Reason,
 ) {
-    let fencing = Fencing { host, by, well, said: said.to_owned(), wall: ledger.wall };
+    let fencing = Fencing { host, by, well, said: said.clone(), wall: ledger.wall };
     if let Some(last) = ledger.groups().get(group).and_then(|state| state.switchover) {
         ledger.switchovers.note_fencing(last, fencing);
     }

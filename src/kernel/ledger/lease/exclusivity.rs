@@ -2,11 +2,11 @@
 //! that was shared nobody knows who acts, so the other plane is waited for before the one that has the users is opened by a lease.
 
 use super::fence::fence_group;
-use crate::kernel::domain::GroupName;
+use crate::kernel::domain::{GroupName, Reason, reasons};
 use crate::kernel::ledger::state::{Entry, Ledger};
 use crate::kernel::ledger::switchover::apply::{begin_switchover, new_switchover};
 use crate::kernel::ledger::{Cluster, KINDS_SINCE, Move, RefusalReason};
-use crate::kernel::switchover::{AcceptedLoss, FORCED_SKIPS, Kind, State};
+use crate::kernel::switchover::{AcceptedLoss, Kind, State, forced_skips};
 
 /// Why a configuration cannot be put in force for the sake of those who act now.
 pub(crate) fn leases_bar(ledger: &Ledger, old: &Cluster, new: &Cluster) -> Option<RefusalReason> {
@@ -14,7 +14,7 @@ pub(crate) fn leases_bar(ledger: &Ledger, old: &Cluster, new: &Cluster) -> Optio
         let was = old.groups.get(name);
         let other = was.is_some_and(|was| was.exclusive.is_some() != group.exclusive.is_some());
         if other && ledger.ruleset() < KINDS_SINCE {
-            return Some(RefusalReason::Fixed(format!("the kind of group `{name}`")));
+            return Some(RefusalReason::Fixed(reasons::setting_group_kind(&name)));
         }
         if let Some(why) = goes_on(ledger, name).filter(|_| other) {
             return Some(RefusalReason::KindHeld(name.clone(), why));
@@ -26,13 +26,13 @@ pub(crate) fn leases_bar(ledger: &Ledger, old: &Cluster, new: &Cluster) -> Optio
 }
 
 /// What moves a group, or waits for a person to, in words.
-fn goes_on(ledger: &Ledger, group: &GroupName) -> Option<String> {
+fn goes_on(ledger: &Ledger, group: &GroupName) -> Option<Reason> {
     let last = ledger.last_switchover(group);
     let over = |state: State| matches!(state, State::Done | State::Undone | State::Overtaken);
     let live = last.filter(|last| !over(last.state));
-    let live = live.map(|last| format!("{} is {}", last.id, last.state));
-    let drill = || ledger.drills().live.get(group).map(|id| format!("{id} goes on"));
-    let shift = || ledger.shifts().live.get(group).map(|id| format!("{id} goes on"));
+    let live = live.map(|last| reasons::switchover_in_state(&last.id, &last.state));
+    let drill = || ledger.drills().live.get(group).map(|id| reasons::in_progress(&id));
+    let shift = || ledger.shifts().live.get(group).map(|id| reasons::in_progress(&id));
     live.or_else(drill).or_else(shift)
 }
 
@@ -53,13 +53,12 @@ pub(crate) fn open_anew(
         let fenced = fence_group(ledger, entry, group);
         debug_assert!(fenced.is_ok(), "its lease was made for this: {fenced:?}");
         let moved = Move { group: group.clone(), to: route.plane.clone(), base: route.epoch };
-        let cause = format!("configuration {} made it exclusive", ledger.config_version());
-        let mut opening =
-            new_switchover(ledger, &moved, &route, Kind::Forced, by.to_owned(), cause);
+        let cause = reasons::made_exclusive(&ledger.config_version());
+        let mut opening = new_switchover(ledger, &moved, &route, Kind::Forced, by, cause);
         opening.from = other;
-        opening.skipped = FORCED_SKIPS.iter().map(|skip| (*skip).to_owned()).collect();
+        opening.skipped = forced_skips();
         // What there is stands where the users are.
-        opening.accepted_loss = Some(AcceptedLoss::Any);
+        opening.handover.accepted_loss = Some(AcceptedLoss::Any);
         begin_switchover(ledger, entry, opening);
     }
 }

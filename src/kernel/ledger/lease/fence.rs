@@ -7,10 +7,10 @@ use std::time::Duration;
 
 use super::proof::FenceProof;
 use super::unreturned::{note_replaced, note_silent, silent};
-use crate::kernel::domain::{Epoch, GroupName, HolderName, HostName, PlaneName};
+use crate::kernel::domain::{Epoch, GroupName, HolderName, HostName, PlaneName, reasons};
 use crate::kernel::lease::{Holder, LeaseEntry, Proof, Run, Seat, Tenure, TenureError, Unwell};
 use crate::kernel::ledger::approval::apply::void_certificates;
-use crate::kernel::ledger::author::{reason_suffix, shortened};
+use crate::kernel::ledger::author::shortened;
 use crate::kernel::ledger::state::{Entry, Ledger};
 use crate::kernel::ledger::{
     Applied, Cluster, DRILLS_SINCE, EventKind, KINDS_SINCE, Outcome, RefusalReason, Refused,
@@ -135,11 +135,12 @@ fn tell_unwell(
     group: GroupName,
     Unwell { plane, epoch, stopped }: &Unwell,
 ) {
-    let then = if *stopped { "and was stopped" } else { "and acts on" };
-    let text = format!(
-        "{group} on {plane} is not well at epoch {epoch}, {then}: the check of agent {} failed",
-        holder.name
-    );
+    let agent = &holder.name;
+    let text = if *stopped {
+        reasons::holder_unhealthy_stopped(&group, &plane, &epoch, &agent)
+    } else {
+        reasons::holder_unhealthy(&group, &plane, &epoch, &agent)
+    };
     ledger.emit(entry, EventKind::Lease, Some(group), text);
 }
 
@@ -175,14 +176,14 @@ pub(crate) fn remove_holder(
 ) -> Outcome {
     // Who is gone may have come again elsewhere: that one acts on. It is removed by saying so once more.
     if ledger.leases.forget_silent(|_, silent, _| silent == name) {
-        let reason = reason_suffix(&shortened(reason));
-        let text = format!("nothing of holder {name} runs where it was lost, as {by} says{reason}");
+        let reason = shortened(reason);
+        let text = reasons::lost_holder_removed(&name, &by, &reason);
         ledger.emit(entry, EventKind::Lease, None, text);
         return Outcome::Done {};
     }
     let index = entry.index;
     let groups: Vec<GroupName> = ledger.tenures().keys().cloned().collect();
-    let mut removed = 0;
+    let mut removed = 0_usize;
     for group in groups {
         if change_lease(ledger, entry, &group, |t| t.remove(name, index)).is_ok() {
             entry.applied.push(Applied::Waits(group, index));
@@ -192,8 +193,8 @@ pub(crate) fn remove_holder(
     if removed == 0 {
         return Outcome::Refused(RefusalReason::Lease(TenureError::Unknown {}));
     }
-    let reason = reason_suffix(&shortened(reason));
-    let text = format!("holder {name} removed from {removed} groups, by {by}{reason}");
+    let reason = shortened(reason);
+    let text = reasons::holder_removed(&name, &removed, &by, &reason);
     ledger.emit(entry, EventKind::Lease, None, text);
     Outcome::Done {}
 }
@@ -231,9 +232,9 @@ pub(crate) fn dissolve(
             void_certificates(ledger, entry, group);
             ledger.routing.revise(entry.index);
             let text = if ledger.groups().contains_key(group) {
-                format!("nobody acts for {group} by a lease any more")
+                reasons::lease_dissolved(&group)
             } else {
-                format!("nobody acts for {group} any more: its name is free")
+                reasons::group_name_freed(&group)
             };
             ledger.emit(entry, EventKind::Lease, Some(group.clone()), text);
         }
@@ -284,20 +285,19 @@ pub(crate) fn open_plane(
     ledger.routing.revise(entry.index);
     void_certificates(ledger, entry, group);
     let how = match proof {
-        Proof::Waited => "the end of every lease was waited for",
-        Proof::Accounted => "everybody who could act has stopped, or is cut off",
+        Proof::Waited => reasons::leases_expired(),
+        Proof::Accounted => reasons::holders_accounted_for(),
     };
     let told = silent.first().filter(|_| ledger.ruleset() >= DRILLS_SINCE);
     let never = told.map(|(name, host)| {
         let more = silent.len() - 1;
-        let others = if more > 0 { format!(" and {more} more") } else { String::new() };
-        format!("; {name} on {host}{others} never said that it had stopped")
+        reasons::stop_unconfirmed(&name, &host, &(more > 0).then_some(more))
     });
-    let never = never.unwrap_or_default();
+
     if let Some(fenced) = fenced {
         note_silent(ledger, group, &fenced, silent);
     }
-    let text = format!("{plane} may act for {group} at epoch {epoch}: {how}{never}");
+    let text = reasons::plane_activated(&plane, &group, &epoch, &how, &never);
     ledger.emit(entry, EventKind::Lease, Some(group.clone()), text);
     Ok(epoch)
 }

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use super::proof::{FenceProof, Unreturned};
-use crate::kernel::domain::{Epoch, GroupName, HolderName, HostName, PlaneName};
+use crate::kernel::domain::{Epoch, GroupName, HolderName, HostName, PlaneName, Reason, reasons};
 use crate::kernel::lease::{Holder, Proof, Registration, Seat, Standing, Tenure};
 use crate::kernel::ledger::{DRILLS_SINCE, Ledger, limits};
 
@@ -53,10 +53,10 @@ pub(crate) fn missing_stop_reports(
     ledger: &Ledger,
     group: &GroupName,
     proof: Option<FenceProof>,
-) -> Vec<String> {
+) -> Vec<Reason> {
     let tenure = ledger.last_tenure(group).filter(|_| ledger.ruleset() >= DRILLS_SINCE);
     let left = tenure.zip(proof).map(|(tenure, proof)| silent(tenure, proof.proof));
-    let words = |(name, host)| format!("the word of {name} on {host} that it had stopped");
+    let words = |(name, host)| ledger.form().of(reasons::skipped_stop_report(&name, &host));
     left.unwrap_or_default().into_iter().take(limits::UNSAID_NAMED).map(words).collect()
 }
 

@@ -6,7 +6,9 @@ use std::time::Duration;
 
 use super::reports::tell_observer;
 use super::state::{Question, QuestionKey};
-use crate::kernel::domain::{GroupName, Incarnation, MemberId, QuestionId, ServiceName, StatePair};
+use crate::kernel::domain::{
+    GroupName, Incarnation, MemberId, QuestionId, Reason, ServiceName, StatePair, reasons,
+};
 use crate::kernel::ledger::since::TIME_FOR_MANY_SINCE;
 use crate::kernel::ledger::state::{Entry, Ledger};
 use crate::kernel::ledger::switchover::delay::look_at_delays;
@@ -27,7 +29,7 @@ pub(crate) fn open_question(
     entry: &mut Entry,
     groups: BTreeSet<GroupName>,
     config: u64,
-    why: String,
+    why: Reason,
 ) {
     let Some(cluster) = ledger.config().cloned() else { return };
     if config != ledger.config_version() {
@@ -53,7 +55,7 @@ pub(crate) fn open_question(
             asked_at: ledger.time,
             asked_wall: ledger.wall,
             until,
-            why,
+            why: ledger.form().of(why),
             open: true,
             ballots: BTreeMap::new(),
         };
@@ -91,7 +93,7 @@ pub(crate) fn vote(
     state.incarnation = word.0;
     state.seq = word.1;
     if std::mem::replace(&mut state.lost, false) {
-        tell_observer(ledger, entry, observer, "is heard again");
+        tell_observer(ledger, entry, observer, reasons::observer_returned);
     }
     if !ledger.votes.open().contains(&id) {
         let reason = RefusalReason::QuestionClosed(id);

@@ -4,7 +4,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use super::verdicts::verdicts;
-use crate::kernel::domain::{GroupName, Incarnation, MemberId, PlaneName, ServiceName, StatePair};
+use crate::kernel::domain::{
+    Field, GroupName, Incarnation, MemberId, PlaneName, Reason, ServiceName, StatePair, reasons,
+};
 use crate::kernel::health::Verdict;
 use crate::kernel::ledger::state::{Entry, Ledger};
 use crate::kernel::ledger::{Applied, EventKind, RefusalReason, Refused};
@@ -51,7 +53,7 @@ pub(crate) fn report(
     held.extend(states.into_iter().filter(|(service, _)| known(service)));
     note_flaps(ledger, before);
     if was_lost {
-        tell_observer(ledger, entry, observer, "is heard again");
+        tell_observer(ledger, entry, observer, reasons::observer_returned);
     }
     entry.applied.push(Applied::Reported(observer, touched));
 }
@@ -66,7 +68,7 @@ pub(crate) fn observer_lost(
     if state.incarnation == incarnation && !state.lost {
         state.lost = true;
         entry.applied.push(Applied::Lost(observer));
-        tell_observer(ledger, entry, observer, "fell silent");
+        tell_observer(ledger, entry, observer, reasons::observer_silent);
     }
 }
 
@@ -74,11 +76,11 @@ pub(super) fn tell_observer(
     ledger: &mut Ledger,
     entry: &mut Entry,
     observer: MemberId,
-    what: &str,
+    what: fn(&dyn Field) -> Reason,
 ) {
     let name = ledger.config().and_then(|config| config.name_of(observer));
     let name = name.map_or_else(|| observer.to_string(), ToString::to_string);
-    ledger.emit(entry, EventKind::Observer, None, format!("{name} {what}"));
+    ledger.emit(entry, EventKind::Observer, None, what(&name));
 }
 
 /// Notes each service that went down just now: planes that do so too often are unstable. Where nothing was

@@ -6,7 +6,8 @@ use std::sync::Arc;
 use serde::{Deserialize, Serialize};
 
 use crate::kernel::domain::{
-    GroupName, Incarnation, LedgerTime, MemberId, QuestionId, ServiceName, StatePair, WallTime,
+    GroupName, Incarnation, LedgerTime, MemberId, QuestionId, Reason, ServiceName, StatePair,
+    WallTime,
 };
 use crate::kernel::health::Service;
 use crate::kernel::ledger::store::store;
@@ -56,7 +57,7 @@ pub struct Question {
     /// When its window ends.
     pub until: LedgerTime,
     /// What made the leader ask.
-    pub why: String,
+    pub why: Reason,
     /// Whether ballots still count.
     pub open: bool,
     /// By observer.

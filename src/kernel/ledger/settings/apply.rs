@@ -6,9 +6,9 @@ use std::sync::Arc;
 
 use super::cluster::Cluster;
 use super::kept::KeptConfig;
-use crate::kernel::domain::GroupName;
+use crate::kernel::domain::{GroupName, Reason, reasons};
 use crate::kernel::ledger::approval::apply::{drop_asks_of_gone_groups, void_proposals};
-use crate::kernel::ledger::author::{reason_suffix, shortened};
+use crate::kernel::ledger::author::shortened;
 use crate::kernel::ledger::drill::schedule::configure_schedules;
 use crate::kernel::ledger::freeze::apply::configure_freezes;
 use crate::kernel::ledger::lease::exclusivity::{leases_bar, open_anew};
@@ -56,7 +56,10 @@ pub(crate) fn keep_text(ledger: &mut Ledger, entry: &mut Entry, version: u64, te
         let reason = RefusalReason::OtherConfiguration(version);
         return entry.refuse(Refused::Configuration, reason);
     }
-    let (by, reason) = ("the first leader".to_owned(), "the cluster file at the start".to_owned());
+    let (by, reason) = (
+        ledger.form().of(reasons::first_leader()),
+        ledger.form().of(reasons::initial_cluster_file()),
+    );
     ledger.settings.keep(KeptConfig { text, by, reason, at: ledger.wall });
 }
 
@@ -70,7 +73,7 @@ pub fn may_configure(ledger: &Ledger, base: u64, new: &Cluster) -> Result<(), Re
         return Err(RefusalReason::NeedsRuleset(new.needs_ruleset()));
     }
     if let Some(what) = fixed(old, new) {
-        return Err(RefusalReason::Fixed(what.to_owned()));
+        return Err(RefusalReason::Fixed(what));
     }
     if let Some(reason) = leases_bar(ledger, old, new) {
         return Err(reason);
@@ -99,7 +102,7 @@ fn would_move(ledger: &Ledger, old: &Cluster, new: &Cluster) -> Option<RefusalRe
         let home = || new.groups.get(group).map(|settings| &settings.home);
         is(group).filter(|_| new.groups.contains_key(group)).or_else(home)
     };
-    let moved = |what: String, had: &GroupName, has: &GroupName| {
+    let moved = |what: Reason, had: &GroupName, has: &GroupName| {
         let (from, to) = is(had).zip(will_be(has))?;
         let (from, to, group) = (from.clone(), to.clone(), has.clone());
         (from != to).then_some(RefusalReason::WouldMove { what, from, to, group })
@@ -107,12 +110,12 @@ fn would_move(ledger: &Ledger, old: &Cluster, new: &Cluster) -> Option<RefusalRe
     let followed = names(old);
     let by_name = names(new).into_iter().find_map(|(name, (_, has))| {
         let (_, had) = followed.get(name)?;
-        moved(format!("the name {name}"), had, has)
+        moved(reasons::setting_dns_name(&name), had, has)
     });
     let by_route = || {
         new.routes.iter().find_map(|(name, route)| {
             let had = &old.routes.get(name)?.group;
-            moved(format!("the route `{name}`"), had, &route.group)
+            moved(reasons::setting_route(&name), had, &route.group)
         })
     };
     by_name.or_else(by_route)
@@ -139,9 +142,10 @@ fn take_config(ledger: &mut Ledger, entry: &mut Entry, command: ConfigCommand) {
     drop_asks_of_gone_groups(ledger, entry);
     ledger.set_timers();
     let (reason, version) = (shortened(reason), ledger.config_version());
-    let told = format!("configuration {version} in force, by {by}{}", reason_suffix(&reason));
+    let told = reasons::config_applied(&version, &by, &reason);
     ledger.emit(entry, EventKind::Configured, None, told);
     open_anew(ledger, entry, &old, &new, &by);
+    let (by, reason) = (by.into(), reason.into());
     ledger.settings.keep(KeptConfig { text, by, reason, at: ledger.wall });
     entry.applied.push(Applied::Configured);
 }
@@ -178,7 +182,7 @@ fn names(cluster: &Cluster) -> BTreeMap<&DomainName, (&String, &GroupName)> {
 }
 
 /// What of a cluster cannot be changed while it runs, in words; nothing when that is the same.
-fn fixed(old: &Cluster, new: &Cluster) -> Option<&'static str> {
+fn fixed(old: &Cluster, new: &Cluster) -> Option<Reason> {
     let planes = |cluster: &Cluster| cluster.planes.clone().map(|plane| plane.name);
     let members = |cluster: &Cluster| -> Vec<_> {
         let of =
@@ -190,13 +194,13 @@ fn fixed(old: &Cluster, new: &Cluster) -> Option<&'static str> {
         (timing.tick, timing.heartbeat, timing.election_min, timing.election_max)
     };
     if old.name != new.name {
-        Some("the cluster's name")
+        Some(reasons::setting_cluster_name())
     } else if planes(old) != planes(new) {
-        Some("the planes' names and their order")
+        Some(reasons::setting_planes())
     } else if members(old) != members(new) {
-        Some("the members' ids, names and roles")
+        Some(reasons::setting_members())
     } else if clock(old) != clock(new) {
-        Some("the times of consensus (tick, heartbeat, election_min, election_max)")
+        Some(reasons::setting_consensus_timing())
     } else {
         None
     }

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use serde::{Deserialize, Serialize};
 
 use super::cluster::{Cluster, Goals, Group};
-use crate::kernel::domain::{GroupName, PlaneName, ServiceName, WallTime};
+use crate::kernel::domain::{GroupName, PlaneName, Reason, ServiceName, WallTime};
 use crate::kernel::ledger::limits;
 use crate::kernel::ledger::store::store;
 
@@ -16,9 +16,9 @@ pub struct KeptConfig {
     /// The cluster file.
     pub text: String,
     /// Who.
-    pub by: String,
+    pub by: Reason,
     /// Why.
-    pub reason: String,
+    pub reason: Reason,
     /// When, by the wall clock of the leader.
     pub at: WallTime,
 }

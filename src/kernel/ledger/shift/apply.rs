@@ -6,9 +6,11 @@ use std::sync::Arc;
 use super::command::{ShiftCommand, Steer, SteerCommand};
 use super::next::{Next, next_of_shift};
 use super::state::ShiftKey;
-use crate::kernel::domain::{Epoch, GroupName, LedgerTime, ShiftId, Verdict};
+use crate::kernel::domain::{
+    Epoch, Field, GroupName, LedgerTime, Reason, Reasons, ShiftId, Verdict, reasons,
+};
 use crate::kernel::drill::DrillKind;
-use crate::kernel::ledger::author::{millis, reason_suffix, shortened};
+use crate::kernel::ledger::author::{millis, shortened};
 use crate::kernel::ledger::drill::obstacles::drill_obstacles;
 use crate::kernel::ledger::state::{Entry, Ledger};
 use crate::kernel::ledger::switchover::admit::{admit, takes_two};
@@ -39,8 +41,7 @@ pub(crate) fn begin_shift(
     entry.shifted += 1;
     let obstacles = against_shift(ledger, &group, &steps);
     let reason = shortened(reason);
-    let text =
-        format!("{id} begun: {group} from {home} to {to}, by {by}{}", reason_suffix(&reason));
+    let text = reasons::shift_started(&id, &group, &home, &to, &by, &reason);
     ledger.emit(entry, EventKind::Shift, Some(group.clone()), text);
     let first = steps.first().copied().unwrap_or_default();
     let shift = Shift {
@@ -64,7 +65,8 @@ pub(crate) fn begin_shift(
         paused: None,
         turned: None,
         verdict: None,
-        why: String::new(),
+        why: Reason::default(),
+        reasons: Reasons::default(),
     };
     let shifts = Arc::make_mut(&mut ledger.shifts.shifts);
     shifts.kept.insert(id, Arc::new(shift));
@@ -72,7 +74,7 @@ pub(crate) fn begin_shift(
         shifts.live.insert(group, id);
         take_rung(ledger, entry, id, first);
     } else {
-        end_shift(ledger, entry, id, Verdict::Refused, obstacles.join("; "));
+        end_shift(ledger, entry, id, Verdict::Refused, reasons::several(&obstacles));
     }
     entry.applied.push(Applied::Shift(id));
     ledger.set_timers();
@@ -86,26 +88,26 @@ fn sends_users(ledger: &Ledger, group: &GroupName) -> bool {
 }
 
 /// What keeps a shift of this group by these steps from beginning now, in words.
-pub fn against_shift(ledger: &Ledger, group: &GroupName, steps: &[u8]) -> Vec<String> {
+pub fn against_shift(ledger: &Ledger, group: &GroupName, steps: &[u8]) -> Vec<Reason> {
     let settings = ledger.settings.group(group);
     let mut obstacles = Vec::new();
     if settings.is_some_and(|settings| settings.exclusive.is_some())
         || ledger.tenure(group).is_some()
     {
-        obstacles.push(format!("{group} is exclusive: one plane acts for it at a time"));
+        obstacles.push(reasons::shift_of_exclusive_group(&group));
     }
     if settings.is_some_and(|settings| settings.hooks.before.is_some()) {
-        let why = "its hook `before` readies a plane for users, and would come after the first";
-        obstacles.push(why.to_owned());
+        let why = reasons::shift_with_before_hook();
+        obstacles.push(why);
     }
     if ledger.ruleset() >= MONTHS_SINCE && !sends_users(ledger, group) {
-        obstacles.push(format!("no gateway and no DNS name sends the users of {group} anywhere"));
+        obstacles.push(reasons::shift_without_routes(&group));
     }
     if takes_two(ledger, group) {
-        obstacles.push(RefusalReason::TwoPersons(group.clone()).to_string());
+        obstacles.push(RefusalReason::TwoPersons(group.clone()).reason());
     }
     if ledger.shifts().live.len() >= limits::SHIFTS_AT_ONCE {
-        obstacles.push(format!("{} shifts go on", limits::SHIFTS_AT_ONCE));
+        obstacles.push(reasons::too_many_shifts(&limits::SHIFTS_AT_ONCE));
     }
     // It wants all that a planned switchover wants, for it ends with one.
     obstacles.extend(drill_obstacles(ledger, group, DrillKind::Switch, &BTreeSet::new()));
@@ -130,7 +132,7 @@ pub(crate) fn shift_compared(
     {
         return;
     }
-    let (found, why) = (compared.found, shortened(compared.why.clone()));
+    let (found, why) = (compared.found, ledger.bounded(compared.why.clone()));
     if found == Found::Fit && shift.until.is_some_and(|until| until > ledger.time) {
         return;
     }
@@ -142,8 +144,8 @@ pub(crate) fn shift_compared(
     match found {
         Found::Fit => take_next_rung(ledger, entry, id),
         Found::Worse => {
-            let why = format!("{} is worse: {why}", shift.to);
-            turn_shift_back(ledger, entry, id, (Verdict::Failed, why));
+            let why = reasons::shift_target_worse(&shift.to, &why);
+            turn_shift_back(ledger, entry, id, Verdict::Failed, why);
         }
         Found::Unsure => pause_shift(ledger, entry, id, why),
     }
@@ -159,19 +161,18 @@ fn take_next_rung(ledger: &mut Ledger, entry: &mut Entry, id: ShiftId) {
         return take_rung(ledger, entry, id, share);
     }
     if shift.trial {
-        let why =
-            format!("{} % of the users were served by {} as at home", shift.share(), shift.to);
+        let why = reasons::trial_succeeded(&shift.share(), &shift.to);
         let last = shift.rungs.last().and_then(|rung| rung.compared.as_ref());
         let fit = last.is_some_and(|compared| compared.found == Found::Fit);
         if !fit && ledger.ruleset() >= MONTHS_SINCE {
-            let why = "it was ended before the planes were compared".to_owned();
-            return turn_shift_back(ledger, entry, id, (Verdict::Interrupted, why));
+            let why = reasons::trial_not_compared();
+            return turn_shift_back(ledger, entry, id, Verdict::Interrupted, why);
         }
-        return turn_shift_back(ledger, entry, id, (Verdict::Succeeded, why));
+        return turn_shift_back(ledger, entry, id, Verdict::Succeeded, why);
     }
     let Some(base) = ledger.routes().get(&shift.group).map(|route| route.epoch) else { return };
     let moved = Move { group: shift.group.clone(), to: shift.to.clone(), base };
-    let cause = format!("{id}{}", reason_suffix(&shift.reason));
+    let cause = reasons::on_behalf_of(&id, &shift.reason);
     match admit(ledger, &moved, Kind::Planned, &shift.by, cause) {
         Ok(switchover) => {
             let switchover =
@@ -182,7 +183,7 @@ fn take_next_rung(ledger: &mut Ledger, entry: &mut Entry, id: ShiftId) {
                 shift.until = None;
             });
         }
-        Err(why) => pause_shift(ledger, entry, id, format!("the last users cannot go: {why}")),
+        Err(why) => pause_shift(ledger, entry, id, reasons::shift_cannot_finish(&why)),
     }
 }
 
@@ -220,29 +221,37 @@ fn send_share(
     entry.routed.insert(group.clone());
     entry.applied.push(Applied::Shared(group.clone()));
     let text = match other.filter(|_| share > 0) {
-        Some(other) => format!("{share} % of {group} on {other} since epoch {epoch}"),
-        None => format!("{group} on {plane} since epoch {epoch}"),
+        Some(other) => reasons::share_routed(&share, &group, &other, &epoch),
+        None => reasons::routed(&group, &plane, &epoch),
     };
     ledger.emit(entry, EventKind::Route, Some(group.clone()), text);
     Some(epoch)
 }
 
-fn pause_shift(ledger: &mut Ledger, entry: &mut Entry, id: ShiftId, why: String) {
+fn pause_shift(ledger: &mut Ledger, entry: &mut Entry, id: ShiftId, why: Reason) {
+    let why = ledger.form().of(why);
     ledger.shifts.advance(id, Event::Pause);
     let Some(shift) = ledger.shifts().kept.get(&id).cloned() else { return };
-    let text = format!("{id} paused with {} % on {}: {why}", shift.share(), shift.to);
+    let text = reasons::shift_paused(&id, &shift.share(), &shift.to, &why);
     ledger.emit(entry, EventKind::Shift, Some(shift.group.clone()), text);
     ledger.shifts.change(id, |shift| (shift.paused, shift.until) = (Some(why), None));
 }
 
 /// Its users go back, the first of them at once.
-fn turn_shift_back(ledger: &mut Ledger, entry: &mut Entry, id: ShiftId, turned: (Verdict, String)) {
+fn turn_shift_back(
+    ledger: &mut Ledger,
+    entry: &mut Entry,
+    id: ShiftId,
+    verdict: Verdict,
+    why: Reason,
+) {
+    let why = ledger.form().of(why);
     ledger.shifts.advance(id, Event::Return);
     let Some(shift) = ledger.shifts().kept.get(&id).cloned() else { return };
-    let text = format!("{id} turns back: {}", turned.1);
+    let text = reasons::shift_turned_back(&id, &why);
     ledger.emit(entry, EventKind::Shift, Some(shift.group.clone()), text);
     ledger.shifts.change(id, |shift| {
-        (shift.turned, shift.paused, shift.until) = (Some(turned), None, None);
+        (shift.turned, shift.paused, shift.until) = (Some((verdict, why)), None, None);
     });
 }
 
@@ -251,7 +260,7 @@ pub(crate) fn steer_shift(
     entry: &mut Entry,
     SteerCommand { by, shift: id, what, reason, .. }: SteerCommand,
 ) -> Outcome {
-    let by = format!("{by}{}", reason_suffix(&shortened(reason)));
+    let by = reasons::author(&by, &shortened(reason));
     let outcome = steered(ledger, entry, id, what, by).into();
     entry.applied.push(Applied::Shift(id));
     ledger.set_timers();
@@ -263,7 +272,7 @@ fn steered(
     entry: &mut Entry,
     id: ShiftId,
     what: Steer,
-    by: String,
+    by: Reason,
 ) -> Result<(), RefusalReason> {
     let shift = ledger.shifts().kept.get(&id).cloned().ok_or(RefusalReason::NoSuchShift(id))?;
     // The share is that of a route that another switchover may have changed: it ends the shift when it has ended.
@@ -275,13 +284,13 @@ fn steered(
     }
     match (what, shift.state) {
         (Steer::Pause, State::Comparing) => {
-            pause_shift(ledger, entry, id, format!("{by} wants to look"));
+            pause_shift(ledger, entry, id, reasons::shift_paused_by(&by));
         }
         (Steer::Resume, State::Paused) => {
             ledger.shifts.advance(id, Event::Resume);
             let until = LedgerTime(ledger.time.0.saturating_add(shift.bake_ms));
             ledger.shifts.change(id, |shift| (shift.paused, shift.until) = (None, Some(until)));
-            let text = format!("{id} goes on, by {by}");
+            let text = reasons::shift_resumed(&id, &by);
             ledger.emit(entry, EventKind::Shift, Some(shift.group.clone()), text);
         }
         (Steer::Skip, State::Comparing | State::Paused) => {
@@ -289,21 +298,21 @@ fn steered(
                 ledger.shifts.advance(id, Event::Resume);
                 ledger.shifts.change(id, |shift| shift.paused = None);
             }
-            let text = format!("{id} takes the next step, by {by}");
+            let text = reasons::shift_step_skipped(&id, &by);
             ledger.emit(entry, EventKind::Shift, Some(shift.group.clone()), text);
             take_next_rung(ledger, entry, id);
         }
         (Steer::Abort, State::Comparing | State::Paused) => {
-            let turned = (Verdict::Interrupted, format!("aborted by {by}"));
-            turn_shift_back(ledger, entry, id, turned);
+            turn_shift_back(ledger, entry, id, Verdict::Interrupted, reasons::aborted_by(&by));
         }
         (Steer::Abort, State::Switching) => {
             let none = || RefusalReason::NoSuchShift(id);
             let last = shift.switchover.ok_or_else(none)?;
             let event = aborted(ledger.switchovers().get(&last).ok_or_else(none)?)?;
-            let note = format!("{id} aborted by {by}");
+            let why = ledger.form().of(reasons::aborted_by(&by));
+            let note = reasons::operation_aborted(&id, &by);
             ledger.shifts.change(id, |shift| {
-                shift.turned = Some((Verdict::Interrupted, format!("aborted by {by}")));
+                shift.turned = Some((Verdict::Interrupted, why));
             });
             advance_switchover(ledger, entry, last, Step::without_proof(event), Vec::new(), note);
         }
@@ -325,7 +334,7 @@ pub(crate) fn follow_shifts(ledger: &mut Ledger, entry: &mut Entry) {
                     end_shift(ledger, entry, id, verdict, why);
                 }
                 Next::Back { verdict, why, at_once: false } => {
-                    turn_shift_back(ledger, entry, id, (verdict, why));
+                    turn_shift_back(ledger, entry, id, verdict, why);
                 }
                 Next::Lower => match shift.lower() {
                     Some(share) => {
@@ -333,7 +342,7 @@ pub(crate) fn follow_shifts(ledger: &mut Ledger, entry: &mut Entry) {
                         take_rung(ledger, entry, id, share);
                     }
                     None => {
-                        let aborted = || (Verdict::Interrupted, String::new());
+                        let aborted = || (Verdict::Interrupted, Reason::default());
                         let (verdict, why) = shift.turned.clone().unwrap_or_else(aborted);
                         end_shift(ledger, entry, id, verdict, why);
                     }
@@ -347,7 +356,8 @@ pub(crate) fn follow_shifts(ledger: &mut Ledger, entry: &mut Entry) {
 }
 
 /// Nobody is left on two planes.
-fn end_shift(ledger: &mut Ledger, entry: &mut Entry, id: ShiftId, verdict: Verdict, why: String) {
+fn end_shift(ledger: &mut Ledger, entry: &mut Entry, id: ShiftId, verdict: Verdict, why: Reason) {
+    let why = ledger.form().of(why);
     ledger.shifts.advance(id, Event::End);
     let stamp = ledger.stamp();
     let Some(shift) = ledger.shifts().kept.get(&id).cloned() else { return };
@@ -368,13 +378,13 @@ fn end_shift(ledger: &mut Ledger, entry: &mut Entry, id: ShiftId, verdict: Verdi
         }
     }
     note_trial(ledger, &shift, verdict, &why);
-    let text = format!("{id} {verdict}{}", reason_suffix(&why));
+    let text = reasons::ended_with_verdict(&id, &verdict, &why);
     ledger.emit(entry, EventKind::Shift, Some(shift.group.clone()), text);
     ledger.shifts.forget_old(id);
 }
 
 /// What a trial showed is known for longer than its record is kept.
-fn note_trial(ledger: &mut Ledger, shift: &Shift, verdict: Verdict, why: &str) {
+fn note_trial(ledger: &mut Ledger, shift: &Shift, verdict: Verdict, why: &Reason) {
     let well = match verdict {
         Verdict::Succeeded => true,
         Verdict::Failed => false,
@@ -384,16 +394,17 @@ fn note_trial(ledger: &mut Ledger, shift: &Shift, verdict: Verdict, why: &str) {
         return;
     }
     let (plane, at) = (shift.to.clone(), ledger.wall);
-    let tried = Tried { shift: shift.id, plane, at, well, why: why.to_owned() };
+    let tried =
+        Tried { shift: shift.id, plane, at, well, why: why.clone(), reasons: Reasons::default() };
     if let Some(state) = ledger.groups.shift_mut(&shift.group, ShiftKey(())) {
         *state.tried = Some(Arc::new(tried));
     }
 }
 
 /// Why a shift cannot climb these steps.
-fn not_a_ladder(steps: &[u8]) -> Option<String> {
+fn not_a_ladder(steps: &[u8]) -> Option<Reason> {
     let climbs = steps.is_sorted_by(|low, high| low < high);
     let within = steps.iter().all(|step| (1..100).contains(step));
     let some = (1..=shift::limits::STEPS_MAX).contains(&steps.len());
-    (!(climbs && within && some)).then(|| "its steps do not climb from 1 to 99 %".to_owned())
+    (!(climbs && within && some)).then(reasons::shift_steps_invalid)
 }

@@ -1,7 +1,6 @@
 //! What comes next of a shift, from what the ledger knows: read-only, the same on every node.
 
-use crate::kernel::domain::Verdict;
-use crate::kernel::ledger::author::reason_suffix;
+use crate::kernel::domain::{Reason, Verdict, reasons};
 use crate::kernel::ledger::facts::is_out;
 use crate::kernel::ledger::{Evidence, Ledger, MONTHS_SINCE};
 use crate::kernel::shift::{Shift, State};
@@ -11,11 +10,11 @@ use crate::kernel::switchover::{self, Switchover};
 #[derive(Debug)]
 pub(crate) enum Next {
     /// The users go back, a step at a time, for this reason; or all at once, where nobody serves them there.
-    Back { verdict: Verdict, why: String, at_once: bool },
+    Back { verdict: Verdict, why: Reason, at_once: bool },
     /// The next of them go back.
     Lower,
     /// There is a verdict.
-    End(Verdict, String),
+    End(Verdict, Reason),
 }
 
 /// What comes next of a shift; nothing while it waits: for time, for the leader's comparison, or for a person.
@@ -24,7 +23,7 @@ pub(super) fn next_of_shift(ledger: &Ledger, shift: &Shift) -> Option<Next> {
         return None;
     }
     let Some(state) = ledger.groups().get(&shift.group) else {
-        return Some(Next::End(Verdict::Interrupted, "the group is gone".to_owned()));
+        return Some(Next::End(Verdict::Interrupted, reasons::group_removed()));
     };
     let last = state.switchover.and_then(|id| ledger.switchovers().get(&id));
     if let Some(last) = last.filter(|last| last.id.index >= shift.id.index) {
@@ -47,11 +46,11 @@ pub(super) fn next_of_shift(ledger: &Ledger, shift: &Shift) -> Option<Next> {
         return None;
     }
     if sum(to).down > 0 && home {
-        let why = format!("{} is not well on {}: {}", shift.group, shift.to, sum(to).words());
+        let why = reasons::shift_target_unhealthy(&shift.group, &shift.to, &sum(to).reason());
         return Some(Next::Back { verdict: Verdict::Failed, why, at_once: true });
     }
     let drained = ledger.drained().contains_key(&shift.to);
-    let why = || format!("{} is drained", shift.to);
+    let why = || reasons::shift_target_drained(&shift.to);
     drained.then(|| Next::Back { verdict: Verdict::Interrupted, why: why(), at_once: false })
 }
 
@@ -63,15 +62,15 @@ fn next_of_switched(ledger: &Ledger, shift: &Shift, last: &Switchover) -> Option
     let own = shift.switchover == Some(last.id);
     let there = ledger.routes().get(&shift.group).is_some_and(|route| route.plane == shift.to);
     if own && last.state == switchover::State::Done && there {
-        return Some(Next::End(Verdict::Succeeded, format!("all users are on {}", shift.to)));
+        return Some(Next::End(Verdict::Succeeded, reasons::shift_complete(&shift.to)));
     }
     let Switchover { id, kind, state, outcome, .. } = last;
-    let because = reason_suffix(outcome);
+
     if own {
         let (verdict, why) = shift.turned.clone().unwrap_or_else(|| {
-            (Verdict::Failed, format!("{id}, which was to take the last users, {state}{because}"))
+            (Verdict::Failed, reasons::shift_switchover_failed(&id, &state, &outcome))
         });
         return Some(Next::End(verdict, why));
     }
-    Some(Next::End(Verdict::Interrupted, format!("{id} ({kind}) came in between{because}")))
+    Some(Next::End(Verdict::Interrupted, reasons::interrupted_by_switchover(&id, &kind, &outcome)))
 }

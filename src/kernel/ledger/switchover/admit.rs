@@ -6,14 +6,14 @@ use std::collections::BTreeSet;
 use super::apply::new_switchover;
 use super::checks::check_base;
 use super::command::{Move, SwitchCommand};
-use crate::kernel::domain::{GroupName, PlaneName, RuleName};
+use crate::kernel::domain::{GroupName, PlaneName, Reason, RuleName, reasons};
 use crate::kernel::ledger::author::shortened;
 use crate::kernel::ledger::facts::rules_against_a_wish;
 use crate::kernel::ledger::guard::rules::known_rules;
 use crate::kernel::ledger::{Evidence, KINDS_SINCE, Ledger, RefusalReason};
 use crate::kernel::mutants::{self, Mutant};
 use crate::kernel::policy::{Hold, WhenBothDown};
-use crate::kernel::switchover::{FORCED_SKIPS, Kind, State, Switchover};
+use crate::kernel::switchover::{Kind, State, Switchover, forced_skips};
 
 /// Who wants a switch.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -58,9 +58,11 @@ pub(crate) fn admit_switch(
 ) -> Result<Switchover, RefusalReason> {
     unless(against_switch(ledger, command, by))?;
     let SwitchCommand { moved, kind, by, reason, accept_loss, overrides, .. } = command;
-    let mut switchover = wanted_switchover(ledger, moved, *kind, by, shortened(reason.clone()))?;
+    let mut switchover =
+        wanted_switchover(ledger, moved, *kind, by, shortened(reason.clone()).into())?;
     switchover.skipped.extend(rules_broken(ledger, moved, overrides));
-    Ok(Switchover { accepted_loss: *accept_loss, ..switchover })
+    switchover.handover.accepted_loss = *accept_loss;
+    Ok(switchover)
 }
 
 /// The safety rules that keep a group where it is, but for those that somebody names.
@@ -80,10 +82,10 @@ fn against_rules(
 }
 
 /// The safety rules that are broken because somebody named them.
-fn rules_broken(ledger: &Ledger, moved: &Move, overrides: &BTreeSet<RuleName>) -> Vec<String> {
+fn rules_broken(ledger: &Ledger, moved: &Move, overrides: &BTreeSet<RuleName>) -> Vec<Reason> {
     let rules = rules_against_a_wish(ledger, &moved.group, &moved.to).into_iter();
     let named = rules.filter(|(rule, _)| overrides.contains(*rule));
-    named.map(|(rule, _)| format!("rule {rule}")).collect()
+    named.map(|(rule, _)| reasons::skipped_rule(&rule)).collect()
 }
 
 /// The same; an error while there is another one.
@@ -91,7 +93,7 @@ pub(crate) fn keep_rules(
     ledger: &Ledger,
     moved: &Move,
     overrides: &BTreeSet<RuleName>,
-) -> Result<Vec<String>, RefusalReason> {
+) -> Result<Vec<Reason>, RefusalReason> {
     unless(against_rules(ledger, moved, overrides))?;
     Ok(rules_broken(ledger, moved, overrides))
 }
@@ -102,7 +104,7 @@ pub(crate) fn admit(
     moved: &Move,
     kind: Kind,
     by: &str,
-    cause: String,
+    cause: Reason,
 ) -> Result<Switchover, RefusalReason> {
     let switchover = admit_home(ledger, moved, kind, by, cause)?;
     unless(against_rules(ledger, moved, &BTreeSet::new()))?;
@@ -115,7 +117,7 @@ pub(crate) fn admit_home(
     moved: &Move,
     kind: Kind,
     by: &str,
-    cause: String,
+    cause: Reason,
 ) -> Result<Switchover, RefusalReason> {
     unless(against_move(ledger, moved, kind))?;
     wanted_switchover(ledger, moved, kind, by, cause)
@@ -159,13 +161,13 @@ fn wanted_switchover(
     moved: &Move,
     kind: Kind,
     by: &str,
-    cause: String,
+    cause: Reason,
 ) -> Result<Switchover, RefusalReason> {
     let route = ledger.routes().get(&moved.group);
     let route = route.ok_or_else(|| RefusalReason::NoSuchGroup(moved.group.clone()))?;
-    let mut switchover = new_switchover(ledger, moved, route, kind, by.to_owned(), cause);
+    let mut switchover = new_switchover(ledger, moved, route, kind, by, cause);
     if kind == Kind::Forced {
-        switchover.skipped = FORCED_SKIPS.iter().map(|skip| (*skip).to_owned()).collect();
+        switchover.skipped = forced_skips();
     }
     // A plane that was fenced is opened again: whoever may act instead is the one that is left.
     if route.plane == moved.to

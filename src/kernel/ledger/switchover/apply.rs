@@ -11,9 +11,10 @@ use super::hooks::{caught_up, hooks_of, known_lag};
 use super::kept::SwitchoverKey;
 use super::passed_over::passed_over_by;
 use super::step::Step;
-use crate::kernel::domain::{Epoch, GroupName, PlaneName, QuestionId, Route, SwitchoverId};
+use crate::kernel::domain::{
+    Epoch, GroupName, PlaneName, QuestionId, Reason, Route, SwitchoverId, reasons,
+};
 use crate::kernel::ledger::approval::apply::{ask_is_moot, end_proposals};
-use crate::kernel::ledger::author::reason_suffix;
 use crate::kernel::ledger::drill::status::{drill_leaves_healthy, of_drill};
 use crate::kernel::ledger::guard::snapshot::guards_of;
 use crate::kernel::ledger::lease::fence::{fence_group, open_plane, opened_epoch};
@@ -25,7 +26,7 @@ use crate::kernel::ledger::{
     Applied, EventKind, GUARDS_SINCE, LEASES_SINCE, RefusalReason, Refused,
 };
 use crate::kernel::mutants::{self, Mutant};
-use crate::kernel::switchover::{Event, Kind, State, Switchover};
+use crate::kernel::switchover::{Event, Handover, Impact, Kind, State, Switchover};
 
 /// A switchover with nothing done yet.
 pub(crate) fn new_switchover(
@@ -33,8 +34,8 @@ pub(crate) fn new_switchover(
     moved: &Move,
     route: &Route,
     kind: Kind,
-    by: String,
-    cause: String,
+    by: &str,
+    cause: Reason,
 ) -> Switchover {
     Switchover {
         id: SwitchoverId { index: ledger.index, nth: 0 },
@@ -45,28 +46,23 @@ pub(crate) fn new_switchover(
         state: State::Planned,
         base: moved.base,
         epoch: None,
-        by,
+        by: by.into(),
         cause,
         question: None,
         ballots: BTreeMap::new(),
         guards: None,
-        enforcement: None,
-        hooks: BTreeMap::new(),
-        known_lag: None,
-        accepted_loss: None,
-        owes_after: false,
+        handover: Handover::default(),
+        impact: Impact::default(),
         drill: None,
         shift: None,
         evacuation: None,
-        connections_lost: None,
-        delayed: None,
         stuck_in: None,
         fencing: Vec::new(),
         skipped: Vec::new(),
         passed_over: Vec::new(),
         steps: Vec::new(),
         converging: Vec::new(),
-        outcome: String::new(),
+        outcome: Reason::default(),
     }
 }
 
@@ -82,12 +78,14 @@ pub(crate) fn begin_switchover(
     if ledger.ruleset() >= GUARDS_SINCE {
         // Before it is the group's last one, and before it counts against the budget.
         let evidence = switchover.question.map_or(Evidence::Reports, Evidence::Ballots);
-        switchover.guards = guards_of(ledger, &switchover.group, evidence).map(Arc::new);
+        switchover.guards = guards_of(ledger, &switchover.group, evidence)
+            .map(|guards| Arc::new(guards.in_form(ledger.form())));
     }
     switchover.passed_over = passed_over_by(ledger, &switchover);
     if ledger.ruleset() >= LEASES_SINCE {
         let settings = ledger.settings.group(&switchover.group);
-        switchover.enforcement = settings.and_then(|group| Some(group.exclusive?.enforcement));
+        switchover.handover.enforcement =
+            settings.and_then(|group| Some(group.exclusive?.enforcement));
     }
     if let Some((seen, located)) = detection_times(ledger, &switchover) {
         switchover.note("detected", seen.at, seen.wall, entry.term);
@@ -96,7 +94,9 @@ pub(crate) fn begin_switchover(
             begin_outage(ledger, &switchover.group, seen, located);
         }
     }
-    switchover.delayed = delayed(ledger, &switchover);
+    switchover.impact.delayed = delayed(ledger, &switchover);
+    let form = ledger.form();
+    switchover.convert_reasons(form);
     switchover.note("decided", ledger.time, ledger.wall, entry.term);
     switchover
         .advance(Event::Precheck, ledger.time, ledger.wall, entry.term)
@@ -110,19 +110,26 @@ pub(crate) fn begin_switchover(
         let old = Arc::make_mut(old);
         old.advance(Event::Overtake, now, wall, entry.term)
             .expect("the table was asked just above");
-        old.outcome = format!("overtaken by {id}");
+        old.outcome = form.of(reasons::overtaken_by(&id));
         let (old, of) = (old.id, old.group.clone());
         entry.applied.push(Applied::Switchover(old));
-        let text = format!("{old} overtaken by {id}");
+        let text = reasons::switchover_overtaken(&old, &id);
         ledger.emit(entry, EventKind::Switchover, Some(of), text);
     }
     if let Some(state) = ledger.groups.switchover_mut(&switchover.group, SwitchoverKey(())) {
         *state.switchover = Some(id);
     }
     let Switchover { group, from, to, kind, cause, by, .. } = &switchover;
-    let text =
-        format!("{id} begun: {group} from {from} to {to}, {kind}, by {by}{}", reason_suffix(cause));
-    let text = text + &of_drill(ledger, &switchover);
+    let text = reasons::switchover_started(
+        &id,
+        &group,
+        &from,
+        &to,
+        &kind,
+        &by,
+        &cause,
+        &of_drill(ledger, &switchover),
+    );
     let (group, drill) = (group.clone(), switchover.drill);
     Arc::make_mut(&mut ledger.switchovers.switchovers).insert(id, Arc::new(switchover));
     if let Some(drill) = drill {
@@ -140,10 +147,10 @@ pub(crate) fn advance_switchover(
     entry: &mut Entry,
     id: SwitchoverId,
     step: Step,
-    converging: Vec<String>,
-    note: String,
+    converging: Vec<Reason>,
+    note: Reason,
 ) {
-    let event = step.event;
+    let (event, form) = (step.event, ledger.form());
     if let Err(reason) = take_step(ledger, entry, id, step) {
         return entry.refuse(Refused::Step(id, event), reason);
     }
@@ -154,6 +161,7 @@ pub(crate) fn advance_switchover(
         if !note.is_empty() {
             s.outcome = note;
         }
+        s.convert_reasons(form);
     });
     entry.applied.push(Applied::Switchover(id));
     tell_step(ledger, entry, id);
@@ -167,7 +175,7 @@ fn tell_step(ledger: &mut Ledger, entry: &mut Entry, id: SwitchoverId) {
         return;
     }
     let drill = of_drill(ledger, switchover);
-    let text = format!("{id} {state}{}{drill}", reason_suffix(outcome));
+    let text = reasons::switchover_changed(&id, &state, &outcome, &drill);
     let group = group.clone();
     ledger.emit(entry, EventKind::Switchover, Some(group), text);
 }
@@ -194,7 +202,7 @@ pub(super) fn take_step(
             fence_group(ledger, entry, group)?;
             note_ballots(ledger, id, question, group);
             let known = known_lag(ledger, group).filter(|known| known.plane == *to).cloned();
-            ledger.switchovers.change(id, |s| s.known_lag = known);
+            ledger.switchovers.change(id, |s| s.handover.known_lag = known);
         }
         Event::Activate => {
             check_target(ledger, &switchover, question)?;
@@ -252,7 +260,7 @@ fn record_step(ledger: &mut Ledger, switchover: &Switchover, event: Event, term:
     let after = hooks_of(ledger, switchover).is_some_and(|hooks| hooks.after.is_some());
     ledger.switchovers.change(switchover.id, |s| {
         s.advance(event, now, wall, term).expect("the table was asked before the step");
-        s.owes_after = done && after;
+        s.handover.owes_after = done && after;
     });
     if done {
         end_outage(ledger, &switchover.group);
@@ -288,7 +296,7 @@ fn route_to(
     ledger.groups.set_cut(group, practised.map_or(kind != Kind::Planned, |well| !well));
     entry.routed.insert(group.clone());
     entry.applied.push(Applied::Routed(group.clone()));
-    let text = format!("{group} on {plane} since epoch {epoch}");
+    let text = reasons::routed(&group, &plane, &epoch);
     ledger.emit(entry, EventKind::Route, Some(group.clone()), text);
     epoch
 }

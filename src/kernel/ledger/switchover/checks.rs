@@ -84,7 +84,7 @@ pub(super) fn check_target<'a>(
     if facts.target.good() {
         Ok(Some(facts))
     } else {
-        Err(RefusalReason::TargetNotUp(facts.target.words()))
+        Err(RefusalReason::TargetNotUp(facts.target.reason()))
     }
 }
 
@@ -123,6 +123,6 @@ pub(super) fn check_way_back(
     if sum.good() || mutants::active(Mutant::M80WayBackNotLookedAt) {
         Ok(())
     } else {
-        Err(RefusalReason::TargetNotUp(sum.words()))
+        Err(RefusalReason::TargetNotUp(sum.reason()))
     }
 }

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use serde::{Deserialize, Serialize};
 
-use crate::kernel::domain::{Epoch, GroupName, PlaneName, RuleName, SwitchoverId};
+use crate::kernel::domain::{Epoch, GroupName, PlaneName, Reason, RuleName, SwitchoverId};
 use crate::kernel::ledger::author::RequestKey;
 use crate::kernel::switchover::{AcceptedLoss, Hook, Intervention, Kind};
 
@@ -25,7 +25,7 @@ pub struct HookReceipt {
     /// Whether it ended well.
     pub passed: bool,
     /// How it ended, in words.
-    pub text: String,
+    pub text: Reason,
     /// Of `replication`: how far the target is behind; absent when that is not known.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub lag_ms: Option<u64>,

@@ -2,7 +2,7 @@
 //! at when the plane goes out and whenever a question ends without a move, so a crowd that moves at once costs one look each.
 
 use super::kept::{KeptBack, SwitchoverKey};
-use crate::kernel::domain::GroupName;
+use crate::kernel::domain::{Field, GroupName, Reason, Reasons, reasons};
 use crate::kernel::ledger::drill::status::rehearsed;
 use crate::kernel::ledger::{Evidence, Ledger, WATCHED_SINCE, limits};
 use crate::kernel::policy::{Decision, Hold};
@@ -23,25 +23,26 @@ pub(crate) fn look_at_delays(ledger: &mut Ledger, group: &GroupName) {
     if ledger.ruleset() < WATCHED_SINCE || !out || rehearsed(ledger, group).is_some() {
         return;
     }
-    let found: Vec<String> = match ledger.decision(group, Evidence::Reports) {
+    let found: Vec<Reason> = match ledger.decision(group, Evidence::Reports) {
         Some(Decision::Hold(holds)) => {
             let others = holds.iter().filter(|hold| !matches!(hold, Hold::InFlight));
-            others.map(ToString::to_string).collect()
+            others.map(Field::reason).collect()
         }
-        Some(Decision::Ask) => vec!["a person was asked".to_owned()],
+        Some(Decision::Ask) => vec![reasons::awaiting_approval()],
         _ => Vec::new(),
     };
-    let now = ledger.time;
+    let (now, form) = (ledger.time, ledger.form());
     let Some(state) = ledger.groups.switchover_mut(group, SwitchoverKey(())) else { return };
     for known in state.delays.iter_mut().filter(|known| known.until.is_none()) {
-        if !found.iter().any(|why| known.is(why)) {
+        if !found.iter().any(|why| known.why.is_like(why)) {
             known.until = Some(now);
         }
     }
     for why in found {
-        let known = state.delays.iter().any(|known| known.until.is_none() && known.is(&why));
+        let known =
+            state.delays.iter().any(|known| known.until.is_none() && known.why.is_like(&why));
         if !known && state.delays.len() < limits::DELAYS_KEPT {
-            state.delays.push(KeptBack { why, since: now, until: None });
+            state.delays.push(KeptBack { why: form.of(why), since: now, until: None });
         }
     }
 }
@@ -55,5 +56,5 @@ pub(super) fn delayed(ledger: &Ledger, switchover: &Switchover) -> Option<Delay>
     let longest = delays.iter().max_by_key(|kept| kept.ms(ledger.time))?;
     let ms = longest.ms(ledger.time);
     let told = u128::from(ms) >= limits::DELAY_TOLD.as_millis();
-    told.then(|| Delay { why: longest.why.clone(), ms })
+    told.then(|| Delay { why: longest.why.clone(), ms, reasons: Reasons::default() })
 }

@@ -5,7 +5,7 @@ use super::admit::admit;
 use super::apply::begin_switchover;
 use super::command::Move;
 use super::kept::{FAILBACK, GoesHome, HomeWell, SwitchoverKey};
-use crate::kernel::domain::{GroupName, PlaneName, SwitchoverId, WallTime};
+use crate::kernel::domain::{GroupName, PlaneName, SwitchoverId, WallTime, reasons};
 use crate::kernel::ledger::guard::rules::goes_before;
 use crate::kernel::ledger::state::{Entry, Ledger};
 use crate::kernel::ledger::{Evidence, limits};
@@ -102,7 +102,7 @@ fn begin_home(ledger: &mut Ledger, entry: &mut Entry, group: &GroupName) -> Opti
     }
     let since = ledger.groups().get(group)?.home_well?.since;
     let minutes = ledger.wall.0.saturating_sub(since.wall.0) / 60_000;
-    let cause = format!("{to} has been well for {minutes} min");
+    let cause = reasons::home_recovered(&to, &minutes);
     let moved = Move { group: group.clone(), to, base: ledger.routes().get(group)?.epoch };
     let switchover: Switchover = admit(ledger, &moved, Kind::Planned, FAILBACK, cause).ok()?;
     Some(begin_switchover(ledger, entry, switchover))

@@ -2,13 +2,10 @@
 
 use super::command::HookReceipt;
 use super::kept::SwitchoverKey;
-use crate::kernel::domain::{GroupName, PlaneName, SwitchoverId};
-use crate::kernel::ledger::author::{reason_suffix, shortened};
+use crate::kernel::domain::{GroupName, PlaneName, Reason, SwitchoverId, reasons};
 use crate::kernel::ledger::state::{Entry, Ledger};
 use crate::kernel::ledger::{Applied, EventKind, LEASES_SINCE, RefusalReason, Refused};
-use crate::kernel::switchover::{
-    Hook, HookNote, Hooks, Kind, KnownLag, State, Switchover, lag_in_words,
-};
+use crate::kernel::switchover::{Hook, HookNote, Hooks, Kind, KnownLag, State, Switchover};
 
 /// The programs of a switchover's group.
 pub fn hooks_of<'a>(ledger: &'a Ledger, switchover: &Switchover) -> Option<&'a Hooks> {
@@ -19,7 +16,7 @@ pub fn hooks_of<'a>(ledger: &'a Ledger, switchover: &Switchover) -> Option<&'a H
 pub fn prepared(ledger: &Ledger, switchover: &Switchover) -> bool {
     let wanted = switchover.kind == Kind::Planned
         && hooks_of(ledger, switchover).is_some_and(|hooks| hooks.before.is_some());
-    let note = switchover.hooks.get(&Hook::Before);
+    let note = switchover.handover.hooks.get(&Hook::Before);
     !wanted || note.is_some_and(|note| note.passed || note.skipped_by.is_some())
 }
 
@@ -31,15 +28,15 @@ pub fn caught_up(ledger: &Ledger, switchover: &Switchover) -> Result<(), Refusal
         return Ok(());
     };
     let fence = ledger.tenure(&switchover.group).and_then(|tenure| tenure.fence_standing());
-    let note = switchover.hooks.get(&Hook::Replication);
+    let note = switchover.handover.hooks.get(&Hook::Replication);
     let note = note.filter(|note| fence.is_some_and(|fence| note.fence == Some(fence.index)));
     let near = |lag: u64| u128::from(lag) <= replication.max_lag.as_millis();
     let lag = note.and_then(|note| note.lag_ms);
-    let accepted = switchover.accepted_loss.is_some_and(|loss| loss.covers(lag));
+    let accepted = switchover.handover.accepted_loss.is_some_and(|loss| loss.covers(lag));
     match note {
         Some(_) if lag.is_some_and(near) || accepted => Ok(()),
         Some(note) => Err(RefusalReason::Behind(behind(note))),
-        None => Err(RefusalReason::Behind("nobody has asked how far it is behind".to_owned())),
+        None => Err(RefusalReason::Behind(reasons::lag_not_asked())),
     }
 }
 
@@ -54,7 +51,7 @@ pub(crate) fn hook_ended(
         return entry.refuse(Refused::Hook(id, receipt.hook), reason);
     }
     let HookReceipt { hook, passed, text, lag_ms, fence } = receipt;
-    let text = shortened(text);
+    let text = ledger.bounded(text);
     let note = HookNote {
         passed,
         text: text.clone(),
@@ -65,13 +62,13 @@ pub(crate) fn hook_ended(
         wall: ledger.wall,
     };
     ledger.switchovers.change(id, |s| {
-        s.hooks.insert(hook, note);
-        s.owes_after &= hook != Hook::After;
+        s.handover.hooks.insert(hook, note);
+        s.handover.owes_after &= hook != Hook::After;
     });
     entry.applied.push(Applied::Switchover(id));
     if !passed && hook != Hook::Replication {
         let group = ledger.switchovers().get(&id).map(|s| s.group.clone());
-        let text = format!("{id} hook `{hook}` failed{}", reason_suffix(&text));
+        let text = reasons::hook_failed(&id, &hook, &text);
         ledger.emit(entry, EventKind::Switchover, group, text);
     }
 }
@@ -105,7 +102,7 @@ fn takes_receipt(
     receipt: &HookReceipt,
 ) -> Result<(), RefusalReason> {
     if ledger.ruleset() < LEASES_SINCE {
-        return Err(RefusalReason::Unknown("hooks are not known yet".to_owned()));
+        return Err(RefusalReason::Unknown("hooks are not known yet".into()));
     }
     let switchover = ledger.switchovers().get(&id).ok_or(RefusalReason::NoSuchSwitchover(id))?;
     let state = switchover.state;
@@ -115,15 +112,12 @@ fn takes_receipt(
         Hook::Replication => {
             state == State::Fencing && fence.is_some_and(|fence| receipt.fence == Some(fence.index))
         }
-        Hook::After => state == State::Done && switchover.owes_after,
+        Hook::After => state == State::Done && switchover.handover.owes_after,
     };
     if in_place { Ok(()) } else { Err(RefusalReason::NotNow(state)) }
 }
 
 /// In words.
-fn behind(note: &HookNote) -> String {
-    note.lag_ms.map_or_else(
-        || format!("how far it is behind is not known: {}", note.text),
-        |lag| format!("it is {} behind", lag_in_words(lag.into())),
-    )
+fn behind(note: &HookNote) -> Reason {
+    note.lag_ms.map_or_else(|| reasons::lag_unknown(&note.text), |lag| reasons::lag(&lag))
 }

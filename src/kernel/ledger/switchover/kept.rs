@@ -3,7 +3,7 @@
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use crate::kernel::domain::{LedgerTime, PlaneName, Stamp, WallTime};
+use crate::kernel::domain::{LedgerTime, PlaneName, Reason, Stamp, WallTime};
 
 /// Who sends groups home, as the record says.
 pub const FAILBACK: &str = "failback";
@@ -32,7 +32,7 @@ pub struct GoesHome {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct KeptBack {
     /// In words, as they were at first.
-    pub why: String,
+    pub why: Reason,
     /// Since when.
     pub since: LedgerTime,
     /// When it was found to be over.
@@ -41,12 +41,6 @@ pub struct KeptBack {
 }
 
 impl KeptBack {
-    /// Counters in the words must not make it another reason.
-    pub(super) fn is(&self, why: &str) -> bool {
-        let shape = |c: &char| !c.is_ascii_digit();
-        self.why.chars().filter(shape).eq(why.chars().filter(shape))
-    }
-
     pub(super) fn ms(&self, now: LedgerTime) -> u64 {
         self.until.unwrap_or(now).0.saturating_sub(self.since.0)
     }

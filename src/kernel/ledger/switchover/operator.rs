@@ -7,8 +7,8 @@ use super::apply::{begin_switchover, take_step};
 use super::command::{InterveneCommand, SwitchCommand};
 use super::hooks::hooks_of;
 use super::step::{Step, aborted};
-use crate::kernel::domain::Verdict;
-use crate::kernel::ledger::author::{reason_suffix, shortened};
+use crate::kernel::domain::{Reason, Verdict, reasons};
+use crate::kernel::ledger::author::shortened;
 use crate::kernel::ledger::drill::apply::end_drill;
 use crate::kernel::ledger::state::{Entry, Ledger};
 use crate::kernel::ledger::{Applied, EventKind, LEASES_SINCE, Outcome, RefusalReason};
@@ -16,9 +16,6 @@ use crate::kernel::mutants::{self, Mutant};
 use crate::kernel::switchover::{
     AcceptedLoss, Event, Hook, HookNote, Intervention, State, Switchover,
 };
-
-/// How a record names the wait for a target that is behind.
-const CATCH_UP: &str = "catch-up";
 
 pub(crate) fn switch(ledger: &mut Ledger, entry: &mut Entry, command: SwitchCommand) -> Outcome {
     if let Some(outcome) = repeated(ledger, &command) {
@@ -63,22 +60,26 @@ pub(crate) fn intervene(
     if last != Some(id) {
         return Err(RefusalReason::NotNow(State::Overtaken));
     }
-    let because = reason_suffix(&shortened(reason));
+    let reason = shortened(reason);
     let (event, done) = match what {
-        Intervention::Retry => (Some(retried(&switchover)?), "tried again"),
-        Intervention::Skip => (None, "what it waited for was skipped"),
-        Intervention::Abort => (Some(aborted(&switchover)?), "aborted"),
-        Intervention::Pause => (Some(Event::Pause), "paused"),
-        Intervention::Resume => (Some(Event::Resume), "resumed"),
+        Intervention::Retry => {
+            (Some(retried(&switchover)?), reasons::operator_retried(&by, &reason))
+        }
+        Intervention::Skip => (None, reasons::operator_skipped(&by, &reason)),
+        Intervention::Abort => {
+            (Some(aborted(&switchover)?), reasons::operator_aborted(&by, &reason))
+        }
+        Intervention::Pause => (Some(Event::Pause), reasons::operator_paused(&by, &reason)),
+        Intervention::Resume => (Some(Event::Resume), reasons::operator_resumed(&by, &reason)),
     };
     match event {
         Some(event) => take_step(ledger, entry, id, Step::without_proof(event))?,
         None => skip(ledger, entry, &switchover, &by, accept_loss)?,
     }
-    let done = format!("{done} by {by}{because}");
+    let done = ledger.form().of(done);
     ledger.switchovers.change(id, |s| s.outcome.clone_from(&done));
     entry.applied.push(Applied::Switchover(id));
-    let text = format!("{id} {done}");
+    let text = reasons::operator_intervened(&id, &done);
     ledger.emit(entry, EventKind::Switchover, Some(switchover.group.clone()), text.clone());
     let practised = switchover.drill.filter(|_| what == Intervention::Abort);
     // Where two persons move a group, none leaves it away by himself: the drill tries again to bring it home.
@@ -102,12 +103,12 @@ fn skip(
     by: &str,
     accept_loss: Option<AcceptedLoss>,
 ) -> Result<(), RefusalReason> {
-    let id = switchover.id;
+    let (id, form) = (switchover.id, ledger.form());
     match (switchover.state, switchover.stuck_in) {
         (State::Preparing, _) => {
             let note = HookNote {
                 passed: false,
-                text: "skipped".to_owned(),
+                text: form.of(reasons::hook_skipped()),
                 lag_ms: None,
                 fence: None,
                 skipped_by: Some(by.to_owned()),
@@ -115,18 +116,18 @@ fn skip(
                 wall: ledger.wall,
             };
             ledger.switchovers.change(id, |s| {
-                s.hooks.insert(Hook::Before, note);
-                s.skipped.push("hook `before`".to_owned());
+                s.handover.hooks.insert(Hook::Before, note);
+                s.skipped.push(form.of(reasons::skipped_before_hook()));
             });
             take_step(ledger, entry, id, Step::without_proof(Event::Precheck))
         }
         (State::Fencing, _) if catches_up(ledger, switchover) => {
             let loss = accept_loss.ok_or(RefusalReason::NoLossNamed)?;
             ledger.switchovers.change(id, |s| {
-                s.accepted_loss = Some(loss);
+                s.handover.accepted_loss = Some(loss);
                 // Whoever names another loss has changed his mind.
-                s.skipped.retain(|skipped| !skipped.starts_with(CATCH_UP));
-                s.skipped.push(format!("{CATCH_UP}: a loss of {loss} is accepted"));
+                s.skipped.retain(|skipped| !accepts_loss(skipped));
+                s.skipped.push(form.of(reasons::loss_accepted(&loss)));
             });
             Ok(())
         }
@@ -134,12 +135,14 @@ fn skip(
             take_step(ledger, entry, id, Step::without_proof(Event::Route))?;
             ledger
                 .switchovers
-                .change(id, |s| s.skipped.push("the word of a holder that it acts".to_owned()));
+                .change(id, |s| s.skipped.push(form.of(reasons::skipped_start_report())));
             Ok(())
         }
         (State::Verifying, _) | (State::Stuck, Some(State::Verifying)) => {
             take_step(ledger, entry, id, Step::without_proof(Event::Accept))?;
-            ledger.switchovers.change(id, |s| s.skipped.push("verification".to_owned()));
+            ledger
+                .switchovers
+                .change(id, |s| s.skipped.push(form.of(reasons::skipped_verification())));
             Ok(())
         }
         (state, _) => Err(RefusalReason::NotNow(state)),
@@ -158,4 +161,10 @@ fn retried(switchover: &Switchover) -> Result<Event, RefusalReason> {
         (State::Stuck, Some(State::Verifying)) => Ok(Event::RetryVerifying),
         (state, _) => Err(RefusalReason::NotNow(state)),
     }
+}
+
+/// Whether an entry of `skipped` accepts a loss, in either form.
+fn accepts_loss(skipped: &Reason) -> bool {
+    skipped.kind() == Some("loss_accepted")
+        || skipped.as_text().is_some_and(|legacy| legacy.starts_with("catch-up"))
 }

@@ -4,9 +4,9 @@ use std::sync::Arc;
 
 use super::admit::{By, admit_switch};
 use super::command::{Proposal, SwitchCommand};
-use crate::kernel::domain::AskId;
+use crate::kernel::domain::{AskId, reasons};
 use crate::kernel::ledger::approval::apply::{end_ask, insert_ask};
-use crate::kernel::ledger::author::{reason_suffix, shortened};
+use crate::kernel::ledger::author::shortened;
 use crate::kernel::ledger::state::{Entry, Ledger};
 use crate::kernel::ledger::{Ask, AskState, KINDS_SINCE, RefusalReason};
 use crate::kernel::policy::ASK_EXPIRES;
@@ -34,23 +34,18 @@ pub(crate) fn propose(
         if rest(&known.switch) == rest(&switch) {
             return Ok(ask);
         }
-        let why = format!("{} wants something else", switch.by);
+        let why = reasons::proposal_replaced(&switch.by);
         end_ask(ledger, entry, ask, AskState::Over { why });
     }
     // What cannot begin now is not asked about.
     let wanted = admit_switch(ledger, &switch, By::Two)?;
-    let broken = if wanted.skipped.is_empty() {
-        String::new()
-    } else {
-        format!(", and not to wait for {}", wanted.skipped.join(", "))
-    };
-    let loss = switch.accept_loss.map(|loss| format!(", and to lose {loss} at the most"));
-    let cause = format!(
-        "{} wants it ({}){broken}{}{}",
-        switch.by,
-        switch.kind,
-        loss.unwrap_or_default(),
-        reason_suffix(&shortened(switch.reason.clone()))
+    let reason = shortened(switch.reason.clone());
+    let cause = reasons::move_proposed(
+        &switch.by,
+        &switch.kind,
+        &wanted.skipped,
+        &switch.accept_loss,
+        &reason,
     );
     let config = ledger.config().ok_or(RefusalReason::NotConfigured)?;
     let expires = config.groups.get(&group).map_or(ASK_EXPIRES, |it| it.policy.ask_expires);

@@ -4,7 +4,7 @@ use super::apply::{begin_switchover, new_switchover};
 use super::budget::note_automatic;
 use super::checks::{check_base, check_question};
 use super::command::Move;
-use crate::kernel::domain::{GroupName, QuestionId};
+use crate::kernel::domain::{GroupName, QuestionId, reasons};
 use crate::kernel::ledger::drill::status::{licensed, rehearsed};
 use crate::kernel::ledger::question::verdicts::{Evidence, ballots_about};
 use crate::kernel::ledger::state::{Entry, Ledger};
@@ -62,14 +62,14 @@ fn ratify(
     if !holds.is_empty() {
         return Err(RefusalReason::Held(holds));
     }
-    let cause = format!("{} on {}", facts.source.words(), route.plane);
+    let cause = reasons::plane_health(&facts.source.reason(), &route.plane);
     let (kind, by) = who_stands_for(ledger, &moved.group);
     let drill = rehearsed(ledger, &moved.group).filter(|_| facts.source.rehearsed);
     Ok(Switchover {
         drill,
         question: Some(question),
         ballots: ballots_about(ledger, question, &moved.group),
-        ..new_switchover(ledger, moved, route, kind, by, cause)
+        ..new_switchover(ledger, moved, route, kind, &by, cause)
     })
 }
 

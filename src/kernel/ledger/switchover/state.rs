@@ -23,7 +23,7 @@ impl SwitchoverStore {
 
     /// Records how many connections the gateways lost.
     pub(crate) fn note_lost(&mut self, id: SwitchoverId, connections: u64) {
-        self.change(id, |s| s.connections_lost = Some(connections));
+        self.change(id, |s| s.impact.connections_lost = Some(connections));
     }
 
     pub(super) fn change(&mut self, id: SwitchoverId, how: impl FnOnce(&mut Switchover)) {

@@ -121,7 +121,7 @@ fn a_token_that_expired_long_ago_gives_up_its_place_when_one_is_needed() {
     book.pass(Duration::from_millis(1));
     assert_eq!(settled(&mut book, "new", until(None)), Outcome::Done {});
     assert!(has(&book, "new") && has(&book, "old") && !has(&book, "older"));
-    let told: Vec<&str> = book.ledger.events().kept.iter().map(|e| e.text.as_str()).collect();
+    let told: Vec<String> = book.ledger.events().kept.iter().map(|e| e.text.legacy()).collect();
     let dropped = told.iter().find(|text| text.contains("dropped")).expect("it is told");
     assert!(dropped.starts_with("token of older, expired since 20"), "{dropped}");
     assert!(dropped.ends_with("its place is needed for new"), "{dropped}");

@@ -71,14 +71,14 @@ fn how_many_more_there_are_is_told_anew_and_wakes_nobody() {
     let mut book = book();
     let id = raise(&mut book, condition(AlarmKind::More, "gateway-lost")).expect("it is new");
     let mut more = condition(AlarmKind::More, "gateway-lost");
-    more.text = "at least 7 more".to_owned();
+    more.text = "at least 7 more".into();
     assert_eq!(raise(&mut book, more), None);
     let alarms = book.ledger.alarms_kept();
     assert_eq!(alarms.open[&id].condition.text, "at least 7 more");
     assert_eq!(alarms.notices.len(), 1);
     let mut other = condition(AlarmKind::Held, "shop");
     raise(&mut book, other.clone());
-    other.text = "another".to_owned();
+    other.text = "another".into();
     raise(&mut book, other);
     let held = book.ledger.alarms_kept().about(AlarmKind::Held, "shop").expect("it stands");
     assert_eq!(held.condition.text, "shop is not moved", "any other stays as it was raised");
@@ -191,7 +191,7 @@ fn failed_logins_stand_in_the_log_once() {
     assert_eq!((logins(&book), book.ledger.audit().count), (1, chained + 2));
     book.log(vec![failed(2, &"9".repeat(5_000))]);
     let last = book.ledger.events().kept.back().expect("an event").text.clone();
-    assert!(last.len() < 200, "{last}");
+    assert!(last.legacy().len() < 200, "{last}");
 }
 
 #[test]

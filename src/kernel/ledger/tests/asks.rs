@@ -11,7 +11,7 @@ fn frozen(book: &Book) -> bool {
 }
 
 fn events(book: &Book) -> Vec<String> {
-    book.ledger.events().kept.iter().map(|event| event.text.clone()).collect()
+    book.ledger.events().kept.iter().map(|event| event.text.legacy()).collect()
 }
 
 #[test]
@@ -34,7 +34,7 @@ fn people_are_asked_once_and_only_while_ballots_say_so() {
 
     // An older ruleset knows nothing of it.
     let mut old = Book::with(asking());
-    let applied = old.log(vec![Command::AskOver { ask, why: String::new() }]);
+    let applied = old.log(vec![Command::AskOver { ask, why: Reason::default() }]);
     assert!(matches!(refused(&applied)[..], [RefusalReason::Unknown(_)]));
 }
 
@@ -53,7 +53,10 @@ fn what_was_approved_is_decided_by_ballots_given_afterwards() {
     book.decide(anew, "shop", "west");
     let id = book.last("shop").expect("it is moved");
     let switchover = &book.ledger.switchovers()[&id];
-    assert_eq!((switchover.kind, switchover.by.as_str()), (Kind::Approved, "ann"));
+    assert_eq!(
+        (switchover.kind, switchover.by.as_text().unwrap_or_default()),
+        (Kind::Approved, "ann")
+    );
     assert_eq!(ask_of(&book, ask).state, AskState::Switched { switchover: id });
     assert!(book.ledger.groups()[&group("shop")].automatic.is_empty(), "no budget is used");
     book.advance(id, Event::Route);
@@ -90,7 +93,7 @@ fn an_ask_ends_by_time_by_its_cause_and_by_another_move() {
     assert!(ask_of(&book, ask).state.live());
     book.pass(secs(1));
     let over = ask_of(&book, ask).state;
-    assert_eq!(over, AskState::Over { why: "nobody answered in time".to_owned() });
+    assert_eq!(over, AskState::Over { why: "nobody answered in time".into() });
     assert_eq!(book.ledger.next_timer(), None);
     let answered = book.answer(ask, true);
     let refused = Outcome::Refused(RefusalReason::AskAnswered(ask, "over".to_owned()));
@@ -98,15 +101,18 @@ fn an_ask_ends_by_time_by_its_cause_and_by_another_move() {
 
     let (_, again) = book.request_approval();
     let again = again.expect("the cause still stands");
-    book.log(vec![Command::AskOver { ask: again, why: "well again".to_owned() }]);
-    assert_eq!(ask_of(&book, again).state, AskState::Over { why: "well again".to_owned() });
+    book.log(vec![Command::AskOver { ask: again, why: "well again".into() }]);
+    assert_eq!(ask_of(&book, again).state, AskState::Over { why: "well again".into() });
 
     let (mut book, _, ask) = Book::asked();
     book.all_report("web=uu");
     let Outcome::Switchover(id, _) = book.switch(Kind::Forced, "shop", "west") else {
         panic!("a person may switch at any time")
     };
-    assert_eq!(ask_of(&book, ask).state, AskState::Over { why: format!("{id} moves the group") });
+    assert_eq!(
+        ask_of(&book, ask).state,
+        AskState::Over { why: format!("{id} moves the group").into() }
+    );
 }
 
 #[test]
@@ -136,7 +142,7 @@ fn an_approval_that_the_ballots_do_not_bear_out_ends_in_time() {
     book.all_vote(anew, "web=uu");
     book.pass(secs(3600));
     let AskState::Over { why } = ask_of(&book, ask).state else { panic!("it is over") };
-    assert!(why.starts_with("approved, but"), "{why}");
+    assert!(why.legacy().starts_with("approved, but"), "{why}");
     assert_eq!(book.on("shop"), "east");
 }
 

@@ -156,7 +156,7 @@ fn a_reason_is_cut_at_a_character() {
             *reason = "ä".repeat(given);
         }
         book.log(vec![command]);
-        assert_eq!(book.ledger.drained()[&plane("west")].chars().count(), kept);
+        assert_eq!(book.ledger.drained()[&plane("west")].legacy().chars().count(), kept);
     }
 }
 
@@ -277,7 +277,7 @@ fn an_address_of_a_failed_login_is_cut() {
             from: "ä".repeat(given),
         }]);
         let last = &book.ledger.events().kept.back().expect("an event").text;
-        let told = last.chars().filter(|letter| *letter == 'ä').count();
+        let told = last.legacy().chars().filter(|letter| *letter == 'ä').count();
         assert_eq!(told, limits::ADDRESS_CHARS, "{last}");
     }
 }

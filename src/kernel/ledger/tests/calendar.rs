@@ -34,7 +34,7 @@ fn window_command(book: &Book, after: u64) -> Command {
 }
 
 fn is_frozen<'a>(book: &'a Book, name: &str) -> Option<&'a str> {
-    book.ledger.groups()[&group(name)].frozen.as_deref()
+    book.ledger.groups()[&group(name)].frozen.as_ref()?.as_text()
 }
 
 fn propose(book: &mut Book, by: &str) -> Outcome {
@@ -141,7 +141,10 @@ fn what_one_person_proposes_begins_when_another_one_approves() {
 fn a_proposal_is_void_when_its_time_is_over_or_the_route_or_the_configuration_has_changed() {
     let is_over = |book: &Book, ask: AskId, told: &str| {
         let state = &book.ledger.asks()[&ask].state;
-        assert!(matches!(state, AskState::Over { why } if why.contains(told)), "{state:?}");
+        assert!(
+            matches!(state, AskState::Over { why } if why.legacy().contains(told)),
+            "{state:?}"
+        );
     };
     let mut book = guarded();
     let Outcome::Asked(ask) = propose(&mut book, "ann") else { panic!("it is asked about") };

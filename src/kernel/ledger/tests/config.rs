@@ -107,7 +107,8 @@ fn ballots_of_the_old_configuration_do_not_decide_in_the_new_one() {
     book.configure(wider());
     let applied = book.decide(question, "shop", "west");
     assert_eq!(refused(&applied), [&RefusalReason::QuestionClosed(question)]);
-    let old = Command::Question { groups: [group("shop")].into(), config: 1, why: String::new() };
+    let old =
+        Command::Question { groups: [group("shop")].into(), config: 1, why: Reason::default() };
     assert_eq!(refused(&book.log(vec![old])), [&RefusalReason::OtherConfiguration(1)]);
 }
 
@@ -229,7 +230,7 @@ fn what_is_fixed_is_refused_by_its_name() {
         let mut new = wider();
         change(&mut new);
         let RefusalReason::Fixed(what) = refusal(book.configure(new)) else { panic!("{word}") };
-        assert!(what.contains(word), "{what}");
+        assert!(what.legacy().contains(word), "{what}");
     }
 }
 

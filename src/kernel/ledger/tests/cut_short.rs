@@ -28,7 +28,7 @@ fn a_drill_that_is_not_there_in_time_turns_back_and_has_failed() {
 fn what_speaks_against_a_drill_is_said_once_and_of_a_live_one() {
     let mut book = Book::practising();
     let id = book.start(DrillKind::Switch, "shop");
-    let cut = |why: &str| Command::CutShort { drill: id, why: why.to_owned() };
+    let cut = |why: &str| Command::CutShort { drill: id, why: why.into() };
     book.carry_out("web=uu");
     assert_eq!(book.drilled(id).state, State::Away);
     book.log(vec![cut("errors"), cut("more errors")]);

@@ -28,7 +28,13 @@ pub(super) fn confirm(name: &str, asked: u64, fence: u64) -> Command {
 
 pub(super) fn device_failed(name: &str, asked: u64, fence: u64) -> Command {
     let why = "exit status 1".to_owned();
-    Command::DeviceFailed { device: rack(), host: host(name), asked, fences: fences(fence), why }
+    Command::DeviceFailed {
+        device: rack(),
+        host: host(name),
+        asked,
+        fences: fences(fence),
+        why: why.into(),
+    }
 }
 
 impl Book {
@@ -38,7 +44,7 @@ impl Book {
         let hosts = [host("east-1"), host("east-2")].into();
         let (groups, timeout, after) = (BTreeSet::new(), secs(5), secs(1));
         cluster.devices.insert(rack(), Device { hosts, groups, timeout, after });
-        let mut book = Self { ledger: Ledger::default(), term: 1, at: 1_000, seq: 0, counter: 0 };
+        let mut book = Self::empty();
         book.log(vec![Command::Raise { ruleset: LEASES_SINCE }]);
         book.log(vec![Command::Configure(Box::new(cluster))]);
         book.register(&holder("agent-e", 1), "east", "shop");
@@ -74,7 +80,7 @@ fn step_forced(
     event: Event,
     proof: Option<FenceProof>,
 ) -> Vec<Applied> {
-    let (switchover, question, converging, note) = (id, None, Vec::new(), String::new());
+    let (switchover, question, converging, note) = (id, None, Vec::new(), Reason::default());
     book.log(vec![Command::Advance { switchover, event, question, proof, converging, note }])
 }
 
@@ -128,8 +134,11 @@ fn a_device_speaks_for_the_request_that_stands_in_the_log_and_for_no_other() {
         refused(&step_forced(&mut book, id, Event::Activate, proof)),
         Vec::<&RefusalReason>::new()
     );
-    let told: Vec<(bool, &str)> =
-        newest(&book).fencing.iter().map(|fencing| (fencing.well, fencing.said.as_str())).collect();
+    let told: Vec<(bool, &str)> = newest(&book)
+        .fencing
+        .iter()
+        .map(|fencing| (fencing.well, fencing.said.as_text().unwrap_or_default()))
+        .collect();
     assert_eq!(told, [(false, "exit status 1"), (true, "chassis power is off")]);
 }
 
@@ -177,7 +186,7 @@ fn a_certificate_that_nobody_answers_expires_and_one_that_is_denied_counts_for_n
     let Outcome::Asked(ask) = book.settle(command) else { panic!("asked") };
     book.pass(crate::kernel::policy::ASK_EXPIRES);
     let over = book.ledger.asks()[&ask].state.clone();
-    assert_eq!(over, AskState::Over { why: "nobody answered in time".to_owned() });
+    assert_eq!(over, AskState::Over { why: "nobody answered in time".into() });
     assert!(matches!(approve_by(&mut book, "bob", ask), Outcome::Refused(_)));
     let command = book.certify_command("ann", Some(fence));
     let Outcome::Asked(ask) = book.settle(command) else { panic!("asked") };

@@ -44,7 +44,7 @@ impl Book {
 
     pub(super) fn verdict(&self, id: DrillId) -> (Option<Verdict>, &str) {
         let drill = self.drilled(id);
-        (drill.verdict, &drill.why)
+        (drill.verdict, drill.why.as_text().expect("a ruleset below 9"))
     }
 
     /// Drives the last switchover of `shop` to its end, as a leader does; the observers say this.
@@ -92,8 +92,13 @@ fn a_group_goes_away_stays_and_comes_home() {
     );
     assert!(book.ledger.drills().live.is_empty());
     assert_eq!(book.ledger.next_timer(), None);
-    let told: Vec<&str> =
-        book.ledger.events().kept.iter().map(|event| event.text.as_str()).collect();
+    let told: Vec<&str> = book
+        .ledger
+        .events()
+        .kept
+        .iter()
+        .map(|event| event.text.as_text().unwrap_or_default())
+        .collect();
     assert!(told.iter().any(|text| text.contains("succeeded")), "{told:?}");
 }
 
@@ -247,7 +252,7 @@ fn a_real_outage_is_asked_about_anew_whatever_was_said_of_the_rehearsed_one() {
             book.ledger.groups()[&group("shop")].ask
         };
         let rehearsed = request_approval(&mut book, "web=uu").expect("people are asked");
-        assert!(book.ledger.asks()[&rehearsed].cause.contains("an outage is rehearsed"));
+        assert!(book.ledger.asks()[&rehearsed].cause.legacy().contains("an outage is rehearsed"));
         book.pass(drill::limits::DECIDED_WITHIN * 2);
         assert_eq!(book.verdict(id).0, None, "who is asked has his time");
         if denied {
@@ -259,7 +264,7 @@ fn a_real_outage_is_asked_about_anew_whatever_was_said_of_the_rehearsed_one() {
         assert_eq!(book.verdict(id).0, Some(Verdict::Interrupted), "{:?}", book.verdict(id));
         let real = request_approval(&mut book, "web=du").expect("people are asked anew");
         assert_ne!(real, rehearsed);
-        assert!(!book.ledger.asks()[&real].cause.contains("rehearsed"));
+        assert!(!book.ledger.asks()[&real].cause.legacy().contains("rehearsed"));
     }
 }
 
@@ -353,7 +358,7 @@ fn a_rehearsed_outage_is_decided_by_the_quorum_and_taken_for_no_real_one() {
     let away = carry_out_on(&mut book, question);
     let record = &book.ledger.switchovers()[&away];
     assert_eq!((record.kind, record.drill), (Kind::Automatic, Some(id)));
-    assert!(record.cause.contains("an outage is rehearsed"), "{}", record.cause);
+    assert!(record.cause.legacy().contains("an outage is rehearsed"), "{}", record.cause);
     let state = &book.ledger.groups()[&group("shop")];
     assert!(state.automatic.is_empty(), "it takes nothing of the budget");
     assert!(!state.cut, "connections to a plane that is well are not cut");
@@ -477,7 +482,7 @@ pub(super) fn story_5(mut each: impl FnMut(&str, Vec<u8>)) -> Book {
     take(&mut book, "scheduled", Command::Scheduled { group: group("shop"), at, skip: None });
     let switchover = *book.ledger.switchovers().keys().next().expect("the drill's");
     let drill = *book.ledger.drills().live.values().next().expect("one goes on");
-    take(&mut book, "cut-short", Command::CutShort { drill, why: "errors".to_owned() });
+    take(&mut book, "cut-short", Command::CutShort { drill, why: "errors".into() });
     take(&mut book, "lost", Command::Lost { switchover, connections: 3 });
     book
 }

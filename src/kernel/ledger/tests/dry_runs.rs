@@ -31,7 +31,7 @@ fn both() -> RuleName {
 }
 
 /// `shop` may be exclusive, two persons may have to move a group, and a rule may bind both.
-fn drawn(dice: &mut Dice) -> Book {
+fn drawn(dice: &mut Dice, round: usize) -> Book {
     let exclusive = dice.chance(30);
     let mut cluster = if exclusive { leases::exclusive() } else { cluster() };
     for settings in cluster.groups.values_mut() {
@@ -50,7 +50,11 @@ fn drawn(dice: &mut Dice) -> Book {
         let of = if matches!(demand, Demand::Gate { .. }) { [group("shop")].into() } else { of };
         cluster.rules.insert(both(), Rule { demand, of, on: None });
     }
-    let mut book = Book { ledger: Ledger::default(), term: 1, at: 1_000, seq: 0, counter: 0 };
+    let mut book = Book::empty();
+    // Comparing both forms is slow, so the first rounds stand for all.
+    if round >= 40 {
+        book.forms.stop();
+    }
     book.log(vec![Command::Raise { ruleset: RULESET }]);
     book.log(vec![Command::Configure(Box::new(cluster))]);
     book.all_report("web=uu imap=uu");
@@ -117,7 +121,7 @@ fn names(dice: &mut Dice) -> BTreeSet<RuleName> {
 fn what_a_dry_run_says_of_a_switch_is_what_comes_of_it() {
     let (mut dice, mut refused) = (Dice(8), 0);
     for round in 0..3_000 {
-        let mut book = drawn(&mut dice);
+        let mut book = drawn(&mut dice, round);
         let name = dice.pick(&["shop", "shop", "mail"]);
         let kind = dice.pick(&[Kind::Planned, Kind::Forced]);
         let mut command = book.switch_command(kind, name, dice.pick(&["east", "west", "west"]));
@@ -143,7 +147,7 @@ fn what_a_dry_run_says_of_a_switch_is_what_comes_of_it() {
 fn what_a_dry_run_says_of_drills_shifts_and_evacuations_is_what_comes_of_them() {
     let mut dice = Dice(9);
     for round in 0..1_500 {
-        let mut book = drawn(&mut dice);
+        let mut book = drawn(&mut dice, round);
         let name = dice.pick(&["shop", "mail"]);
         let kind = dice.pick(&DrillKind::ALL);
         let mut command = book.drill_command(kind, name);
@@ -156,7 +160,7 @@ fn what_a_dry_run_says_of_drills_shifts_and_evacuations_is_what_comes_of_them() 
         );
         let mut then = book.clone();
         let refused = match then.settle(Command::Drill(command)) {
-            Outcome::Drill(id) => then.verdict(id).0 == Some(Verdict::Refused),
+            Outcome::Drill(id) => then.drilled(id).verdict == Some(Verdict::Refused),
             _ => true,
         };
         assert_eq!(!said.is_empty(), refused, "round {round}, drill {kind} of {name}: {said:?}");
@@ -197,7 +201,8 @@ fn evacuation(book: &mut Book, dice: &mut Dice, round: usize) {
         let waits = real.waiting.contains(group);
         let unfit = why.as_ref().is_some_and(|why| why.starts_with("the target is not up"));
         assert!(
-            stays == why.as_ref() || (stays.is_none() && (waits || unfit)),
+            stays.map(ToString::to_string).as_ref() == why.as_ref()
+                || (stays.is_none() && (waits || unfit)),
             "round {round}, {group}: {why:?} was said, and {stays:?} is so"
         );
     }
@@ -205,7 +210,7 @@ fn evacuation(book: &mut Book, dice: &mut Dice, round: usize) {
 
 #[test]
 fn a_switch_of_a_frozen_group_says_so_and_its_record_keeps_it() {
-    for (ruleset, kept) in [(RULESET - 1, false), (RULESET, true)] {
+    for (ruleset, kept) in [(7, false), (8, true), (RULESET, true)] {
         let mut book = Book::with(cluster());
         book.log(vec![Command::Raise { ruleset }]);
         book.all_report("web=uu imap=uu");
@@ -222,7 +227,7 @@ fn a_switch_of_a_frozen_group_says_so_and_its_record_keeps_it() {
         book.log(vec![drain]);
         assert_eq!(
             refusal(book.clone().switch(Kind::Planned, "shop", "west")),
-            Some(RefusalReason::Held(vec![Hold::TargetDrained("works".to_owned())]))
+            Some(RefusalReason::Held(vec![Hold::TargetDrained("works".into())]))
         );
         let Outcome::Switchover(id, _) = book.switch(Kind::Forced, "shop", "west") else {
             panic!("by force it goes there")
@@ -232,7 +237,7 @@ fn a_switch_of_a_frozen_group_says_so_and_its_record_keeps_it() {
         assert_eq!(whole.contains("passed_over"), kept);
         if kept {
             assert_eq!(record.passed_over[0], frozen);
-            assert!(record.passed_over[1].contains("west is drained by operator since"));
+            assert!(record.passed_over[1].legacy().contains("west is drained by operator since"));
         }
         // Nothing was in the way of this one.
         let Outcome::Switchover(id, _) = ({

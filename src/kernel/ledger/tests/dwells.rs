@@ -52,7 +52,7 @@ fn quorum(book: &mut Book, to: &str, said: &str) -> Vec<Hold> {
 
 #[test]
 fn after_a_planned_switch_an_outage_moves_the_group_at_once() {
-    for (ruleset, held) in [(NOW - 1, true), (NOW, false)] {
+    for (ruleset, held) in [(7, true), (NOW, false)] {
         let mut book = book(ruleset);
         assert!(matches!(book.switch(Kind::Planned, "shop", "west"), Outcome::Switchover(..)));
         carry(&mut book, "web=uu cart=uu");
@@ -94,7 +94,7 @@ fn a_person_who_moves_the_group_ends_the_dwell() {
 
 #[test]
 fn older_rules_hold_a_dead_plane_too() {
-    let mut book = book(NOW - 1);
+    let mut book = book(7);
     assert_eq!(quorum(&mut book, "west", "web=du cart=du"), []);
     let dead = quorum(&mut book, "east", "web=ud cart=ud");
     assert!(matches!(dead[..], [Hold::Dwell { .. }]), "{dead:?}");

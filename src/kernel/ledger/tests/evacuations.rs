@@ -73,7 +73,7 @@ fn who_cannot_go_stays_with_the_reason_and_holds_nobody_up() {
     let id = evacuate(&mut book, 5);
     let over = evacuation_of(&book, id);
     assert!(over.ended.is_some() && over.moved.is_empty());
-    assert!(over.left[&group("shop")].contains("drained"), "{:?}", over.left);
+    assert!(over.left[&group("shop")].legacy().contains("drained"), "{:?}", over.left);
 }
 
 #[test]
@@ -86,7 +86,7 @@ fn a_group_whose_users_may_not_have_followed_has_not_left() {
     book.log(vec![advance(last, Event::Route, Some(question))]);
     book.advance(last, Event::Verify);
     book.advance(last, Event::Strand);
-    assert!(evacuation_of(&book, id).left[&group("shop")].contains("a person has to act"));
+    assert!(evacuation_of(&book, id).left[&group("shop")].legacy().contains("a person has to act"));
 }
 
 #[test]
@@ -104,7 +104,7 @@ fn one_plane_is_left_at_a_time_and_an_abort_lets_nobody_else_go() {
     goes(&mut book, "mail", "imap=uu");
     let over = evacuation_of(&book, id);
     assert_eq!((names(&over.moved), over.ended.is_some()), (vec!["mail"], true));
-    assert!(over.left[&group("shop")].contains("aborted by bob: no fire"));
+    assert!(over.left[&group("shop")].legacy().contains("aborted by bob: no fire"));
     let abort = abort_evacuation_command(&mut book);
     assert_eq!(book.settle(abort), Outcome::Refused(RefusalReason::NoEvacuation));
 }

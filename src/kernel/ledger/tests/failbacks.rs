@@ -54,7 +54,7 @@ fn a_group_that_an_outage_moved_goes_home_when_that_was_well_for_so_long_without
     let id = goes_home(&book, "shop").expect("it goes");
     let record = &book.ledger.switchovers()[&id];
     assert_eq!(
-        (record.kind, record.cause.as_str()),
+        (record.kind, record.cause.as_text().unwrap_or_default()),
         (Kind::Planned, "east has been well for 1 min")
     );
     let question = book.ask("shop");

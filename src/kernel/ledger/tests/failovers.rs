@@ -45,7 +45,7 @@ fn notices(book: &Book) -> Vec<(&'static str, String)> {
     let notices = book.ledger.alarms_kept().notices.iter();
     let failovers = notices.filter(|notice| notice.alarm.condition.kind == AlarmKind::Failover);
     let said = |notice: &std::sync::Arc<Notice>| {
-        (notice.phase.as_str(), notice.alarm.condition.text.clone())
+        (notice.phase.as_str(), notice.alarm.condition.text.legacy())
     };
     failovers.map(said).collect()
 }
@@ -129,7 +129,14 @@ fn one_that_is_stuck_says_so_and_what_to_do() {
     let (proof, converging, question) = (None, Vec::new(), None);
     let note = "no gateway follows: see their logs".to_owned();
     let (switchover, event) = (id, Event::Strand);
-    book.log(vec![Command::Advance { switchover, event, question, proof, converging, note }]);
+    book.log(vec![Command::Advance {
+        switchover,
+        event,
+        question,
+        proof,
+        converging,
+        note: note.into(),
+    }]);
     let (_, text) = notices(&book).pop().expect("it has ended");
     assert!(text.contains("is stuck, and a person has to act: no gateway follows"), "{text}");
 }
@@ -176,11 +183,11 @@ fn what_delayed_a_move_for_longest_is_in_its_record() {
         book.all_vote(asked, "web=du");
         assert_eq!(refused(&book.decide(asked, "shop", "west")), Vec::<&RefusalReason>::new());
         let last = book.last("shop").expect("it is decided");
-        book.ledger.switchovers()[&last].delayed.clone()
+        book.ledger.switchovers()[&last].impact.delayed.clone()
     };
     let told = u64::try_from(limits::DELAY_TOLD.as_millis()).expect("a short time");
     let delay = delayed(WATCHED_SINCE, 8_000).expect("it was delayed");
-    assert!(delay.ms == 8_000 && delay.why.contains("release"), "{delay:?}");
+    assert!(delay.ms == 8_000 && delay.why.legacy().contains("release"), "{delay:?}");
     assert!(delayed(WATCHED_SINCE, told).is_some());
     assert_eq!(delayed(WATCHED_SINCE, told - 1), None);
     assert_eq!(delayed(MONTHS_SINCE, 8_000), None);

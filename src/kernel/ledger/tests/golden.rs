@@ -58,8 +58,8 @@ fn story() -> Vec<(&'static str, Command)> {
                 event: Event::Route,
                 question: Some(asked),
                 proof: None,
-                converging: vec!["gateway edge-1".to_owned()],
-                note: "a note".to_owned(),
+                converging: vec!["gateway edge-1".into()],
+                note: "a note".into(),
             },
         ),
         (
@@ -110,7 +110,7 @@ fn story_3(mut each: impl FnMut(&str, Vec<u8>)) -> Book {
     let deny = book.answer(ask, false);
     take(&mut book, "answer", deny);
     let why = "the active plane is well again".to_owned();
-    take(&mut book, "ask-over", Command::AskOver { ask, why });
+    take(&mut book, "ask-over", Command::AskOver { ask, why: why.into() });
     let raised = vec![condition(AlarmKind::Held, "shop")];
     let index = take(&mut book, "alarms", Command::Alarms { raised, cleared: Vec::new() });
     let alarm = AlarmId { index, nth: 0 };
@@ -134,7 +134,7 @@ fn story_3(mut each: impl FnMut(&str, Vec<u8>)) -> Book {
 
 /// The same of ruleset 4, in a cluster that has an exclusive group. What makes way for a command is in no file.
 fn story_4(mut each: impl FnMut(&str, Vec<u8>)) -> Book {
-    let mut book = Book { ledger: Ledger::default(), term: 1, at: 1_000, seq: 0, counter: 0 };
+    let mut book = Book::empty();
     let mut take = |book: &mut Book, name: &str, command: Command| {
         let bytes = golden(&format!("{name}.json"), &book.entry(vec![command]));
         each(name, bytes.clone());
@@ -154,13 +154,13 @@ fn story_4(mut each: impl FnMut(&str, Vec<u8>)) -> Book {
         panic!("accepted")
     };
     let advance = |event, proof| {
-        let (converging, note) = (Vec::new(), String::new());
+        let (converging, note) = (Vec::new(), Reason::default());
         Command::Advance { switchover, event, question: None, proof, converging, note }
     };
     let fence = take(&mut book, "advance-fence", advance(Event::Fence, None));
     let (hook, text) = (Hook::Replication, "14s".to_owned());
     let (lag_ms, fence_of) = (Some(14_000), Some(fence));
-    let receipt = HookReceipt { hook, passed: true, text, lag_ms, fence: fence_of };
+    let receipt = HookReceipt { hook, passed: true, text: text.into(), lag_ms, fence: fence_of };
     take(&mut book, "hook-ended", Command::HookEnded { switchover, receipt });
     let command = book.intervene_command(switchover, Intervention::Skip, Some("15s"));
     take(&mut book, "intervene", command);

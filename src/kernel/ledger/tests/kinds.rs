@@ -62,7 +62,7 @@ fn an_exclusive_group_that_becomes_shared_moves_as_one_at_once_and_is_exclusive_
     let Outcome::Refused(RefusalReason::KindHeld(of, why)) = book.configure(cluster()) else {
         panic!("it is being opened")
     };
-    assert_eq!((of.as_str(), why), ("shop", format!("{id} is routing")));
+    assert_eq!((of.as_str(), why), ("shop", format!("{id} is routing").into()));
     book.advance(id, Event::Verify);
     book.advance(id, Event::Verified);
     assert_eq!(book.configure(cluster()), Outcome::Configured(3));

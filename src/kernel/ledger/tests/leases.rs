@@ -30,7 +30,7 @@ pub(super) fn holder(name: &str, run: u128) -> Holder {
 impl Book {
     /// Under ruleset 4, `shop` exclusive, with an agent on each plane.
     pub(super) fn exclusive() -> Self {
-        let mut book = Self { ledger: Ledger::default(), term: 1, at: 1_000, seq: 0, counter: 0 };
+        let mut book = Self::empty();
         book.log(vec![Command::Raise { ruleset: LEASES_SINCE }]);
         book.log(vec![Command::Configure(Box::new(exclusive()))]);
         for (name, run, at) in [("agent-e", 1, "east"), ("agent-w", 2, "west")] {
@@ -119,7 +119,7 @@ impl Book {
             question,
             proof,
             converging: Vec::new(),
-            note: String::new(),
+            note: Reason::default(),
         }])
     }
 
@@ -182,7 +182,7 @@ fn one_plane_is_fenced_before_the_other_may_act_and_the_route_follows_who_may() 
     assert!(refused(&book.step(id, Event::Route, None)).is_empty());
     assert_eq!((book.on("shop").as_str(), book.epoch("shop").counter), ("west", 2));
     let record = &book.ledger.switchovers()[&id];
-    assert_eq!(record.enforcement, Some(Enforcement::Cooperative));
+    assert_eq!(record.handover.enforcement, Some(Enforcement::Cooperative));
     let steps: Vec<&str> = record.steps.iter().map(|step| step.step.as_str()).collect();
     assert_eq!(steps, ["decided", "prechecking", "fencing", "fenced", "routed"]);
     assert_eq!(record.epoch, Some(Epoch { generation: 1, counter: 2 }));

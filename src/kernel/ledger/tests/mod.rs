@@ -3,6 +3,7 @@
 mod access;
 mod alarms;
 mod asks;
+mod both_forms;
 mod bounds;
 mod calendar;
 mod config;
@@ -26,6 +27,7 @@ mod random;
 mod ratify;
 mod requests;
 mod rules;
+mod ruleset_9;
 mod schedules;
 mod settings;
 mod shifts;
@@ -42,9 +44,11 @@ use crate::kernel::domain::{
     MemberName, NotifyName, PlaneName, PrincipalName, QuestionId, ServiceName, SiteName, StatePair,
     SwitchoverId, WallTime,
 };
+use crate::kernel::domain::{Reason, Reasons};
 use crate::kernel::health::{Require, Service};
 use crate::kernel::switchover::{Event, Kind, State};
 use crate::kernel::zone::{CutOff, Fixed, Soa, ZoneName, ZoneSettings};
+use both_forms::BothForms;
 
 fn group(name: &str) -> GroupName {
     GroupName::new(name).expect("a good name")
@@ -83,6 +87,7 @@ struct Book {
     at: u64,
     seq: u64,
     counter: u64,
+    forms: BothForms,
 }
 
 impl Book {
@@ -91,8 +96,13 @@ impl Book {
         Self::with(cluster())
     }
 
+    fn empty() -> Self {
+        let (ledger, forms) = Default::default();
+        Self { ledger, term: 1, at: 1_000, seq: 0, counter: 0, forms }
+    }
+
     fn with(cluster: Cluster) -> Self {
-        let mut book = Self { ledger: Ledger::default(), term: 1, at: 1_000, seq: 0, counter: 0 };
+        let mut book = Self::empty();
         book.log(vec![Command::Configure(Box::new(cluster))]);
         book
     }
@@ -121,6 +131,7 @@ impl Book {
     }
 
     fn log_bytes(&mut self, bytes: &[u8]) -> Vec<Applied> {
+        self.forms.apply(self.ledger.index() + 1, self.term, bytes);
         self.ledger.apply(self.ledger.index() + 1, self.term, bytes)
     }
 
@@ -332,7 +343,7 @@ impl Book {
 
 fn question(groups: &[&str]) -> Command {
     let groups = groups.iter().map(|name| group(name)).collect();
-    Command::Question { groups, config: 1, why: "test".to_owned() }
+    Command::Question { groups, config: 1, why: "test".into() }
 }
 
 fn ballot(
@@ -363,7 +374,7 @@ fn report(observer: u64, word: (u64, u64), isolated: bool, said: &str) -> Comman
 }
 
 fn advance(switchover: SwitchoverId, event: Event, question: Option<QuestionId>) -> Command {
-    let (proof, converging, note) = (None, Vec::new(), String::new());
+    let (proof, converging, note) = (None, Vec::new(), Reason::default());
     Command::Advance { switchover, event, question, proof, converging, note }
 }
 
@@ -447,7 +458,7 @@ fn condition(kind: AlarmKind, name: &str) -> Condition {
         subject: name.to_owned(),
         group: Some(group("shop")),
         plane: None,
-        text: format!("{name} is not moved"),
+        text: format!("{name} is not moved").into(),
     }
 }
 

@@ -74,7 +74,7 @@ fn command() -> impl Strategy<Value = Command> {
         }),
         1 => Just(Command::Configure(Box::new(cluster()))),
         1 => Just(Command::Raise { ruleset: DRILLS_SINCE }),
-        3 => drill(),
+        1 => Just(Command::Raise { ruleset: REASONS_SINCE }), 3 => drill(),
     ]
 }
 
@@ -159,6 +159,7 @@ proptest! {
     #[test]
     fn random_logs_fold_to_the_same_state_everywhere(log in entries()) {
         let mut book = Book::new();
+        book.forms.stop();
         let mut other = book.ledger.clone();
         let mut from_snapshot = book.ledger.clone();
         for (passed, new_term, commands) in log {
@@ -187,6 +188,7 @@ proptest! {
         commands in prop::collection::vec(command(), 1..3),
     ) {
         let mut book = Book::new();
+        book.forms.stop();
         book.log_bytes(&bytes);
         let mut entry = book.entry(commands);
         book.log_bytes(&entry[..cut.index(entry.len())]);
@@ -194,5 +196,23 @@ proptest! {
         entry[at] ^= 1 << (at % 8);
         book.log_bytes(&entry);
         let _ = Ledger::from_bytes(&bytes);
+    }
+}
+
+proptest! {
+    #![proptest_config(ProptestConfig::with_cases(30))]
+
+    /// `Book` compares the two forms after each entry.
+    #[test]
+    fn random_logs_decide_alike_under_rulesets_8_and_9_and_store_no_sentence(log in entries()) {
+        let mut book = Book::new();
+        book.all_report("web=uu imap=uu");
+        for (passed, new_term, commands) in log {
+            book.at += passed;
+            book.term += u64::from(new_term);
+            book.log(commands);
+        }
+        prop_assert_eq!(book.forms.structured.index(), book.ledger.index());
+        prop_assert_eq!(book.forms.structured.routes(), book.forms.legacy.routes());
     }
 }

@@ -75,7 +75,7 @@ fn a_question_about_another_group_or_that_was_never_asked_is_refused() {
 fn a_question_of_another_configuration_is_not_asked() {
     let mut book = Book::new();
     let groups = BTreeSet::from([group("shop")]);
-    let applied = book.log(vec![Command::Question { groups, config: 2, why: "test".to_owned() }]);
+    let applied = book.log(vec![Command::Question { groups, config: 2, why: "test".into() }]);
     assert_eq!(refused(&applied), [&RefusalReason::OtherConfiguration(2)]);
     assert!(book.ledger.questions().is_empty());
     assert_eq!(book.ledger.groups()[&group("shop")].question, None);
@@ -97,7 +97,7 @@ fn a_frozen_group_is_held_and_a_thawed_one_goes() {
     let freeze = book.freeze(true);
     book.log(vec![freeze]);
     let applied = book.decide(question, "shop", "west");
-    assert_eq!(only_hold(&applied), Hold::Frozen("release".to_owned()));
+    assert_eq!(only_hold(&applied), Hold::Frozen("release".into()));
     let thaw = book.freeze(false);
     book.log(vec![thaw]);
     assert!(refused(&book.decide(question, "shop", "west")).is_empty());
@@ -109,7 +109,7 @@ fn a_drained_target_is_held() {
     let drain = book.drain("west", true);
     book.log(vec![drain]);
     let applied = book.decide(question, "shop", "west");
-    assert_eq!(only_hold(&applied), Hold::TargetDrained("works".to_owned()));
+    assert_eq!(only_hold(&applied), Hold::TargetDrained("works".into()));
 }
 
 #[test]
@@ -235,7 +235,8 @@ fn ballots_against_the_source_from_one_site_are_not_enough() {
 
 #[test]
 fn a_target_that_is_not_good_is_held() {
-    for (said, hold) in [("web=dd", Hold::BothDown), ("web=dg", Hold::TargetNotGood(String::new()))]
+    for (said, hold) in
+        [("web=dd", Hold::BothDown), ("web=dg", Hold::TargetNotGood(Reason::default()))]
     {
         let mut book = Book::new();
         let question = book.ask("shop");

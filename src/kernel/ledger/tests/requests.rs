@@ -74,7 +74,7 @@ fn switches_that_make_no_sense_are_refused_with_their_reason() {
     let drain = book.drain("west", true);
     assert_eq!(book.settle(drain), Outcome::Done {});
     let outcome = book.switch(Kind::Planned, "shop", "west");
-    let held = RefusalReason::Held(vec![Hold::TargetDrained("works".to_owned())]);
+    let held = RefusalReason::Held(vec![Hold::TargetDrained("works".into())]);
     assert_eq!(outcome, Outcome::Refused(held));
     let outcome = book.switch(Kind::Forced, "shop", "west");
     assert!(matches!(outcome, Outcome::Switchover(..)));

@@ -91,7 +91,7 @@ fn of_groups_that_depend_on_each_other_one_is_drilled_at_a_time() {
     book.start(DrillKind::Outage, "mail");
     let obstacles =
         drill_obstacles(&book.ledger, &group("shop"), DrillKind::Controllers, &BTreeSet::new());
-    assert!(obstacles[0].contains("shop and mail depend on each other"), "{obstacles:?}");
+    assert!(obstacles[0].legacy().contains("shop and mail depend on each other"), "{obstacles:?}");
 }
 
 #[test]
@@ -133,7 +133,11 @@ fn a_drill_may_break_a_rule_that_it_names_and_its_record_says_so() {
     let both = Demand::AtLeast { count: 2 };
     let mut book = ruled(both, &["shop", "mail"]);
     let refusal = book.start(DrillKind::Switch, "shop");
-    assert!(book.drilled(refusal).why.contains("rule `both`"), "{}", book.drilled(refusal).why);
+    assert!(
+        book.drilled(refusal).why.legacy().contains("rule `both`"),
+        "{}",
+        book.drilled(refusal).why
+    );
     let with = |book: &mut Book, kind, rule: &str| {
         let mut command = book.drill_command(kind, "shop");
         command.overrides.insert(RuleName::new(rule).unwrap());
@@ -149,7 +153,7 @@ fn a_drill_may_break_a_rule_that_it_names_and_its_record_says_so() {
     assert_eq!(book.settle(Command::Drill(unknown)), refusal, "and no record is kept of it");
     let outage = with(&mut book, DrillKind::Outage, "both");
     let why = &book.drilled(outage).why;
-    assert!(why.contains("overrides no rule"), "the quorum moves it, by its rules: {why}");
+    assert!(why.legacy().contains("overrides no rule"), "the quorum moves it, by its rules: {why}");
     let drill = with(&mut book, DrillKind::Switch, "both");
     let away = book.drilled(drill).away.expect("it has begun");
     assert_eq!(book.ledger.switchovers()[&away].skipped, ["rule both"]);

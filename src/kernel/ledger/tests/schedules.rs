@@ -27,7 +27,7 @@ fn each_time_of_a_schedule_is_done_with_once_and_another_schedule_begins_anew() 
     let due = |after: u64, skip: Option<&str>| Command::Scheduled {
         group: group("shop"),
         at: WallTime(began.0 + after),
-        skip: skip.map(str::to_owned),
+        skip: skip.map(Reason::from),
     };
     let drills = book.ledger.drills().kept.len();
     assert_eq!(refused(&book.log(vec![due(0, None)])).len(), 1, "that was before");

@@ -47,7 +47,13 @@ fn steer_command(book: &mut Book, shift: ShiftId, what: Steer) -> Command {
 
 fn compared_command(book: &Book, shift: ShiftId, found: Found) -> Command {
     let why = if found == Found::Fit { String::new() } else { "9 of 600 failed".to_owned() };
-    let compared = Compared { found, why, home: Seen::default(), to: Seen::default() };
+    let compared = Compared {
+        reasons: Reasons::default(),
+        found,
+        why: why.into(),
+        home: Seen::default(),
+        to: Seen::default(),
+    };
     let epoch = book.ledger.routes()[&shifted(book, shift).group].epoch;
     Command::Compared { shift, epoch, compared }
 }
@@ -84,7 +90,7 @@ fn a_shift_goes_up_step_by_step_and_ends_with_a_switchover() {
     assert_eq!(share_of(&book), ("west", 0));
     let shift = shifted(&book, id);
     assert_eq!(
-        (shift.verdict, shift.why.as_str()),
+        (shift.verdict, shift.why.as_text().unwrap_or_default()),
         (Some(Verdict::Succeeded), "all users are on west")
     );
     assert!(book.ledger.shifts().live.is_empty());
@@ -182,7 +188,7 @@ fn an_outage_of_its_home_goes_before_a_shift() {
     book.advance(id_of, Event::Verified);
     let shift = shifted(&book, id);
     assert_eq!(shift.verdict, Some(Verdict::Interrupted));
-    assert!(shift.why.contains("(automatic) came in between"), "{}", shift.why);
+    assert!(shift.why.legacy().contains("(automatic) came in between"), "{}", shift.why);
 }
 
 #[test]
@@ -243,11 +249,15 @@ fn a_shift_that_cannot_begin_is_refused_with_every_reason() {
         (shifted(&book, id).verdict, share_of(&book)),
         (Some(Verdict::Refused), ("east", 0))
     );
-    assert!(shifted(&book, id).why.contains("goes on"), "{}", shifted(&book, id).why);
+    assert!(shifted(&book, id).why.legacy().contains("goes on"), "{}", shifted(&book, id).why);
     for steps in [vec![], vec![5, 5], vec![50, 5], vec![0], vec![100], (1..=21).collect()] {
         let command = ShiftCommand { steps, ..book.shift_command("mail") };
         let Outcome::Shift(id) = book.settle(Command::Shift(command)) else { panic!("it is kept") };
-        assert!(shifted(&book, id).why.contains("do not climb"), "{}", shifted(&book, id).why);
+        assert!(
+            shifted(&book, id).why.legacy().contains("do not climb"),
+            "{}",
+            shifted(&book, id).why
+        );
     }
     let command = book.shift_command("nothing");
     let refused = Outcome::Refused(RefusalReason::NoSuchGroup(group("nothing")));
@@ -272,7 +282,7 @@ fn one_group_has_one_shift_and_so_many_go_on_at_once_and_not_one_more() {
         assert_eq!(begun, count < limits::SHIFTS_AT_ONCE, "{}", shifted(&book, id).why);
     }
     let again = start_shift(&mut book, &names[0]);
-    assert!(shifted(&book, again).why.contains("goes on"));
+    assert!(shifted(&book, again).why.legacy().contains("goes on"));
     assert_eq!(book.ledger.routes()[&group(&names[0])].share, 5, "the one that goes on stays");
 }
 

@@ -25,7 +25,7 @@ fn verifying_and_stuck_give_way_to_a_newer_decision() {
             panic!("accepted")
         };
         assert_eq!((book.state(old), book.state(new)), (State::Overtaken, State::Prechecking));
-        assert!(book.ledger.switchovers()[&old].outcome.contains(&new.to_string()));
+        assert!(book.ledger.switchovers()[&old].outcome.legacy().contains(&new.to_string()));
         let applied = book.advance(old, Event::Verified);
         assert_eq!(refused(&applied), [&RefusalReason::NotNow(State::Overtaken)]);
     }

@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use super::*;
+use crate::kernel::domain::reasons;
 use crate::kernel::domain::{LedgerTime, PlaneName, RuleName, ServiceName};
 use crate::kernel::health::Verdict;
 use crate::kernel::policy::{ASK_EXPIRES, Budget, OutWhen, PlaneSum, Policy, WhenBothDown};
@@ -92,22 +93,22 @@ fn each_guard_holds_alone() {
     held(&Facts { target: sum(Verdict::Down), ..base() }, &Hold::BothDown);
     held(
         &Facts { target: sum(Verdict::NoData), ..base() },
-        &Hold::TargetNotGood("0 of 1 critical services up; web no-data".to_owned()),
+        &Hold::TargetNotGood(reasons::service_not_up(&0_u8, &1_u8, &"web", &"no-data")),
     );
     held(
-        &Facts { target_drained: Some("works"), ..base() },
-        &Hold::TargetDrained("works".to_owned()),
+        &Facts { target_drained: Some(&"works".into()), ..base() },
+        &Hold::TargetDrained("works".into()),
     );
     held(&Facts { target_unstable: true, ..base() }, &Hold::TargetUnstable);
-    held(&Facts { frozen: Some("release"), ..base() }, &Hold::Frozen("release".to_owned()));
+    held(&Facts { frozen: Some(&"release".into()), ..base() }, &Hold::Frozen("release".into()));
     held(&Facts { in_flight: true, ..base() }, &Hold::InFlight);
     held(&Facts { member_sites: 2, ..base() }, &Hold::TooFewSites);
     held(&Facts { two_sites_voted: false, ..base() }, &Hold::OneSiteVoted);
     let ldap = ServiceName::new("ldap").expect("a good name");
     held(&Facts { shared_down: Some(&ldap), ..base() }, &Hold::SharedDown(ldap.clone()));
     let rule = RuleName::new("small-west").expect("a good name");
-    let hold = Hold::Rule(rule.clone(), "full".to_owned());
-    held(&Facts { rules: vec![(&rule, "full".to_owned())], ..base() }, &hold);
+    let hold = Hold::Rule(rule.clone(), "full".into());
+    held(&Facts { rules: vec![(&rule, "full".into())], ..base() }, &hold);
 }
 
 /// One of two critical services is down.

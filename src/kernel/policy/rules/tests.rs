@@ -44,6 +44,7 @@ fn against(
     let group = group(name);
     let to = usize::from(presence(&group).0[0]);
     rule.against(&Going { group: &group, planes: planes.each_ref(), to, out }, presence)
+        .map(|why| why.legacy())
 }
 
 #[test]
@@ -90,6 +91,7 @@ fn against_to_west(rule: &Rule, presence: impl Fn(&GroupName) -> Presence) -> Op
         &Going { group: &group("a"), planes: planes.each_ref(), to: 1, out: false },
         presence,
     )
+    .map(|why| why.legacy())
 }
 
 #[test]

@@ -212,5 +212,5 @@ fn what_is_said_of_a_worse_plane_names_both() {
     }
     (home.answered, target.answered) = (1_000, 1_000);
     let why = worse(&home, &target, &even(), Look::Last).expect("it is twice as late");
-    assert!(why.contains("up to 23 ms") || why.contains("up to 24 ms"), "{why}");
+    assert!(why.legacy().contains("up to 23 ms") || why.legacy().contains("up to 24 ms"), "{why}");
 }

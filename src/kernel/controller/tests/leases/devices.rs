@@ -111,7 +111,9 @@ fn a_host_on_which_an_agent_of_the_target_runs_is_not_cut_off_and_people_are_tol
     trio.run_until("an alarm", |t| {
         let kept = t.view(1).ledger.alarms_kept().clone();
         let told = kept.of_kind(AlarmKind::DeviceFailed).next();
-        told.is_some_and(|alarm| alarm.condition.text.contains("an agent of plane west runs there"))
+        told.is_some_and(|alarm| {
+            alarm.condition.text.legacy().contains("an agent of plane west runs there")
+        })
     });
     trio.run(secs(10));
     assert_eq!((trio.last_state().as_str(), asked(&trio)), ("fencing", 0));
@@ -145,8 +147,12 @@ fn a_device_that_fails_is_an_alarm_and_is_asked_again_ever_more_slowly() {
     let kept = trio.view(1).ledger.alarms_kept().clone();
     let alarm = kept.of_kind(AlarmKind::DeviceFailed).next().expect("an alarm");
     let text = &alarm.condition.text;
-    assert!(text.contains("rack has not cut off host-1") && text.contains("power is on"), "{text}");
-    assert!(text.contains("--certify-fenced"), "{text}");
+    assert!(
+        text.legacy().contains("rack has not cut off host-1")
+            && text.legacy().contains("power is on"),
+        "{text}"
+    );
+    assert!(text.legacy().contains("--certify-fenced"), "{text}");
     let failed = record(&trio).fencing;
     assert!(failed.len() == 7 && failed.iter().all(|fencing| !fencing.done), "{failed:?}");
     trio.answer_device(Ok("off"));
@@ -237,7 +243,7 @@ fn two_people_say_that_a_plane_is_fenced_and_one_does_not() {
     {
         let reply = trio.ask_action(2, action);
         assert!(
-            matches!(&reply, Response::Refused(refusal) if refusal.why.contains(why)),
+            matches!(&reply, Response::Refused(refusal) if refusal.why.legacy().contains(why)),
             "{reply:?}"
         );
     }
@@ -247,14 +253,18 @@ fn two_people_say_that_a_plane_is_fenced_and_one_does_not() {
     let approve = |ask: AskId| Action::Answer { ask, approve: true, reason: "so did I".to_owned() };
     let own = trio.ask_action(3, approve(ask));
     assert!(
-        matches!(&own, Response::Refused(refusal) if refusal.why.contains("certified")),
+        matches!(&own, Response::Refused(refusal) if refusal.why.legacy().contains("certified")),
         "{own:?}"
     );
     trio.run(secs(20));
     assert_eq!(trio.last_state(), "fencing");
     let kept = trio.view(1).ledger.alarms_kept().clone();
     let alarm = kept.of_kind(AlarmKind::Ask).next().expect("an alarm");
-    assert!(alarm.condition.text.contains("is east fenced for shop"), "{}", alarm.condition.text);
+    assert!(
+        alarm.condition.text.legacy().contains("is east fenced for shop"),
+        "{}",
+        alarm.condition.text
+    );
     let second = trio.ask_action_by("another", 3, approve(ask));
     assert!(matches!(second, Response::Done), "{second:?}");
     until(&mut trio, &mut [&mut west], "verified");
@@ -307,7 +317,7 @@ fn a_way_back_that_no_time_would_open_has_the_device_asked() {
     trio.run_until("an alarm", |t| {
         let view = t.view(1);
         let mut open = view.ledger.alarms_kept().open.values();
-        open.any(|alarm| alarm.condition.text.contains("no timeout ends this wait"))
+        open.any(|alarm| alarm.condition.text.legacy().contains("no timeout ends this wait"))
     });
     trio.run_until("a request to the device", |t| asked(t) > 0);
     trio.answer_device(Ok(""));

@@ -9,7 +9,7 @@ fn alarms(trio: &Trio) -> Vec<String> {
     let view = trio.view(1);
     let open = view.ledger.alarms_kept().open.values();
     let agents = open.filter(|alarm| alarm.condition.kind == AlarmKind::Agent);
-    agents.map(|alarm| alarm.condition.text.clone()).collect()
+    agents.map(|alarm| alarm.condition.text.legacy()).collect()
 }
 
 fn because(trio: &Trio) -> String {

@@ -57,7 +57,7 @@ fn users_who_are_left_where_nobody_may_act_are_told_of() {
     trio.run_until("an alarm", |t| {
         let view = t.view(1);
         let mut open = view.ledger.alarms_kept().open.values();
-        open.any(|alarm| alarm.condition.text.contains("its users are sent to east"))
+        open.any(|alarm| alarm.condition.text.legacy().contains("its users are sent to east"))
     });
 }
 

@@ -5,10 +5,14 @@ use std::collections::BTreeMap;
 use crate::kernel::controller::view::guards::guard_words;
 use crate::kernel::controller::view::published::View;
 use crate::kernel::controller::{
-    FencingRecord, HookRecord, LagStatus, StepRecord, SwitchoverRecord,
+    DecisionRecord, FencingRecord, HandoverRecord, HookRecord, ImpactRecord, LagStatus, StepRecord,
+    SwitchoverRecord,
 };
-use crate::kernel::domain::{HealthState, PlaneName, ServiceName, StatePair, SwitchoverId};
+use crate::kernel::domain::{
+    HealthState, PlaneName, Reasons, ServiceName, StatePair, SwitchoverId,
+};
 use crate::kernel::ledger;
+use crate::kernel::switchover::Delay;
 use crate::kernel::switchover::{Hook, HookNote, Switchover};
 
 impl View {
@@ -41,42 +45,63 @@ impl View {
             state: s.state.to_string(),
             base: s.base,
             epoch: s.epoch,
-            by: s.by.clone(),
-            cause: s.cause.clone(),
+            by: s.by.to_string(),
+            cause: s.cause.to_string(),
             ballots: s
                 .ballots
                 .iter()
                 .map(|(member, states)| (self.member_name(*member), by_service(states)))
                 .collect(),
-            ruleset: s.guards.as_ref().map(|guards| guards.ruleset),
-            config_version: s.guards.as_ref().map(|guards| guards.config),
-            guards: s.guards.as_ref().map(|guards| guard_words(guards)).unwrap_or_default(),
-            enforcement: s.enforcement.map(|enforcement| enforcement.as_str().to_owned()),
-            hooks: s.hooks.iter().map(|(hook, note)| hook_record(*hook, note)).collect(),
-            known_lag: s.known_lag.as_ref().map(LagStatus::from),
-            accepted_loss: s.accepted_loss.map(|loss| loss.to_string()),
+            decided: DecisionRecord {
+                ruleset: s.guards.as_ref().map(|guards| guards.ruleset),
+                config_version: s.guards.as_ref().map(|guards| guards.config),
+                guards: s.guards.as_ref().map(|guards| guard_words(guards)).unwrap_or_default(),
+            },
+            handover: HandoverRecord {
+                enforcement: s
+                    .handover
+                    .enforcement
+                    .map(|enforcement| enforcement.as_str().to_owned()),
+                hooks: s
+                    .handover
+                    .hooks
+                    .iter()
+                    .map(|(hook, note)| hook_record(*hook, note))
+                    .collect(),
+                known_lag: s.handover.known_lag.as_ref().map(LagStatus::from),
+                accepted_loss: s.handover.accepted_loss.map(|loss| loss.to_string()),
+            },
             drill: s.drill,
             shift: s.shift,
             evacuation: s.evacuation,
-            connections_lost: s.connections_lost,
-            delayed: s.delayed.clone(),
-            seen_within_ms: ledger::seen_within_ms(&self.ledger, &s.group),
+            impact: ImpactRecord {
+                connections_lost: s.impact.connections_lost,
+                delayed: s.impact.delayed.as_ref().map(Delay::shown),
+                seen_within_ms: ledger::seen_within_ms(&self.ledger, &s.group),
+            },
             stuck_in: s.stuck_in.map(|state| state.to_string()),
             fencing: s.fencing.iter().map(FencingRecord::from).collect(),
-            skipped: s.skipped.clone(),
-            passed_over: s.passed_over.clone(),
+            skipped: s.skipped.iter().map(ToString::to_string).collect(),
+            passed_over: s.passed_over.iter().map(ToString::to_string).collect(),
             steps: s
                 .steps
                 .iter()
                 .map(|step| StepRecord { step: step.step.clone(), at: step.at, wall: step.wall })
                 .collect(),
-            converging: s.converging.clone(),
-            outcome: s.outcome.clone(),
+            converging: s.converging.iter().map(ToString::to_string).collect(),
+            outcome: s.outcome.to_string(),
+            reasons: Reasons::of("by", &s.by)
+                .and("cause", &s.cause)
+                .and("skipped", &s.skipped)
+                .and("passed_over", &s.passed_over)
+                .and("converging", &s.converging)
+                .and("outcome", &s.outcome),
         }
     }
 }
 
 fn hook_record(hook: Hook, note: &HookNote) -> HookRecord {
     let HookNote { passed, text, lag_ms, fence: _, skipped_by, at, wall } = note.clone();
-    HookRecord { hook, passed, text, lag_ms, skipped_by, at, wall }
+    let (reasons, text) = (Reasons::of("text", &text), text.to_string());
+    HookRecord { hook, passed, text, lag_ms, skipped_by, at, wall, reasons }
 }

@@ -1,0 +1,47 @@
+//! One entry of the catalogue, and the macro that declares entries.
+
+use smol_str::SmolStr;
+
+use crate::kernel::domain::{Field, Reason};
+
+/// A kind of reason.
+#[derive(Debug)]
+pub struct Entry {
+    /// The name in the state and in the API.
+    pub kind: &'static str,
+    /// The names of its fields.
+    pub fields: &'static [&'static str],
+    /// The template of the sentence that rulesets below 9 store. It must never change.
+    pub legacy: &'static str,
+    /// The template of the text shown to people.
+    pub wording: &'static str,
+}
+
+pub(super) fn build(kind: &'static str, fields: &[(&'static str, &dyn Field)]) -> Reason {
+    let fields = fields.iter().map(|(name, value)| (SmolStr::new_static(name), value.reason()));
+    Reason::of_kind(SmolStr::new_static(kind), fields.collect())
+}
+
+/// Declares kinds, sorted by name, and a constructor for each: `kind(fields) = "legacy sentence" => "wording";`.
+/// Without a wording, people see the legacy sentence.
+macro_rules! catalogue {
+    (@wording $legacy:literal) => { $legacy };
+    (@wording $legacy:literal $wording:literal) => { $wording };
+    ($($kind:ident($($field:ident),*) = $legacy:literal $(=> $wording:literal)?;)*) => {
+        pub(super) const ENTRIES: &[Entry] = &[$(Entry {
+            kind: stringify!($kind),
+            fields: &[$(stringify!($field)),*],
+            legacy: $legacy,
+            wording: catalogue!(@wording $legacy $($wording)?),
+        }),*];
+
+        $(
+            #[doc = concat!("```text\n", catalogue!(@wording $legacy $($wording)?), "\n```")]
+            #[allow(clippy::too_many_arguments, reason = "one argument for each field")]
+            pub fn $kind($($field: &dyn $crate::kernel::domain::Field),*) -> $crate::kernel::domain::Reason {
+                build(stringify!($kind), &[$((stringify!($field), $field)),*])
+            }
+        )*
+    };
+}
+pub(super) use catalogue;

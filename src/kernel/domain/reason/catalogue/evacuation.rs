@@ -1,0 +1,15 @@
+//! The reasons for evacuations.
+
+use super::entry::{Entry, build, catalogue};
+
+catalogue! {
+    evacuation_ended(id, moved, plane, left) = "{id} is over: {moved} left {plane}, {left} stay";
+    evacuation_group_moving() = "it is moving";
+    evacuation_shift_frozen() =
+        "a shift has users there, and the group is frozen: `biplane shift abort` sends them home";
+    evacuation_started(id, plane, by, reason) = "{id} begun: all leave {plane}, by {by}[: {reason}]";
+    evacuation_switchover_ended(id, state, outcome) = "{id} {state}[: {outcome}]";
+    evacuation_switchover_stuck(id, outcome) = "{id} stuck, and a person has to act[: {outcome}]";
+    evacuation_switchover_unknown() = "its switchover is not known any more";
+    no_other_plane() = "there is no other plane";
+}

@@ -1,0 +1,17 @@
+//! The reasons for several capabilities.
+
+use super::entry::{Entry, build, catalogue};
+
+catalogue! {
+    aborted_by(by) = "aborted by {by}";
+    author(by, reason) = "{by}[: {reason}]";
+    ended_with_verdict(id, verdict, reason) = "{id} {verdict}[: {reason}]";
+    first_names(names, more) = "{names}[ and {more} more]";
+    group_removed() = "the group is gone";
+    in_progress(id) = "{id} goes on";
+    interrupted_by_switchover(id, switchover_kind, reason) = "{id} ({switchover_kind}) came in between[: {reason}]";
+    on_behalf_of(id, reason) = "{id}[: {reason}]";
+    operation_aborted(id, by) = "{id} aborted by {by}";
+    several(reasons) = "{reasons:clauses}";
+    switchover_in_state(id, state) = "{id} is {state}";
+}

@@ -1,0 +1,71 @@
+//! Every kind of reason, with its fields, its text and a constructor. Each capability has one file.
+//!
+//! To reword a kind, add `=> "new text"` to its entry. Names, fields and legacy sentences are part of the stored format.
+
+mod access;
+mod alarm;
+mod approval;
+mod drill;
+mod entry;
+mod evacuation;
+mod failover;
+mod freeze;
+mod gateway;
+mod general;
+mod guard;
+mod lease;
+mod member;
+mod question;
+mod refusal;
+mod settings;
+mod shift;
+mod step;
+mod switchover;
+
+pub use access::*;
+pub use alarm::*;
+pub use approval::*;
+pub use drill::*;
+pub use entry::Entry;
+pub use evacuation::*;
+pub use failover::*;
+pub use freeze::*;
+pub use gateway::*;
+pub use general::*;
+pub use guard::*;
+pub use lease::*;
+pub use member::*;
+pub use question::*;
+pub use refusal::*;
+pub use settings::*;
+pub use shift::*;
+pub use step::*;
+pub use switchover::*;
+
+/// The entries of each file, sorted by kind.
+#[allow(unused_qualifications, reason = "every file has its own `ENTRIES`")]
+pub(super) const FILES: &[&[Entry]] = &[
+    access::ENTRIES,
+    alarm::ENTRIES,
+    approval::ENTRIES,
+    drill::ENTRIES,
+    evacuation::ENTRIES,
+    failover::ENTRIES,
+    freeze::ENTRIES,
+    gateway::ENTRIES,
+    general::ENTRIES,
+    guard::ENTRIES,
+    lease::ENTRIES,
+    member::ENTRIES,
+    question::ENTRIES,
+    refusal::ENTRIES,
+    settings::ENTRIES,
+    shift::ENTRIES,
+    step::ENTRIES,
+    switchover::ENTRIES,
+];
+
+/// The entry of `kind`, if this version knows it.
+pub fn find(kind: &str) -> Option<&'static Entry> {
+    FILES.iter().find_map(|file| file.get(file.binary_search_by_key(&kind, |it| it.kind).ok()?))
+}

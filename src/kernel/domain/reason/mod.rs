@@ -1,0 +1,18 @@
+//! Structured reasons: the state stores a kind and its fields, and text is rendered where people read it.
+
+pub mod catalogue;
+mod field;
+mod form;
+mod render;
+mod shown;
+mod value;
+mod wire;
+
+pub use field::Field;
+pub(crate) use field::text_fields;
+pub use form::Form;
+pub use shown::Reasons;
+pub use value::Reason;
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,107 @@
+//! Renders a reason as text, from the templates of the catalogue.
+//!
+//! `{name}` is a field and `{name:style}` a field in a style. A part in `[brackets]` is left out if a field in it is empty.
+
+use std::fmt;
+use std::time::Duration;
+
+use super::catalogue::{self, Entry};
+use super::value::{Reason, Value};
+use crate::kernel::domain::{WallTime, lag_in_words, span_words, spoken_span};
+
+/// Chooses one of an entry's two templates.
+type Template = fn(&Entry) -> &'static str;
+
+impl fmt::Display for Reason {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.pad(&render(self, |entry| entry.wording))
+    }
+}
+
+impl Reason {
+    /// The sentence that rulesets below 9 store. Rewording a kind does not change it.
+    pub fn legacy(&self) -> String {
+        render(self, |entry| entry.legacy)
+    }
+
+    /// The texts of `reasons`, with `separator` between them.
+    pub fn join(reasons: &[Self], separator: &str) -> String {
+        reasons.iter().map(Self::to_string).collect::<Vec<_>>().join(separator)
+    }
+}
+
+fn render(reason: &Reason, template: Template) -> String {
+    let mut out = String::new();
+    write(&mut out, reason, "", template);
+    out
+}
+
+fn write(out: &mut String, reason: &Reason, style: &str, template: Template) {
+    match &reason.0 {
+        Value::Text(text) => out.push_str(text),
+        Value::Number(number) => {
+            out.push_str(&styled(*number, style).unwrap_or_else(|| number.to_string()))
+        }
+        Value::List(items) => {
+            for (place, item) in items.iter().enumerate() {
+                if place > 0 {
+                    out.push_str(if style == "clauses" { "; " } else { ", " });
+                }
+                write(out, item, style, template);
+            }
+        }
+        Value::Kind(node) => {
+            if let Some(entry) = catalogue::find(&node.kind) {
+                return fill(out, template(entry), reason, template);
+            }
+            // A newer version wrote this kind.
+            out.push_str(&node.kind.replace('_', " "));
+            for (name, value) in &node.fields {
+                out.extend([" (", name, ": "]);
+                write(out, value, "", template);
+                out.push(')');
+            }
+        }
+    }
+}
+
+fn fill(out: &mut String, text: &str, reason: &Reason, template: Template) {
+    // Brackets and braces do not nest, so every second piece is inside a pair.
+    for (place, part) in text.split(['[', ']']).enumerate() {
+        let (start, optional) = (out.len(), place % 2 == 1);
+        for (place, piece) in part.split(['{', '}']).enumerate() {
+            if place % 2 == 0 {
+                out.push_str(piece);
+                continue;
+            }
+            let (name, style) = piece.split_once(':').unwrap_or((piece, ""));
+            if let Some(value) = reason.field(name) {
+                write(out, value, style, template);
+            } else if optional {
+                out.truncate(start);
+                break;
+            }
+        }
+    }
+}
+
+/// A number in `style`, if there is such a style. Legacy sentences use these: add a style rather than change one.
+pub(super) fn styled(number: u64, style: &str) -> Option<String> {
+    let span = Duration::from_millis(number);
+    Some(match (style, number) {
+        ("time", _) => WallTime(number).to_string(),
+        ("span", _) => span_words(span),
+        ("spoken", _) => spoken_span(span),
+        ("exact", _) => format!("{span:?}"),
+        ("lag", _) => lag_in_words(number.into()),
+        ("left", 0..10_000) => format!("{number} ms"),
+        ("left", 10_000..600_000) => format!("{} s", number.div_ceil(1_000)),
+        ("left", _) => format!("{} min", number.div_ceil(60_000)),
+        ("micros", 0..10_000) => format!("{}.{} ms", number / 1_000, number / 100 % 10),
+        ("micros", _) => format!("{} ms", number / 1_000),
+        ("tenths", _) => format!("{}.{}", number / 10, number % 10),
+        ("is", 1) => "is".to_owned(),
+        ("is", _) => "are".to_owned(),
+        _ => return None,
+    })
+}

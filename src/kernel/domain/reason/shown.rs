@@ -1,0 +1,96 @@
+//! Reasons in the API: each text field is a string, and `reasons` beside it holds the structured form.
+
+use std::borrow::Cow;
+use std::collections::BTreeMap;
+
+use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
+use serde::{Deserialize, Serialize};
+
+use super::field::Field;
+use super::value::Reason;
+
+/// The structured form of an object's text fields, by field name. It is always empty in the replicated state.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(transparent)]
+pub struct Reasons(BTreeMap<String, Reason>);
+
+impl Reasons {
+    /// The structured form of an object's only text field.
+    pub fn of(name: &str, reason: &dyn Field) -> Self {
+        Self::default().and(name, reason)
+    }
+
+    /// Adds the field `name`, unless it is plain text.
+    pub fn and(mut self, name: &str, reason: &dyn Field) -> Self {
+        let reason = reason.reason();
+        if reason.has_kind() {
+            self.0.insert(name.to_owned(), reason);
+        }
+        self
+    }
+
+    /// Replaces the field `name` by its text, and keeps its structured form here.
+    pub fn render(&mut self, name: &str, field: &mut Reason) {
+        if field.as_text().is_none() {
+            let text = field.to_string().into();
+            self.0.insert(name.to_owned(), std::mem::replace(field, text));
+        }
+    }
+
+    /// The structured form of the field `name`.
+    pub fn get(&self, name: &str) -> Option<&Reason> {
+        self.0.get(name)
+    }
+
+    /// The legacy sentence of the field `name`, whose text is `shown`. It is the same for every server version and wording.
+    pub fn legacy(&self, name: &str, shown: &str) -> String {
+        self.get(name).map_or_else(|| shown.to_owned(), Reason::legacy)
+    }
+
+    /// Whether every field is plain text.
+    pub fn is_empty(&self) -> bool {
+        self.0.is_empty()
+    }
+}
+
+/// The API shows a field of this type only after [`Reasons::render`].
+impl JsonSchema for Reason {
+    fn inline_schema() -> bool {
+        true
+    }
+
+    fn schema_name() -> Cow<'static, str> {
+        String::schema_name()
+    }
+
+    fn json_schema(generator: &mut SchemaGenerator) -> Schema {
+        String::json_schema(generator)
+    }
+}
+
+impl JsonSchema for Reasons {
+    fn schema_name() -> Cow<'static, str> {
+        "Reasons".into()
+    }
+
+    fn json_schema(_: &mut SchemaGenerator) -> Schema {
+        let reason = json_schema!({
+            "type": "object",
+            "required": ["kind", "fields"],
+            "properties": {
+                "kind": { "type": "string", "description": "A stable name. Later versions add kinds." },
+                "fields": {
+                    "type": "object",
+                    "description": "Each is a string, a number, a list or another reason. Empty fields are left out.",
+                },
+            },
+        });
+        json_schema!({
+            "type": "object",
+            "description": "The structured form of text fields, by field name. Plain text has no entry. A list of texts has a list in the same order.",
+            "additionalProperties": {
+                "anyOf": [reason, { "type": "array", "items": { "anyOf": [reason, { "type": "string" }] } }],
+            },
+        })
+    }
+}

@@ -1,0 +1,102 @@
+//! The catalogue, rendering, comparisons and the serde form.
+
+use std::collections::BTreeSet;
+
+use super::catalogue::{self as reasons, Entry, FILES, find};
+use super::render::styled;
+use super::{Form, Reason, Reasons};
+use crate::kernel::domain::read_json;
+
+fn entries() -> impl Iterator<Item = &'static Entry> {
+    FILES.iter().copied().flatten()
+}
+
+/// The fields that a template names. Panics if it is malformed.
+fn placeholders(template: &str) -> BTreeSet<&str> {
+    let signs: String = template.chars().filter(|c| "{}[]".contains(*c)).collect();
+    assert!(!signs.contains("[]"), "brackets without a field: {template}");
+    assert_eq!(signs.replace("{}", "").replace("[]", ""), "", "{template}");
+    let mut names = BTreeSet::new();
+    for piece in template.split(['{', '}']).skip(1).step_by(2) {
+        let (name, style) = piece.split_once(':').unwrap_or((piece, ""));
+        assert!(matches!(style, "" | "clauses") || styled(1, style).is_some(), "{template}");
+        names.insert(name);
+    }
+    names
+}
+
+#[test]
+fn the_placeholders_of_every_template_match_its_fields() {
+    for entry in entries() {
+        let fields: BTreeSet<&str> = entry.fields.iter().copied().collect();
+        assert!(!fields.contains("kind"), "{}: say what it is the kind of", entry.kind);
+        assert_eq!(placeholders(entry.legacy), fields, "{}", entry.kind);
+        assert!(placeholders(entry.wording).is_subset(&fields), "{}", entry.kind);
+    }
+}
+
+#[test]
+fn every_kind_is_unique_and_in_its_sorted_place() {
+    let mut seen = BTreeSet::new();
+    for Entry { kind, .. } in entries() {
+        assert!(seen.insert(kind), "{kind} is declared twice");
+        assert_eq!(find(kind).map(|it| it.kind), Some(*kind), "sort the file by kind");
+    }
+}
+
+#[test]
+fn no_kind_changes_its_name_its_fields_or_its_legacy_sentence() {
+    let line = |it: &Entry| format!("{}({}) {}", it.kind, it.fields.join(", "), it.legacy);
+    let now: BTreeSet<String> = entries().map(line).collect();
+    let frozen = include_str!("../../../../tests/data/golden/ledger/reasons.txt");
+    let frozen: BTreeSet<String> = frozen.lines().map(str::to_owned).collect();
+    let differ: Vec<_> = now.symmetric_difference(&frozen).collect();
+    assert!(differ.is_empty(), "reword with `=>`; add a new kind to reasons.txt: {differ:#?}");
+}
+
+#[test]
+fn optional_parts_lists_and_styles_are_rendered_and_text_is_no_template() {
+    assert_eq!(reasons::author(&"ann", &"").legacy(), "ann");
+    assert_eq!(reasons::author(&"ann", &"[{by}]").legacy(), "ann: [{by}]");
+    assert_eq!(reasons::first_names(&vec!["a", "b"], &2_u8).legacy(), "a, b and 2 more");
+    let lags = vec![reasons::lag(&350_u64), reasons::lag(&2_000_u64)];
+    assert_eq!(reasons::several(&lags).legacy(), "it is 350ms behind; it is 2s behind");
+}
+
+#[test]
+fn an_unknown_kind_is_readable_and_is_written_back_unchanged() {
+    let json = r#"{"kind":"disk_full","fields":{"hosts":["a","b"],"percent":99}}"#;
+    let reason: Reason = read_json(json.as_bytes()).expect("a reason");
+    assert_eq!(reason.to_string(), "disk full (hosts: a, b) (percent: 99)");
+    assert_eq!(serde_json::to_string(&reason).expect("JSON"), json);
+    for bad in ["{}", "null", "-1", r#"{"kind":1}"#, r#"{"kind":"a","fields":[]}"#] {
+        assert!(read_json::<Reason>(bad.as_bytes()).is_err(), "{bad}");
+    }
+}
+
+#[test]
+fn comparisons_hold_in_both_forms() {
+    let dwell = |ms: u64| reasons::hold_dwell(&ms);
+    for form in [Form::Legacy, Form::Structured] {
+        let stored = form.of(dwell(900));
+        assert!(stored.is(&dwell(900)) && !stored.is(&dwell(800)));
+        assert!(stored.is_like(&dwell(800)) && !stored.is_like(&reasons::lag(&900_u64)));
+    }
+    assert!(dwell(60_000).is_like(&dwell(900)), "the unit is wording");
+}
+
+#[test]
+fn shortening_cuts_texts_and_lists_and_keeps_the_kind() {
+    let long = reasons::author(&"ann", &"ä".repeat(11));
+    assert_eq!(long.shortened(10), reasons::author(&"ann", &"ä".repeat(10)));
+    let many = reasons::several(&vec!["shop"; 10_000]);
+    assert_eq!(many.shortened(10), reasons::several(&vec!["shop"; 2]));
+}
+
+#[test]
+fn the_api_lists_only_structured_fields() {
+    let list = vec![Reason::from("old"), reasons::skipped_drain()];
+    let shown = Reasons::of("cause", &"release").and("old", &vec!["a"]).and("skipped", &list);
+    let json = r#"{"skipped":["old",{"kind":"skipped_drain","fields":{}}]}"#;
+    assert_eq!(serde_json::to_string(&shown).expect("JSON"), json);
+}

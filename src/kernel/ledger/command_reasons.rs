@@ -1,0 +1,65 @@
+//! The reasons that the leader composes and sends in commands.
+
+use super::command::Command;
+use crate::kernel::domain::Form;
+
+impl Command {
+    /// Brings its reasons into `form`. A member below ruleset 9 cannot parse a structured one.
+    pub fn convert_reasons(&mut self, form: Form) {
+        match self {
+            Self::Question { why, .. }
+            | Self::AskOver { why, .. }
+            | Self::CutShort { why, .. }
+            | Self::DeviceFailed { why, .. } => form.convert(why),
+            Self::Advance { converging, note, .. } => {
+                converging.iter_mut().chain([note]).for_each(|it| form.convert(it));
+            }
+            Self::Alarms { raised, .. } => {
+                raised.iter_mut().for_each(|it| form.convert(&mut it.text));
+            }
+            Self::Scheduled { skip, .. } => skip.iter_mut().for_each(|it| form.convert(it)),
+            Self::HookEnded { receipt, .. } => form.convert(&mut receipt.text),
+            Self::Compared { compared, .. } => form.convert(&mut compared.why),
+            Self::Configure(_)
+            | Self::Reconfigure(_)
+            | Self::ConfigText { .. }
+            | Self::Tick { .. }
+            | Self::Report { .. }
+            | Self::ObserverLost { .. }
+            | Self::Ballot { .. }
+            | Self::Decide { .. }
+            | Self::Switch(_)
+            | Self::Freeze { .. }
+            | Self::Ask { .. }
+            | Self::Answer { .. }
+            | Self::Acknowledge { .. }
+            | Self::Notified { .. }
+            | Self::LoginsFailed { .. }
+            | Self::Token { .. }
+            | Self::Register { .. }
+            | Self::Started { .. }
+            | Self::Return { .. }
+            | Self::RemoveHolder { .. }
+            | Self::RemoveGateway { .. }
+            | Self::Outrank { .. }
+            | Self::ForgetSeats { .. }
+            | Self::Dissolve { .. }
+            | Self::Lag { .. }
+            | Self::Intervene(_)
+            | Self::Drill(_)
+            | Self::FreezeWindow { .. }
+            | Self::Propose(_)
+            | Self::Lost { .. }
+            | Self::AbortDrill { .. }
+            | Self::Evacuate(_)
+            | Self::AbortEvacuation(_)
+            | Self::Shift(_)
+            | Self::Steer(_)
+            | Self::AskDevice { .. }
+            | Self::Confirm { .. }
+            | Self::Certify { .. }
+            | Self::Raise { .. }
+            | Self::Drain { .. } => {}
+        }
+    }
+}
