@@ -121,7 +121,7 @@ pub(super) fn imports(source: &Source, module: &str) -> Vec<(usize, String)> {
 }
 
 /// The inline modules around a byte, outermost first.
-fn inline_modules(code: &str, at: usize) -> Vec<&str> {
+pub(super) fn inline_modules(code: &str, at: usize) -> Vec<&str> {
     let mut around: Vec<Option<&str>> = Vec::new();
     let mut pending = None;
     let mut word = "";
@@ -163,6 +163,10 @@ pub(super) fn expand(
     };
     let trimmed = text.trim_start();
     let skipped = text.len() - trimmed.len();
+    // Nothing is imported after a trailing comma.
+    if trimmed.starts_with('}') {
+        return skipped;
+    }
     if let Some(inner) = trimmed.strip_prefix('{') {
         let mut used = skipped + 1;
         let mut rest = inner;
@@ -192,7 +196,7 @@ pub(super) fn expand(
     if !path.is_empty() {
         found(path);
     }
-    skipped + end
+    skipped + end + usize::from(trimmed.starts_with('*'))
 }
 
 #[cfg(test)]
@@ -238,6 +242,14 @@ mod tests {
             let found = faults_of("src/kernel/policy/x.rs", text);
             assert!(found.len() == 1 && found[0].contains("kernel::ledger"), "{text}: {found:?}");
         }
+    }
+
+    #[test]
+    fn a_trailing_comma_imports_nothing_and_a_glob_imports_its_module() {
+        let (text, mut found) =
+            ("a::{\n    b::{\n        C,\n    },\n    d::*,\n    E,\n}", Vec::new());
+        assert_eq!(expand(text, "", 0, &mut |path| found.push(path)), text.len());
+        assert_eq!(found, ["a::b::C", "a::d", "a::E"]);
     }
 
     #[test]
