@@ -73,7 +73,14 @@ impl SegmentReport {
     }
 
     fn in_trouble(&mut self, trouble: &Trouble) {
-        self.trouble = Some(trouble.to_string());
+        self.trouble = Some(match trouble {
+            Trouble::Damaged { what, .. } if self.other_build.is_some() && is_of_content(what) => {
+                "its checksums are correct so far, but this build cannot read what the other build recorded: replay it \
+                 with the build that wrote it"
+                    .to_owned()
+            }
+            _ => trouble.to_string(),
+        });
         match trouble {
             Trouble::Gone => self.outcome = Outcome::Gone,
             // It was being written.
@@ -89,6 +96,12 @@ impl SegmentReport {
         self.outcome = Outcome::Differs;
         self.difference = Some(difference);
     }
+}
+
+/// Whether the reader complains of what an intact block holds. Its complaints of a block's length, checksum, kind and
+/// packing all begin with the same words.
+fn is_of_content(complaint: &str) -> bool {
+    !complaint.starts_with("a block")
 }
 
 fn one(

@@ -17,7 +17,7 @@ pub enum Outcome {
     Same,
     /// One did not.
     Differs,
-    /// It cannot be read, or not to its end: bytes of it are not what was written.
+    /// It cannot be read, or not to its end: bytes of it are not what was written, or have the layout of another build.
     Unreadable,
     /// It went while it was looked at, or nothing of it is written yet.
     Gone,

@@ -11,7 +11,7 @@ use std::time::{Duration, Instant};
 use bytes::Bytes;
 
 use super::*;
-use crate::edge::journal::{End, Header, Part, Ring, find, open, write_kernel};
+use crate::edge::journal::{End, Header, Part, Ring, build, find, open, write_kernel};
 use crate::kernel::consensus::Recovered;
 use crate::kernel::controller::limits::LOG_ENTRIES;
 use crate::kernel::controller::{Boot, Controller, Input, Output};
@@ -272,6 +272,27 @@ fn another_input_is_found_where_it_stands_and_another_build_is_said_to_be_one() 
     assert_eq!((difference.input, difference.kind), (42, "peer"));
     assert!(difference.then != difference.now && difference.output.is_some(), "{difference}");
     assert!(difference.to_string().contains("2000-02-29T12:34:"), "{difference}");
+}
+
+#[test]
+fn a_checkpoint_of_another_build_is_called_damaged_only_if_its_bytes_changed() {
+    let trouble = |build: &str, flip: u8| {
+        let dir = tempfile::tempdir().unwrap();
+        let header = Header::of(build.to_owned(), MemberId(1), Incarnation(1));
+        Ring::open(dir.path(), LIMIT).unwrap().begin(&header, b"another layout").unwrap();
+        let path = segments(dir.path()).remove(0);
+        let mut bytes = fs::read(&path).unwrap();
+        *bytes.last_mut().unwrap() ^= flip;
+        fs::write(&path, bytes).unwrap();
+        let segment = replayed(dir.path()).segments.remove(0);
+        assert_eq!(segment.outcome, Outcome::Unreadable);
+        segment.trouble.unwrap()
+    };
+    let intact = trouble("0.0.1+17", 0);
+    assert!(intact.contains("the build that wrote it") && !intact.contains("damaged"), "{intact}");
+    for damaged in [trouble("0.0.1+17", 1), trouble(&build(), 0)] {
+        assert!(damaged.starts_with("damaged at byte "), "{damaged}");
+    }
 }
 
 #[test]
