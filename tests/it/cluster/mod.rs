@@ -17,6 +17,7 @@ mod metrics;
 mod modes;
 mod observers;
 mod pasts;
+mod released;
 mod senses;
 mod service;
 mod shifts;
