@@ -46,8 +46,8 @@ impl Desk {
 pub(super) struct DnsServers {
     /// By node; `None` while its process is dead.
     desks: Vec<Option<Desk>>,
-    /// Since when a server could have known a newer epoch of a group than it shows.
-    pub(super) late: BTreeMap<(usize, GroupName), Micros>,
+    /// By server and group.
+    late: BTreeMap<(usize, GroupName), Missed>,
     /// Which servers live and can be asked by resolvers, and since when that has been so.
     pub(super) asked: (Vec<Option<Asked>>, Micros),
 }
@@ -61,7 +61,27 @@ pub(super) struct Asked {
     pub(super) smooth: bool,
 }
 
+/// The epochs that a server does not show yet, each with the time from which it could have known it.
+#[derive(Debug, Default)]
+struct Missed(BTreeMap<Epoch, Micros>);
+
+impl Missed {
+    fn note(&mut self, now: Micros, newest: Epoch, shown: Epoch) {
+        self.0.retain(|epoch, _| *epoch > shown);
+        self.0.entry(newest).or_insert(now);
+    }
+
+    fn since(&self) -> Option<Micros> {
+        self.0.values().min().copied()
+    }
+}
+
 impl DnsServers {
+    /// Since when a server could have known a newer epoch of a group than it shows.
+    pub(super) fn late_since(&self, server: usize, group: &GroupName) -> Option<Micros> {
+        self.late.get(&(server, group.clone()))?.since()
+    }
+
     pub(super) fn new(members: usize) -> Self {
         Self {
             desks: (0..members).map(|_| None).collect(),
@@ -227,9 +247,9 @@ impl DnsServers {
                     .filter_map(|which| gateways.all[*which].epochs().get(group).copied());
                 let newest = newest.max(relayed.max());
                 let key = (place, group.clone());
-                let late = processes.runs_on(place) && newest > self.shown_epoch(place, group);
-                if late && self.shown_epoch(place, group).is_some() {
-                    self.late.entry(key).or_insert(env.now);
+                let shown = self.shown_epoch(place, group).filter(|_| processes.runs_on(place));
+                if let Some((newest, shown)) = newest.zip(shown).filter(|(new, old)| new > old) {
+                    self.late.entry(key).or_default().note(env.now, newest, shown);
                 } else {
                     self.late.remove(&key);
                 }
@@ -310,4 +330,20 @@ fn relays(env: &Env, processes: &Processes, gateways: &Gateways, place: usize) -
         gateway.up && shows && processes.runs_on(followed) && open(followed)
     };
     (0..gateways.all.len()).filter(|which| open(place) && follows(which)).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_server_is_late_since_the_oldest_route_that_it_still_misses() {
+        let epoch = |counter| Epoch { generation: 1, counter };
+        let mut missed = Missed::default();
+        missed.note(10, epoch(2), epoch(1));
+        missed.note(20, epoch(3), epoch(1));
+        assert_eq!(missed.since(), Some(10));
+        missed.note(30, epoch(3), epoch(2));
+        assert_eq!(missed.since(), Some(20));
+    }
 }

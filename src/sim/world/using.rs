@@ -68,7 +68,7 @@ impl Resolvers {
             match dns_says(env, processes, dns, server, group) {
                 Some(Answer::Plane(to, keeps)) => {
                     env.ask_oracles(|oracle, _| oracle.answered(server, group, Some(to)));
-                    if let Some(since) = dns.late.get(&(server, group.clone())) {
+                    if let Some(since) = dns.late_since(server, group) {
                         let late = env.now - since;
                         env.ask_oracles(|oracle, _| oracle.sent_back(server, group, late));
                     }
