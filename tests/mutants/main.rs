@@ -88,6 +88,12 @@ impl Wanted {
                 |name: &str| Mutant::named(name).ok_or_else(|| format!("`{name}` is not a mutant"));
             wanted.only = only.split(',').map(named).collect::<Result<_, _>>()?;
         }
+        if wanted.from > 1 && !wanted.only.is_empty() {
+            return Err("--from needs `--only none`".to_owned());
+        }
+        if wanted.from > wanted.seeds {
+            return Err(format!("--from {} is after the last seed, {}", wanted.from, wanted.seeds));
+        }
         Ok(wanted)
     }
 }
@@ -206,11 +212,15 @@ fn unbroken(first: u64, last: u64, jobs: usize) -> bool {
 
 /// What a scenario file finds with each of these planted.
 fn each_in(file: &std::path::Path, mutants: &[Mutant]) -> bool {
-    let text = std::fs::read_to_string(file).unwrap_or_default();
-    let runs = match Scenario::parse_all(&text) {
+    let text = std::fs::read_to_string(file).map_err(|error| error.to_string());
+    let parse = |text: String| {
+        Scenario::parse_all(&text)
+            .map_err(|faults| faults.iter().map(ToString::to_string).collect::<Vec<_>>().join("; "))
+    };
+    let runs = match text.and_then(parse) {
         Ok(runs) => runs,
         Err(faults) => {
-            eprintln!("{}: {faults:?}", file.display());
+            eprintln!("{}: {faults}", file.display());
             return false;
         }
     };
@@ -223,7 +233,9 @@ fn each_in(file: &std::path::Path, mutants: &[Mutant]) -> bool {
                 found.map(|it| format!("{}: {}", it.oracle, it.what)).collect();
             let unmet = report.unmet.iter().map(|it| format!("demanded: {}", it.demand));
             let found: Vec<String> = found.into_iter().chain(unmet).collect();
-            println!("M{} {name}: {}", *mutant as u8, found.join("; "));
+            let found =
+                if found.is_empty() { "nothing found".to_owned() } else { found.join("; ") };
+            println!("M{} {name}: {found}", *mutant as u8);
         }
     }
     uproot();
@@ -268,6 +280,10 @@ fn told_by(mutant: Mutant, name: &str, scenario: &str) -> bool {
 }
 
 fn main() -> ExitCode {
+    if std::env::args().any(|word| word == "--help") {
+        println!("{USAGE}");
+        return ExitCode::SUCCESS;
+    }
     let wanted = match Wanted::read(std::env::args().skip(1)) {
         Ok(wanted) => wanted,
         Err(why) => {
