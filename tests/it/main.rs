@@ -18,6 +18,7 @@ mod devices;
 mod exits;
 mod faults;
 mod hostile;
+mod manual;
 mod peers;
 mod picture;
 mod process;

@@ -1,0 +1,190 @@
+//! Runs the commands of the guides against one cluster, which has the addresses and groups of their examples.
+//! `shop.toml` has its settings, and `shop.sh` the shell functions of this tour.
+
+use super::super::cluster::alone;
+use super::super::room::in_a_room;
+use super::tour::Step::{self, Await, Do, Fails, InputOf, OutputOf, Page, Replace, Run, Until};
+use super::tour::take;
+
+pub(super) const TOUR: &[&[Step]] =
+    &[DEPLOY, CONNECT, CONFIGURE, SWITCH, OUTAGE, PRACTISE, TWO_PEOPLE, AUDIT, MEMBERS];
+
+const DEPLOY: &[Step] = &[
+    Do(". \"$TREE/tests/it/manual/shop.sh\" && start_planes"),
+    Page("deployment"),
+    Run("biplane init"),
+    Do("add_groups"),
+    Run("config check"),
+    // Controller `a` runs with a renewed certificate.
+    Page("access-control"),
+    Do("cd prod"),
+    Replace("a.prod.", "a.biplane."),
+    Run("openssl req"),
+    Do("cd .."),
+    Until("curl -f 192.0.2.20:8080 && curl -f 198.51.100.20:8080"),
+    Do("start_controllers"),
+    Page("deployment"),
+    Await("prod status"),
+    Until("healthy"),
+];
+
+const CONNECT: &[Step] = &[
+    Page("access-control"),
+    Run("mkdir ann"),
+    Run("create shop-ci"),
+    Replace("/safe/prod", "prod"),
+    Run("biplane certificate"),
+    InputOf(
+        "certificate =",
+        "cp prod/ca.crt . && grep -hv ^token prod/client.toml - > client.toml",
+    ),
+    Until("biplane --dir . status"),
+    Do("cp -r ann bob && biplane token create bob --role operator > bob/token"),
+    Page("gateways"),
+    Do("cp prod/gateway.{toml,token} ."),
+    Replace("curl", "curl -s"),
+    Await("biplane gateway"),
+    Page("agents"),
+    Run("token create"),
+    // A room has no systemd, and shares the cgroups of its host.
+    Replace("/usr/bin/systemctl", "/bin/true"),
+    InputOf("controllers =", "sed '1 i kill_hooks_by = \"process-group\"' > agent.toml"),
+    Replace("agent agent.toml", "agent agent.toml 2> agent.log & east_agent=$!"),
+    Run("config check"),
+    Do("start_west_agent"),
+    Replace("/run/biplane/", ""),
+    Await("--unix-socket"),
+];
+
+const CONFIGURE: &[Step] = &[
+    Page("dns"),
+    InputOf("name_servers", "cat prod/cluster.toml - > cluster.toml"),
+    Run("config apply"),
+    Await("@192.0.2.10"),
+    Page("configuration-changes"),
+    Run("> edited.toml"),
+    Do("sed -i 's/^interval.*/interval = \"1x\"/' edited.toml"),
+    Fails("config check"),
+    Do("edit_configuration"),
+    Run("config diff"),
+    // The zone has made version 2.
+    Replace("--version 1", "--version 2"),
+    Run("apply edited.toml"),
+    Replace("--kept 1", "--kept 2"),
+    Run("--list"),
+    Until("healthy"),
+    Page("health-checks"),
+    Replace("in 14 ms", "…"),
+    Replace("in 38 ms", "…"),
+    Await("--samples"),
+];
+
+const SWITCH: &[Step] = &[
+    Page("switchovers"),
+    Await("west --dry-run"),
+    Run("INC-4711"),
+    Run("east is repaired"),
+    Run("--forced"),
+    Do("is_on shop west && biplane switch shop --to east"),
+    Run("biplane freeze"),
+    Run("biplane drain"),
+];
+
+const OUTAGE: &[Step] = &[
+    Page("troubleshooting"),
+    Run("# the whole cluster"),
+    Run("freeze --all"),
+    Do("rm east/healthz"),
+    Replace("release 7", "database upgrade"),
+    Await("CONDITION"),
+    Until("biplane alarms | grep ' ask '"),
+    Page("alerting"),
+    Replace("ack a203-0", "ack $(biplane alarms | awk '$2 == \"ask\" { print $1 }')"),
+    Run("biplane ack"),
+    Page("switchovers"),
+    Run("biplane pending"),
+    Do("biplane thaw --all && touch east/healthz"),
+    Replace("Biplane switched them", "admin approved the failover"),
+    Await("biplane report"),
+    Page("troubleshooting"),
+    Run("biplane report"),
+    Until("healthy"),
+    Page("failover-drills"),
+    Run("biplane switch"),
+];
+
+const PRACTISE: &[Step] = &[
+    Page("failover-drills"),
+    Await("drill plan"),
+    Replace("--goal 5s --stay 10m", "--goal 50s --stay 1s"),
+    // The command polls, so it can miss the steps of such a short drill.
+    Replace("d231-0: shop is served by west after 1.1 s\nd231-0: shop returns to east", "…"),
+    Run("--goal"),
+    Page("gradual-shifts"),
+    Await("shift plan"),
+    Replace("--bake", "--no-wait --bake"),
+    Run("--bake 10m"),
+    Do("biplane shift abort"),
+    Await("shift plan"),
+    Replace("--bake", "--no-wait --bake"),
+    Run("--trial"),
+    Do("biplane shift abort"),
+    Await("shift plan"),
+];
+
+const TWO_PEOPLE: &[Step] = &[
+    Page("switchovers"),
+    Replace("$ biplane approve p310-0", "$ biplane approve $(request)"),
+    Run("--with-approval"),
+    Until("is_on ledger west"),
+    // The rule `small-west` now keeps `shop` on east.
+    Do("! biplane switch shop"),
+    Page("failover-drills"),
+    Replace("--override", "--stay 1s --override"),
+    Run("--override"),
+    Page("failover-policy"),
+    Run("--override"),
+    Replace("batch, reports", "ledger"),
+    OutputOf("warning: rule", "biplane status"),
+    Page("fencing"),
+    Do("kill -9 $east_agent && biplane switch db --no-wait"),
+    Until("biplane status | grep 'east is fenced'"),
+    Replace("$ biplane approve p214-0", "$ biplane approve $(request)"),
+    Run("--certify-fenced"),
+    Until("is_on db west && biplane explain last | grep ': done'"),
+    Page("switchovers"),
+    Run("biplane evacuate"),
+    Until("is_on batch west"),
+];
+
+const AUDIT: &[Step] = &[
+    Page("access-control"),
+    Run("token revoke"),
+    Until("! biplane --dir ann status"),
+    Page("audit-log"),
+    Run("audit head"),
+    Do("head=$(biplane audit head)"),
+    Run("audit export"),
+    Replace("--head ", "--head $head # "),
+    Run("audit verify"),
+];
+
+const MEMBERS: &[Step] = &[
+    Page("observers"),
+    InputOf("[observers.", "cat >> cluster.toml"),
+    Run("biplane certificate"),
+    Do("cp \"$TREE/config/observer.toml\" prod/probe-1 && cp -r prod/probe-1 ."),
+    Replace(".toml", ".toml 2> observer.log &"),
+    Run("biplane observer"),
+    OutputOf("MEMBER", "biplane status"),
+    OutputOf(
+        "warning: automation",
+        "sed s/third/west/ \"$TREE/config/cluster.toml\" > two.toml && biplane config check two.toml",
+    ),
+];
+
+#[test]
+fn the_commands_of_the_guides_work_on_a_cluster() {
+    let _turn = alone();
+    in_a_room(|| take(TOUR, &["python3", "curl", "dig", "openssl"]));
+}

@@ -1,0 +1,19 @@
+//! Tests the README, the tutorial and the guides from their own text.
+//!
+//! `commands` and `settings` pass commands and snippets to the real parsers. `tutorial`, `guides` and `integrations` run blocks
+//! in a room. `coverage` fails for a block that none of them checks. Links are checked in `tidy`.
+
+mod commands;
+mod coverage;
+mod guides;
+mod integrations;
+mod pages;
+mod settings;
+mod shell;
+mod tour;
+mod transcript;
+mod tutorial;
+
+fn assert_none(faults: &[String]) {
+    assert!(faults.is_empty(), "{}", faults.join("\n"));
+}

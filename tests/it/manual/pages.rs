@@ -1,0 +1,142 @@
+//! Reads the code blocks, code spans and tables of the README and the guides.
+
+use std::path::Path;
+
+/// The root of the source tree.
+pub(super) fn root() -> &'static Path {
+    Path::new(env!("CARGO_MANIFEST_DIR"))
+}
+
+/// A code block, code span or table.
+#[derive(Debug, PartialEq)]
+pub(super) struct Excerpt {
+    /// The file name without `.md`.
+    pub(super) page: String,
+    /// The first line, from 1. For a span, the first line of its paragraph.
+    pub(super) line: usize,
+    pub(super) text: String,
+}
+
+impl Excerpt {
+    /// A message that starts with the place of this excerpt.
+    pub(super) fn fault(&self, what: impl std::fmt::Display) -> String {
+        format!("{}.md:{}: {what}", self.page, self.line)
+    }
+
+    /// Tests name an excerpt by its page and a part of its text, so that lines may move.
+    pub(super) fn is(&self, page: &str, part: &str) -> bool {
+        self.page == page && self.text.contains(part)
+    }
+}
+
+/// The excerpts of some pages.
+#[derive(Debug, Default)]
+pub(super) struct Manual {
+    pub(super) blocks: Vec<Excerpt>,
+    pub(super) spans: Vec<Excerpt>,
+    pub(super) tables: Vec<Excerpt>,
+}
+
+impl Manual {
+    /// Reads the README, the tutorial and all guides.
+    pub(super) fn read() -> Self {
+        let guides = std::fs::read_dir(root().join("docs/guides")).unwrap();
+        let mut paths: Vec<_> = guides.map(|entry| entry.unwrap().path()).collect();
+        paths.retain(|path| path.extension().is_some_and(|kind| kind == "md"));
+        paths.extend(["README.md", "docs/getting-started.md"].map(|page| root().join(page)));
+        paths.sort();
+        let mut manual = Self::default();
+        for path in paths {
+            let page = path.file_stem().unwrap().to_str().unwrap();
+            manual.add(page, &std::fs::read_to_string(&path).unwrap());
+        }
+        manual
+    }
+
+    /// A manual of one page.
+    pub(super) fn of(page: &str, text: &str) -> Self {
+        let mut manual = Self::default();
+        manual.add(page, text);
+        manual
+    }
+
+    /// The block that contains `part`. Panics unless the page has exactly one.
+    pub(super) fn block(&self, page: &str, part: &str) -> &Excerpt {
+        let found: Vec<_> = self.blocks.iter().filter(|block| block.is(page, part)).collect();
+        assert_eq!(found.len(), 1, "{page}.md must have one block with {part:?}: {found:#?}");
+        found[0]
+    }
+
+    fn add(&mut self, page: &str, text: &str) {
+        let lines: Vec<&str> = text.lines().map(str::trim_end).collect();
+        // The margin is the indentation of the text in the current list item.
+        let (mut at, mut margin) = (0, 0);
+        while let Some(first) = lines.get(at) {
+            let (rest, line) = (&lines[at..], at + 1);
+            if first.is_empty() {
+                at += 1;
+                continue;
+            }
+            let excerpt = |text| Excerpt { page: page.to_owned(), line, text };
+            margin = margin.min(indent(first));
+            if is_fence(first) {
+                let code = before(&rest[1..], is_fence);
+                self.blocks.push(excerpt(unindented(code)));
+                at += code.len() + 2;
+            } else if indent(first) >= margin + 4 {
+                let code = before(rest, |line| !line.is_empty() && indent(line) < margin + 4);
+                self.blocks.push(excerpt(unindented(code)));
+                at += code.len();
+            } else {
+                let ends = |line: &str| first.starts_with('#') || line.is_empty() || is_fence(line);
+                let prose = &rest[..=before(&rest[1..], ends).len()];
+                margin = prose.iter().rev().find_map(|line| list_margin(line)).unwrap_or(margin);
+                self.spans.extend(spans(&prose.join(" ")).into_iter().map(excerpt));
+                if first.trim_start().starts_with('|') {
+                    self.tables.push(excerpt(unindented(prose)));
+                }
+                at += prose.len();
+            }
+        }
+    }
+}
+
+/// The code spans of a text, except those in double backticks.
+pub(super) fn spans(text: &str) -> Vec<String> {
+    let plain: String = text.split("``").step_by(2).collect();
+    plain.split('`').skip(1).step_by(2).map(str::to_owned).collect()
+}
+
+fn before<'a>(lines: &'a [&'a str], ends: impl Fn(&str) -> bool) -> &'a [&'a str] {
+    &lines[..lines.iter().position(|line| ends(line)).unwrap_or(lines.len())]
+}
+
+fn is_fence(line: &str) -> bool {
+    ["```", "~~~"].iter().any(|fence| line.trim_start().starts_with(fence))
+}
+
+fn indent(line: &str) -> usize {
+    line.len() - line.trim_start().len()
+}
+
+fn list_margin(line: &str) -> Option<usize> {
+    let (marker, _) = line.trim_start().split_once(' ')?;
+    let numbered = marker.strip_suffix('.').is_some_and(|number| number.parse::<u8>().is_ok());
+    (marker == "-" || numbered).then(|| indent(line) + marker.len() + 1)
+}
+
+fn unindented(lines: &[&str]) -> String {
+    let filled = lines.iter().filter(|line| !line.is_empty());
+    let margin = filled.map(|line| indent(line)).min().unwrap_or(0);
+    let lines: Vec<&str> = lines.iter().map(|line| line.get(margin..).unwrap_or("")).collect();
+    lines.join("\n").trim_end().to_owned() + "\n"
+}
+
+#[test]
+fn blocks_are_found_after_headings_in_lists_and_in_fences() {
+    let text = "# A\n    a\n\n      b\n\n1. `c\nd`\n\n       e\n\n    prose\n```sh\nf\n```\n";
+    let manual = Manual::of("page", text);
+    let blocks: Vec<_> = manual.blocks.iter().map(|block| (block.line, &*block.text)).collect();
+    assert_eq!(blocks, [(2, "a\n\n  b\n"), (9, "e\n"), (12, "f\n")]);
+    assert_eq!(manual.spans[0].text, "c d");
+}

@@ -1,0 +1,251 @@
+//! The configuration reader accepts every TOML snippet of the manual, and knows every key in its tables.
+
+use std::collections::BTreeSet;
+use std::path::Path;
+
+use biplane::config::{self, Fault};
+use toml::{Table, Value};
+
+use super::pages::{Excerpt, Manual, root, spans};
+
+/// Snippets that are not for the top of the cluster file: page, part of the text, place. The first match counts.
+/// A place is the kind of a file and the path of a table in it.
+const SNIPPETS: &[(&str, &str, &str)] = &[
+    ("access-control", "certificate =", "client"),
+    ("agents", "controllers =", "agent"),
+    ("alerting", "secret =", "node"),
+    ("alerting", "# node.toml", "node"),
+    ("fencing", "[kernel_gate]", "agent"),
+    ("fencing", "watchdog =", "agent"),
+    ("fencing", "program =", "node"),
+    ("gateways", "[[listen]]", "gateway"),
+    ("health-checks", "[services.", "cluster"),
+    ("health-checks", "[routes.", "cluster"),
+    ("health-checks", "exec =", "node"),
+    ("health-checks", "kind =", "cluster/services/web/checks/added"),
+    ("health-checks", "/secrets/", CHECK),
+    ("monitoring", "[log]", "node"),
+];
+
+const CHECK: &str = "cluster/services/web/checks/page";
+
+/// Tables with the first column "key": page, one of the keys, and the places of the keys.
+const TABLES: &[(&str, &str, &[&str])] = &[
+    ("failover-policy", "mode", &["cluster/groups/shop"]),
+    ("failover-policy", "lasts", &["cluster/freezes/example"]),
+    ("failover-policy", "of", &["cluster/rules/example", "cluster/rules/limit"]),
+    ("agents", "name", &["agent", "agent/groups/db"]),
+    ("alerting", "webhook", &["cluster/notify/example"]),
+    ("alerting", "secret", &["node/notify/example"]),
+    ("dns", "cname", &["cluster/zones/gslb.example.com/records/a.gslb.example.com"]),
+    ("dns", "name_servers", &["cluster/zones/gslb.example.com"]),
+    ("exclusive-groups", "length", &["cluster/groups/db/lease"]),
+    ("failover-drills", "losses", &["cluster/groups/shop/abort"]),
+    ("failover-drills", "at", &["cluster/groups/shop/drill"]),
+    ("fencing", "nft", &["agent/kernel_gate", "gateway/kernel_gate/passes[]"]),
+    ("fencing", "hosts", &["cluster/devices/example"]),
+    ("gateways", "name", &["gateway"]),
+    ("gateways", "proxies", &["gateway/listen[]", "cluster/routes/web"]),
+    ("health-checks", "require", &["cluster/services/web"]),
+    ("health-checks", "interval", &[CHECK]),
+    ("health-checks", "basic_auth", &[CHECK]),
+    ("incident-replay", "journal_mib", &["node"]),
+    ("monitoring", "level", &["node/log"]),
+    ("switchover-hooks", "before", &["cluster/groups/db/hooks"]),
+    ("switchover-hooks", "max_lag", &["cluster/groups/db/replication"]),
+];
+
+/// The reader knows `days` and `yields` only in tables like these.
+const TABLES_WITH_MORE_KEYS: &str = "services.web.checks.certificate.kind = 'tls'
+    rules.limit = { at_most = 1, of = ['web', 'job'], on = 'west', yields = ['job'] }";
+
+/// The example file of this kind. The cluster file also gets the groups that the guides refer to.
+fn base(kind: &str) -> Table {
+    let mut text = std::fs::read_to_string(root().join(format!("config/{kind}.toml"))).unwrap();
+    let groups = [
+        "db",
+        "job",
+        "ledger",
+        "batch",
+        "reports",
+        "login",
+        "login-spare",
+        "cache",
+        "search",
+        "web",
+    ];
+    for name in groups.into_iter().filter(|_| kind == "cluster") {
+        let (service, kind) = match name {
+            "db" | "job" => (name.to_owned(), "exclusive"),
+            _ => (format!("{name}-service"), "shared"),
+        };
+        text += &format!(
+            "[services.{service}]\nendpoints = {{ east = '{name}.east:1', west = '{name}.west:1' }}\n\
+             checks.port.kind = 'tcp'\n[groups.{name}]\nservices = ['{service}']\nkind = '{kind}'\n"
+        );
+    }
+    let mut file: Table = text.parse().unwrap();
+    match kind {
+        "cluster" => {
+            // The default timers adapt to the checks. `out_when` needs a second critical service.
+            file.remove("timing");
+            file["services"]["search"]["critical"] = true.into();
+            merge(&mut file, TABLES_WITH_MORE_KEYS.parse().unwrap());
+        }
+        // The guide replaces the token by a certificate.
+        "client" => drop(file.remove("token")),
+        _ => {}
+    }
+    file
+}
+
+fn merge(base: &mut Table, snippet: Table) {
+    for (key, value) in snippet {
+        match (base.get_mut(&key), value) {
+            // A snippet shows a whole controller: a witness omits keys.
+            (Some(Value::Table(old)), Value::Table(new)) if key == "members" => old.extend(new),
+            (Some(Value::Table(old)), Value::Table(new)) => merge(old, new),
+            (_, value) => drop(base.insert(key, value)),
+        }
+    }
+}
+
+/// The errors that `config check` finds in the base file with this snippet.
+fn check(place: &str, snippet: Table) -> Vec<Fault> {
+    let mut path = place.split('/');
+    let kind = path.next().unwrap();
+    let nested = path.rev().fold(snippet, |inner, key| match key.strip_suffix("[]") {
+        Some(list) => Table::from_iter([(list.to_owned(), vec![inner].into())]),
+        None => Table::from_iter([(key.to_owned(), inner.into())]),
+    });
+    let mut file = base(kind);
+    merge(&mut file, nested);
+    let (name, text) = (Path::new(kind), file.to_string());
+    let faults = match kind {
+        "agent" => config::parse_agent(name, &text).err(),
+        "client" => config::parse_client(name, &text).err(),
+        "gateway" => config::parse_gateway(name, &text).err(),
+        "node" => config::parse_node(name, &text).err(),
+        _ => config::parse_cluster(kind, &text).map_or_else(Some, |checked| checked.idle),
+    };
+    faults.map_or_else(Vec::new, |faults| faults.list().to_vec())
+}
+
+/// The snippets of a block with their places, if it is TOML. The comment `# node.toml` starts a second snippet.
+fn snippets(block: &Excerpt) -> Option<Vec<(&'static str, Table)>> {
+    // The tutorial quotes the output of `biplane init`: its tour compares the two.
+    if block.is("getting-started", "[services.web]") {
+        return None;
+    }
+    let parts = block.text.split_at(block.text.find("# node.toml").unwrap_or(0));
+    let placed = |text: &str| {
+        let row = SNIPPETS.iter().find(|row| row.0 == block.page && text.contains(row.1));
+        Some((row.map_or("cluster", |row| row.2), text.parse().ok()?))
+    };
+    [parts.0, parts.1].into_iter().filter(|text| !text.is_empty()).map(placed).collect()
+}
+
+/// Whether the configuration reader checks this block.
+pub(super) fn covers(block: &Excerpt) -> bool {
+    snippets(block).is_some()
+}
+
+fn snippet_faults(manual: &Manual) -> Vec<String> {
+    let mut faults = Vec::new();
+    for block in &manual.blocks {
+        for (place, snippet) in snippets(block).unwrap_or_default() {
+            for Fault { path, what, write, .. } in check(place, snippet) {
+                faults.push(block.fault(format!("read as {place}: `{path}`: {what}; {write}")));
+            }
+        }
+    }
+    faults
+}
+
+/// The errors about one key with this value.
+fn check_key(place: &str, key: &str, value: Value) -> Vec<Fault> {
+    let mut faults = check(place, Table::from_iter([(key.to_owned(), value)]));
+    faults.retain(|fault| fault.path.split('.').any(|part| part == key));
+    faults
+}
+
+/// No key takes a time of day, so the reader rejects this value for every key that it knows.
+fn exists(place: &str, key: &str) -> bool {
+    let faults = check_key(place, key, Value::Datetime("12:00:00".parse().unwrap()));
+    !faults.is_empty() && faults.iter().all(|fault| fault.what != "is not known")
+}
+
+fn table_faults(manual: &Manual) -> Vec<String> {
+    let mut faults = Vec::new();
+    for table in manual.tables.iter().filter(|table| table.text.starts_with("| key ")) {
+        let cells = table.text.lines().skip(2).filter_map(|row| row.split('|').nth(1));
+        let cells: Vec<String> = cells.flat_map(spans).collect();
+        let keys =
+            cells.iter().filter_map(|cell| cell.trim_matches(['[', ']']).split([' ', '.']).next());
+        let keys: Vec<&str> = keys.collect();
+        let Some((_, _, places)) =
+            TABLES.iter().find(|row| row.0 == table.page && keys.contains(&row.1))
+        else {
+            faults.push(table.fault(format!("add this table to TABLES in {}", file!())));
+            continue;
+        };
+        for key in keys.iter().filter(|key| !places.iter().any(|place| exists(place, key))) {
+            faults.push(table.fault(format!("`{key}` is no key of {places:?}")));
+        }
+    }
+    faults
+}
+
+/// A setting in the text, such as `mode = "ask"`, must be valid in some table.
+fn span_faults(manual: &Manual) -> Vec<String> {
+    let mut places: Vec<&str> = TABLES.iter().flat_map(|row| row.2).copied().collect();
+    places.extend(["cluster/members/c", "cluster/services/web/checks/certificate"]);
+    let mut seen = BTreeSet::new();
+    let mut faults = Vec::new();
+    for span in &manual.spans {
+        if !span.text.contains(" = ") || span.text.contains('…') || !seen.insert(&span.text) {
+            continue;
+        }
+        for (key, value) in span.text.parse::<Table>().unwrap_or_default() {
+            let valid = |place: &&str| {
+                exists(place, &key) && check_key(place, &key, value.clone()).is_empty()
+            };
+            if !places.iter().any(valid) {
+                faults.push(span.fault(format!("no file accepts `{}`", span.text)));
+            }
+        }
+    }
+    faults
+}
+
+#[test]
+fn the_reader_accepts_every_snippet() {
+    super::assert_none(&snippet_faults(&Manual::read()));
+}
+
+#[test]
+fn the_reader_knows_every_key_in_a_table() {
+    super::assert_none(&table_faults(&Manual::read()));
+}
+
+#[test]
+fn the_reader_accepts_every_setting_in_the_text() {
+    super::assert_none(&span_faults(&Manual::read()));
+}
+
+#[test]
+fn a_wrong_setting_is_found() {
+    for page in [
+        "    [groups.shop]\n    cooldown = '1m'",
+        "    [groups.shop]\n    home = 'north'",
+        "```toml\n[log]\nformat = 'xml'\n```",
+        "| key | meaning |\n|---|---|\n| `level`, `data_dir` | a key of another table |",
+        "| key | meaning |\n|---|---|\n| `colour` | a table that is not listed |",
+        "Set `mode = 'manual'`.",
+    ] {
+        let manual = Manual::of("monitoring", page);
+        let faults =
+            [snippet_faults(&manual), table_faults(&manual), span_faults(&manual)].concat();
+        assert_eq!(faults.len(), 1, "{page}: {faults:?}");
+    }
+}

@@ -1,0 +1,147 @@
+//! A tour runs code blocks in a shell, with the steps between them that the pages leave to the reader.
+
+use std::time::{Duration, Instant};
+
+use super::super::room::in_a_room;
+use super::pages::{Excerpt, Manual};
+use super::shell::Shell;
+use super::transcript::{Entry, entries, missing};
+
+/// How long a tour waits for one condition.
+const PATIENCE: Duration = Duration::from_secs(60);
+
+/// A step of a tour. A block is named by a part of its text.
+#[derive(Clone, Copy, Debug)]
+pub(super) enum Step {
+    /// The following blocks are on this page.
+    Page(&'static str),
+    /// Runs each command of a block once. It must succeed and print what the page shows.
+    Run(&'static str),
+    /// The same, but repeats each command until it does.
+    Await(&'static str),
+    /// Like `Await`, for a command that exits with 1.
+    Fails(&'static str),
+    /// The block is output: repeats the command until it prints that.
+    OutputOf(&'static str, &'static str),
+    /// Passes the block to a command on standard input.
+    InputOf(&'static str, &'static str),
+    /// Replaces a text in the next block, such as an ID or a long duration.
+    Replace(&'static str, &'static str),
+    /// Runs a command that is in no block.
+    Do(&'static str),
+    /// Repeats such a command until it succeeds.
+    Until(&'static str),
+}
+
+/// Each step with its block, if it has one.
+pub(super) fn resolve<'a>(
+    manual: &'a Manual,
+    tour: &[&[Step]],
+) -> Vec<(Step, Option<&'a Excerpt>)> {
+    let mut page = "";
+    let with_block = |step| match step {
+        Step::Page(name) => {
+            page = name;
+            (step, None)
+        }
+        Step::Run(part)
+        | Step::Await(part)
+        | Step::Fails(part)
+        | Step::OutputOf(part, _)
+        | Step::InputOf(part, _) => (step, Some(manual.block(page, part))),
+        Step::Replace(..) | Step::Do(_) | Step::Until(_) => (step, None),
+    };
+    tour.concat().into_iter().map(with_block).collect()
+}
+
+/// Takes a tour in the current room, if the tools are installed. Panics at the first step that fails.
+pub(super) fn take(tour: &[&[Step]], tools: &[&str]) {
+    let mut shell = Shell::start();
+    if let Some(tool) = tools.iter().find(|tool| shell.run(&format!("command -v {tool}")).0 != 0) {
+        return println!("SKIPPED: examples of the manual that need {tool} (tests/run --all)");
+    }
+    if let Err(fault) = follow(&mut shell, &Manual::read(), tour) {
+        let (_, state) = shell.run("biplane status; tail -n 15 *.log");
+        panic!("{fault}\n--- status and logs:\n{state}");
+    }
+}
+
+fn follow(shell: &mut Shell, manual: &Manual, tour: &[&[Step]]) -> Result<(), String> {
+    let mut replacements = Vec::new();
+    for (step, block) in resolve(manual, tour) {
+        if let Step::Replace(from, to) = step {
+            replacements.push((from, to));
+        }
+        let Some(block) = block else {
+            perform(shell, step, "")?;
+            continue;
+        };
+        let mut text = block.text.clone();
+        for (from, to) in replacements.drain(..) {
+            if !text.contains(from) {
+                return Err(block.fault(format!("the tour expects {from:?} here")));
+            }
+            text = text.replace(from, to);
+        }
+        perform(shell, step, &text).map_err(|fault| block.fault(fault))?;
+    }
+    Ok(())
+}
+
+fn perform(shell: &mut Shell, step: Step, block: &str) -> Result<(), String> {
+    let one = |command: &str, shown| vec![Entry { person: "", command: command.to_owned(), shown }];
+    let entries = match step {
+        Step::Page(_) | Step::Replace(..) => Vec::new(),
+        Step::Run(_) | Step::Await(_) | Step::Fails(_) => entries(block),
+        Step::OutputOf(_, command) => {
+            one(command, block.lines().filter(|line| !line.is_empty()).collect())
+        }
+        Step::InputOf(_, command) => {
+            one(&format!("{{ {command}; }} <<'BLOCK'\n{block}BLOCK\n"), Vec::new())
+        }
+        Step::Do(command) | Step::Until(command) => one(command, Vec::new()),
+    };
+    let once = matches!(step, Step::Run(_) | Step::InputOf(..) | Step::Do(_));
+    for entry in entries {
+        let began = Instant::now();
+        while let Err(fault) = attempt(shell, &entry, matches!(step, Step::Fails(_)).into()) {
+            if once || began.elapsed() > PATIENCE {
+                return Err(fault);
+            }
+            std::thread::sleep(Duration::from_millis(200));
+        }
+    }
+    Ok(())
+}
+
+fn attempt(shell: &mut Shell, entry: &Entry<'_>, expected: u8) -> Result<(), String> {
+    let Entry { person, command, shown } = entry;
+    let (code, output) = match *person {
+        "" => shell.run(command),
+        _ => shell.run(&format!("BIPLANE_DIR=~/{person} {command}")),
+    };
+    if code != expected {
+        return Err(format!("`{command}` exits with {code}:\n{output}"));
+    }
+    missing(shown, &output)
+        .map_or(Ok(()), |line| Err(format!("`{command}` does not print {line:?}:\n{output}")))
+}
+
+#[test]
+fn a_failed_command_or_wrong_output_ends_a_tour() {
+    in_a_room(|| {
+        let mut shell = Shell::start();
+        for (page, fault) in [
+            ("    biplane config check absent.toml\n    true", "exits with 1"),
+            ("    biplane config check absent.toml | cat", "exits with 1"),
+            (
+                "    $ biplane config check \"$TREE/config/client.toml\"\n    …: fine",
+                "does not print",
+            ),
+        ] {
+            let tour = [Step::Page("page"), Step::Run("biplane")];
+            let found = follow(&mut shell, &Manual::of("page", page), &[&tour]).unwrap_err();
+            assert!(found.starts_with("page.md:1: ") && found.contains(fault), "{found}");
+        }
+    });
+}

@@ -1,0 +1,32 @@
+//! Runs `docs/getting-started.md` as written. The tour adds only waits and checks.
+
+use super::super::cluster::alone;
+use super::super::room::in_a_room;
+use super::tour::Step::{self, Await, Do, OutputOf, Page, Run, Until};
+use super::tour::take;
+
+pub(super) const TOUR: &[&[Step]] = &[&[
+    Page("getting-started"),
+    Run("mkdir -p try"),
+    Until("curl -f 127.0.0.11:7490 && curl -f 127.0.0.12:7490"),
+    Run("biplane init prod\n"),
+    OutputOf("[services.web]", "cat prod/cluster.toml"),
+    Run("$ sed"),
+    Run("for name in"),
+    Await("$ biplane status"),
+    Await("\nhello from east"),
+    Await("$ kill $east"),
+    Await("$ biplane explain last"),
+    Do("biplane report last"),
+    Await("--dry-run"),
+    Until("curl 127.0.0.1:7480 | grep 'hello from east'"),
+    Run("jobs -p"),
+    Run("--members"),
+    Do("grep 192.0.2.10:8080 prod/cluster.toml && grep 192.0.2.10:5300 prod/cluster.toml"),
+]];
+
+#[test]
+fn the_tutorial_leads_to_an_automatic_failover_and_back() {
+    let _turn = alone();
+    in_a_room(|| take(TOUR, &["python3", "curl", "dig"]));
+}
