@@ -81,7 +81,15 @@ pub enum AgentError {
 
 /// Runs an agent until `stop` is cancelled; then it stops what it holds, and ends when nothing of it runs.
 /// `metrics`: the process's, if it has any.
-pub async fn run(
+pub fn run(
+    settings: AgentSettings,
+    metrics: Option<Metrics>,
+    stop: CancellationToken,
+) -> super::Process<'static, AgentError> {
+    Box::pin(run_until_stopped(settings, metrics, stop))
+}
+
+async fn run_until_stopped(
     settings: AgentSettings,
     metrics: Option<Metrics>,
     stop: CancellationToken,

@@ -35,7 +35,16 @@ pub struct Begin {
 }
 
 /// Runs a gateway until `stop` is cancelled, or another process has taken over and the connections of this one have ended.
-pub async fn run(
+pub fn run(
+    begin: Begin,
+    settings: config::GatewaySettings,
+    metrics: Metrics,
+    stop: CancellationToken,
+) -> super::Process<'static, GatewayStartError> {
+    Box::pin(run_until_stopped(begin, settings, metrics, stop))
+}
+
+async fn run_until_stopped(
     begin: Begin,
     settings: config::GatewaySettings,
     metrics: Metrics,

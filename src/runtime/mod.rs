@@ -47,3 +47,7 @@ pub mod replies;
 mod service;
 pub mod shell;
 pub mod shutdown;
+
+/// The whole life of a server process. Boxed, because Rust compiles an `async fn` in the crate that polls it: the servers
+/// would be compiled with the command line, again after each change there, and with its lower optimisation.
+pub type Process<'a, E> = futures_util::future::LocalBoxFuture<'a, Result<(), E>>;

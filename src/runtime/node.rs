@@ -133,7 +133,17 @@ pub struct Node {
 }
 
 /// Runs a node of this cluster file, with its text, until `stop` is cancelled, then lets it leave in good order. See [`super::shutdown`] for `stop`.
-pub async fn run(
+pub fn run(
+    settings: &NodeSettings,
+    cluster: Arc<Cluster>,
+    text: Arc<str>,
+    metrics: Option<Metrics>,
+    stop: CancellationToken,
+) -> super::Process<'_, NodeError> {
+    Box::pin(run_until_stopped(settings, cluster, text, metrics, stop))
+}
+
+async fn run_until_stopped(
     settings: &NodeSettings,
     cluster: Arc<Cluster>,
     text: Arc<str>,

@@ -47,7 +47,15 @@ pub enum ObserverError {
 }
 
 /// Runs until `stop` is cancelled.
-pub async fn run(
+pub fn run(
+    settings: &ObserverSettings,
+    cluster: Arc<Cluster>,
+    stop: CancellationToken,
+) -> super::Process<'_, ObserverError> {
+    Box::pin(run_until_stopped(settings, cluster, stop))
+}
+
+async fn run_until_stopped(
     settings: &ObserverSettings,
     cluster: Arc<Cluster>,
     stop: CancellationToken,
