@@ -55,6 +55,10 @@ impl Fold {
             before(command, &self.now);
             if let Some(cluster) = cluster {
                 self.carry_out(command, cluster);
+            } else if let Command::Freeze { request, .. } | Command::Drain { request, .. } = command
+            {
+                // Before the first configuration it changes nothing, and neither does its repeat.
+                self.done.insert(*request);
             }
         }
     }
