@@ -105,6 +105,8 @@ const OUTAGE: &[Step] = &[
     Run("biplane pending"),
     Do("biplane thaw --all && touch east/healthz"),
     Replace("Biplane switched them", "admin approved the failover"),
+    // Two votes decide, and the third may come later.
+    Replace("by a, b, c", "by …"),
     Await("biplane report"),
     Page("troubleshooting"),
     Run("biplane report"),
