@@ -171,15 +171,19 @@ impl Connection {
             }
             self.sender.try_send_request(request).await.map_err(|mut error| {
                 let unsent = error.take_message().is_some();
-                let why = error.into_error().to_string();
-                if unsent { SendFault::NotSent(why) } else { SendFault::Sent(why) }
+                let error = error.into_error();
+                match refused_certificate(&error) {
+                    Some(why) => SendFault::NotSent(why),
+                    None if unsent => SendFault::NotSent(error.to_string()),
+                    None => SendFault::Sent(error.to_string()),
+                }
             })
         };
         let sent = tokio::time::timeout(within, sent).await.unwrap_or_else(|_| {
             Err(SendFault::Silent(format!("no answer within {} s", within.as_secs_f32())))
         });
-        // With TLS 1.3 a server looks at the client's certificate when the client believes to be connected already: what
-        // it thinks of it breaks the connection, and nothing of the request was looked at.
+        // With TLS 1.3 the server checks the client's certificate after the client has finished its handshake. hyper hands the
+        // alert to a request that is already waiting (above), or else to the connection's task.
         if matches!(&sent, Err(SendFault::NotSent(_) | SendFault::Sent(_)))
             && let Some(task) = self.task.take()
             && let Ok(Ok(Some(why))) = tokio::time::timeout(WHY, task).await
@@ -187,5 +191,45 @@ impl Connection {
             return Err(SendFault::NotSent(why));
         }
         sent
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::pin::Pin;
+    use std::sync::atomic::{AtomicBool, Ordering};
+    use std::task::{Context, Poll};
+
+    use super::*;
+
+    /// A TLS stream that yields the server's alert once the flag is set.
+    struct Late(Arc<AtomicBool>);
+
+    impl AsyncRead for Late {
+        fn poll_read(
+            self: Pin<&mut Self>,
+            _: &mut Context<'_>,
+            _: &mut tokio::io::ReadBuf<'_>,
+        ) -> Poll<std::io::Result<()>> {
+            if self.0.load(Ordering::SeqCst) {
+                let alert = rustls::Error::AlertReceived(rustls::AlertDescription::UnknownCA);
+                return Poll::Ready(Err(std::io::Error::other(alert)));
+            }
+            Poll::Pending
+        }
+    }
+
+    #[tokio::test]
+    async fn a_rejected_certificate_is_named_before_and_after_the_request_is_queued() {
+        for early in [true, false] {
+            let arrived = Arc::new(AtomicBool::new(early));
+            let stream = tokio::io::join(Late(Arc::clone(&arrived)), tokio::io::sink());
+            let mut connection = Connection::handshake(stream).await.expect("no I/O yet");
+            assert_eq!(connection.sender.ready().await.is_err(), early);
+            arrived.store(true, Ordering::SeqCst);
+            let sent = connection.send(Request::default(), Duration::from_secs(30)).await;
+            let named = matches!(&sent, Err(SendFault::NotSent(why)) if why.contains("UnknownCA"));
+            assert!(named, "early: {early}, {sent:?}");
+        }
     }
 }
