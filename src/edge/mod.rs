@@ -20,6 +20,7 @@ pub mod names;
 pub mod notify;
 pub mod orphans;
 pub mod probe;
+mod program;
 pub mod storage;
 pub mod telemetry;
 pub mod transport;

@@ -3,24 +3,19 @@
 //!
 //! It begins as a process that waits for a word, so that what it is can be written down before it does anything.
 
-use std::os::unix::process::ExitStatusExt as _;
-use std::process::{ExitStatus, Stdio};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::process::Stdio;
 
 use rustix::fs::{Access, access};
-use tokio::io::{AsyncRead, AsyncReadExt as _, AsyncWriteExt as _};
-use tokio::process::{Child, ChildStdin, Command};
-use tokio::task::JoinHandle;
+use tokio::io::AsyncWriteExt as _;
+use tokio::process::{Child, ChildStdin};
 use tokio_util::sync::CancellationToken;
 
 use super::begun::HookProcess;
 use super::cgroup::HookCgroup;
 use super::limits::{HOOK_GRACE, HOOK_WORDS};
 use super::process;
+use crate::edge::program::{Tail, command, describe};
 use crate::kernel::lease::HookKind;
-
-/// Where programs that a hook calls are looked for.
-const PATH: &str = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin";
 
 /// Waits for a word, then becomes the hook; where none comes, the agent has ended, and it does too. What the shell adds to its
 /// environment is not handed on.
@@ -68,8 +63,7 @@ pub struct WaitingHook {
     word: ChildStdin,
     process: HookProcess,
     cgroup: Option<HookCgroup>,
-    said: Said,
-    drains: Vec<JoinHandle<()>>,
+    output: Tail,
 }
 
 impl WaitingHook {
@@ -82,17 +76,12 @@ impl WaitingHook {
         let Some(first) = program.first() else { return Err(HookEnd::badly("there is none")) };
         let cannot = |why: String| HookEnd::badly(format!("cannot run {first}: {why}"));
         access(first.as_str(), Access::EXEC_OK).map_err(|error| cannot(error.to_string()))?;
-        let mut child = Command::new("/bin/sh")
+        let mut child = command("/bin/sh")
             .args(["-c", WAITS, "biplane-hook"])
             .args(&program)
-            .env_clear()
-            .env("PATH", PATH)
             .envs(environment.iter().map(|(key, value)| (key, value)))
             .current_dir("/")
             .stdin(Stdio::piped())
-            .stdout(Stdio::piped())
-            .stderr(Stdio::piped())
-            .process_group(0)
             .spawn()
             .map_err(|error| cannot(format!("/bin/sh: {error}")))?;
         // Not waited for yet, it keeps its number.
@@ -110,14 +99,8 @@ impl WaitingHook {
         let path = cgroup.as_ref().map(|cgroup| cgroup.path().to_owned());
         let process = HookProcess { hook, pid, began, boot: process::boot(), cgroup: path };
         let word = child.stdin.take().ok_or_else(|| cannot("it has no input".to_owned()))?;
-        let said = Said::default();
-        let (out, err) = (child.stdout.take(), child.stderr.take());
-        let drains = [
-            out.map(|pipe| tokio::spawn(drain(pipe, said.clone()))),
-            err.map(|pipe| tokio::spawn(drain(pipe, said.clone()))),
-        ];
-        let drains = drains.into_iter().flatten().collect();
-        Ok(Self { child, word, process, cgroup, said, drains })
+        let output = Tail::of(&mut child, HOOK_WORDS);
+        Ok(Self { child, word, process, cgroup, output })
     }
 
     /// What runs.
@@ -127,7 +110,7 @@ impl WaitingHook {
 
     /// Lets it go, until it ends or is told to be killed.
     pub async fn run(self, kill: CancellationToken) -> HookEnd {
-        let Self { mut child, mut word, process, cgroup, said, drains } = self;
+        let Self { mut child, mut word, process, cgroup, output } = self;
         let end = async {
             tokio::select! {
                 biased;
@@ -139,10 +122,10 @@ impl WaitingHook {
                     child.wait().await
                 } => return match ended {
                     Ok(status) => {
-                        let how = words(status);
+                        let how = describe(status);
                         HookEnd { well: status.success(), how, said: String::new() }
                     }
-                    Err(error) => HookEnd::badly(format!("cannot be waited for: {error}")),
+                    Err(error) => HookEnd::badly(format!("could not be monitored: {error}")),
                 },
             }
             HookEnd::badly(if process.hook == HookKind::Activate {
@@ -165,49 +148,6 @@ impl WaitingHook {
                 tokio::spawn(gone);
             }
         }
-        // What it left running keeps the pipes open, and is read for as long as it writes: else it would die of it.
-        let rest = async {
-            for drain in drains {
-                let _ = drain.await;
-            }
-        };
-        let _ = tokio::time::timeout(HOOK_GRACE, rest).await;
-        HookEnd { said: said.text(), ..end }
-    }
-}
-
-fn words(status: ExitStatus) -> String {
-    match (status.code(), status.signal()) {
-        (Some(code), _) => format!("exit status {code}"),
-        (None, Some(signal)) => format!("killed by signal {signal}"),
-        (None, None) => "it failed".to_owned(),
-    }
-}
-
-/// The newest of what a hook wrote.
-#[derive(Clone, Debug, Default)]
-struct Said(Arc<Mutex<Vec<u8>>>);
-
-impl Said {
-    fn add(&self, bytes: &[u8]) {
-        let mut kept = self.0.lock().unwrap_or_else(PoisonError::into_inner);
-        kept.extend_from_slice(bytes);
-        let excess = kept.len().saturating_sub(HOOK_WORDS);
-        kept.drain(..excess);
-    }
-
-    fn text(&self) -> String {
-        let kept = self.0.lock().unwrap_or_else(PoisonError::into_inner);
-        String::from_utf8_lossy(&kept).trim().to_owned()
-    }
-}
-
-async fn drain(mut pipe: impl AsyncRead + Unpin, said: Said) {
-    let mut buffer = [0; 4096];
-    while let Ok(length) = pipe.read(&mut buffer).await {
-        if length == 0 {
-            return;
-        }
-        said.add(&buffer[..length]);
+        HookEnd { said: output.text(HOOK_GRACE).await, ..end }
     }
 }

@@ -5,12 +5,10 @@ use std::process::Stdio;
 
 use rustix::process::{Pid, Signal, kill_process_group};
 use tokio::io::{AsyncRead, AsyncReadExt as _, AsyncWriteExt as _};
-use tokio::process::{Child, Command};
+use tokio::process::Child;
 
 use super::limits::{NFT_PATIENCE, NFT_WORDS};
-
-/// Where programs that a wrapper calls are looked for.
-const PATH: &str = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin";
+use crate::edge::program::command;
 
 /// The program.
 #[derive(Clone, Debug)]
@@ -35,15 +33,10 @@ impl Nft {
 
     async fn run(&self, words: &[&str], input: &str) -> Result<String, String> {
         let fault = |why: String| format!("{}: {why}", self.0.display());
-        let mut child = Command::new(&self.0)
+        let mut child = command(&self.0)
             .args(words)
-            .env_clear()
-            .env("PATH", PATH)
             .current_dir("/")
             .stdin(Stdio::piped())
-            .stdout(Stdio::piped())
-            .stderr(Stdio::piped())
-            .process_group(0)
             .kill_on_drop(true)
             .spawn()
             .map_err(|error| fault(error.to_string()))?;

@@ -3,24 +3,20 @@
 use std::fs;
 use std::io;
 use std::os::fd::OwnedFd;
-use std::os::unix::process::ExitStatusExt as _;
-use std::path::{Path, PathBuf};
-use std::process::{ExitStatus, Stdio};
+use std::path::PathBuf;
+use std::process::ExitStatus;
 use std::sync::Arc;
 use std::time::Duration;
 
-use rustix::process::{Pid, PidfdFlags, Signal, kill_process_group, pidfd_open};
 use tokio::io::unix::AsyncFd;
-use tokio::io::{AsyncRead, AsyncReadExt as _, Interest};
-use tokio::process::{Child, Command};
+use tokio::io::{AsyncRead, AsyncReadExt as _};
+use tokio::process::Child;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
 use super::fault::short;
 use super::limits;
+use crate::edge::program::{Group, command, describe};
 use crate::kernel::domain::{Endpoint, ExecProbe, ProbeFault};
-
-/// Where programs that the program calls are looked for.
-const PATH: &str = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin";
 
 /// What may be run, and how many at once.
 #[derive(Clone, Debug)]
@@ -97,11 +93,13 @@ impl Programs {
         (program, args): (String, Vec<String>),
         environment: Vec<(&'static str, String)>,
         room: OwnedSemaphorePermit,
-    ) -> Result<Group, ProbeFault> {
+    ) -> Result<Running, ProbeFault> {
         let dirs = Arc::clone(&self.dirs);
         let start = move || {
-            let real = allowed(&dirs, &program)?;
-            Group::start(&real, (&program, &args), environment, room)
+            let mut command = command(allowed(&dirs, &program)?);
+            command.arg0(&program).args(args).envs(environment).current_dir("/");
+            let group = Group::spawn(&mut command).map_err(|error| cannot_run(&program, &error))?;
+            Ok(Running { group, _room: room })
         };
         let started = tokio::task::spawn_blocking(start).await;
         started.map_err(|error| ProbeFault::NotProbed(short(error)))?
@@ -131,78 +129,24 @@ fn allowed(dirs: &[PathBuf], program: &str) -> Result<PathBuf, ProbeFault> {
     Err(ProbeFault::NotProbed(short(why)))
 }
 
-/// A program with all that it started, as far as that stays in its process group.
-struct Group {
-    child: Child,
-    /// While the child is not waited for, nobody else gets the number of its group.
-    group: Option<Pid>,
+/// A program that counts against the limit.
+struct Running {
+    group: Group,
     _room: OwnedSemaphorePermit,
 }
 
-impl Drop for Group {
-    fn drop(&mut self) {
-        self.kill();
-    }
-}
-
-impl Group {
-    fn start(
-        real: &Path,
-        (program, args): (&str, &[String]),
-        environment: Vec<(&'static str, String)>,
-        room: OwnedSemaphorePermit,
-    ) -> Result<Self, ProbeFault> {
-        let child = Command::new(real)
-            .arg0(program)
-            .args(args)
-            .env_clear()
-            .env("PATH", PATH)
-            .envs(environment)
-            .current_dir("/")
-            .stdin(Stdio::null())
-            .stdout(Stdio::piped())
-            .stderr(Stdio::piped())
-            .process_group(0)
-            .kill_on_drop(true)
-            .spawn()
-            .map_err(|error| cannot_run(program, &error))?;
-        let group = child.id().and_then(|id| i32::try_from(id).ok()).and_then(Pid::from_raw);
-        Ok(Self { child, group, _room: room })
-    }
-
-    /// Kills what is left of the group.
-    fn kill(&self) {
-        if let Some(group) = self.group {
-            // Nobody may be left.
-            let _ = kill_process_group(group, Signal::KILL);
-        }
-    }
-
+impl Running {
     async fn run(mut self) -> Result<String, ProbeFault> {
-        let program = "the program";
-        let Some(group) = self.group else {
-            return Err(ProbeFault::NotProbed(format!("{program} has no process id")));
-        };
-        let ended = watch(group).map_err(|error| cannot_run(program, &error))?;
-        let mut said = Said::of(&mut self.child);
+        let failed = |error| cannot_run("the program", &error);
+        let ended = self.group.exit().map_err(failed)?;
+        let mut said = Said::of(&mut self.group.child);
         said.listen(&ended).await?;
-        // In this order: after the wait the number of the group may be somebody else's.
-        self.kill();
-        self.group = None;
-        let status = self.child.wait().await.map_err(|error| cannot_run(program, &error))?;
+        self.group.kill();
+        let status = self.group.child.wait().await.map_err(failed)?;
         // What is left in the pipes. One that left its group may keep them open.
         let _ = tokio::time::timeout(limits::PIPE_GRACE, said.rest()).await;
         said.judge(status)
     }
-}
-
-/// Becomes readable when the process ends, and leaves its waiting to us.
-#[allow(
-    deprecated,
-    reason = "its successor is unsafe, for descriptors that others may close; nobody closes this one"
-)]
-fn watch(process: Pid) -> io::Result<AsyncFd<OwnedFd>> {
-    AsyncFd::with_interest(pidfd_open(process, PidfdFlags::empty())?, Interest::READABLE)
 }
 
 fn cannot_run(program: &str, error: &io::Error) -> ProbeFault {
@@ -290,11 +234,7 @@ impl Said {
         if status.success() {
             return Ok(String::from_utf8_lossy(&self.out.kept).trim().to_owned());
         }
-        let ended = match (status.code(), status.signal()) {
-            (Some(code), _) => format!("exit status {code}"),
-            (None, Some(signal)) => format!("killed by signal {signal}"),
-            (None, None) => "it did not end well".to_owned(),
-        };
+        let ended = describe(status);
         let kept = if self.err.kept.is_empty() { &self.out.kept } else { &self.err.kept };
         let words = String::from_utf8_lossy(kept);
         match words.trim() {

@@ -11,8 +11,8 @@ const FLOORS: &[&[&str]] = &[
     &["kernel::drill", "kernel::policy", "kernel::shift", "kernel::switchover"],
     &["kernel::ledger"],
     &["kernel::controller"],
-    // One way from a name to a connection, for every other part of the edge.
-    &["edge::names"],
+    // One way to resolve a name and one to run a program, for every other part of the edge.
+    &["edge::names", "edge::program"],
     &[
         "edge::actuate",
         "edge::agent",

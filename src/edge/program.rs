@@ -1,0 +1,121 @@
+//! What all child programs share: a clean environment, a process group that is killed as a whole, and bounded output.
+
+use std::ffi::OsStr;
+use std::io;
+use std::os::fd::OwnedFd;
+use std::os::unix::process::ExitStatusExt as _;
+use std::process::{ExitStatus, Stdio};
+use std::sync::{Arc, Mutex, PoisonError};
+use std::time::Duration;
+
+use rustix::process::{Pid, PidfdFlags, Signal, kill_process_group, pidfd_open};
+use tokio::io::unix::AsyncFd;
+use tokio::io::{AsyncRead, AsyncReadExt as _, Interest};
+use tokio::process::{Child, Command};
+use tokio::task::JoinHandle;
+
+/// A command that leads its own process group and inherits no environment. It has a standard `PATH`, no input and piped output.
+pub(crate) fn command(program: impl AsRef<OsStr>) -> Command {
+    let mut command = Command::new(program);
+    command
+        .env_clear()
+        .env("PATH", "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin")
+        .stdin(Stdio::null())
+        .stdout(Stdio::piped())
+        .stderr(Stdio::piped())
+        .process_group(0);
+    command
+}
+
+/// How a program ended, for messages.
+pub(crate) fn describe(status: ExitStatus) -> String {
+    match (status.code(), status.signal()) {
+        (Some(code), _) => format!("exit status {code}"),
+        (None, Some(signal)) => format!("killed by signal {signal}"),
+        (None, None) => "it failed".to_owned(),
+    }
+}
+
+/// A running program and its process group. Dropping it kills the group, unless the program has been waited for.
+pub(crate) struct Group {
+    /// The leader of the group.
+    pub(crate) child: Child,
+}
+
+impl Group {
+    /// Starts a [`command`].
+    pub(crate) fn spawn(command: &mut Command) -> io::Result<Self> {
+        Ok(Self { child: command.kill_on_drop(true).spawn()? })
+    }
+
+    /// `None` once the program has been waited for: the system may then give its number to another process.
+    fn pid(&self) -> Option<Pid> {
+        Pid::from_raw(i32::try_from(self.child.id()?).ok()?)
+    }
+
+    /// Kills the group. Does nothing once the program has been waited for.
+    pub(crate) fn kill(&self) {
+        if let Some(pid) = self.pid() {
+            // The group may be empty already.
+            let _ = kill_process_group(pid, Signal::KILL);
+        }
+    }
+
+    /// Becomes readable when the program exits. Unlike waiting, this leaves the group for [`Self::kill`].
+    #[allow(
+        deprecated,
+        reason = "its successor is unsafe, for descriptors that others may close; nobody closes this one"
+    )]
+    pub(crate) fn exit(&self) -> io::Result<AsyncFd<OwnedFd>> {
+        let pid = self.pid().ok_or(io::ErrorKind::NotFound)?;
+        AsyncFd::with_interest(pidfd_open(pid, PidfdFlags::empty())?, Interest::READABLE)
+    }
+}
+
+impl Drop for Group {
+    fn drop(&mut self) {
+        self.kill();
+    }
+}
+
+/// The last bytes of a program's standard output and error. The pipes are read until they close, so that a daemon that inherits
+/// them neither blocks nor dies.
+#[derive(Debug)]
+pub(crate) struct Tail {
+    kept: Arc<Mutex<Vec<u8>>>,
+    readers: [Option<JoinHandle<()>>; 2],
+}
+
+impl Tail {
+    /// Takes the pipes of `child`, and keeps at most `bytes`.
+    pub(crate) fn of(child: &mut Child, bytes: usize) -> Self {
+        let kept = Arc::default();
+        let readers = [
+            child.stdout.take().map(|pipe| tokio::spawn(drain(pipe, Arc::clone(&kept), bytes))),
+            child.stderr.take().map(|pipe| tokio::spawn(drain(pipe, Arc::clone(&kept), bytes))),
+        ];
+        Self { kept, readers }
+    }
+
+    /// The trimmed text, once both pipes are closed or `grace` is over.
+    pub(crate) async fn text(self, grace: Duration) -> String {
+        let closed = async {
+            for reader in self.readers.into_iter().flatten() {
+                let _ = reader.await;
+            }
+        };
+        let _ = tokio::time::timeout(grace, closed).await;
+        let kept = self.kept.lock().unwrap_or_else(PoisonError::into_inner);
+        String::from_utf8_lossy(&kept).trim().to_owned()
+    }
+}
+
+async fn drain(mut pipe: impl AsyncRead + Unpin, kept: Arc<Mutex<Vec<u8>>>, bytes: usize) {
+    let mut buffer = [0; 4096];
+    while let Ok(length @ 1..) = pipe.read(&mut buffer).await {
+        let mut kept = kept.lock().unwrap_or_else(PoisonError::into_inner);
+        kept.extend_from_slice(&buffer[..length]);
+        let excess = kept.len().saturating_sub(bytes);
+        kept.drain(..excess);
+    }
+}
