@@ -11,6 +11,7 @@ use super::{Context, approvals, block_on, print, print_json, render, show, typed
 use crate::edge::api::client::{Answer, ApiError};
 use crate::edge::api::{AcceptedBody, AskedBody, CertifyBody, SwitchBody};
 use crate::kernel::controller::{GroupStatus, Plan, SwitchKind, SwitchoverRecord};
+use crate::kernel::domain::bits::hex;
 use crate::kernel::domain::{Epoch, GroupName, PlaneName, RuleName};
 use crate::kernel::switchover::{AcceptedLoss, LAGGED};
 use crate::runtime::clock::Clock;
@@ -338,7 +339,7 @@ fn warn(json: bool, warnings: &[String]) {
 
 /// A key that no other command has.
 fn fresh_key() -> String {
-    Clock.entropy()[..16].iter().map(|byte| format!("{byte:02x}")).collect()
+    hex(&Clock.entropy()[..16])
 }
 
 /// An unknown outcome, with the address to check and the key that makes it safe to repeat the command.

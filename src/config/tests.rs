@@ -291,7 +291,7 @@ fn observers_beside_the_members_count_and_clash_with_nobody() {
 fn sites_that_take_the_quorum_and_two_sites_are_warned_of() {
     let checked = check(&edited("site = \"third\"", "site = \"west\"")).unwrap();
     let all = checked.warnings.join("\n");
-    assert!(all.contains("the loss of site west takes the quorum"), "{all}");
+    assert!(all.contains("the loss of site west would end the quorum"), "{all}");
     assert!(all.contains("automation is off"), "{all}");
 }
 

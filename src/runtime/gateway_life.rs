@@ -354,7 +354,7 @@ impl Life {
                         Ok(ended) if ended.success() => {}
                         ended => tracing::error!(
                             ?ended,
-                            "the process that was to take over has ended: this one goes on"
+                            "the process that was to take over has ended: this one keeps running"
                         ),
                     }
                 });
@@ -394,7 +394,9 @@ async fn give(
             let _ = ready.send(successor).await;
         }
         Err(error) => {
-            tracing::warn!("a process asked to take over and did not: {error}; this one goes on");
+            tracing::warn!(
+                "a process asked to take over and did not: {error}; this one keeps running"
+            );
         }
     }
 }

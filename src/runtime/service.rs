@@ -16,7 +16,7 @@ fn tell(state: NotifyState<'_>) {
 
 fn tell_all(states: &[NotifyState<'_>]) {
     if let Err(error) = sd_notify::notify(false, states) {
-        tracing::debug!(%error, "the service manager was not told");
+        tracing::debug!(%error, "cannot notify the service manager");
     }
 }
 
@@ -29,7 +29,7 @@ pub(super) fn ready() {
 pub(super) fn reloading() {
     match NotifyState::monotonic_usec_now() {
         Ok(now) => tell_all(&[NotifyState::Reloading, now]),
-        Err(error) => tracing::debug!(%error, "the service manager was not told"),
+        Err(error) => tracing::debug!(%error, "cannot notify the service manager"),
     }
 }
 

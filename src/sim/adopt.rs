@@ -110,8 +110,8 @@ fn left_out(own: &Cluster) -> Vec<String> {
         !own.routes.is_empty(),
         "[routes] upstream and front_door: one gateway, or each of two, carries every group, and the door opens while the first runs",
     );
-    add(!own.notify.is_empty(), "[notify]: nobody is told");
-    add(!own.freezes.is_empty(), "[freezes]: no calendar freezes anybody, people do");
+    add(!own.notify.is_empty(), "[notify]: no notifications are sent");
+    add(!own.freezes.is_empty(), "[freezes]: only manual freezes are simulated");
     lines
 }
 

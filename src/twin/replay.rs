@@ -11,6 +11,7 @@ use super::run::Run;
 use crate::edge::journal::{
     Beginning, End, Gap, Header, Part, SegmentReader, Trouble, build, find, open, write_kernel,
 };
+use crate::kernel::domain::bits::hex;
 use crate::kernel::domain::{Incarnation, MemberId, WallTime};
 
 /// The kernel at the end of a segment: what the next one must start with.
@@ -228,16 +229,13 @@ fn follows(header: &Header, beginning: &Beginning, before: Option<&Last>) -> Opt
             && last.inputs == header.inputs
     })?;
     let (then, now) = (sum(beginning)?, last.kernel?);
-    let hex = |sum: [u8; 32]| {
-        let short = sum[..8].iter().map(|byte| format!("{byte:02x}"));
-        format!("kernel {}", short.collect::<String>())
-    };
+    let short = |sum: [u8; 32]| format!("kernel {}", hex(&sum[..8]));
     (then != now).then(|| Difference {
         input: header.inputs,
         kind: "the beginning",
         at: header.wall,
         output: None,
-        then: hex(then),
-        now: hex(now),
+        then: short(then),
+        now: short(now),
     })
 }

@@ -58,7 +58,9 @@ fn look(node: usize, api: &Api, began: Instant, since: &mut String, watched: &Al
     if let Ok(news) = api.get(&format!("/v1/events?stale=true&since={since}")) {
         let mut watched = watched.lock().unwrap_or_else(PoisonError::into_inner);
         for event in news["events"].as_array().into_iter().flatten() {
-            let begun = event["text"].as_str().and_then(|text| text.split_once(" begun: "));
+            let begun = event["text"].as_str().and_then(|text| {
+                text.split_once(" started: ").or_else(|| text.split_once(" begun: "))
+            });
             if let Some((id, _)) = begun {
                 watched.begun.entry(id.to_owned()).or_insert_with(now);
             }

@@ -44,7 +44,7 @@ fn is_bad(name: &str, trial: &str, what: &str, key: &str) {
 
 #[test]
 fn elections_that_come_too_soon_are_found_and_the_timer_that_ends_them() {
-    let what = "the members elect a leader anew though the one that they have is well";
+    let what = "the controllers elect a new leader although the current one is healthy";
     is_bad("elections-too-soon", "calm", what, "timing.election_min");
 }
 

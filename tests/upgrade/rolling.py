@@ -17,7 +17,7 @@ from cluster import AGENTS, API, GATEWAYS, Cluster, isolate, require, say, throu
 
 # Members compare digests of their states at each multiple of this index.
 DIGEST_ENTRIES = 64
-ALARMING = re.compile("holds another state|not that of a majority|no part in consensus|cannot read|panicked")
+ALARMING = re.compile("holds another state|not that of a majority|differs from the majority|no part in consensus|cannot read|panicked")
 
 
 class Load:

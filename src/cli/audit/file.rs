@@ -8,6 +8,7 @@ use serde::{Deserialize, Serialize};
 use sha2::{Digest as _, Sha256};
 
 use crate::kernel::domain::WallTime;
+use crate::kernel::domain::bits::hex;
 use crate::kernel::ledger::AuditHead;
 
 /// The format that this version writes, and the newest that it reads. Format 1 had no checksum.
@@ -44,7 +45,7 @@ pub(super) struct Sum {
 
 /// A sum of bytes, as text.
 pub(super) fn digits(sum: Sha256) -> String {
-    sum.finalize().iter().map(|byte| format!("{byte:02x}")).collect()
+    hex(&sum.finalize())
 }
 
 /// A file that is written.

@@ -164,9 +164,12 @@ fn repeat(args: &SimulateArgs, seed: u64) -> String {
 /// The confidence after `seeds` runs without a finding, by the rule of three (Hanley, Lippman-Hand: "If nothing goes
 /// wrong, is everything all right?", 1983).
 fn bound(seeds: u64) -> String {
+    if seeds <= 3 {
+        return "no violation; run more seeds to estimate how rare violations are".to_owned();
+    }
     format!(
         "no violation: with 95 % confidence, fewer than 3 in {seeds} such runs ({:.4} %) violate a guarantee",
-        300.0 / seeds.max(3) as f64
+        300.0 / seeds as f64
     )
 }
 
@@ -253,6 +256,7 @@ mod tests {
     #[test]
     fn nothing_found_is_told_with_its_bound() {
         assert!(bound(3_000).contains("fewer than 3 in 3000 such runs (0.1000 %)"));
-        assert!(bound(1).contains("(100.0000 %)"), "one run says next to nothing");
+        assert!(bound(4).contains("fewer than 3 in 4 such runs"));
+        assert!(bound(1).contains("run more seeds") && bound(3).contains("run more seeds"));
     }
 }

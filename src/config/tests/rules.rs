@@ -37,7 +37,7 @@ fn each_fault_of_a_rule_says_what_to_write() {
         (format!("{both}\nat_most = 2\non = \"north\""), "is not one of the two planes"),
         ("of = [\"shop\"]\nat_most = 1\nyields = [\"find\"]".to_owned(), "is not one of the rule's groups"),
         (format!("{both}\nafter = [\"find\"]"), "would have to move after itself"),
-        (format!("{both}\nat_most = 1"), "if east went out while find is on west, shop could not leave it"),
+        (format!("{both}\nat_most = 1"), "if east failed while find is on west, shop could not leave it"),
         (
             "of = [\"shop\"]\nafter = [\"find\"]\n[rules.back]\nof = [\"find\"]\nafter = [\"shop\"]".to_owned(),
             "none could ever go first",

@@ -49,7 +49,7 @@ pub(super) fn read(
                 found.damage.get_or_insert((number, "its bytes are not those that were chained"));
             }
             Err(_) => {
-                found.damage.get_or_insert((number, "it is no entry of the log"));
+                found.damage.get_or_insert((number, "it is not a log entry"));
             }
         }
     }

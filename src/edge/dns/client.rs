@@ -121,7 +121,7 @@ async fn ask(
         Rcode::NXDOMAIN => Err(format!("{server} says that {name} does not exist (NXDOMAIN)")),
         Rcode::REFUSED => Err(format!("{server} does not serve {name} (REFUSED)")),
         Rcode::SERVFAIL => Err(format!(
-            "{server} does not answer for {name} (SERVFAIL): it is out of touch with the quorum, and resolvers ask another server"
+            "{server} does not answer for {name} (SERVFAIL): it has lost the quorum, and resolvers ask another server"
         )),
         other => Err(format!("{server} answers {other} for {name}")),
     }

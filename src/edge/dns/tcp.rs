@@ -53,7 +53,7 @@ pub(super) async fn serve(listener: TcpListener, shared: Arc<Shared>) {
     let listener = match tokio::net::TcpListener::from_std(listener) {
         Ok(listener) => listener,
         Err(error) => {
-            tracing::error!(%error, "DNS over TCP cannot start; UDP goes on");
+            tracing::error!(%error, "DNS over TCP cannot start; UDP still works");
             return;
         }
     };

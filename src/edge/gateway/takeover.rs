@@ -38,7 +38,7 @@ pub enum TakeoverFault {
     #[error("the other process does not answer: {0}")]
     Gone(#[from] io::Error),
     /// It does not want to.
-    #[error("the process that runs says: {0}")]
+    #[error("the running process reports: {0}")]
     Refused(String),
     /// It says something else than it should.
     #[error(

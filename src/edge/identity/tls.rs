@@ -193,7 +193,7 @@ pub fn read_token(path: &Path) -> Result<String, IdentityError> {
     let text = std::fs::read_to_string(path).map_err(|error| wrong(error.to_string()))?;
     let token = text.trim_start_matches('\u{feff}').trim();
     if token.is_empty() || !token.bytes().all(|byte| byte.is_ascii_graphic()) {
-        return Err(wrong("holds no single word".to_owned()));
+        return Err(wrong("must contain exactly one word".to_owned()));
     }
     Ok(token.to_owned())
 }

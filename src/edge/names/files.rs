@@ -181,7 +181,7 @@ impl Watched {
             }
             Err(error) => {
                 let path = self.path.display();
-                tracing::warn!(%path, %error, "cannot read how names are resolved; what it said before holds");
+                tracing::warn!(%path, %error, "cannot read the resolver configuration; the previous one stays in use");
                 self.read = Read::State(stamp);
                 None
             }

@@ -270,7 +270,7 @@ fn read(answer: &Octets) -> Result<Said, String> {
         Rcode::NXDOMAIN => return Ok(Said::No { whole: true, sure: true }),
         rcode => return Err(rcode.to_string()),
     }
-    let broken = |error: domain::base::wire::ParseError| format!("what cannot be read: {error}");
+    let broken = |error: domain::base::wire::ParseError| format!("something unreadable: {error}");
     let (mut found, mut good_for) = (Vec::new(), limits::TTL_MOST);
     for record in answer.answer().map_err(broken)? {
         let record = record.map_err(broken)?;

@@ -3,6 +3,8 @@
 use hmac::{Hmac, Mac as _};
 use sha2::Sha256;
 
+use crate::kernel::domain::bits::hex;
+
 /// `t=SECONDS,v1=HEX`: HMAC-SHA-256 over `SECONDS.BODY`, so that neither can be changed and an old one is known as old.
 pub fn signature(secret: &[u8], seconds: u64, body: &[u8]) -> String {
     let mut mac = Hmac::<Sha256>::new_from_slice(secret).expect("HMAC takes a key of any length");
@@ -10,9 +12,5 @@ pub fn signature(secret: &[u8], seconds: u64, body: &[u8]) -> String {
     mac.update(b".");
     mac.update(body);
     let sum = mac.finalize().into_bytes();
-    sum.iter().fold(format!("t={seconds},v1="), |mut text, byte| {
-        use std::fmt::Write as _;
-        let _ = write!(text, "{byte:02x}");
-        text
-    })
+    format!("t={seconds},v1={}", hex(&sum))
 }

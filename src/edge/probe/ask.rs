@@ -102,7 +102,7 @@ impl Senses {
         }
         // It speaks HTTP/2 and nothing else.
         if speaks(&target.kind) == Some(false) {
-            let what = "it speaks HTTP/2 alone, and the check says http2 = false".to_owned();
+            let what = "it supports only HTTP/2, but the check has http2 = false".to_owned();
             return Err(ProbeFault::WrongAnswer(what));
         }
         self.call(&call, taken, true, progress).await

@@ -17,9 +17,9 @@ const DAY: i64 = 86_400;
 pub(super) fn judge(stream: &TlsStream<TcpStream>, probe: &TlsProbe) -> Result<(), ProbeFault> {
     let own = stream.get_ref().1.peer_certificates().and_then(<[_]>::first);
     let Some(own) = own else { return Err(ProbeFault::Tls("no certificate came".to_owned())) };
-    let now = SystemTime::now().duration_since(UNIX_EPOCH).map_err(|_| {
-        ProbeFault::NotProbed("this node's wall clock stands before 1970".to_owned())
-    })?;
+    let now = SystemTime::now()
+        .duration_since(UNIX_EPOCH)
+        .map_err(|_| ProbeFault::NotProbed("this node's wall clock is before 1970".to_owned()))?;
     judge_times(own, i64::try_from(now.as_secs()).unwrap_or(i64::MAX), probe.days)
 }
 

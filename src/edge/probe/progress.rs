@@ -63,7 +63,7 @@ impl Progress {
             ),
             Stage::Names => {
                 let host = &target.endpoint.host;
-                let what = format_args!("no name server of this node said in time where {host} is");
+                let what = format_args!("no name server of this node resolved {host} in time");
                 ProbeFault::NotProbed(short(what))
             }
             Stage::Target => ProbeFault::TimedOut,

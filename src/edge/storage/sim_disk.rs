@@ -6,6 +6,8 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use redb::StorageBackend;
 
+use crate::kernel::domain::bits::next_splitmix;
+
 /// What a crash may tear apart: nothing smaller than this is written in part.
 const SECTOR: usize = 512;
 
@@ -151,11 +153,7 @@ impl SimDisk {
 impl Platter {
     /// A number below `bound` (SplitMix64).
     fn draw(&mut self, bound: u64) -> u64 {
-        self.random = self.random.wrapping_add(0x9E37_79B9_7F4A_7C15);
-        let mut z = self.random;
-        z = (z ^ (z >> 30)).wrapping_mul(0xBF58_476D_1CE4_E5B9);
-        z = (z ^ (z >> 27)).wrapping_mul(0x94D0_49BB_1331_11EB);
-        (z ^ (z >> 31)) % bound.max(1)
+        next_splitmix(&mut self.random) % bound.max(1)
     }
 
     fn happens(&mut self, in_a_thousand: u32) -> bool {

@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use super::limits::{BACKOFF_MAX, BACKOFF_MIN};
+use crate::kernel::domain::bits::splitmix;
 
 /// Doubles from [`BACKOFF_MIN`] to [`BACKOFF_MAX`], each wait shortened by up to a half so that members that lost
 /// each other at one moment do not all return at one moment.
@@ -24,7 +25,7 @@ impl Backoff {
         let whole = BACKOFF_MIN.saturating_mul(1 << doublings).min(BACKOFF_MAX);
         self.attempts += 1;
         let half = whole / 2;
-        let spread = mix(self.seed.wrapping_add(self.attempts)) % 1024;
+        let spread = splitmix(self.seed.wrapping_add(self.attempts)) % 1024;
         half + half * u32::try_from(spread).unwrap_or(0) / 1024
     }
 
@@ -32,14 +33,6 @@ impl Backoff {
     pub(super) const fn reset(&mut self) {
         self.attempts = 0;
     }
-}
-
-/// The finaliser of SplitMix64 (Steele, Lea, Flood: "Fast splittable pseudorandom number generators", 2014).
-const fn mix(mut z: u64) -> u64 {
-    z = z.wrapping_add(0x9e37_79b9_7f4a_7c15);
-    z = (z ^ (z >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
-    z = (z ^ (z >> 27)).wrapping_mul(0x94d0_49bb_1331_11eb);
-    z ^ (z >> 31)
 }
 
 #[cfg(test)]

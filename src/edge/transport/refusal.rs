@@ -27,7 +27,7 @@ impl RefusalLog {
         if self.is_news(who, reason, Instant::now()) {
             tracing::warn!(
                 peer = who,
-                "connection between members refused: {reason} (said again in 10 minutes)"
+                "connection between members refused: {reason} (logged at most every 10 minutes)"
             );
         }
     }

@@ -87,7 +87,7 @@ impl Consensus {
         let config = settings.raft_config(if from_zero { 0 } else { applied })?;
         let log = MemoryLog::recover(recovered, &settings.voters).map_err(ConsensusError::Store)?;
         if !log.membership().voters.contains(&settings.id.0) {
-            let why = format!("member {} is not among those who vote", settings.id);
+            let why = format!("member {} is not a voter", settings.id);
             return Err(ConsensusError::Settings(why));
         }
         let raw = RawNode::new(&config, log, logger)

@@ -30,7 +30,7 @@ pub enum WireError {
     #[error("no correct member sends it: {0}")]
     Impossible(&'static str),
     /// From somebody who is not in the log's membership.
-    #[error("member {0} is not among those who vote")]
+    #[error("member {0} is not a voter")]
     Stranger(u64),
     /// The leader counts on entries that this member acknowledged and does not hold. Its disk lost what it had
     /// promised to keep, so it must leave consensus: it may have forgotten its votes too.
@@ -77,5 +77,5 @@ pub enum WireError {
 
 /// What to do when a leader lacks what was committed; the same words wherever it shows.
 pub const FORGOTTEN: &str = "a majority of the members has forgotten what it had acknowledged (old copies of their \
-    disks?), or this member's disk is of another past. Compare the switchovers in both logs before you trust either \
+    disks?), or this member's disk has a different history. Compare the switchovers in both logs before you trust either \
     side; to have three members again, make a new cluster with `biplane init`";

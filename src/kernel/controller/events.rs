@@ -55,7 +55,7 @@ pub(crate) fn tell_ask(ledger: &Ledger, out: &mut Sink, id: AskId) {
     let Some(ask) = ledger.asks().get(&id).cloned() else { return };
     let text = match &ask.state {
         AskState::Open {} => format!("{id}: {}", ask.question()),
-        AskState::Over { why } => format!("{id} is over: {why}"),
+        AskState::Over { why } => format!("{id} is closed: {why}"),
         state => format!("{id} is {}", state.word()),
     };
     out.event(Level::Warn, "ask", Some(ask.group.clone()), text);

@@ -182,7 +182,11 @@ impl Controller {
             }
             Some(PeerMessage::Suspect(services)) => self.on_suspects(services),
             Some(PeerMessage::Seen { ask, seen }) => self.on_seen(from, ask, &seen),
-            Some(_) => self.briefs.turn_away(&mut self.out, from, "it speaks as only members may"),
+            Some(_) => self.briefs.turn_away(
+                &mut self.out,
+                from,
+                "it sent a message that only controllers may send",
+            ),
             None => self.briefs.turn_away(
                 &mut self.out,
                 from,

@@ -4,6 +4,7 @@ mod access;
 mod address;
 pub mod as_text;
 mod base64;
+pub mod bits;
 mod decimal;
 mod epoch;
 mod json;

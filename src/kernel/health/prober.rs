@@ -156,7 +156,7 @@ impl Prober {
                 for id in lost.into_iter().chain(target.older.take()) {
                     self.in_flight.remove(&id);
                 }
-                let why = "no result of it came in time".to_owned();
+                let why = "its result did not arrive in time".to_owned();
                 target.not_made(now, ProbeFault::NotProbed(why));
                 if target.is_unmade {
                     self.unmade.insert(number);

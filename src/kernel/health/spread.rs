@@ -4,6 +4,7 @@ use std::hash::{Hash, Hasher};
 use std::time::Duration;
 
 use super::limits;
+use crate::kernel::domain::bits::splitmix;
 
 /// FNV-1a, 64 bits (Fowler, Noll, Vo): the same on every run, unlike the standard library's default.
 struct Fnv(u64);
@@ -25,28 +26,20 @@ pub(super) fn hash_of(seed: u64, value: &impl Hash) -> u64 {
     let mut hasher = Fnv(0xcbf2_9ce4_8422_2325);
     seed.hash(&mut hasher);
     value.hash(&mut hasher);
-    mix(hasher.finish())
-}
-
-/// The finalizer of SplitMix64 (Steele, Lea, Flood 2014): every bit of the input moves every bit.
-const fn mix(value: u64) -> u64 {
-    let value = value.wrapping_add(0x9e37_79b9_7f4a_7c15);
-    let value = (value ^ (value >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
-    let value = (value ^ (value >> 27)).wrapping_mul(0x94d0_49bb_1331_11eb);
-    value ^ (value >> 31)
+    splitmix(hasher.finish())
 }
 
 /// How long after the start the first probe begins: somewhere within the interval, and soon.
 pub(super) fn first_after(hash: u64, interval: Duration) -> Duration {
     let within = micros(interval.min(limits::FIRST_PROBE_WITHIN)).max(1);
-    Duration::from_micros(mix(hash) % within)
+    Duration::from_micros(splitmix(hash) % within)
 }
 
 /// The interval before probe number `count`, a tenth longer or shorter at most.
 pub(super) fn jittered(hash: u64, count: u64, interval: Duration) -> Duration {
     let whole = micros(interval.max(limits::SHORTEST_INTERVAL));
     let part = whole / limits::JITTER_PART;
-    let drawn = mix(hash ^ mix(count)) % (2 * part + 1);
+    let drawn = splitmix(hash ^ splitmix(count)) % (2 * part + 1);
     Duration::from_micros(whole - part + drawn)
 }
 

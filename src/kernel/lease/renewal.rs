@@ -133,7 +133,7 @@ pub enum Refusal {
         epoch: Epoch,
     },
     /// Another plane may act, or this one at another epoch; or none, while the other one is being fenced.
-    #[error("plane {plane} may act, or was the last that might, at epoch {epoch}")]
+    #[error("plane {plane} is active, or was active last, at epoch {epoch}")]
     NotActive {
         /// The plane that may, or was the last.
         plane: PlaneName,

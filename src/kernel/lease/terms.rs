@@ -41,14 +41,14 @@ pub struct Pace {
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum TermsError {
     /// The rate of clocks is no bound.
-    #[error("max_clock_drift is {ppm} millionths; more than {DRIFT_PPM} is no bound on a clock")]
+    #[error("max_clock_drift is {ppm} millionths; the limit is {DRIFT_PPM}")]
     Drift {
         /// What was given.
         ppm: u32,
     },
     /// Nothing is left to act in.
     #[error(
-        "a holder that needs {stop:?} to stop acts for no time under a lease of {lease:?}: length must be more \
+        "a holder that needs {stop:?} to stop has no time to run under a lease of {lease:?}: length must be more \
          than stop"
     )]
     NothingLeft {
@@ -59,7 +59,7 @@ pub enum TermsError {
     },
     /// The death of a leader would stop every exclusive group.
     #[error(
-        "length − stop = {left:?} is less than renew + 2 × election_max + 3 × timeout = {needed:?}: the death of a \
+        "length − stop = {left:?} is less than renew + 2 × election_max + 3 × timeout = {needed:?}: the loss of a \
          leader would stop the group; raise length to {least:?}, or lower election_max or renew"
     )]
     TooShort {

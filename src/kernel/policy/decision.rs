@@ -33,7 +33,7 @@ impl Decision {
 impl fmt::Display for Decision {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Self::Stay => f.write_str("the active plane is well"),
+            Self::Stay => f.write_str("the active plane is healthy"),
             Self::Hold(reasons) => {
                 for (place, reason) in reasons.iter().enumerate() {
                     if place > 0 {
@@ -44,11 +44,11 @@ impl fmt::Display for Decision {
                 Ok(())
             }
             Self::Ask => f.write_str(
-                "the active plane is out and the other is good: a person approves, or denies",
+                "the active plane has failed and the other is healthy: a failover needs approval",
             ),
-            Self::Switch => {
-                f.write_str("the active plane is out, the other is good, and every guard is open")
-            }
+            Self::Switch => f.write_str(
+                "the active plane has failed, the other is healthy, and all conditions are met",
+            ),
         }
     }
 }

@@ -160,25 +160,25 @@ impl Hold {
         match self {
             Self::InFlight => "the switchover under way ends",
             Self::NoData | Self::Partial => "a majority of the configured observers agree",
-            Self::Degraded => "a critical service is down, or the policy says degraded_is_out",
+            Self::Degraded => "a critical service is down, or degraded_is_out is set",
             Self::NotEnoughDown => "more critical services are down (out_when)",
             Self::BothDown | Self::TargetNotGood(_) => {
                 "a majority of observers see every critical service up on the target"
             }
             Self::TargetDrained(_) => "the drain is lifted",
-            Self::TargetUnstable => "the target is calm for the flap window",
+            Self::TargetUnstable => "the target is stable for the flap window",
             Self::Frozen(_) => "the group is thawed",
-            Self::Dwell { .. } => "the dwell time passes, or an operator switches",
+            Self::Dwell { .. } => "the cooldown ends, or an operator switches",
             Self::Budget { .. } => "the budget's window moves on, or an operator switches",
-            Self::TooFewSites => "observers stand at three sites or more",
+            Self::TooFewSites => "observers run at three sites or more",
             Self::OneSiteVoted => "observers of a second site (not only the target's) see it too",
             Self::Observed => "the group's mode is ask or auto",
-            Self::SharedDown(_) => "what both planes use is up again, or an operator switches",
+            Self::SharedDown(_) => "the shared dependency is up again, or an operator switches",
             Self::Rule(..) => {
                 "the rule allows it, or an operator switches and names it (--override)"
             }
             Self::Asks => {
-                "a person approves (`biplane pending`), or the group's mode is auto (and its licence lasts)"
+                "a person approves (`biplane pending`), or the group's mode is auto (and its drill requirement is met)"
             }
         }
     }

@@ -203,9 +203,9 @@ fn no_room(name: &RuleName, rule: &Rule, planes: [&PlaneName; 2]) -> Option<Trap
     };
     Some(Trap {
         rule: name.clone(),
-        what: format!("if {from} went out{with}, {left} could not leave it"),
+        what: format!("if {from} failed{with}, {left} could not leave it"),
         write: format!(
-            "name those that stay out then, yields = [\"{left}\", …], so that at most {count} are left that do not"
+            "list the groups that stay on the failed plane, yields = [\"{left}\", …], so that at most {count} others remain"
         ),
     })
 }

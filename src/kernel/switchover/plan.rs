@@ -3,32 +3,32 @@
 use crate::kernel::domain::{Reason, reasons};
 /// The steps of a planned switchover.
 pub const PLANNED_STEPS: &[&str] = &[
-    "precheck: a majority of observers, asked anew, see every critical service up on the target",
+    "precheck: a majority of observers confirm that every critical service is up on the target",
     "route: change the group's route at a new epoch; DNS and gateways follow",
-    "verify: ask every DNS server, every gateway and the front door for the new epoch",
+    "verify: ask every DNS server, every gateway and the public endpoint for the new epoch",
 ];
 
 /// The steps of a forced one.
 pub const FORCED_STEPS: &[&str] = &[
     "route: change the group's route at a new epoch; DNS and gateways follow, old connections are cut",
-    "verify: ask every DNS server, every gateway and the front door for the new epoch",
+    "verify: ask every DNS server, every gateway and the public endpoint for the new epoch",
 ];
 
 /// The steps of a planned switchover of an exclusive group.
 pub const PLANNED_STEPS_EXCLUSIVE: &[&str] = &[
-    "precheck: a majority of observers, asked anew, see every critical service up on the target",
-    "fence: nobody is granted anything any more; whoever acts stops, and says so, or its lease is waited for",
-    "activate: the target, asked about anew, may act at a new epoch; its holders start",
+    "precheck: a majority of observers confirm that every critical service is up on the target",
+    "fence: stop renewing leases; wait until each holder confirms the stop or its lease expires",
+    "activate: check the target again, and make it active at a new epoch; its holders start",
     "route: DNS and gateways follow",
-    "verify: ask every DNS server, every gateway and the front door for the new epoch",
+    "verify: ask every DNS server, every gateway and the public endpoint for the new epoch",
 ];
 
 /// The steps of a forced one.
 pub const FORCED_STEPS_EXCLUSIVE: &[&str] = &[
-    "fence: nobody is granted anything any more; whoever acts stops, and says so, or its lease is waited for: no force skips that",
-    "activate: the target may act at a new epoch; its holders start",
+    "fence: stop renewing leases; wait until each holder confirms the stop or its lease expires, even with --forced",
+    "activate: make the target active at a new epoch; its holders start",
     "route: DNS and gateways follow, old connections are cut",
-    "verify: ask every DNS server, every gateway and the front door for the new epoch",
+    "verify: ask every DNS server, every gateway and the public endpoint for the new epoch",
 ];
 
 /// The steps of an automatic one.

@@ -119,7 +119,7 @@ pub const TABLE: &[(State, Event, State)] = &[
 
 /// An event that the table does not know in this state.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("a switchover that is {state} takes no `{event}`")]
+#[error("a switchover that is {state} does not accept `{event}`")]
 pub struct IllegalEvent {
     /// The state it is in.
     pub state: State,
@@ -245,7 +245,7 @@ mod tests {
     #[test]
     fn an_event_that_is_not_in_the_table_is_refused() {
         let refused = State::Done.next(Event::Route).expect_err("done is done");
-        assert_eq!(refused.to_string(), "a switchover that is done takes no `route`");
+        assert_eq!(refused.to_string(), "a switchover that is done does not accept `route`");
     }
 
     #[test]

@@ -140,9 +140,9 @@ impl Recorder {
             });
         let mut words = Vec::new();
         match (all_deaf, all_mute) {
-            (true, true) => words.push("is cut off from everybody".to_owned()),
+            (true, true) => words.push("is cut off from all others".to_owned()),
             (true, false) => words.push("hears nobody".to_owned()),
-            (false, true) => words.push("is heard by nobody".to_owned()),
+            (false, true) => words.push("cannot send to any other".to_owned()),
             (false, false) => {}
         }
         // What is said of all is not said of each.
@@ -169,7 +169,7 @@ impl Recorder {
         for (which, what) in [
             ((true, true), "has no link to"),
             ((true, false), "does not hear"),
-            ((false, true), "is not heard by"),
+            ((false, true), "cannot send to"),
         ] {
             let some = others.iter().filter(|other| cut(other) == which);
             let names: Vec<&str> = some.map(|other| self.name(*other)).collect();
@@ -260,7 +260,7 @@ impl Recorder {
                 tell("disk", format!("the disk lies about the next {syncs} syncs"));
             }
             Action::DiskStall { span: length, .. } => {
-                let text = format!("the disk stands still for {}", span(*length));
+                let text = format!("the disk hangs for {}", span(*length));
                 tell("disk", text.clone());
                 self.band(at, at + length, member, ("disk", text));
             }

@@ -62,7 +62,7 @@ impl Recorder {
             trace::GOES_ON => {
                 self.mended(at, Broken::Paused(node));
                 self.roles[node].paused = false;
-                self.event(at, node, Class::Fault, "resume", "the process goes on after a pause");
+                self.event(at, node, Class::Fault, "resume", "the process resumes after a pause");
             }
             trace::DISK_FAILED => {
                 self.roles[node].disk_failed = true;

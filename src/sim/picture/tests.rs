@@ -99,7 +99,7 @@ fn observers_beside_the_members_and_ways_from_outside_have_bands() {
         bands(&picture, "observer far", "cut"),
         [
             (from(5), from(6), "has no link to east"),
-            (from(6), from(8), "is cut off from everybody"),
+            (from(6), from(8), "is cut off from all others"),
         ]
     );
     let rough = "to and from gateways 25.0 % are lost, the others up to 80 ms late";
@@ -129,8 +129,8 @@ fn faults_have_their_beginnings_and_ends_in_words() {
     assert_eq!(
         bands(&picture, "member west", "cut"),
         [
-            (from(5), from(8), "is cut off from everybody"),
-            (from(18), from(20), "is not heard by third"),
+            (from(5), from(8), "is cut off from all others"),
+            (from(18), from(20), "cannot send to third"),
         ]
     );
     assert_eq!(
@@ -158,7 +158,7 @@ fn faults_have_their_beginnings_and_ends_in_words() {
     );
     assert_eq!(
         bands(&picture, "member third", "disk"),
-        [(from(17), from(19), "the disk stands still for 2.0 s")]
+        [(from(17), from(19), "the disk hangs for 2.0 s")]
     );
 }
 

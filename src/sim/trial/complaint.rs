@@ -70,10 +70,12 @@ impl Complaint {
 impl fmt::Display for Complaint {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Self::Election => {
-                f.write_str("the members elect a leader anew though the one that they have is well")
+            Self::Election => f.write_str(
+                "the controllers elect a new leader although the current one is healthy",
+            ),
+            Self::FalseDown(service) => {
+                write!(f, "{service} is reported down although it is healthy")
             }
-            Self::FalseDown(service) => write!(f, "{service} is reported down though it is well"),
             Self::Left(group, service) => {
                 write!(f, "a hiccup of {service} moves {group}, or has a person asked to move it")
             }
@@ -99,14 +101,14 @@ impl fmt::Display for Complaint {
                 told(WAIT)
             ),
             Self::Unverified(group) => {
-                write!(f, "a switchover of {group} to a plane that is well is not verified")
+                write!(f, "a switchover of {group} to a healthy plane is not verified")
             }
             Self::Unheard(group) => write!(
                 f,
-                "a person who is asked to move {group} says yes after {}, and the ask is over or nothing comes of it",
+                "a person approves a failover of {group} after {}, but the request has expired or has no effect",
                 told(ANSWER)
             ),
-            Self::Broken(oracle) => write!(f, "a promise is broken, says the oracle {oracle}"),
+            Self::Broken(oracle) => write!(f, "the oracle {oracle} reports a violated guarantee"),
         }
     }
 }

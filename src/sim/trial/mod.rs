@@ -75,16 +75,18 @@ impl Trial {
         let any = |mode| cluster.groups.values().any(|group| group.policy.mode == mode);
         let moves = matches!(self, Self::Flapping | Self::Outage);
         if self == Self::Hiccup && struck(cluster).is_empty() {
-            return Some("no group is moved by itself or asks a person to be");
+            return Some("no group fails over automatically or requests approval");
         }
         if moves && !any(Mode::Auto) {
-            return Some("no group has mode = \"auto\": none is moved by itself");
+            return Some("no group has mode = \"auto\": there is no automatic failover");
         }
         if self == Self::Approval && !any(Mode::Ask) {
-            return Some("no group has mode = \"ask\": nobody is asked");
+            return Some("no group has mode = \"ask\": there are no approval requests");
         }
         if moves && cluster.sites().len() < 3 {
-            return Some("the members stand at fewer than three sites: none is moved by itself");
+            return Some(
+                "the controllers are at fewer than three sites: there is no automatic failover",
+            );
         }
         None
     }

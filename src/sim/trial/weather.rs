@@ -78,10 +78,7 @@ pub fn ordinary() -> Vec<(&'static str, String)> {
                 told(DISK.stall)
             ),
         ),
-        (
-            "members",
-            format!("one stands still for up to {} every {}", told(PAUSE), told(PAUSE_EVERY)),
-        ),
+        ("members", format!("one hangs for up to {} every {}", told(PAUSE), told(PAUSE_EVERY))),
         (
             "probes",
             format!(
@@ -91,20 +88,20 @@ pub fn ordinary() -> Vec<(&'static str, String)> {
         ),
         (
             "a hiccup",
-            format!("a service says nothing for {} to {}", told(HICCUP_MIN), told(HICCUP_MAX)),
+            format!("a service does not answer for {} to {}", told(HICCUP_MIN), told(HICCUP_MAX)),
         ),
         ("a plane dies", format!("users are served again within {}", told(WAIT))),
         (
             "it dies again",
             format!(
-                "the other one, {} after the first and when that is well again",
+                "the other one, {} after the first and once that is healthy again",
                 told(SECOND_OUTAGE)
             ),
         ),
         (
             "a fault that follows",
             format!(
-                "a plane with traffic is sick, one without is well: no more than {MOVES} moves in {}",
+                "a plane fails under traffic and recovers without it: no more than {MOVES} moves in {}",
                 told(CHASE)
             ),
         ),

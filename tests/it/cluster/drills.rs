@@ -77,7 +77,7 @@ fn an_aborted_drill_has_users_at_home_and_one_in_a_freeze_does_not_begin() {
     let (_, said) = world.biplane(&["status"]);
     assert!(said.contains("practises a switchover of shop"), "{said}");
     let (code, said) = world.biplane(&["drill", "start", "shop"]);
-    assert!(code == Some(1) && said.contains("goes on"), "{said}");
+    assert!(code == Some(1) && said.contains("is in progress"), "{said}");
     // That refusal is the newest one, and not the one that goes on.
     let (code, said) = world.biplane(&["drill", "abort", "--reason", "enough"]);
     assert!(code == Some(0) && said.contains("interrupted"), "{said}");
@@ -145,6 +145,6 @@ fn an_outage_is_rehearsed_by_the_quorum_and_no_record_takes_it_for_a_real_one() 
     let report = world.api().get("/v1/drills/last").unwrap();
     let there = &report["there"];
     assert_eq!((&there["kind"], &there["drill"]), (&"automatic".into(), &report["id"]));
-    assert!(there["cause"].as_str().unwrap().contains("an outage is rehearsed"), "{there:#}");
+    assert!(there["cause"].as_str().unwrap().contains("a drill simulates an outage"), "{there:#}");
     world.is_well(EAST);
 }

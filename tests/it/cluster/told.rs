@@ -23,7 +23,7 @@ fn all_leave_a_plane_by_one_command_and_the_record_says_who() {
     let (code, said) = world.biplane(&["evacuate", "west"]);
     assert!(code == Some(1) && said.contains("drained"), "{said}");
     let (code, said) = world.biplane(&["evacuate", "--abort"]);
-    assert!(code == Some(1) && said.contains("no plane is being left"), "{said}");
+    assert!(code == Some(1) && said.contains("no evacuation is in progress"), "{said}");
 }
 
 #[test]
@@ -75,7 +75,7 @@ fn a_group_that_two_persons_move_waits_for_the_second_one() {
     assert!(code == Some(0) && said.contains("another person must approve"), "{said}");
     let ask = said.split_whitespace().next().expect("an ask").trim_end_matches(':').to_owned();
     let (code, said) = ann.run(&["approve", &ask]);
-    assert!(code == Some(1) && said.contains("does not approve of it, too"), "{said}");
+    assert!(code == Some(1) && said.contains("cannot also approve it"), "{said}");
     let (code, said) = world.biplane(&["approve", &ask]);
     assert!(code == Some(0) && said.contains("shop is on west"), "{said}");
     world.users_are_on(WEST);

@@ -30,7 +30,7 @@ fn at_two_sites_nothing_moves_by_itself_and_people_switch_and_approve() {
         if held { Ok(()) } else { Err(group.to_string()) }
     });
     let explained = done(&world, &["explain", "shop"]);
-    assert!(explained.contains("stand at three sites or more"), "{explained}");
+    assert!(explained.contains("run at three sites or more"), "{explained}");
     assert!(world.switchovers().is_empty(), "nothing moves by itself");
     let said = done(&world, &["switch", "shop", "--to", "west", "--reason", "east is gone"]);
     assert!(said.contains("shop is on west"), "{said}");

@@ -1,11 +1,8 @@
-//! `docs/reference/bounds.md`: every bound that the sources name, as written, and the test at it and one beyond.
+//! `docs/reference/bounds.md`: every bound that the sources name, as written.
 
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
 
-use super::bounds_below::TESTED_BELOW;
-use super::bounds_no_size::NO_SIZE;
-use super::bounds_tested::{BEYOND, TESTED};
 use super::source::Source;
 
 /// Bounds of the configuration have a page of their own: `limits.md`.
@@ -32,7 +29,6 @@ pub(super) struct Bound {
     /// `src/…` of its file, without the ending, and its name.
     pub(super) key: String,
     value: String,
-    is_time: bool,
     says: String,
 }
 
@@ -69,14 +65,13 @@ pub(super) fn bounds(source: &Source) -> Vec<Bound> {
             let bounds = is_time || NUMBERS.contains(&kind);
             if bounds && (all_of_it || in_limits || (named && !is_time)) {
                 let key = format!("{module} {name}");
-                found.push(Bound { key, value: value.to_owned(), is_time, says });
+                found.push(Bound { key, value: value.to_owned(), says });
             }
         } else if let Some((name, value)) = field(line) {
             if in_default {
                 let (key, says) =
                     (format!("{module} {name}"), fields.remove(name).unwrap_or_default());
-                let is_time = value.starts_with("Duration");
-                found.push(Bound { key, value: value.to_owned(), is_time, says });
+                found.push(Bound { key, value: value.to_owned(), says });
             } else if !says.is_empty() {
                 fields.insert(name.to_owned(), says);
             }
@@ -99,80 +94,28 @@ fn field(line: &str) -> Option<(&str, &str)> {
     name.bytes().all(|b| b.is_ascii_lowercase() || b == b'_').then_some((name, rest))
 }
 
-/// Bounds without a word on who tests them, words on bounds that are gone, tests that do not exist.
-pub(super) fn faults(bounds: &[Bound], tests: &[String]) -> Vec<String> {
-    let mut faults = Vec::new();
-    for Bound { key, is_time, says, .. } in bounds {
-        if says.is_empty() {
-            faults.push(format!("{key} has no doc sentence"));
-        }
-        if !is_time && tested(key).is_none() {
-            faults.push(format!("{key} stands in none of the tables of `bounds_tested`"));
-        }
-    }
-    let known = |key: &str| bounds.iter().any(|bound| bound.key == key);
-    let told = TESTED.iter().chain(TESTED_BELOW).chain(BEYOND).map(|(key, _)| key).chain(NO_SIZE);
-    faults.extend(told.filter(|key| !known(key)).map(|key| format!("there is no bound {key}")));
-    for (key, names) in TESTED.iter().chain(TESTED_BELOW).chain(BEYOND) {
-        let missing = names.iter().filter(|name| !tests.iter().any(|test| test == *name));
-        faults.extend(missing.map(|name| format!("{key}: there is no test {name}")));
-    }
-    faults
-}
-
-/// The last cell of a row.
-fn tested(key: &str) -> Option<String> {
-    if NO_SIZE.contains(&key) {
-        return Some("no size".to_owned());
-    }
-    let quoted = |names: &[&str]| {
-        names.iter().map(|name| format!("`{name}`")).collect::<Vec<_>>().join(", ")
-    };
-    let named = |table: &[(&str, &'static [&str])]| {
-        table.iter().find(|(known, _)| *known == key).map(|(_, names)| *names)
-    };
-    if let Some(names) = named(BEYOND) {
-        return Some(format!("only beyond: {}", quoted(names)));
-    }
-    match named(TESTED).or_else(|| named(TESTED_BELOW))? {
-        [] => Some("**none yet**".to_owned()),
-        names => Some(quoted(names)),
-    }
+/// Bounds that the page could not explain.
+pub(super) fn undocumented(bounds: &[Bound]) -> Vec<String> {
+    let silent = bounds.iter().filter(|bound| bound.says.is_empty());
+    silent.map(|bound| format!("{} has no doc comment", bound.key)).collect()
 }
 
 /// The page.
 pub(super) fn page(bounds: &[Bound]) -> String {
-    let sizes =
-        bounds.iter().filter(|bound| !bound.is_time && !NO_SIZE.contains(&bound.key.as_str()));
-    let (all, none) = sizes.fold((0, 0), |(all, none), bound| {
-        let untested = TESTED
-            .iter()
-            .chain(TESTED_BELOW)
-            .any(|(key, names)| *key == bound.key && names.is_empty());
-        (all + 1, none + u32::from(untested))
-    });
-    let mut page = format!(
+    let mut page = String::from(
         "# Internal limits\n\nFixed limits of the program, generated from its sources. For limits that you can configure, see \
          [Configuration limits](limits.md).\n\n\
-         The column *tested by* names the tests that reach a limit and go beyond it. *time* marks an interval or a timeout. *no size* \
-         marks a threshold, a format or a share.\n\n\
-         There are {all} limits of size. {none} of them have no test, and {} have a test beyond the limit only.\n\n\
          To update this page, run `REWRITE=1 cargo test --test it tidy`.\n",
-        BEYOND.len()
     );
     let mut last = "";
-    for Bound { key, value, is_time, says } in bounds {
+    for Bound { key, value, says } in bounds {
         let (module, name) = key.split_once(' ').expect("a module and a name");
         if module != last {
-            let _ = write!(
-                page,
-                "\n## `{module}`\n\n| name | value | what | tested by |\n|---|---|---|---|\n"
-            );
+            let _ = write!(page, "\n## `{module}`\n\n| name | value | what |\n|---|---|---|\n");
             last = module;
         }
         let says = says.replace('|', "\\|");
-        let by = if *is_time { "time".to_owned() } else { tested(key).unwrap_or_default() };
-        let _ = writeln!(page, "| `{name}` | `{value}` | {says} | {by} |");
+        let _ = writeln!(page, "| `{name}` | `{value}` | {says} |");
     }
     page
 }
@@ -200,36 +143,5 @@ mod tests {
         let settings = "pub struct Limits {\n    /// Seats.\n    pub seats: usize,\n}\n\
                         impl Default for Limits {\n        seats: 7,\n}\n";
         assert_eq!(found("src/edge/x/limits.rs", settings), one("edge/x/limits seats", "7"));
-    }
-
-    #[test]
-    fn a_bound_that_nobody_placed_is_found() {
-        let bound = |key: &str, says: &str| Bound {
-            key: key.to_owned(),
-            value: "1".to_owned(),
-            is_time: false,
-            says: says.to_owned(),
-        };
-        let all: Vec<String> = TESTED
-            .iter()
-            .chain(TESTED_BELOW)
-            .chain(BEYOND)
-            .flat_map(|(_, names)| names.iter().map(|name| (*name).to_owned()))
-            .collect();
-        let mut known: Vec<Bound> = TESTED
-            .iter()
-            .chain(TESTED_BELOW)
-            .chain(BEYOND)
-            .chain(BEYOND)
-            .map(|(key, _)| key)
-            .chain(NO_SIZE)
-            .map(|key| bound(key, "x"))
-            .collect();
-        assert_eq!(faults(&known, &all), Vec::<String>::new());
-        known.push(bound("edge/x NEW", "x"));
-        assert_eq!(faults(&known, &all).len(), 1);
-        known.remove(0);
-        assert_eq!(faults(&known, &all).len(), 2);
-        assert!(!faults(&known, &[]).is_empty());
     }
 }

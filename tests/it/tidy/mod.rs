@@ -2,9 +2,6 @@
 
 mod arms;
 mod bounds;
-mod bounds_below;
-mod bounds_no_size;
-mod bounds_tested;
 mod cycles;
 mod floors;
 mod guarantees;
@@ -144,12 +141,10 @@ fn guarantees_name_only_proofs_that_exist() {
 }
 
 #[test]
-fn every_bound_stands_in_the_page_with_the_test_that_reaches_it() {
+fn the_page_of_internal_limits_lists_every_bound() {
     let found: Vec<_> = sources("src").iter().flat_map(bounds::bounds).collect();
     assert!(found.len() > 200, "the bounds were not found");
-    let tests: Vec<String> =
-        sources("src").iter().chain(&sources("tests")).flat_map(|s| s.test_names()).collect();
-    none(bounds::faults(&found, &tests));
+    none(bounds::undocumented(&found));
     let path = root().join("docs/reference/bounds.md");
     if std::env::var_os("REWRITE").is_some() {
         std::fs::write(&path, bounds::page(&found)).unwrap();

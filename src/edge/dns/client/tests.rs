@@ -70,7 +70,7 @@ async fn refusals_say_what_to_look_at() {
     let since = Instant::now().checked_sub(Duration::from_secs(60));
     let server = start(Published { cut_off_since: since, ..published() });
     let error = ask_epoch(server.local_addr(), "shop.biplane.test", DEADLINE).await.unwrap_err();
-    assert!(error.contains("out of touch with the quorum"), "{error}");
+    assert!(error.contains("has lost the quorum"), "{error}");
 }
 
 #[tokio::test]

@@ -110,7 +110,7 @@ async fn a_server_of_http2_alone_is_asked_in_http2_unless_the_check_forbids_it()
     }
     let never = HttpProbe { http2: Some(false), ..get() };
     let said = wrong(probing.amply(address, ProbeKind::Http(never)).await);
-    assert_eq!(said, "it speaks HTTP/2 alone, and the check says http2 = false");
+    assert_eq!(said, "it supports only HTTP/2, but the check has http2 = false");
     // And one that speaks HTTP/1.1 is not asked in HTTP/2 by itself.
     let old = server(ok_with("old")).await;
     assert_eq!(probing.amply(old, wants("old")).await, Ok(()));

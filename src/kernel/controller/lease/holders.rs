@@ -143,8 +143,8 @@ pub(crate) fn too_many_groups(action: &Action) -> Option<Refusal> {
         {
             return Some(Refusal {
                 kind: RefusalKind::Unprocessable,
-                why: format!("it speaks for {} processes before it", after.len()).into(),
-                next: format!("speak for {RUNS_TOGETHER} at the most"),
+                why: format!("the request names {} earlier processes", after.len()).into(),
+                next: format!("name at most {RUNS_TOGETHER}"),
             });
         }
         Action::Register { groups, .. } => groups.len(),
@@ -155,8 +155,8 @@ pub(crate) fn too_many_groups(action: &Action) -> Option<Refusal> {
     };
     (groups > GROUPS_TOGETHER).then(|| Refusal {
         kind: RefusalKind::Unprocessable,
-        why: format!("it speaks of {groups} groups").into(),
-        next: format!("speak of {GROUPS_TOGETHER} at a time"),
+        why: format!("the request names {groups} groups").into(),
+        next: format!("name at most {GROUPS_TOGETHER} in one request"),
     })
 }
 

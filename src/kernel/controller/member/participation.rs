@@ -24,7 +24,7 @@ pub(crate) const SLOW_DISK: &str =
 
 /// What a node shows of itself while it is behind.
 pub(crate) const BEHIND: &str =
-    "this node does not get the log's entries, though it hears others: it shows what it last knew";
+    "this node receives messages, but no log entries: it shows what it last knew";
 
 /// How far another member was when it was ahead of this node.
 #[derive(Clone, Copy, Debug, Default, Serialize, Deserialize)]
@@ -120,7 +120,7 @@ impl Participation {
             let (level, text) = if stuck {
                 (
                     Level::Error,
-                    "a write does not end: this node stops serving consensus until it does",
+                    "a disk write hangs: this node takes no part in consensus until it completes",
                 )
             } else {
                 (Level::Info, "the disk answers again: this node serves consensus")

@@ -293,7 +293,7 @@ impl Observer {
         self.prober.configure(self.now, &planes, &cluster.services, &references, interval);
         self.config = Some((version, cluster));
         self.observing.announce(&self.prober);
-        self.emit_event(Level::Info, "config", format!("works by configuration {version}"));
+        self.emit_event(Level::Info, "config", format!("uses configuration {version}"));
         true
     }
 

@@ -99,7 +99,9 @@ impl Briefs {
                 Ok(
                     command @ (Command::Report { observer, .. } | Command::Ballot { observer, .. }),
                 ) if observer == from => out.offer(command),
-                Ok(_) => self.turn_away(out, from, "it sent a command that is not its own to give"),
+                Ok(_) => {
+                    self.turn_away(out, from, "it sent a command that it is not allowed to send")
+                }
                 // One of a later version, perhaps.
                 Err(_) => {}
             }
@@ -111,7 +113,7 @@ impl Briefs {
         let Some(visitor) = self.visitors.get_mut(&from) else { return };
         if !std::mem::replace(&mut visitor.turned_away, true) {
             let text = format!(
-                "observer {from} was turned away: {why}; see which program uses its certificate"
+                "observer {from} was rejected: {why}; check which program uses its certificate"
             );
             out.event(Level::Warn, "observer", None, text);
         }

@@ -16,6 +16,7 @@ use crate::kernel::controller::sink::LeaderAt;
 use crate::kernel::controller::switchover::plan::plan;
 use crate::kernel::controller::{Action, ClientRequest, ConfigRequest, SwitchKind, SwitchRequest};
 use crate::kernel::controller::{Context, RequestId, Sink};
+use crate::kernel::domain::bits::hex;
 use crate::kernel::domain::{Moment, pairs};
 use crate::kernel::ledger::{
     AbortEvacuationCommand, By, Command, EvacuateCommand, InterveneCommand, Ledger, Move, Outcome,
@@ -356,10 +357,5 @@ fn body_hash(switch: &SwitchRequest) -> String {
         (loss, false) => serde_json::to_vec(&(group, to, kind, reason, loss, overrides)),
     };
     let body = body.expect("names and words are all JSON");
-    let hash = Sha256::digest(body);
-    hash.iter().fold(String::new(), |mut text, byte| {
-        use std::fmt::Write as _;
-        let _ = write!(text, "{byte:02x}");
-        text
-    })
+    hex(&Sha256::digest(body))
 }

@@ -34,7 +34,7 @@ fn a_node_whose_disk_is_stuck_stands_apart_until_it_answers() {
     assert!(matches!(refused, Response::Refused(_)), "{refused:?}");
     trio.release_disk();
     trio.run_until("it caught up", |t| t.all_on("west") && t.view(old.0).in_quorum);
-    assert!(trio.trace.iter().any(|line| line.contains("stops serving consensus")));
+    assert!(trio.trace.iter().any(|line| line.contains("a disk write hangs")));
     assert!(trio.trace.iter().any(|line| line.contains("answers again")));
     trio.run_until("its votes count again", |t| {
         t.views().all(|view| view.apart.is_empty() && !view.ledger.observers()[&old].lost)
@@ -75,13 +75,13 @@ fn a_node_that_hears_its_leader_and_gets_no_entries_says_that_it_is_behind() {
     trio.set_plane("east", false);
     trio.run_until("it says that it is out of touch", |t| !t.view(narrow.0).in_quorum);
     let view = trio.view(narrow.0);
-    assert!(view.warnings.iter().any(|w| w.contains("does not get the log's entries")), "{view:?}");
+    assert!(view.warnings.iter().any(|w| w.contains("but no log entries")), "{view:?}");
     let said = view.status(trio.now).warnings;
     assert!(said.iter().any(|w| w.contains("large packets")), "{said:?}");
     assert!(!said.iter().any(|w| w.contains("no quorum")), "there is one: {said:?}");
     trio.network.narrow = None;
     trio.run_until("it caught up", |t| t.all_on("west") && t.view(narrow.0).in_quorum);
-    assert!(trio.view(narrow.0).warnings.iter().all(|w| !w.contains("log's entries")));
+    assert!(trio.view(narrow.0).warnings.iter().all(|w| !w.contains("no log entries")));
 }
 
 #[test]

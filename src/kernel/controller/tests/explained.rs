@@ -164,7 +164,7 @@ fn hold_degraded() {
     });
     trio.slow = true;
     trio.run(Duration::from_secs(5));
-    holds(&mut trio, "source", "not out", "a critical service is down, or the policy says");
+    holds(&mut trio, "source", "not out", "a critical service is down, or degraded_is_out");
 }
 
 #[test]
@@ -185,7 +185,7 @@ fn hold_both_down() {
     outage(&mut trio);
     let remedy = "a majority of observers see every critical service up on the target";
     holds(&mut trio, "target", "web down", remedy);
-    assert!(explain(&mut trio, 1).group.because.contains("both planes are bad"));
+    assert!(explain(&mut trio, 1).group.because.contains("both planes are unhealthy"));
 }
 
 #[test]
@@ -222,7 +222,7 @@ fn hold_target_unstable() {
         trio.run(Duration::from_secs(3));
     }
     outage(&mut trio);
-    holds(&mut trio, "flap", "flapped too often", "calm for the flap window");
+    holds(&mut trio, "flap", "flapped too often", "stable for the flap window");
 }
 
 #[test]
@@ -254,7 +254,7 @@ fn hold_dwell() {
     trio.run(Duration::from_secs(5));
     trio.set_plane("east", false);
     trio.run(Duration::from_secs(3));
-    holds(&mut trio, "dwell", "left since the last change", "the dwell time passes");
+    holds(&mut trio, "dwell", "cooldown", "the cooldown ends");
 }
 
 #[test]
@@ -281,7 +281,7 @@ fn hold_too_few_sites() {
         last.site = west;
     });
     outage(&mut trio);
-    holds(&mut trio, "sites", "fewer than three sites", "stand at three sites or more");
+    holds(&mut trio, "sites", "fewer than three sites", "run at three sites or more");
     assert!(trio.all_on("east"));
 }
 

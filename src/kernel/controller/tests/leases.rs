@@ -220,7 +220,7 @@ fn a_plane_that_is_well_and_on_which_nobody_acts_is_not_called_well() {
     let said = because(&trio);
     assert!(said.starts_with("shop may run on east, but no agent there has reported"), "{said}");
     east.acts_at_last(&mut trio);
-    assert_eq!(because(&trio), "the active plane is well");
+    assert_eq!(because(&trio), "the active plane is healthy");
 }
 
 #[test]

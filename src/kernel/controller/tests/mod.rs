@@ -198,7 +198,7 @@ fn every_status_names_a_site_whose_loss_takes_the_quorum_and_says_that_automatio
     assert!(trio.all_on("east"), "two sites only: nothing moves by itself");
     for id in 1..=3 {
         let warnings = trio.view(id).status(trio.now).warnings.join("; ");
-        let named = format!("the loss of site {east} takes the quorum: 2 of 3 members");
+        let named = format!("the loss of site {east} would end the quorum: 2 of 3 controllers");
         assert!(warnings.contains(&named) && warnings.contains("automation is off"), "{warnings}");
     }
 }

@@ -190,7 +190,7 @@ fn an_observer_beside_the_members_tells_its_samples_too() {
     let seen = checks[&web][&plane("west")].values().next().expect("one check");
     assert!(!seen.samples.is_empty() && seen.samples[0].error.is_none(), "{seen:?}");
     assert_eq!(of("probe-2").checks, None);
-    assert!(!trio.trace.join("").contains("turned away"));
+    assert!(!trio.trace.join("").contains("was rejected"));
 }
 
 #[test]
@@ -268,7 +268,7 @@ fn an_observer_that_speaks_as_a_member_or_for_another_is_turned_away() {
         // A new process each: people are told once of each.
         trio.start_observer(ONE, 2 + turn as u64);
         trio.run(Duration::from_secs(2));
-        let told = |t: &Trio| t.trace.iter().filter(|l| l.contains("was turned away")).count();
+        let told = |t: &Trio| t.trace.iter().filter(|l| l.contains("was rejected")).count();
         let before = told(&trio);
         trio.inputs.push_back((leader, Input::Peer { from: ONE, frame: message.encode() }));
         trio.run(Duration::from_secs(1));

@@ -192,7 +192,7 @@ pub(crate) fn who_is_missing(group: &GroupName, tenure: &Tenure) -> Option<Strin
         )),
         // That may be what is wanted, and it may be forgotten.
         _ if !agents => Some(format!(
-            "the active plane is well, but only gateways hold its lease: no agent is registered there; if its service must \
+            "the active plane is healthy, but only gateways hold its lease: no agent is registered there; if its service must \
              not run twice, {start}"
         )),
         _ => None,

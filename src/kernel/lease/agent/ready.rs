@@ -22,7 +22,7 @@ impl Agent {
 
 impl Held {
     fn why_not_ready(&self, plane: &PlaneName, now: Moment) -> Option<&'static str> {
-        let Some(entry) = &self.entry else { return Some("no controller told it of this group") };
+        let Some(entry) = &self.entry else { return Some("no controller has sent it this group") };
         let here = entry.plane.as_ref() == Some(plane);
         // It asks for nothing until another plane or this one is opened, and would be started again.
         let fenced = entry.fence.as_ref().is_some_and(|fence| fence.plane == *plane);
@@ -30,7 +30,7 @@ impl Held {
         let patience = entry.length + entry.renew * (2 * STANDS_BY);
         let lapsed = |since: Moment, for_long: Duration| now.since(since) > for_long;
         match self.hold.phase() {
-            _ if !self.cleared => Some("what ran here before is not stopped yet"),
+            _ if !self.cleared => Some("the previous instance has not stopped yet"),
             Phase::Acting { .. } if self.is_well == Some(false) => Some("its check fails"),
             Phase::Acting { .. } => None,
             _ if here && self.hold.gave_up(entry.epoch) => {
@@ -39,7 +39,7 @@ impl Held {
             _ if here && self.start_failed => Some("its hook `activate` fails"),
             // One that is opened, or starts, has the time that a lease lasts.
             Phase::Stopped {} if here && lapsed(self.answered_at, entry.length) => {
-                Some("it may act, and is granted nothing")
+                Some("its plane is active, but it has no lease")
             }
             Phase::Stopping { .. } if here => Some("it is being stopped"),
             _ if !fenced && lapsed(self.answered_at, patience) => Some("no controller answers it"),

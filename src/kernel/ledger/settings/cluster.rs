@@ -434,7 +434,7 @@ impl Cluster {
         let told = |(site, (members, observers)): (&SiteName, (usize, usize))| {
             if !self.voting().reached(all - members) {
                 Some(format!(
-                    "the loss of site {site} takes the quorum: {members} of {all} members stand there"
+                    "the loss of site {site} would end the quorum: {members} of {all} controllers are there"
                 ))
             } else if !self.observing().reached(probing - observers) {
                 Some(format!(

@@ -1,6 +1,7 @@
 //! A dry run says what the command would say: both are tried in many drawn situations. And what a switch passes over is told.
 
 use super::*;
+use crate::kernel::domain::bits::next_splitmix;
 use crate::kernel::domain::{RuleName, Verdict};
 use crate::kernel::drill::DrillKind;
 use crate::kernel::policy::{Demand, Hold, Rule};
@@ -10,10 +11,7 @@ struct Dice(u64);
 
 impl Dice {
     fn next(&mut self) -> u64 {
-        self.0 = self.0.wrapping_add(0x9e37_79b9_7f4a_7c15);
-        let mixed = (self.0 ^ (self.0 >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
-        let mixed = (mixed ^ (mixed >> 27)).wrapping_mul(0x94d0_49bb_1331_11eb);
-        mixed ^ (mixed >> 31)
+        next_splitmix(&mut self.0)
     }
 
     fn chance(&mut self, percent: u64) -> bool {

@@ -126,9 +126,9 @@ fn a_trap_is_told_with_its_example() {
     let told = |rules| traps(&named(rules), planes.each_ref());
     assert_eq!(told(vec![at_most(1, &["a", "b"], &["b"]), gate(&["a"], &["b"])]), []);
     let [full] = told(vec![at_most(1, &["a", "b"], &[])]).try_into().unwrap();
-    assert_eq!(full.what, "if east went out while a is on west, b could not leave it");
+    assert_eq!(full.what, "if east failed while a is on west, b could not leave it");
     let [full] = told(vec![at_most(0, &["a"], &[])]).try_into().unwrap();
-    assert_eq!(full.what, "if east went out, a could not leave it");
+    assert_eq!(full.what, "if east failed, a could not leave it");
     let round = vec![
         gate(&["a"], &["b"]),
         gate(&["b"], &["c"]),

@@ -3,16 +3,14 @@
 use std::time::Duration;
 
 use super::*;
+use crate::kernel::domain::bits::next_splitmix;
 
 /// Numbers that look like chance, and are the same each time (Steele and Vigna's `SplitMix64`).
 struct Dice(u64);
 
 impl Dice {
     fn next(&mut self) -> u64 {
-        self.0 = self.0.wrapping_add(0x9e37_79b9_7f4a_7c15);
-        let mixed = (self.0 ^ (self.0 >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
-        let mixed = (mixed ^ (mixed >> 27)).wrapping_mul(0x94d0_49bb_1331_11eb);
-        mixed ^ (mixed >> 31)
+        next_splitmix(&mut self.0)
     }
 
     /// A connection to a plane that fails so many of 10,000 and answers so many buckets later. Waits are spread as real ones are:

@@ -179,7 +179,7 @@ fn two_people_say_that_a_host_is_off_and_the_other_plane_opens() {
     let certify =
         ["switch", "shop", "--certify-fenced", "east", "--reason", "unplugged", "--no-wait"];
     let (code, said) = night.run(&certify);
-    assert!(code == Some(1) && said.contains("no fence of this group stands"), "{said}");
+    assert!(code == Some(1) && said.contains("is not being fenced"), "{said}");
     agents[0].kill();
     world.kill_plane(EAST);
     until(LIMIT, || match last(&world)["state"].as_str() {
@@ -192,9 +192,12 @@ fn two_people_say_that_a_host_is_off_and_the_other_plane_opens() {
     assert!(code == Some(0) && said.contains("biplane approve p"), "{said}");
     let ask = said.split_whitespace().next().expect("an ask").trim_end_matches(':').to_owned();
     let (code, said) = night.run(&["approve", &ask]);
-    assert!(code == Some(1) && said.contains("does not approve of it, too"), "{said}");
+    assert!(code == Some(1) && said.contains("cannot also approve it"), "{said}");
     let (_, pending) = world.biplane(&["pending"]);
-    assert!(pending.contains("night says that nobody acts on host-east any more"), "{pending}");
+    assert!(
+        pending.contains("night confirms that the service has stopped on host-east"),
+        "{pending}"
+    );
     std::thread::sleep(Duration::from_secs(1));
     assert_eq!(last(&world)["state"], "fencing", "one is not enough");
     // Who names the group may mean what an older alarm asked.

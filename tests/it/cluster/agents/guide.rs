@@ -80,7 +80,7 @@ fn the_example_of_a_service_that_runs_on_one_plane_only_does_what_the_guide_says
 
     example.says(
         "biplane status",
-        "the active plane is well [cooperative: east is active at epoch 1.1; 1 of job-east running]",
+        "the active plane is healthy [cooperative: east is active at epoch 1.1; 1 of job-east running]",
     );
     example.says("kill -0 $(cat east.pid) && echo runs", "runs");
     let rest = commands("Some seconds later", "Of real hosts");

@@ -62,5 +62,5 @@ fn who_sets_up_an_agent_is_told_what_is_missing_and_what_to_do() {
     fs::write(&file, good).unwrap();
     let _agent = start(&file);
     storage.is_written_by("east");
-    status_says(&world, "the active plane is well [");
+    status_says(&world, "the active plane is healthy [");
 }

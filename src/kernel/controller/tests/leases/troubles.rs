@@ -53,7 +53,7 @@ fn says(trio: &mut Trio, agent: &Agent, stopped: bool) {
 #[test]
 fn a_service_that_its_agent_has_stopped_is_not_said_to_act_and_is_an_alarm() {
     let (mut trio, mut east, west) = with_agents(Mode::Ask, terms());
-    assert_eq!(because(&trio), "the active plane is well");
+    assert_eq!(because(&trio), "the active plane is healthy");
     says(&mut trio, &east, false);
     assert!(
         because(&trio).contains("check of agent agent-e on host-1 fails"),

@@ -4,12 +4,14 @@ use super::entry::{Entry, build, catalogue};
 
 catalogue! {
     alarm_acknowledged(id, by, reason) = "{id} acknowledged by {by}[: {reason}]";
-    alarm_cleared(id, alarm_kind, subject) = "{id} {alarm_kind} of {subject} is over";
+    alarm_cleared(id, alarm_kind, subject) = "{id} {alarm_kind} of {subject} is over"
+        => "{id} {alarm_kind} of {subject} is resolved";
     alarm_raised(id, alarm_kind, text) = "{id} {alarm_kind}: {text}";
-    alarm_resolved(id, text) = "{id} is over: {text}";
+    alarm_resolved(id, text) = "{id} is over: {text}" => "{id} is resolved: {text}";
     approval_pending(question, which) = "{question}: `biplane approve {which}` or `deny`";
     budget_exhausted(group) =
-        "{group}: the budget of automatic switchovers is used up; `biplane ack` opens a new one";
+        "{group}: the budget of automatic switchovers is used up; `biplane ack` opens a new one"
+        => "{group}: the budget of automatic switchovers is used up; `biplane ack` resets it";
     check_cannot_run(check, service, plane, names, why) =
         "check `{check}` of {service} on {plane} cannot run on {names}, so no result from there counts: {why}";
     check_runs_nowhere(check, service, plane, names, why) =
@@ -17,7 +19,9 @@ catalogue! {
     group_held(group, why) = "{group} is not moved: {why}";
     group_held_by_policy(group, why) = "{group} is not moved: {why}; `biplane switch {group}` moves it now";
     more_alarms(count, alarm_kind, places) =
-        "at least {count} more alarms of the kind {alarm_kind} than the {places} that are listed: `biplane status` shows all";
+        "at least {count} more alarms of the kind {alarm_kind} than the {places} that are listed: `biplane status` shows all"
+        => "at least {count} more alarms of the kind {alarm_kind} are open, in addition to the {places} listed: `biplane \
+            status` shows all";
     notice(id, alarm_phase, alarm_kind, subject) = "{id} {alarm_phase}: {alarm_kind} of {subject}";
     notice_refused(notice, why) = "{notice}: {why}";
     notices(one, other) = "{one}, and {other}";
@@ -25,7 +29,7 @@ catalogue! {
         "observer {name} cannot run {limit} or more of its checks, and its results for them do not count: {why}";
     plane_flapping(plane, group) =
         "{plane} has flapped too often to be a failover target of {group}; `biplane ack` accepts it as a target again";
-    probes_hang() = "its probes do not end";
+    probes_hang() = "its probes do not end" => "its probes hang";
     receiver_failing(name, why) = "`{name}` cannot receive alarms: {why}";
     receiver_heartbeats_failing(name, why) = "`{name}` does not accept heartbeats: {why}";
     receiver_refused(name, what) =

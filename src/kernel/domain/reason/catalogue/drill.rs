@@ -3,9 +3,11 @@
 use super::entry::{Entry, build, catalogue};
 
 catalogue! {
-    active_plane_unhealthy(health) = "the active plane is not well: {health}";
+    active_plane_unhealthy(health) = "the active plane is not well: {health}"
+        => "the active plane is unhealthy: {health}";
     drill_arrived(id, group, to) = "{id}: {group} is on {to}";
-    drill_cannot_override() = "a rehearsed outage overrides no rule: the quorum moves the group";
+    drill_cannot_override() = "a rehearsed outage overrides no rule: the quorum moves the group"
+        => "an outage drill cannot override a rule: it follows the failover policy";
     drill_check_failed(why) = "the check of `abort` fails: {why}";
     drill_connections_failed(failed, all, seconds) = "{failed} of {all} connections failed there within {seconds} s";
     drill_connections_lost(count, seconds) = "gateways lost {count} connections within {seconds} s";
@@ -14,41 +16,50 @@ catalogue! {
     drill_ended_away(why, group, plane) = "{why}; {group} is on {plane}";
     drill_frozen(reason) = "the group is frozen[: {reason}]";
     drill_goal_missed(done, took_ms, goal_ms) = "{done} after {took_ms} ms; the goal is {goal_ms} ms";
-    drill_home_down(home, health) = "{home} is out: {health}";
+    drill_home_down(home, health) = "{home} is out: {health}" => "{home} has failed: {health}";
     drill_late(to, within_ms) = "users were not served by {to} within {within_ms:span}";
-    drill_leader_changed(id) = "{id}: another leader decides";
+    drill_leader_changed(id) = "{id}: another leader decides" => "{id}: a new leader has taken over";
     drill_left_group_away(id, group, to, home) =
         "{id} has left {group} on {to}: `biplane switch {group} --to {home}` switches it back";
     drill_license_expired(group, within_ms) =
         "no drill of {group} has succeeded within {within_ms:span}, so a failover needs a person's approval; run `biplane \
          drill start {group}`";
-    drill_no_new_leader() = "no other member took over from the leader in time";
+    drill_no_new_leader() = "no other member took over from the leader in time"
+        => "no other controller took over from the leader in time";
     drill_not_due(group, at) = "no drill of {group} is due at {at:time}";
-    drill_not_moved(why) = "nobody was moved: {why}";
-    drill_of_dependency(id, group, other) = "{id} goes on, and {group} and {other} depend on each other";
-    drill_outbound_ended(state, reason) = "the way there ended {state}[: {reason}]";
+    drill_not_moved(why) = "nobody was moved: {why}" => "the group was not moved: {why}";
+    drill_of_dependency(id, group, other) = "{id} goes on, and {group} and {other} depend on each other"
+        => "{id} is in progress, and {group} and {other} depend on each other";
+    drill_outbound_ended(state, reason) = "the way there ended {state}[: {reason}]"
+        => "the switchover to the other plane is {state}[: {reason}]";
     drill_over(id) = "{id} has ended";
     drill_overdue(group, within_ms) =
         "no drill of {group} has succeeded within {within_ms:span}; run `biplane drill start {group}`";
-    drill_return_ended(state, reason) = "the way home ended {state}[: {reason}]";
-    drill_return_failed(why) = "it could not be brought home: {why}";
+    drill_return_ended(state, reason) = "the way home ended {state}[: {reason}]"
+        => "the switchover back is {state}[: {reason}]";
+    drill_return_failed(why) = "it could not be brought home: {why}" => "the group could not switch back: {why}";
     drill_returns(id, reason) = "{id} ends[: {reason}]";
     drill_skipped(group, why) = "a drill of {group} was due and is skipped: {why}";
     drill_start_missed(due, within_ms) = "it was due on {due}, but could not start within {within_ms:span}";
-    drill_started(id, drill_kind, group, by, reason) = "{id} begun: {drill_kind} of {group}, by {by}[: {reason}]";
-    drill_stay_over() = "its stay is over";
-    drill_stay_too_long(why, max_ms) = "{why}: alone, it stays away for {max_ms:span} at most";
-    drill_steps_skipped(skipped) = "not waited for: {skipped}";
-    drill_target_unhealthy(group, to, health) = "{group} was not well on {to}: {health}";
+    drill_started(id, drill_kind, group, by, reason) = "{id} begun: {drill_kind} of {group}, by {by}[: {reason}]"
+        => "{id} started: {drill_kind} of {group}, by {by}[: {reason}]";
+    drill_stay_over() = "its stay is over" => "its time on the other plane is over";
+    drill_stay_too_long(why, max_ms) = "{why}: alone, it stays away for {max_ms:span} at most"
+        => "{why}: without a second person, a drill may stay for at most {max_ms:span}";
+    drill_steps_skipped(skipped) = "not waited for: {skipped}" => "skipped: {skipped}";
+    drill_target_unhealthy(group, to, health) = "{group} was not well on {to}: {health}"
+        => "{group} was unhealthy on {to}: {health}";
     drill_took(done, took_ms) = "{done} after {took_ms} ms";
-    drill_votes_missing() = "the observers, asked anew, did not say enough in time";
-    dry_run_passed() = "nothing would keep a planned switchover from beginning";
-    new_leader_decided() = "another leader decided";
+    drill_votes_missing() = "the observers, asked anew, did not say enough in time"
+        => "too few health votes arrived in time";
+    dry_run_passed() = "nothing would keep a planned switchover from beginning"
+        => "nothing would prevent a planned switchover";
+    new_leader_decided() = "another leader decided" => "a new leader took over";
     plane_lags(plane, lag_ms) = "{plane} is {lag_ms:lag} behind";
-    schedule_excepted(from, to) = "`except` has {from} to {to}";
-    schedule_outside_windows() = "it is in none of the times of `only`";
+    schedule_excepted(from, to) = "`except` has {from} to {to}" => "`except` excludes {from} to {to}";
+    schedule_outside_windows() = "it is in none of the times of `only`" => "it is outside the periods in `only`";
     scheduled_drill_failed(id, verdict, why, group) =
         "scheduled drill {id} {verdict}: {why}; `biplane drill plan {group}` shows what prevents another one";
-    too_many_drills(limit) = "{limit} drills go on";
+    too_many_drills(limit) = "{limit} drills go on" => "{limit} drills are already in progress";
     users_served(to) = "users were served by {to}";
 }

@@ -3,10 +3,10 @@
 use super::entry::{Entry, build, catalogue};
 
 catalogue! {
-    epoch_implausible() = "that is no epoch that it could have had";
-    epoch_kept(group, why) = "the epoch of {group} stays: {why}";
+    epoch_implausible() = "that is no epoch that it could have had" => "the group cannot have reached that epoch";
+    epoch_kept(group, why) = "the epoch of {group} stays: {why}" => "the epoch of {group} was not raised: {why}";
     epoch_kept_exclusive() = "it is exclusive";
-    epoch_kept_moving() = "it is being moved";
+    epoch_kept_moving() = "it is being moved" => "its switchover is in progress";
     epoch_not_raised(why, group, name, follows) =
         "Biplane does not raise the epoch automatically ({why}). Each `biplane switch {group}` raises it by one: {name} \
          follows again above {follows}";

@@ -16,44 +16,54 @@ catalogue! {
         "agent {name} on {host} has stopped {group}, because its check failed. Repair the service and restart the agent, \
          or run `biplane switch {group}` if the other plane is healthy";
     device_asked(device, host, group) = "device {device} is asked to cut off {host}, for {group}";
-    device_confirmed(host, device, reason) = "{host} is cut off, says device {device}[: {reason}]";
+    device_confirmed(host, device, reason) = "{host} is cut off, says device {device}[: {reason}]"
+        => "device {device} confirmed that {host} is cut off[: {reason}]";
     device_confirmed_late() = "it confirmed after its deadline, so the time of the cut-off is unknown";
     device_failed(device, host, reason) = "device {device} did not cut off {host}[: {reason}]";
     device_failing(device, host, groups, why) =
         "fencing device {device} has not cut off {host}, where {groups} may still be running: {why}. Biplane tries again. \
          Otherwise make sure that the host is off, and confirm it: `biplane switch GROUP --certify-fenced PLANE`";
     device_host_shared(plane) =
-        "an agent of plane {plane} runs there too, as `host` in its agent.toml says: one of the two is wrong";
+        "an agent of plane {plane} runs there too, as `host` in its agent.toml says: one of the two is wrong"
+        => "an agent of plane {plane} runs there too: check `host` in the agent.toml of both agents";
     device_timed_out() = "it gave no answer before its deadline";
-    fence_certified(by, hosts, reason) = "{by} says that nobody acts on {hosts} any more[: {reason}]";
-    group_name_freed(group) = "nobody acts for {group} any more: its name is free";
+    fence_certified(by, hosts, reason) = "{by} says that nobody acts on {hosts} any more[: {reason}]"
+        => "{by} confirms that the service has stopped on {hosts}[: {reason}]";
+    group_name_freed(group) = "nobody acts for {group} any more: its name is free"
+        => "{group} no longer runs anywhere: its name is free";
     group_name_not_free(group, hosts, plane) =
         "{group} is no longer exclusive, but it may still be running on {hosts}, so its name is not free. Make sure that \
          these hosts are off, then run `biplane switch {group} --certify-fenced {plane}`";
     holder_removed(name, removed, by, reason) = "holder {name} removed from {removed} groups, by {by}[: {reason}]";
     holder_unhealthy(group, plane, epoch, agent) =
-        "{group} on {plane} is not well at epoch {epoch}, and acts on: the check of agent {agent} failed";
+        "{group} on {plane} is not well at epoch {epoch}, and acts on: the check of agent {agent} failed"
+        => "{group} on {plane} is unhealthy at epoch {epoch}, and keeps running: the check of agent {agent} failed";
     holder_unhealthy_stopped(group, plane, epoch, agent) =
-        "{group} on {plane} is not well at epoch {epoch}, and was stopped: the check of agent {agent} failed";
-    holders_accounted_for() = "everybody who could act has stopped, or is cut off";
+        "{group} on {plane} is not well at epoch {epoch}, and was stopped: the check of agent {agent} failed"
+        => "{group} on {plane} is unhealthy at epoch {epoch}, and was stopped: the check of agent {agent} failed";
+    holders_accounted_for() = "everybody who could act has stopped, or is cut off"
+        => "every lease holder has stopped or is cut off";
     lag_too_high(plane, lag_ms, group, max_lag_ms) =
         "{plane} is {lag_ms:lag} behind for {group}: a planned switchover would be rolled back, and any other would wait \
          until it is at most {max_lag_ms:lag} behind";
     lag_unmeasured(group, why) =
         "the replication lag of {group} is unknown: {why}: a switchover would wait; check the program of its \
          `replication`";
-    lease_dissolved(group) = "nobody acts for {group} by a lease any more";
-    leases_expired() = "the end of every lease was waited for";
+    lease_dissolved(group) = "nobody acts for {group} by a lease any more" => "{group} no longer runs under a lease";
+    leases_expired() = "the end of every lease was waited for" => "every lease has expired";
     lost_holder_removed(name, by, reason) =
-        "nothing of holder {name} runs where it was lost, as {by} says[: {reason}]";
+        "nothing of holder {name} runs where it was lost, as {by} says[: {reason}]"
+        => "{by} confirms that the services of the lost holder {name} have stopped[: {reason}]";
     made_exclusive(config_version) = "configuration {config_version} made it exclusive";
     no_plane_may_run(group) = "{group} may run on neither plane: `biplane switch {group} --to PLANE --forced`";
     no_standby_agent(group, to) =
         "no agent of {group} is registered on {to}, so the service would not start there. Start `biplane agent` on its \
          hosts; if it is running, its log says why it is rejected";
     plane_activated(plane, group, epoch, proof, unconfirmed) =
-        "{plane} may act for {group} at epoch {epoch}: {proof}[; {unconfirmed}]";
-    stop_unconfirmed(name, host, more) = "{name} on {host}[ and {more} more] never said that it had stopped";
+        "{plane} may act for {group} at epoch {epoch}: {proof}[; {unconfirmed}]"
+        => "{plane} is active for {group} at epoch {epoch}: {proof}[; {unconfirmed}]";
+    stop_unconfirmed(name, host, more) = "{name} on {host}[ and {more} more] never said that it had stopped"
+        => "{name} on {host}[ and {more} more] never confirmed that it had stopped";
     users_on_inactive_plane(group, plane, users) =
         "{group} may run on {plane}, but its users are sent to {users}: `biplane switch {group} --to {plane}`, or --to \
          {users} --forced";

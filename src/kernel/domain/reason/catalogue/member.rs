@@ -24,7 +24,7 @@ catalogue! {
          consensus, and the loss of one more controller may end the quorum. Check that {name} listens there (`member` in \
          cluster.toml, `member_listen` in its node.toml), and that no firewall blocks connections from {leader}";
     controller_unreachable(name) = "controller {name} is unreachable; its health reports are ignored";
-    dns_answer_unexpected() = "it said something else";
+    dns_answer_unexpected() = "it said something else" => "its answer was unexpected";
     dns_behind(name, group, plane, epoch, to, current) =
         "the DNS server of controller {name} still sends users of {group} to {plane} (epoch {epoch}), but the route is to \
          {to} (epoch {current}): check its log and its connection to the other controllers; stop it if this lasts";
@@ -33,7 +33,7 @@ catalogue! {
          answers users, they may be sent to the old plane: check whether it runs, and stop it if this lasts";
     invalid_tokens(name) = "controller {name} gets requests with invalid tokens: see `biplane events`";
     observer_isolated(name) = "standalone observer {name} cannot reach other sites: its votes do not count";
-    observer_returned(name) = "{name} is heard again";
-    observer_silent(name) = "{name} fell silent";
+    observer_returned(name) = "{name} is heard again" => "{name} is reachable again";
+    observer_silent(name) = "{name} fell silent" => "{name} is unreachable";
     observer_unreachable(name) = "standalone observer {name} is unreachable; its health reports are ignored";
 }

@@ -4,7 +4,9 @@ use super::entry::{Entry, build, catalogue};
 
 catalogue! {
     activation_timed_out(to, epoch, start_ms, why, id) =
-        "{to} may act since epoch {epoch}, and after {start_ms:exact} {why}, then `biplane switchover retry {id}`";
+        "{to} may act since epoch {epoch}, and after {start_ms:exact} {why}, then `biplane switchover retry {id}`"
+        => "{to} has been active since epoch {epoch}, but after {start_ms:exact} {why}, then run `biplane switchover \
+            retry {id}`";
     advice_accept_loss(to, id) =
         "the switchover continues when {to} has caught up; or accept the loss of the missing data: `biplane switchover \
          skip {id} --accept-loss TIME`";
@@ -18,10 +20,11 @@ catalogue! {
     before_hook_failed(text) = "hook `before` failed: {text}";
     catch_up_timed_out(within_ms, why, max_lag_ms) =
         "replication lag: after {within_ms:span} {why}; max_lag is {max_lag_ms:span}";
-    front_door(endpoint, why) = "front door {endpoint}[ ({why})]";
-    hook_output_invalid(first) = "its first line is no span of time like 350ms or 12s: `{first}`";
-    hook_receipt_mismatch() = "its receipt is another's";
-    hook_removed() = "there is none any more";
+    front_door(endpoint, why) = "front door {endpoint}[ ({why})]" => "public endpoint {endpoint}[ ({why})]";
+    hook_output_invalid(first) = "its first line is no span of time like 350ms or 12s: `{first}`"
+        => "its first line is not a duration such as 350ms or 12s: `{first}`";
+    hook_receipt_mismatch() = "its receipt is another's" => "the result belongs to another operation";
+    hook_removed() = "there is none any more" => "the hook is no longer configured";
     member(name) = "member {name}";
     no_active_plane(group, why, advice) = "{group} has no active plane: {why}: {advice}";
     no_agent_registered() = "no agent is registered there: start one";

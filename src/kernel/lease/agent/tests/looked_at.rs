@@ -175,9 +175,9 @@ fn a_watchdog_watches_only_what_it_leaves_the_time_to_stop_and_does_not_outlast(
 fn an_agent_is_ready_where_its_service_is_well_or_would_be_started() {
     let ready = |bench: &Bench| bench.agent.readiness(&shop(), bench.now).expect("it is held");
     let mut bench = Bench::with(checks(true));
-    assert_eq!(ready(&bench), Err("no controller told it of this group"));
+    assert_eq!(ready(&bench), Err("no controller has sent it this group"));
     bench.follow();
-    assert_eq!(ready(&bench), Err("what ran here before is not stopped yet"));
+    assert_eq!(ready(&bench), Err("the previous instance has not stopped yet"));
     bench.hook(HookKind::Fence, true);
     assert_eq!(ready(&bench), Ok(()), "it starts");
     bench.hook(HookKind::Activate, false);
@@ -218,5 +218,5 @@ fn who_may_act_and_is_granted_nothing_is_not_ready() {
     bench.hook(HookKind::Fence, true);
     bench.pass(1_500);
     let ready = bench.agent.readiness(&shop(), bench.now).expect("it is held");
-    assert_eq!(ready, Err("it may act, and is granted nothing"));
+    assert_eq!(ready, Err("its plane is active, but it has no lease"));
 }
