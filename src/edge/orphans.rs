@@ -32,7 +32,9 @@ pub fn wait_for_them() {
         }
     };
     if let Err(error) = std::thread::Builder::new().name("orphans".to_owned()).spawn(looks) {
-        tracing::warn!("processes that end without a parent stay in the process table: {error}");
+        tracing::warn!(
+            "cannot reap orphaned processes, so they stay in the process table: {error}"
+        );
     }
 }
 

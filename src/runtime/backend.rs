@@ -136,7 +136,7 @@ impl Backend for NodeBackend {
     fn audit(&self, from: u64) -> BoxFuture<'static, Result<AuditPage, String>> {
         let (dir, places) = (self.data_dir.clone(), Arc::clone(&self.audit_reads));
         Box::pin(async move {
-            let dir = dir.ok_or("this node keeps none")?;
+            let dir = dir.ok_or("this node keeps no audit log")?;
             let _place = places.acquire().await.map_err(|error| error.to_string())?;
             let read = tokio::task::spawn_blocking(move || page(&dir, from)).await;
             let read = read.map_err(|error| error.to_string())?;

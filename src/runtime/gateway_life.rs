@@ -95,7 +95,7 @@ async fn start(
     has_routes(running.gateway()).await;
     blocking(move || former.ready()).await?;
     running.begin();
-    tracing::info!("has taken over from the process that ran before");
+    tracing::info!("has taken over from the previous process");
     hold_leases_after(&mut running).await?;
     running.make_kernel_gate().await?;
     Ok(running)
@@ -315,7 +315,7 @@ impl Life {
                     tracing::warn!("{file}: a change of {keys} needs a new process: {how}");
                 }
                 let listeners = settings.listen.len();
-                tracing::info!(listeners, "goes by {file} as it is now");
+                tracing::info!(listeners, "reloaded {file}");
                 service::status("");
                 // What this process was started with goes on to count for it.
                 let config::GatewaySettings {

@@ -124,7 +124,7 @@ pub enum GatewayStartError {
     Takeover(#[from] TakeoverFault),
     /// What a new process needs to reach the one that runs.
     #[error(
-        "--takeover needs `data_dir` in gateway.toml: the process that runs is reached through it"
+        "--takeover needs `data_dir` in gateway.toml: the new process finds the running one there"
     )]
     NoDirectory,
 }

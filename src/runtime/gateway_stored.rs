@@ -12,8 +12,7 @@ use crate::kernel::controller::RouteTable;
 pub(super) fn begin(stored: Option<&StoredRoutes>) -> (RouteTable, RoutesFrom) {
     let Some(stored) = stored else {
         tracing::warn!(
-            "`data_dir` is missing in gateway.toml: this gateway does not keep its routes, and carries nothing when it starts while \
-             no controller answers"
+            "`data_dir` is missing in gateway.toml: this gateway does not keep its routes, so it cannot serve traffic after a restart until a controller answers"
         );
         return Default::default();
     };

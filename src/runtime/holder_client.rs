@@ -33,7 +33,7 @@ pub(super) struct Speaker {
 /// What a holder that is not let in needs: `file` holds its token, as `toml` says.
 pub(super) fn credential(file: &Path, toml: &str, name: &str) -> String {
     format!(
-        "the token in {} (`token` in {toml}) must be one of this cluster that is still good: `biplane token create {name}-2 --role gateway \
+        "the token in {} (`token` in {toml}) must be a valid token of this cluster: `biplane token create {name}-2 --role gateway \
          --group GROUP` prints one, under a name that no token had before; put it there, and start this process again",
         file.display()
     )

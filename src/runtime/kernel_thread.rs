@@ -150,7 +150,7 @@ impl<M: Machine, H: Hands> Turns<M, H> {
         }
         wake.in_vain = wake.in_vain.saturating_add(1);
         if wake.in_vain == VAIN_TURNS {
-            tracing::warn!(timer = ?wake.why, "the controller's state machine asks to be woken without pause: please report this");
+            tracing::warn!(timer = ?wake.why, "the controller's state machine is in a busy loop: please report this");
         }
     }
 

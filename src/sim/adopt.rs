@@ -83,10 +83,9 @@ fn give_names(cluster: &mut Cluster) {
 
 fn left_out(own: &Cluster) -> Vec<String> {
     let mut lines = vec![
-        "[members] addresses: every way between two members is alike, near or far".to_owned(),
+        "[members] addresses: all links between controllers have the same delay".to_owned(),
         "[services] endpoints: each service answers by itself, also where endpoints are shared".to_owned(),
-        "[services.*.checks] what is asked and demanded: a check passes when its service is well, and is late when that \
-         is late"
+        "[services.*.checks] requests and expected answers: a check passes if its service is healthy, and is as slow as its service"
             .to_owned(),
     ];
     let mut add = |there: bool, line: &str| {
@@ -96,11 +95,11 @@ fn left_out(own: &Cluster) -> Vec<String> {
     };
     add(
         own.members.values().any(|member| member.role == Role::Witness),
-        "[members] role = \"witness\": witnesses vote and probe here as they do, and answer DNS too",
+        "[members] role = \"witness\": simulated witnesses also answer DNS",
     );
     add(
         !own.references.is_empty(),
-        "[references]: whether an observer is isolated is seen from the other members alone",
+        "[references]: an observer is isolated if it cannot reach the controllers",
     );
     add(
         !own.zones.is_empty(),
@@ -108,7 +107,7 @@ fn left_out(own: &Cluster) -> Vec<String> {
     );
     add(
         !own.routes.is_empty(),
-        "[routes] upstream and front_door: one gateway, or each of two, carries every group, and the door opens while the first runs",
+        "[routes] upstream and front_door: one gateway, or each of two, carries every group, and the public endpoint answers while the first gateway runs",
     );
     add(!own.notify.is_empty(), "[notify]: no notifications are sent");
     add(!own.freezes.is_empty(), "[freezes]: only manual freezes are simulated");

@@ -232,7 +232,9 @@ impl Disk {
             // of power here is beyond what a cluster can survive.
             if self.unsynced_lie {
                 real.disk.set_faults(DiskFaults::default());
-                real.disk.sync_data().expect("the machine goes on, and its disk is well again");
+                real.disk
+                    .sync_data()
+                    .expect("the machine goes on, although its disk is healthy again");
             }
             if self.failing || real.open.is_some() {
                 kept = 0;

@@ -153,7 +153,7 @@ fn keeps(world: &World, core: &[usize]) -> Option<String> {
             return Some(format!("nodes {first} and {node} show different routes"));
         }
         if !view.in_quorum {
-            return Some(format!("node {node} is out of touch with the quorum"));
+            return Some(format!("node {node} has lost the quorum"));
         }
         if let Some(lying) = view.ledger.switchovers().values().find(|s| goes_on(world, view, s)) {
             return Some(format!("{} is {} at node {node}", lying.id, lying.state));
@@ -189,7 +189,7 @@ fn keeps(world: &World, core: &[usize]) -> Option<String> {
         let held = reference.ledger.tenure(group).is_none() || world.agents_follow(core);
         if free && bad && held && !stays(world, reference, group, plane) {
             return Some(format!(
-                "{group} is on {}, which is dead, and the other is well",
+                "{group} is on {}, which is dead, although the other plane is healthy",
                 route.plane
             ));
         }

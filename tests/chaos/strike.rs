@@ -19,7 +19,7 @@ use super::world::World;
 /// What the log of a node with a full disk says.
 const LEFT: &str = "has left consensus";
 /// What the log of a gateway says that took over.
-const TOOK_OVER: &str = "has taken over from the process";
+const TOOK_OVER: &str = "has taken over from the previous process";
 
 /// So many milliseconds ahead every certificate of `init` has ended.
 const PAST_ALL_MS: i64 = 4_000 * 86_400_000;

@@ -50,7 +50,7 @@ fn elections_that_come_too_soon_are_found_and_the_timer_that_ends_them() {
 
 #[test]
 fn a_hiccup_that_moves_a_group_is_found_and_how_many_failures_it_takes() {
-    let what = "a hiccup of web moves shop";
+    let what = "a brief failure of web causes a failover or an approval request for shop";
     is_bad("one-failure-is-enough", "hiccup", what, "services.web.checks.page.fall");
 }
 

@@ -15,7 +15,7 @@ fn stopping(status: &Status) -> Option<String> {
     (!leased.is_empty()).then(|| format!("{told}: {}", leased.join(", ")))
 }
 
-/// What follows where enough controllers are there.
+/// The advice when enough controllers are reachable.
 const NO_LEADER: [&str; 3] = [
     "  missing:    none, but there is no leader: an election takes a few seconds",
     "  next:       1. check again; if there is still no leader, check that the controllers reach each",

@@ -14,10 +14,10 @@ use crate::kernel::lease::HookKind;
 #[derive(Debug, thiserror::Error)]
 pub enum NoCgroup {
     /// This machine has none of version 2.
-    #[error("no cgroup of version 2 holds this process")]
+    #[error("this process is not in a version 2 cgroup")]
     None,
     /// It may make none below its own.
-    #[error("cannot make {}: {why}; under systemd, Delegate=yes lets it", dir.display())]
+    #[error("cannot make {}: {why}; under systemd, set Delegate=yes", dir.display())]
     Denied {
         /// Which.
         dir: PathBuf,

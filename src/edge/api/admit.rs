@@ -232,7 +232,7 @@ pub(super) fn authenticate(
             return Err(format!("the token of `{name}` was revoked"));
         }
         if let Some(until) = token.expires.filter(|until| *until <= now) {
-            return Err(format!("the token of `{name}` has expired: it was good until {until}"));
+            return Err(format!("the token of `{name}` has expired: it was valid until {until}"));
         }
         let (name, role, groups) = (name.clone(), token.role, token.groups.clone());
         return Ok(Principal { name, role, groups });

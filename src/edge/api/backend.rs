@@ -47,7 +47,7 @@ pub trait Backend: Send + Sync + 'static {
 
     /// Lines of this node's audit trail from an entry on, or why it cannot be read.
     fn audit(&self, _from: u64) -> BoxFuture<'static, Result<AuditPage, String>> {
-        Box::pin(async { Err("this node keeps none".to_owned()) })
+        Box::pin(async { Err("this node keeps no audit log".to_owned()) })
     }
 
     /// Notes that somebody was not let in.

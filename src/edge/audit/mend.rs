@@ -46,7 +46,7 @@ pub(super) fn read(
                 found.last = Some((line.index, line.head));
             }
             Ok(_) => {
-                found.damage.get_or_insert((number, "its bytes are not those that were chained"));
+                found.damage.get_or_insert((number, "its content does not match its hash"));
             }
             Err(_) => {
                 found.damage.get_or_insert((number, "it is not a log entry"));
@@ -87,7 +87,7 @@ fn keep(path: &Path) -> io::Result<PathBuf> {
     }
     if kept >= DAMAGED_KEPT {
         return Err(io::Error::other(format!(
-            "{kept} damaged files are kept in {} already: see the disk, and move them away",
+            "{kept} damaged files are kept in {} already: check the disk, and move them away",
             dir.display()
         )));
     }

@@ -27,7 +27,7 @@ pub(super) async fn run(
     let how = match ended {
         Ok(Ok(status)) if status.success() => return Ok(said),
         Ok(Ok(status)) => describe(status),
-        Ok(Err(error)) => format!("cannot be waited for: {error}"),
+        Ok(Err(error)) => format!("could not be monitored: {error}"),
         Err(_) => format!("killed at its deadline of {} ms", timeout.as_millis()),
     };
     let said = if said.is_empty() { said } else { format!(": {said}") };

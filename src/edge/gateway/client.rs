@@ -65,7 +65,7 @@ pub(super) async fn ends(
         Refused
     };
     if !listen.proxies.iter().any(|proxy| proxy.contains(own.source.ip())) {
-        let why = "its sender is none of `proxies` of this listener in gateway.toml";
+        let why = "its sender is not in `proxies` of this listener in gateway.toml";
         return Err(refuse("sender", &why));
     }
     match proxy::read(stream, limits::PROXY_HEADER).await {

@@ -217,7 +217,7 @@ async fn connect(
         }
         Err::<_, Unconnected>(error) => {
             route.ended(plane, "not-connected");
-            tracing::debug!(route = %route.name, %plane, %endpoint, %error, "a plane took no connection");
+            tracing::debug!(route = %route.name, %plane, %endpoint, %error, "a plane did not accept a connection");
             if !error.is_own() {
                 shared.hints.send(&route.name, plane);
                 counter.into_iter().for_each(Counter::refused);

@@ -41,7 +41,7 @@ impl FromStr for Network {
         let address: IpAddr = address
             .trim()
             .parse()
-            .map_err(|_| format!("`{text}` is no IP address and no network"))?;
+            .map_err(|_| format!("`{text}` is not an IP address or a network"))?;
         let most = if address.is_ipv4() { 32 } else { 128 };
         let bits = match bits {
             None => most,

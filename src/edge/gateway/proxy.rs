@@ -48,7 +48,7 @@ pub(super) enum ProxyFault {
     #[error("its PROXY header is broken: {0}")]
     Broken(&'static str),
     /// The connection ended, or broke.
-    #[error("it ended before its PROXY header was whole")]
+    #[error("it ended before its PROXY header was complete")]
     Ended(#[from] io::Error),
     /// It takes too long.
     #[error("its PROXY header did not come within {} s", .0.as_secs_f32())]
@@ -198,8 +198,8 @@ fn parse_head(head: &[u8; HEAD]) -> Result<(Option<Family>, u16), &'static str> 
         (0x21, 0x21) => Some(Family::V6),
         // Unknown, datagrams, sockets of a host.
         (0x21, 0x00 | 0x12 | 0x22 | 0x31 | 0x32) => None,
-        (0x21, _) => return Err("it names a family that there is not"),
-        _ => return Err("it has a version or a command that there is not"),
+        (0x21, _) => return Err("it names an unknown address family"),
+        _ => return Err("it has an unknown version or command"),
     };
     Ok((family, length))
 }

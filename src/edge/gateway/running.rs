@@ -285,7 +285,11 @@ async fn follow(shared: Arc<Shared>, mut table: watch::Receiver<Arc<RouteTable>>
         let news = followed.take(&now);
         if news.older > 0 {
             let (entries, revision) = (news.older, now.revision);
-            tracing::info!(entries, revision, "ignored routes older than those followed");
+            tracing::info!(
+                entries,
+                revision,
+                "ignored routes that are older than the current ones"
+            );
         }
         for route in &news.lacking {
             tracing::warn!(%route, "the configuration in force has no such route: connections to its listener go to the last known plane, or are closed; check `route` in gateway.toml and `biplane config show`");

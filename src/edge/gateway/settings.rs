@@ -95,14 +95,14 @@ pub enum GatewayError {
 fn next(source: &io::Error, key: &str) -> String {
     match source.kind() {
         io::ErrorKind::AddrNotAvailable => format!(
-            "this host does not have the address ({key} in gateway.toml). Where it comes later, as keepalived brings it, write \
+            "this host does not have the address ({key} in gateway.toml). If the address is added later, for example by keepalived, write \
              `free_bind = true` beside it, or set net.ipv4.ip_nonlocal_bind=1 (sysctl)"
         ),
         io::ErrorKind::PermissionDenied => format!(
             "ports below 1024 ({key} in gateway.toml) need root, or AmbientCapabilities=CAP_NET_BIND_SERVICE in the unit"
         ),
         _ => format!(
-            "choose another address ({key} in gateway.toml: each gateway of a host needs its own), or stop what holds it"
+            "choose another address ({key} in gateway.toml: each gateway of a host needs its own), or stop the process that uses it"
         ),
     }
 }

@@ -53,7 +53,7 @@ pub enum StoredFault {
     #[error("it has format {0}, and this program reads format {FORMAT}")]
     Format(u32),
     /// The certificate of the authority is another one.
-    #[error("its routes are those of another cluster: its `ca` was another one")]
+    #[error("its routes belong to another cluster: it was written with another `ca`")]
     Cluster,
     /// No gateway wrote this.
     #[error("it has more than {STORED_BYTES} bytes")]

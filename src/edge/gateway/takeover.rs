@@ -131,7 +131,7 @@ pub fn hand_over(
     let Ok(pid) = pid.parse() else { return Err(TakeoverFault::Word(hello)) };
     if name != gateway.as_str() {
         let why =
-            format!("this directory is that of gateway `{gateway}`: give each its own `data_dir`");
+            format!("this directory belongs to gateway `{gateway}`: give each its own `data_dir`");
         writeln!(stream, "no: {why}")?;
         return Err(TakeoverFault::Refused(why));
     }

@@ -86,7 +86,7 @@ fn a_token_is_known_by_its_hash() {
     let scoped = format!("bob operator {hash} groups=shop,mail until=2026-11-26");
     let tokens = Tokens::parse(&scoped).unwrap();
     let refused = tokens.check(&token, now).unwrap_err();
-    assert!(refused.contains("it was good until 2026-11-26T00:00:00.000Z"), "{refused}");
+    assert!(refused.contains("it was valid until 2026-11-26T00:00:00.000Z"), "{refused}");
     let bob = tokens.check(&token, WallTime(now.0 - 1)).unwrap();
     assert_eq!((bob.role, bob.groups.len()), (AccessRole::Operator, 2));
     let faulty =

@@ -97,7 +97,7 @@ impl Tokens {
         let entry = found.ok_or("the token is not known here")?;
         match entry.expires.filter(|until| *until <= now) {
             Some(until) => Err(format!(
-                "the token of `{}` has expired: it was good until {until}",
+                "the token of `{}` has expired: it was valid until {until}",
                 entry.principal.name
             )),
             None => Ok(entry.principal.clone()),

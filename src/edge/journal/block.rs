@@ -84,7 +84,7 @@ fn read_within(from: &mut impl Read, most: usize) -> Result<Option<(Kind, Vec<u8
         return Err(BlockError::Torn);
     }
     if sum::<8>(&[kind], &body) != front[8..] {
-        return Err(BlockError::Damaged("a block's sum is wrong: bytes of it were changed"));
+        return Err(BlockError::Damaged("a block's checksum is wrong"));
     }
     let kind = Kind::ALL.into_iter().find(|known| *known as u8 == kind);
     let kind =

@@ -47,7 +47,7 @@ pub enum Trouble {
     #[error("the last block is torn: it is being written, or its writer was killed")]
     Torn,
     /// It is gone: the ring has gone on.
-    #[error("it is gone: the ring has gone on")]
+    #[error("it was deleted to make room for newer segments")]
     Gone,
     /// Bytes are not what was written.
     #[error("damaged at byte {at}: {what}")]
@@ -135,9 +135,10 @@ impl SegmentReader {
     fn expect(&mut self, expected: Kind) -> Result<(u64, Vec<u8>), Trouble> {
         match self.block()? {
             Some((at, kind, content)) if kind == expected => Ok((at, content)),
-            Some((at, kind, _)) => {
-                Err(Trouble::Damaged { at, what: format!("a block of {kind:?} stands here") })
-            }
+            Some((at, kind, _)) => Err(Trouble::Damaged {
+                at,
+                what: format!("a block of kind {kind:?} is not expected here"),
+            }),
             None => Err(Trouble::Torn),
         }
     }

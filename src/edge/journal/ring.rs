@@ -28,7 +28,7 @@ pub enum RingError {
         limit: u64,
     },
     /// The segment has its full length, and none has followed.
-    #[error("the kernel was never at rest for a new segment to begin")]
+    #[error("the controller was never idle, so no new segment could begin")]
     Full,
 }
 

@@ -70,8 +70,9 @@ pub(super) async fn by_tcp(server: SocketAddr, query: &Octets) -> io::Result<Oct
     let length = stream.read_u16().await?;
     let mut octets = vec![0; usize::from(length)];
     stream.read_exact(&mut octets).await?;
-    let other =
-        || io::Error::new(io::ErrorKind::InvalidData, "by TCP, no answer to what was asked");
+    let other = || {
+        io::Error::new(io::ErrorKind::InvalidData, "the answer over TCP does not match the query")
+    };
     answer_to(query, octets).ok_or_else(other)
 }
 

@@ -99,7 +99,7 @@ impl Files {
             tracing::info!(
                 hosts = hosts.is_some(),
                 resolv_conf = conf.is_some(),
-                "read again how names are resolved"
+                "reloaded the resolver configuration"
             );
         }
         let hosts = hosts.or_else(|| last.map(|last| last.hosts.clone())).unwrap_or_default();

@@ -25,7 +25,7 @@ pub enum NameFault {
     #[error("{0}")]
     None(String),
     /// No name server could say: that is no fault of the name.
-    #[error("no name server of this node could say where {name} is: {why}")]
+    #[error("no name server of this node could resolve {name}: {why}")]
     Unknown {
         /// The name as it was asked for.
         name: String,

@@ -33,7 +33,7 @@ pub(super) async fn run(program: &[String], told: &Told) -> Result<(), String> {
         group.kill();
     }
     let status = group.child.wait().await;
-    let status = status.map_err(|error| format!("`{path}` cannot be waited for: {error}"))?;
+    let status = status.map_err(|error| format!("`{path}` could not be monitored: {error}"))?;
     if status.success() {
         return Ok(());
     }

@@ -69,7 +69,7 @@ impl Address {
         }
         let port = authority.as_str()[host.len()..].trim_start_matches(':');
         if !port.is_empty() && authority.port_u16().is_none_or(|port| port == 0) {
-            return Err(wrong("its port is no number from 1 to 65535"));
+            return Err(wrong("its port is not a number from 1 to 65535"));
         }
         let port = authority.port_u16().unwrap_or(if tls { 443 } else { 80 });
         let path = uri.path_and_query().map_or("/", |path| path.as_str());
@@ -100,7 +100,7 @@ pub(super) async fn post(
         return exchange(stream, &address, letter).await;
     }
     let tls = tls.ok_or_else(|| {
-        "this node trusts no authority: write `ca` in its [notify] table".to_owned()
+        "this node trusts no certificate authority: write `ca` in its [notify] table".to_owned()
     })?;
     let name = ServerName::try_from(address.host.trim_end_matches('.').to_owned())
         .map_err(|_| format!("`{}` cannot be the name in a certificate", address.host))?;

@@ -190,7 +190,7 @@ where
 async fn stays(mut stream: tokio::net::TcpStream, target: &ProbeTarget) -> Result<(), ProbeFault> {
     let patience = limits::CONNECTION_STAYS.min(target.timeout / 2);
     match tokio::time::timeout(patience, stream.read(&mut [0])).await {
-        Ok(Ok(0)) => Err(ProbeFault::Broken("closed as soon as it was open".to_owned())),
+        Ok(Ok(0)) => Err(ProbeFault::Broken("the server closed the connection at once".to_owned())),
         Ok(Err(error)) => Err(fault::of_socket(&error)),
         Ok(Ok(_)) | Err(_) => Ok(()),
     }

@@ -31,7 +31,7 @@ fn judge_times(own: &CertificateDer<'_>, now: i64, days: u32) -> Result<(), Prob
     };
     let (from, until) = (own.validity().not_before, own.validity().not_after);
     if now < from.timestamp() {
-        return wrong(format!("the certificate is not good before {}", day_of(from)));
+        return wrong(format!("the certificate is not valid before {}", day_of(from)));
     }
     let left = until.timestamp() - now;
     if left < 0 {
@@ -42,7 +42,7 @@ fn judge_times(own: &CertificateDer<'_>, now: i64, days: u32) -> Result<(), Prob
         let words = if whole == 1 { "1 day".to_owned() } else { format!("{whole} days") };
         let until = day_of(until);
         return wrong(format!(
-            "the certificate is good for {words} more, until {until}, not {days}"
+            "the certificate is valid for {words} more, until {until}, but the check requires {days}"
         ));
     }
     Ok(())
@@ -77,11 +77,13 @@ mod tests {
             Err(ProbeFault::WrongAnswer(text)) => text,
             Err(other) => panic!("{other:?}"),
         };
-        assert_eq!(words(FIRST - 1, 0), "the certificate is not good before 2030-01-01");
+        assert_eq!(words(FIRST - 1, 0), "the certificate is not valid before 2030-01-01");
         assert_eq!(words(FIRST, 10), "good");
-        let short = "the certificate is good for 9 days more, until 2030-01-11, not 10";
+        let short =
+            "the certificate is valid for 9 days more, until 2030-01-11, but the check requires 10";
         assert_eq!(words(FIRST + 1, 10), short);
-        let short = "the certificate is good for 1 day more, until 2030-01-11, not 2";
+        let short =
+            "the certificate is valid for 1 day more, until 2030-01-11, but the check requires 2";
         assert_eq!(words(FIRST + 9 * DAY, 2), short);
         assert_eq!(words(FIRST + 9 * DAY, 1), "good");
         assert_eq!(words(FIRST + 10 * DAY, 0), "good");

@@ -116,7 +116,7 @@ fn look(
     };
     let found = fs::metadata(&real).map_err(in_words)?;
     if !found.is_file() {
-        return Err("it is no file".to_owned());
+        return Err("it is not a regular file".to_owned());
     }
     if stamp == Some(Stamp::of(&found)) {
         return Ok(None);

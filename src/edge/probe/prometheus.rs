@@ -147,7 +147,7 @@ fn name_of(metric: &BTreeMap<String, String>) -> String {
 
 fn judge_samples(probe: &PrometheusProbe, samples: &[(String, String)]) -> Result<(), ProbeFault> {
     if samples.is_empty() {
-        return wrong("the query has no result: there is nothing to hold against its bound");
+        return wrong("the query has no result: there is no value to compare with the limit");
     }
     let bad: Vec<_> = samples.iter().filter(|(_, value)| !fits(probe, value)).collect();
     let Some((name, value)) = bad.first() else { return Ok(()) };

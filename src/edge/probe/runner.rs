@@ -184,7 +184,7 @@ impl Checks {
         let endpoint = &target.endpoint;
         tracing::warn!(
             %endpoint,
-            "this node cannot check the front door as it is written, so a connection is enough: {why}"
+            "this node cannot run the configured check of the public endpoint, so it checks only the connection: {why}"
         );
         let deadline = Instant::now() + target.timeout;
         let connected = self.0.names.connect(endpoint, deadline).await;

@@ -110,7 +110,7 @@ fn read_token(path: &Path) -> io::Result<Option<String>> {
         return Err(io::Error::new(
             io::ErrorKind::InvalidData,
             format!(
-                "{BIRTH_TOKEN_FILE} is longer than {TOKEN_BYTES} bytes, so it is no birth token"
+                "{BIRTH_TOKEN_FILE} is longer than {TOKEN_BYTES} bytes, so it is not a birth token"
             ),
         ));
     }

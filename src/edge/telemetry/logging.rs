@@ -32,7 +32,7 @@ pub enum LoggingError {
         why: String,
     },
     /// There is one already.
-    #[error("the log is set up already: {0}")]
+    #[error("logging is already set up: {0}")]
     Twice(String),
 }
 

@@ -106,7 +106,7 @@ metrics_table! {
     HANDLE_SECONDS = "biplane_handle_seconds", Histogram, "seconds", "input",
         "Time that the kernel took for one input.";
     DRILLED = "biplane_drill_succeeded_timestamp_seconds", Gauge, "seconds", "group",
-        "When a drill of a group last succeeded, in seconds since 1970; absent where none did. `time() - biplane_drill_succeeded_timestamp_seconds` is how long ago.";
+        "When a drill of a group last succeeded, in seconds since 1970; absent if none has. `time() - biplane_drill_succeeded_timestamp_seconds` is how long ago.";
     DRILL_COVERAGE = "biplane_drill_coverage_ratio", Gauge, "ratio", "",
         "Share of groups with a successful drill within `[goals] drill`, or within 90 days if that is not set.";
     DRILL_OVERDUE = "biplane_drill_overdue", Gauge, "bool", "group",

@@ -20,7 +20,7 @@ use super::{Incoming, Shared, outlet};
 use crate::kernel::domain::MemberId;
 
 /// More connections are open from somewhere than may be before they say who they are.
-const CROWD: &str = "too many connections that say nothing";
+const CROWD: &str = "too many connections have not sent a hello";
 /// One member cannot have two lives.
 const TWO_PROCESSES: &str = "its connections keep replacing each other: do two processes run on copies of one data directory? Stop the wrong one";
 
@@ -77,7 +77,7 @@ async fn receive(socket: TcpStream, stranger: Stranger, door: Door, shared: &Sha
             return shared.refusals.refused(&who, &why);
         }
         Err(_) => {
-            return shared.refusals.refused(&address.to_string(), "it did not say who it is");
+            return shared.refusals.refused(&address.to_string(), "it did not identify itself");
         }
     };
     let observes = lane == Lane::Observer;
@@ -147,7 +147,7 @@ async fn greet(socket: TcpStream, shared: &Shared) -> Result<Guest, Turned> {
     let shown = (settings.identify)(&chain);
     let hello = read_frame(&mut connection, MAX_HELLO).await.map_err(|_| Turned {
         who: shown,
-        why: "it closed before its hello was whole".to_owned(),
+        why: "it closed before its hello was complete".to_owned(),
     })?;
     let (member, lane) = match admit(&hello, shown, &chain, shared) {
         Ok(admitted) => admitted,

@@ -130,7 +130,7 @@ impl Link {
                     member = %self.id,
                     bytes = frame.len(),
                     at_most = self.longest,
-                    "a frame is longer than the member takes and is not sent, nor is any other such: this is a bug, \
+                    "frames that exceed the member's size limit are not sent: this is a bug, \
                      please report it"
                 );
             }
@@ -329,7 +329,7 @@ impl Link {
             tracing::info!(
                 member = %self.id,
                 address = %self.peer.address,
-                "no connection to a member: {why}; trying on"
+                "no connection to a member: {why}; retrying"
             );
         }
     }

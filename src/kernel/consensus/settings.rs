@@ -29,8 +29,7 @@ pub struct ConsensusSettings {
 pub enum ConsensusError {
     /// The store contradicts itself.
     #[error(
-        "the store contradicts itself: {0}. Leave this member stopped and keep its data directory for an \
-             inquiry; the other two go on without it"
+        "the store contradicts itself: {0}. Leave this member stopped and keep its data directory for analysis; the other two continue without it"
     )]
     Store(String),
     /// The settings do.

@@ -109,7 +109,7 @@ numbered! {
 
 /// Why a text is not an id.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("`{text}` is no id of {what}: one looks like {example}")]
+#[error("`{text}` is not the id of {what}, such as {example}")]
 pub struct IdError {
     text: String,
     what: &'static str,
@@ -231,7 +231,7 @@ mod tests {
         assert_eq!(serde_json::to_string(&q).expect("JSON"), "\"q3.120\"");
         assert!("s120-2".parse::<EventId>().is_err());
         let refused = "e1-0".parse::<AlarmId>().expect_err("an event is no alarm");
-        assert_eq!(refused.to_string(), "`e1-0` is no id of an alarm: one looks like a120-0");
+        assert_eq!(refused.to_string(), "`e1-0` is not the id of an alarm, such as a120-0");
         assert!("120".parse::<SwitchoverId>().is_err());
         assert!("q1".parse::<QuestionId>().is_err());
     }

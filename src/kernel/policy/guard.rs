@@ -165,7 +165,7 @@ impl Hold {
             Self::BothDown | Self::TargetNotGood(_) => {
                 "a majority of observers see every critical service up on the target"
             }
-            Self::TargetDrained(_) => "the drain is lifted",
+            Self::TargetDrained(_) => "the plane is allowed as a target again (`biplane undrain`)",
             Self::TargetUnstable => "the target is stable for the flap window",
             Self::Frozen(_) => "the group is thawed",
             Self::Dwell { .. } => "the cooldown ends, or an operator switches",

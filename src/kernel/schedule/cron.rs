@@ -84,7 +84,9 @@ impl FromStr for Cron {
     fn from_str(text: &str) -> Result<Self, String> {
         if text.trim_start().starts_with('@') {
             let known = SHORT.map(|(short, _)| short).join(", ");
-            return Err(format!("`{text}` is no time of crontab(5); its short forms are {known}"));
+            return Err(format!(
+                "`{text}` is not a crontab(5) schedule; its short forms are {known}"
+            ));
         }
         let parts: Vec<&str> = text.split_whitespace().collect();
         let parts: [&str; 5] = parts.try_into().map_err(|parts: Vec<&str>| {

@@ -79,7 +79,7 @@ impl Schedule {
         let cron: Option<Cron> = at.parse().map_err(|what| note("at", what)).ok();
         let zone = TimeZoneDatabase::bundled().get(zone).map_err(|_| {
             let what =
-                format!("`{zone}` is no time zone: write UTC, or a name such as Europe/Berlin");
+                format!("`{zone}` is not a time zone: write UTC, or a name such as Europe/Berlin");
             note("zone", what);
         });
         let only = windows(only).map_err(|what| note("only", what));
@@ -145,7 +145,7 @@ fn windows(written: &[Window]) -> Result<Vec<(DateTime, DateTime)>, String> {
     let read = |text: &str| {
         let day = || text.parse::<Date>().map(|day| day.at(0, 0, 0, 0));
         let at = if text.contains('T') { text.parse() } else { day() };
-        at.map_err(|_| format!("`{text}` is no day: write 2026-12-20, or 2026-12-20T18:00"))
+        at.map_err(|_| format!("`{text}` is not a date: write 2026-12-20, or 2026-12-20T18:00"))
     };
     let window = |Window { from, to }: &Window| {
         let (begins, ends) = (read(from)?, read(to)?);

@@ -173,7 +173,7 @@ impl FromStr for AcceptedLoss {
             return Ok(Self::Any);
         }
         let span = parse_lag(text).map(|ms| Self::AtMost(Duration::from_millis(ms)));
-        span.ok_or_else(|| format!("`{text}` is no span of time: write 12s, 350ms, 2m, or any"))
+        span.ok_or_else(|| format!("`{text}` is not a duration: write 12s, 350ms, 2m, or any"))
     }
 }
 
@@ -235,7 +235,9 @@ impl FromStr for Intervention {
 
     fn from_str(text: &str) -> Result<Self, String> {
         let found = Self::ALL.into_iter().find(|what| what.as_str() == text);
-        found.ok_or_else(|| format!("`{text}` is none of retry, skip, abort, pause and resume"))
+        found.ok_or_else(|| {
+            format!("`{text}` is not an action: write retry, skip, abort, pause or resume")
+        })
     }
 }
 

@@ -55,7 +55,7 @@ fn next_for_address(why: &io::Error) -> String {
              leave `listen` out where applications ask at `socket`"
         }
         ErrorKind::AddrNotAvailable => {
-            "this host has no such address: `listen` in agent.toml is best one of its own, for example \"127.0.0.1:7470\""
+            "this host has no such address: `listen` in agent.toml must be a local address, for example \"127.0.0.1:7470\""
         }
         _ => "choose another `listen` in agent.toml, with a port above 1023",
     };
@@ -66,15 +66,16 @@ fn next_for_socket(path: &Path, why: &io::Error) -> String {
     let dir = path.parent().unwrap_or(path).display();
     match why.kind() {
         ErrorKind::NotFound => format!(
-            "its directory is missing: `mkdir -p {dir}`, or name another `socket` in agent.toml. What lies in /run is gone after a \
-             boot: under systemd RuntimeDirectory= makes it, as in config/biplane-agent.service"
+            "its directory is missing: `mkdir -p {dir}`, or name another `socket` in agent.toml. A reboot empties /run: under systemd, RuntimeDirectory= creates the directory, as in config/biplane-agent.service"
         ),
         ErrorKind::AddrInUse => {
-            "another agent answers there: each of a host needs a `socket` of its own in agent.toml"
+            "another agent answers there: each agent of a host needs its own `socket` in agent.toml"
                 .to_owned()
         }
         _ => {
-            format!("see that this user may write to {dir}, or name another `socket` in agent.toml")
+            format!(
+                "check that this user may write to {dir}, or name another `socket` in agent.toml"
+            )
         }
     }
 }

@@ -74,7 +74,7 @@ impl Bounded {
             }
             if times.len() > ASKS_A_SECOND {
                 let (group, times) = (&ask.group, times.len());
-                return Err(format!("people are asked about {group} {times} times in a second"));
+                return Err(format!("approval for {group} is requested {times} times in a second"));
             }
         }
         let newest = view.ledger.asks().keys().next_back().copied();

@@ -45,7 +45,9 @@ impl Oracle for Delivered {
         for (target, told) in &kept.told {
             let handed = |notice: &EventId| self.handed.contains(&(target.clone(), *notice));
             if let Some(lost) = self.waiting.range(..=*told).find(|notice| !handed(notice)) {
-                return Err(format!("{target} counts as told of {lost}, and nobody has told it"));
+                return Err(format!(
+                    "{target} counts as notified of {lost}, but it never received the notification"
+                ));
             }
         }
         let Some(all_told) = kept.told.values().min() else { return Ok(()) };
@@ -53,7 +55,7 @@ impl Oracle for Delivered {
         let waits = |id: &&EventId| kept.notices.binary_search_by_key(*id, |it| it.id).is_ok();
         match self.waiting.iter().find(|notice| !waits(notice)) {
             Some(lost) => {
-                Err(format!("{lost} is not told to all who should know, and waits no more"))
+                Err(format!("{lost} has not reached all receivers, and is no longer queued"))
             }
             None => Ok(()),
         }

@@ -32,7 +32,10 @@ impl Drills {
     fn judge(&self, s: &Switchover, drill: DrillId) -> Finding {
         let wanted = self.wanted.get(&drill.index).map_or(&[][..], Vec::as_slice);
         let Some((_, kind, then)) = wanted.iter().find(|(group, ..)| *group == s.group) else {
-            return Err(format!("{} moves {} for {drill}, which nobody wanted", s.id, s.group));
+            return Err(format!(
+                "{} moves {} for {drill}, which was never requested",
+                s.id, s.group
+            ));
         };
         if matches!(kind, DrillKind::DryRun | DrillKind::Controllers) {
             return Err(format!(
@@ -52,7 +55,7 @@ impl Drills {
     fn over(view: &View, drill: &Drill) -> Finding {
         let Drill { id, group, home, verdict, .. } = drill;
         if drill.why.is_empty() || verdict.is_none() {
-            return Err(format!("{id} is over, and does not say how"));
+            return Err(format!("{id} has ended without a recorded outcome"));
         }
         if ledger::rehearsed(&view.ledger, group) == Some(*id) {
             return Err(format!("{id} is over, and {group} still counts as out"));
@@ -109,7 +112,7 @@ fn in_time(view: &View, drill: &Drill) -> Finding {
     let late = drill.began.at + within <= view.ledger.time();
     let turns = drill.trouble.is_some() || drill.cut_short.is_some();
     if drill.state == State::Leaving && late && !turns && !away.state.ended() {
-        return Err(format!("{} takes longer than {within:?}, and goes on", drill.id));
+        return Err(format!("{} takes longer than {within:?}, and was not aborted", drill.id));
     }
     Ok(())
 }

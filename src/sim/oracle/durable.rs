@@ -130,7 +130,7 @@ impl Oracle for Durable {
             if place < floors[number] {
                 let op = &end.history[number];
                 return Err(format!(
-                    "request {} stands at index {place} of the log, but index {} was acknowledged to a \
+                    "request {} is at index {place} of the log, but index {} was acknowledged to a \
                      client before it was asked",
                     op.serial, floors[number]
                 ));

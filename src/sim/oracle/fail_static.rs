@@ -81,7 +81,7 @@ impl Oracle for FailStatic {
             let shown = self.leads.get(&(group.clone(), *epoch));
             if shown != gateway.plane(group) {
                 return Err(format!(
-                    "gateway {} sends {group} to {:?}, and of epoch {epoch} nobody showed anything but {shown:?}",
+                    "gateway {} sends {group} to {:?}, but for epoch {epoch} the controllers showed only {shown:?}",
                     gateway.name(),
                     gateway.plane(group)
                 ));

@@ -19,7 +19,7 @@ impl Oracle for Fences {
         }
         let agent = holder_name(agent);
         Err(format!(
-            "{agent} asks for {group} at epoch {epoch}, and its disk has it that {kept} was fenced"
+            "{agent} asks for {group} at epoch {epoch}, although its disk records that {kept} was fenced"
         ))
     }
 

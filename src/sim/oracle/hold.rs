@@ -45,29 +45,29 @@ impl Hold {
         let guarded = self.at_decision.get(&id.index).filter(|_| seen);
         if let Some((frozen, drained)) = guarded {
             if frozen.contains(group) {
-                return Err(format!("{id} moves {group} by itself, though it is frozen"));
+                return Err(format!("{id} moves {group} automatically, although it is frozen"));
             }
             if drained.contains(to) {
-                return Err(format!("{id} moves {group} by itself to {to}, which is drained"));
+                return Err(format!("{id} moves {group} automatically to {to}, which is drained"));
             }
         }
         let in_vain = |index| book.reports.at(index).in_vain.contains(group);
         if seen && in_vain(id.index) && in_vain(id.index - 1) {
-            return Err(format!("{id} moves {group}, and what both planes use is down"));
+            return Err(format!("{id} moves {group}, although a shared dependency is down"));
         }
         let Some(decided) = book.committed(id.index).map(|entry| entry.born) else { return Ok(()) };
         // What a question's window is by a slow clock, and when most machines slept.
         let oldest = self.oldest + self.oldest * book.worst_ppm / 500_000 + book.slept();
         let long_before = |since: &Micros| since.saturating_add(oldest) < decided;
         if book.well_since.as_ref().is_some_and(long_before) {
-            return Err(format!("{id} moves {group}, though all has long been well"));
+            return Err(format!("{id} moves {group}, although its plane has long been healthy"));
         }
         let decided_by = book.decided_by(s);
         let target = decided_by.and_then(|(_, cluster)| cluster.plane_index(to));
         let Some(target) = target else { return Ok(()) };
         let services = (group.clone(), target, 0)..=(group.clone(), target, usize::MAX);
         if book.bad_since.range(services).any(|(_, since)| long_before(since)) {
-            return Err(format!("{id} moves {group} to {to}, which has long been bad"));
+            return Err(format!("{id} moves {group} to {to}, which has long been unhealthy"));
         }
         Ok(())
     }

@@ -43,7 +43,7 @@ fn unexplained(view: Option<&View>, effect: &Effect) -> Option<String> {
         Effect::Notify { target, id: Some(id), .. } => {
             let alarms = view.ledger.alarms_kept();
             let noted = alarms.notices.iter().any(|notice| notice.id == *id);
-            (!noted).then(|| format!("{target} is told of {id}, which is not noted"))
+            (!noted).then(|| format!("{target} is notified of {id}, which is not in the ledger"))
         }
         Effect::Hook(order) => {
             let Some(id) = order.switchover else { return unasked_lag(view, &order.group) };

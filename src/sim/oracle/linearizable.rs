@@ -182,7 +182,7 @@ impl Linearizable {
             let known = switchover.parse().ok().and_then(|id: SwitchoverId| self.begun.get(&id));
             if known.is_none_or(|begun| begun.request != Some(op.reason())) {
                 return Err(format!(
-                    "request {} was acknowledged as {switchover}, and nobody shows that",
+                    "request {} was acknowledged as {switchover}, but no controller shows it",
                     op.serial
                 ));
             }

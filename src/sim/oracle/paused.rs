@@ -29,14 +29,14 @@ impl Paused {
                 && paused.step == "paused"
                 && !ENDS.contains(&next.step.as_str())
             {
-                return Err(format!("{} was paused, and went on to `{}`", s.id, next.step));
+                return Err(format!("{} was paused, but continued to `{}`", s.id, next.step));
             }
         }
         let went_on = steps.iter().filter(|step| step.step == "resumed").count();
         let wanted = self.resumed.get(&s.id).copied().unwrap_or_default();
         if went_on > wanted {
             return Err(format!(
-                "{} went on {went_on} times after a pause, and people wanted that {wanted} times",
+                "{} continued {went_on} times after a pause, but operators resumed it {wanted} times",
                 s.id
             ));
         }

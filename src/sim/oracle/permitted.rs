@@ -28,13 +28,19 @@ impl Permitted {
         let settings = book.decided_by(s).and_then(|(_, cluster)| cluster.groups.get(&s.group));
         let mode = settings.map(|settings| settings.policy.mode);
         if s.kind == Kind::Automatic && mode.is_some_and(|mode| mode != Mode::Auto) {
-            return Err(format!("{} moves {} by itself, and a person is to decide", s.id, s.group));
+            return Err(format!(
+                "{} moves {} automatically, although it needs approval",
+                s.id, s.group
+            ));
         }
         let license = settings.and_then(|settings| settings.policy.license);
         if let Some(license) = license.filter(|_| s.kind == Kind::Automatic && s.drill.is_none())
             && !drilled(view, s, license)
         {
-            return Err(format!("{} moves {} by itself, and no drill allows that", s.id, s.group));
+            return Err(format!(
+                "{} moves {} automatically, although its drill requirement is not met",
+                s.id, s.group
+            ));
         }
         if s.kind != Kind::Approved || book.settings.blind() {
             return Ok(());
@@ -46,7 +52,7 @@ impl Permitted {
         if yes {
             return Ok(());
         }
-        Err(format!("{} moves {} to {}, and nobody said yes to that", s.id, s.group, s.to))
+        Err(format!("{} moves {} to {}, without approval", s.id, s.group, s.to))
     }
 }
 

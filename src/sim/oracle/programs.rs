@@ -26,7 +26,7 @@ fn was_ready(s: &Switchover) -> Finding {
     if note.is_some_and(|note| note.passed || note.skipped_by.is_some()) {
         return Ok(());
     }
-    Err(format!("{} went on, and the program before it had not ended well", s.id))
+    Err(format!("{} continued, although its hook `before` had not succeeded", s.id))
 }
 
 fn was_near(s: &Switchover, hooks: &Hooks) -> Finding {
@@ -36,7 +36,10 @@ fn was_near(s: &Switchover, hooks: &Hooks) -> Finding {
     if near || s.handover.accepted_loss.is_some_and(|loss| loss.covers(lag)) {
         return Ok(());
     }
-    Err(format!("{} opened {}, which is {lag:?} ms behind, and nobody accepts that", s.id, s.to))
+    Err(format!(
+        "{} opened {}, which is {lag:?} ms behind, although no data loss was accepted",
+        s.id, s.to
+    ))
 }
 
 impl Oracle for Programs {

@@ -125,14 +125,14 @@ impl Oracle for Shifts {
         for shift in shifts.kept.values() {
             let wanted = self.wanted.get(&shift.id.index);
             if !wanted.is_some_and(|groups| groups.contains(&shift.group)) {
-                return Err(format!("nobody wanted {}", shift.id));
+                return Err(format!("{} was never requested", shift.id));
             }
             if shift.state == State::Ended && !self.ended.insert(shift.id) {
                 continue;
             }
             self.climbs(shift)?;
             if shift.state == State::Ended && (shift.verdict.is_none() || shift.why.is_empty()) {
-                return Err(format!("{} is over, and does not say how", shift.id));
+                return Err(format!("{} has ended without a recorded outcome", shift.id));
             }
         }
         Ok(())

@@ -47,7 +47,7 @@ impl TwoPersons {
             .all(|at| book.reports.at(*at).good.contains(&what));
         if well && !self.had_two(s) {
             return Err(format!(
-                "{} moves {}, which is well on {}, and one person alone wanted that",
+                "{} moves {}, which is healthy on {}, without a second person's approval",
                 s.id, s.group, s.from
             ));
         }

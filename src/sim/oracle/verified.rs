@@ -57,7 +57,7 @@ impl Verified {
             .find(|door| !self.was_open(door, (self.routed.get(&s.id).copied(), written)))
         {
             return Err(format!(
-                "{} is done, and nobody had seen the front door {door} open",
+                "{} is done, but no check of the public endpoint {door} had passed",
                 s.id
             ));
         }

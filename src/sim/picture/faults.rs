@@ -141,7 +141,7 @@ impl Recorder {
         let mut words = Vec::new();
         match (all_deaf, all_mute) {
             (true, true) => words.push("is cut off from all others".to_owned()),
-            (true, false) => words.push("hears nobody".to_owned()),
+            (true, false) => words.push("receives no messages".to_owned()),
             (false, true) => words.push("cannot send to any other".to_owned()),
             (false, false) => {}
         }
@@ -265,12 +265,12 @@ impl Recorder {
                 self.band(at, at + length, member, ("disk", text));
             }
             Action::DiskFail { mended, .. } => {
-                let text = format!("the disk fails, mended after {}", span(*mended));
+                let text = format!("the disk fails, and is repaired after {}", span(*mended));
                 tell("disk", text.clone());
                 self.broke(at, Broken::Disk(member), member, "disk", text);
             }
             Action::DiskFull { mended, .. } => {
-                let text = format!("the disk is full, room is made after {}", span(*mended));
+                let text = format!("the disk is full, and has space again after {}", span(*mended));
                 tell("disk", text.clone());
                 self.broke(at, Broken::Disk(member), member, "disk", text);
             }
@@ -298,7 +298,7 @@ impl Recorder {
                 let text = format!("{one} {ways} {other}{}", for_words(*length));
                 (network, "cut", text)
             }
-            Action::Heal => (network, "heal", "every link is whole".to_owned()),
+            Action::Heal => (network, "heal", "every link works again".to_owned()),
             Action::Hold { frames, by } => (network, "kinds", self.held_words(frames, *by)),
             Action::Lose { frames, lost } => (network, "kinds", self.lost_words(frames, *lost)),
             Action::Double { frames, twice, within } => {
@@ -326,7 +326,7 @@ impl Recorder {
                 // A world may have fewer.
                 (self.gateway((*which).min(self.gateways - 1)), "gateway", text)
             }
-            Action::Calm => (network, "calm", "fair weather, honest disks".to_owned()),
+            Action::Calm => (network, "calm", "all faults end".to_owned()),
             _ => return None,
         })
     }

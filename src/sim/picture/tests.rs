@@ -138,7 +138,7 @@ fn faults_have_their_beginnings_and_ends_in_words() {
         [
             (from(5), from(8), "has no link to west"),
             (from(9), from(11), "has no link to east"),
-            (from(18), from(20), "hears nobody"),
+            (from(18), from(20), "receives no messages"),
         ]
     );
     assert_eq!(

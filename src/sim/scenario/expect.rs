@@ -110,7 +110,7 @@ impl Expectation {
         while let [rest @ .., when @ ("after" | "before"), time] = words {
             let said = if *when == "after" { after > 0 } else { before < Micros::MAX };
             if said {
-                return Err(format!("`{when}` stands there twice"));
+                return Err(format!("`{when}` appears twice"));
             }
             if *when == "after" {
                 after = micros(time)?;
@@ -185,8 +185,8 @@ impl Expectation {
     pub fn instead(&self, world: &World) -> String {
         let seconds = |at: Micros| format!("{}.{:03} s", at / SECOND, at % SECOND / MS);
         match self.claim {
-            Claim::Hold => "it is not so in the end".to_owned(),
-            Claim::HoldNot => "in the end somebody still shows it, or nobody is there".to_owned(),
+            Claim::Hold => "it does not hold at the end".to_owned(),
+            Claim::HoldNot => "at the end, a process still shows it, or no process runs".to_owned(),
             Claim::Never => {
                 let within = |at: &Micros| (self.after..self.before).contains(at);
                 let first = self.times(world).find(within);

@@ -221,7 +221,8 @@ impl Scenario {
     /// Those who must come to rest have not.
     fn restless(&self, world: &World, what: &str) -> Violation {
         let waited = (world.now() - self.length) / SECOND;
-        let what = format!("{what}, {waited} s after the end of the run: no rest without it");
+        let what =
+            format!("{what}, {waited} s after the end of the run: the cluster has not settled");
         Violation { oracle: "liveness", what, at: world.now() }
     }
 

@@ -49,7 +49,7 @@ pub(super) fn parse(text: &str) -> Result<Scenario, Vec<ScenarioError>> {
         if let [once @ ("seed" | "run"), ..] = words[..]
             && !said.insert(once)
         {
-            let what = format!("`{once}` stands there already");
+            let what = format!("`{once}` appears twice");
             errors.push(ScenarioError { line: number, what });
         }
         let before = (scenario.actions.len(), scenario.triggers.len());
@@ -85,14 +85,14 @@ fn read_line(
 ) -> Result<Option<Micros>, String> {
     if let Some(word) = words.iter().find(|word| word.starts_with('$')) {
         let name = word.trim_start_matches('$');
-        return Err(format!("`{word}` stands for nothing: write `each {name} A | B` above"));
+        return Err(format!("`{word}` is not defined: write `each {name} A | B` above"));
     }
     match words {
         ["cluster", rest @ ..] => settings::cluster(&mut scenario.params.shape, rest)?,
         ["world", rest @ ..] => settings::world(&mut scenario.params, rest)?,
         ["seed", seed] => scenario.params.seed = number(seed)?,
         ["run", span] => match micros(span)? {
-            0 => return Err("a run of no time shows nothing".to_owned()),
+            0 => return Err("a run must last longer than 0 s".to_owned()),
             length => scenario.length = length,
         },
         ["at", time, action @ ..] => {
@@ -107,9 +107,7 @@ fn read_line(
                 members.iter().map(|name| member(name)).collect();
             let named = named?;
             if scenario.rest.is_some() {
-                return Err(
-                    "`must rest` stands there already: name all members in one line".to_owned()
-                );
+                return Err("`must rest` appears twice: name all members in one line".to_owned());
             }
             scenario.rest = Some(if named.is_empty() { vec![0, 1, 2] } else { named });
         }

@@ -21,7 +21,7 @@ const NO_HOOKS: &str = "no switchover runs a program: write `cluster hooks on` a
 const NO_DEVICES: &str = "there is no such device: write `cluster exclusive TIME` and `cluster devices` above, and 1 to 3";
 const NO_AGENTS: &str = "there is no such agent: write `cluster exclusive TIME` above, and 1 to 3";
 const NO_CARRIERS: &str = "there is no such gateway that holds leases: write `cluster exclusive TIME` and `cluster gateways hold leases` above";
-const OBSERVERS: &str = "there are not so many observers: write `cluster observers N` above";
+const OBSERVERS: &str = "there is no such observer: write `cluster observers N` above";
 const GATEWAYS: &str = "there is one gateway: write `world gateways 2` above";
 const GROUPS: &str = "there is one group: write `cluster groups 2` above";
 const NO_EXTRA: &str = "there is no group `extra` without `configure 3`";
@@ -65,14 +65,14 @@ fn lacks(params: &Params, extra: bool, action: &Action) -> Option<&'static str> 
         return None;
     }
     if lasts(action) == Some(0) {
-        return Some("that lasts no time");
+        return Some("the duration must be more than 0");
     }
     let (observers, two) = (params.shape.observers, params.shape.two_groups);
     let place = |place: usize| place.checked_sub(MEMBERS.len()).is_none_or(|nth| nth < observers);
     let who = |who: Who| !matches!(who, Who::Observer(nth) if nth >= observers);
     let (there, what) = match action {
         Action::Cut { from, to, .. } if from == to => {
-            return Some("nobody has a link to itself");
+            return Some("a member has no link to itself");
         }
         Action::Cut { from, to, .. } => (place(*from) && place(*to), OBSERVERS),
         Action::Hold { frames, .. }

@@ -69,7 +69,7 @@ pub(super) fn cluster(shape: &mut Shape, words: &[&str]) -> Result<(), String> {
 fn read_rule(words: &[&str]) -> Result<Rule, String> {
     let known = |name: &str| match name {
         "mail" | "shop" => Ok(BTreeSet::from([group(name)])),
-        _ => Err(format!("`{name}` is none of the groups: mail, shop")),
+        _ => Err(format!("`{name}` is not a group: write mail, shop")),
     };
     let both = BTreeSet::from([group("mail"), group("shop")]);
     let (demand, of) = match words {
@@ -85,7 +85,7 @@ fn read_rule(words: &[&str]) -> Result<Rule, String> {
         }
         _ => {
             return Err(format!(
-                "`rule {}` is no rule: write rule at_least 1, rule at_most 1 yields GROUP, rule GROUP after GROUP or rule GROUP gate GROUP",
+                "`rule {}` is not a rule: write rule at_least 1, rule at_most 1 yields GROUP, rule GROUP after GROUP or rule GROUP gate GROUP",
                 words.join(" ")
             ));
         }

@@ -248,7 +248,7 @@ fn a_demand_that_is_not_met_says_what_was_instead_and_what_never_came_is_told() 
         "line 5: must see shop on west before 5s: it was seen at 10.",
         "line 6: must see crash: it was never seen",
         "line 7: never question: it was seen at 10.0",
-        "line 8: must hold shop on east: it is not so in the end",
+        "line 8: must hold shop on east: it does not hold at the end",
     ];
     assert_eq!(told.len(), starts.len(), "{told:#?}");
     for (told, start) in told.iter().zip(starts) {
@@ -276,11 +276,11 @@ fn what_struck_nobody_is_told_with_the_reason() {
         report.in_vain,
         [
             "`crash third for 1s`: it was dead",
-            "`pause third for 1s`: it was dead, or stood still",
-            "`retire third for 1s`: it was dead, or stood still",
+            "`pause third for 1s`: it was dead or paused",
+            "`retire third for 1s`: it was dead or paused",
             "`start east`: it ran",
             "`gateway up`: it was up",
-            "`pause west for 200ms`: it was dead, or stood still",
+            "`pause west for 200ms`: it was dead or paused",
             "`heal`: nothing was cut",
             "`open west to door`: that way was open",
             "`see west to east`: that way was open",
@@ -323,14 +323,14 @@ fn what_the_run_does_not_have_is_refused_with_its_line() {
     refused("at 5s switch extra to east", 1, "without `configure 3`");
     refused("at 5s configure 2\nnever extra on west", 2, "without `configure 3`");
     refused("at 5s configure 8", 1, "configurations are 0 to 7");
-    refused("at 5s cut east from east", 1, "nobody has a link to itself");
+    refused("at 5s cut east from east", 1, "a member has no link to itself");
     refused("at 5s clock of leader runs -1000000", 1, "at most");
     refused("world drift 2000000", 1, "drifts by 0 to 100000");
     refused("never question after 3s before 3s", 1, "there is no such time");
-    refused("never question after 3s after 4s", 1, "stands there twice");
-    refused("must rest far", 1, "is an observer, and no member");
-    refused("must rest east\nmust rest west", 2, "stands there already");
-    refused("seed 1\nseed 2", 2, "stands there already");
+    refused("never question after 3s after 4s", 1, "appears twice");
+    refused("must rest far", 1, "is an observer, not a member");
+    refused("must rest east\nmust rest west", 2, "appears twice");
+    refused("seed 1\nseed 2", 2, "appears twice");
     refused(&"#".repeat(1 << 20), 1, "the file has more than 1048576 bytes");
     refused("at 5s clock of leader runs -9223372036854775808", 1, "at most");
     refused("cluster fall 0 rise 1", 1, "before anything is seen");

@@ -124,7 +124,7 @@ pub(super) fn place(name: &str) -> Result<usize, String> {
 /// The place of a member.
 pub(super) fn member(name: &str) -> Result<usize, String> {
     let at = place(name)?;
-    if at < MEMBERS.len() { Ok(at) } else { Err(format!("`{name}` is an observer, and no member")) }
+    if at < MEMBERS.len() { Ok(at) } else { Err(format!("`{name}` is an observer, not a member")) }
 }
 
 /// Who is at this place.

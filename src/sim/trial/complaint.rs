@@ -77,7 +77,10 @@ impl fmt::Display for Complaint {
                 write!(f, "{service} is reported down although it is healthy")
             }
             Self::Left(group, service) => {
-                write!(f, "a hiccup of {service} moves {group}, or has a person asked to move it")
+                write!(
+                    f,
+                    "a brief failure of {service} causes a failover or an approval request for {group}"
+                )
             }
             Self::Flapped(group) => write!(
                 f,

@@ -61,7 +61,10 @@ impl World {
                     && event.level == Level::Error
                     && !self.processes.nodes[place].disk_failed
                 {
-                    let what = format!("node {} left consensus, and its disk is well: ", place + 1);
+                    let what = format!(
+                        "node {} left consensus, although its disk is healthy: ",
+                        place + 1
+                    );
                     self.env.report("left_consensus", what + &event.text);
                 }
                 if event.kind == "snapshot" {

@@ -90,7 +90,7 @@ fn idles(
         Action::Pause { who, .. } | Action::Suspend { who, .. } | Action::Retire { who, .. }
             if all(*who, &stands) =>
         {
-            Some("it was dead, or stood still")
+            Some("it was dead or paused")
         }
         Action::Start(who) if all(*who, &|place| processes.lives_at(place)) => Some("it ran"),
         Action::Heal if !env.network.any_cut() && !planes.any_cut() && !env.ways.any_shut() => {

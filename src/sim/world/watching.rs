@@ -83,9 +83,9 @@ impl Mark {
             Self::Ended(group, state, why) => {
                 format!("the switchover of {group} is {state}: {why}")
             }
-            Self::Asked(group) => format!("people are asked about {group}"),
+            Self::Asked(group) => format!("approval is requested for {group}"),
             Self::Resumed(group) => {
-                format!("the switchover of {group} goes on under another leader")
+                format!("the switchover of {group} continues under another leader")
             }
             Self::Shown(node, group, plane) => {
                 format!("{} shows {group} on {plane}", name(*node))

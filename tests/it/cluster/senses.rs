@@ -187,7 +187,7 @@ fn every_kind_of_check_sees_the_real_thing() {
     });
 
     says(&world, 0, "certificate", "up, ", "TLS ");
-    says(&world, 0, "expiry", "down: wrong answer: the certificate is good for ", ", not 3650");
+    says(&world, 0, "expiry", "down: wrong answer: the certificate is valid for ", "requires 3650");
     says(&world, 0, "name", "up, ", "first byte");
     says(&world, 0, "missing", "down: wrong answer: NXDOMAIN for none.world.test A", "");
     says(&world, 0, "call", "up, ", "");

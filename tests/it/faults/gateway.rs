@@ -176,7 +176,7 @@ fn while_processes_take_over_and_files_are_read_again_no_request_fails_and_a_dow
             text.replacen("name = ", &format!("connections = {}\nname = ", 9_000 + reloads), 1);
         std::fs::write(&file, other).unwrap();
         former.signal(Signal::HUP);
-        former.says("as it is now", LIMIT);
+        former.says("reloaded ", LIMIT);
         reloads += 1;
         let mut next = gateway(&world, &["--takeover"]);
         next.says("has taken over", LIMIT);

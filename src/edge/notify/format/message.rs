@@ -46,7 +46,7 @@ pub(super) struct Bundle {
 
 impl Bundle {
     pub(super) fn read(body: &str) -> Result<Self, String> {
-        serde_json::from_str(body).map_err(|error| format!("cannot be put in its format: {error}"))
+        serde_json::from_str(body).map_err(|error| format!("cannot be formatted: {error}"))
     }
 }
 
@@ -88,6 +88,6 @@ pub(super) fn line_of(body: &str) -> Result<String, String> {
     match serde_json::from_str(body) {
         Ok(Own::Message(message)) => Ok(message.line()),
         Ok(Own::Alive(alive)) => Ok(alive.line()),
-        Err(error) => Err(format!("cannot be put in words: {error}")),
+        Err(error) => Err(format!("cannot be formatted as text: {error}")),
     }
 }

@@ -7,7 +7,7 @@ use super::message::{Bundle, Message};
 use crate::kernel::ledger::Phase;
 
 pub(super) fn event(bundle: &Bundle, routing_key: &str) -> Result<Value, String> {
-    let message = bundle.messages.first().ok_or("there is nothing to tell")?;
+    let message = bundle.messages.first().ok_or("there is nothing to send")?;
     let Message { cluster, phase, alarm, kind, subject, text, at, .. } = message;
     let action = match phase {
         Phase::Raised => "trigger",

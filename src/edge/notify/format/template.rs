@@ -32,7 +32,7 @@ pub enum TemplateError {
     #[error("a `${{` has no `}}`")]
     Open,
     /// It begins like JSON, and is none when it is filled.
-    #[error("it begins like JSON and is none: {0}")]
+    #[error("it begins like JSON, but is not valid JSON: {0}")]
     Json(String),
     /// There is nothing in it.
     #[error("it is empty")]

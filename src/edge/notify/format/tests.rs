@@ -197,7 +197,7 @@ fn a_template_that_cannot_be_filled_is_refused_with_the_reason() {
         ("", "empty"),
         ("${txet}", "there is no `${txet}`: there are alarm,"),
         ("${text", "has no `}`"),
-        (r#"{"text": ${text}"#, "is none"),
+        (r#"{"text": ${text}"#, "is not valid JSON"),
     ] {
         let said = check_template(text).unwrap_err().to_string();
         assert!(said.contains(why), "{text}: {said}");

@@ -7,7 +7,7 @@ fn days(days: u32) -> TlsProbe {
     TlsProbe { host: "shop.test".to_owned(), tls_verify: true, days, ..TlsProbe::default() }
 }
 
-/// A server that shakes hands with a certificate that is good for so long, and says which names it was asked for.
+/// A server that shakes hands with a certificate that is valid for so long, and says which names it was asked for.
 async fn server_for(
     good: i64,
     protocol: &[u8],
@@ -34,8 +34,8 @@ async fn days_that_are_left_are_demanded() {
     assert!(result.timings.tls > Duration::ZERO);
     assert_eq!(asked.recv().await, Some(Some("shop.test".to_owned())));
     let said = wrong(probing.ask(address, ProbeKind::Tls(days(31))).await);
-    assert!(said.starts_with("the certificate is good for 30 days more, until 20"), "{said}");
-    assert!(said.ends_with(", not 31"), "{said}");
+    assert!(said.starts_with("the certificate is valid for 30 days more, until 20"), "{said}");
+    assert!(said.ends_with(", but the check requires 31"), "{said}");
 }
 
 #[tokio::test]

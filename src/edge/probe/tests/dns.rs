@@ -215,7 +215,7 @@ async fn a_truncated_answer_is_asked_for_by_tcp() {
     assert_eq!(probing.ask(address, www()).await, Ok(()));
     let other = truncating(|_| framed(b"garbage".to_vec())).await;
     let said = wrong(probing.ask(other, www()).await);
-    assert_eq!(said, "by TCP, no answer to what was asked");
+    assert_eq!(said, "the answer over TCP does not match the query");
     let half = truncating(|query| framed(honest(query))[..20].to_vec()).await;
     assert_eq!(probing.ask(half, www()).await, Err(ProbeFault::TimedOut));
 }

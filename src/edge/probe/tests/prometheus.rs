@@ -71,7 +71,7 @@ async fn every_sample_is_held_against_the_bounds() {
     assert_eq!(none, "wrong answer: up{job=\"web\"} is 1, not below -3 (2 of 2 samples)");
     let empty = said("vector", "[]", "0", "").await;
     let nothing =
-        "wrong answer: the query has no result: there is nothing to hold against its bound";
+        "wrong answer: the query has no result: there is no value to compare with the limit";
     assert_eq!(empty, nothing);
     let histogram = said("vector", r#"[{"metric":{},"histogram":[1,{}]}]"#, "0", "").await;
     assert_eq!(histogram, "wrong answer: the query is a histogram, not above 0");

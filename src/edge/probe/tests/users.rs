@@ -334,5 +334,5 @@ async fn a_front_door_that_takes_a_connection_and_closes_it_is_shut() {
         }
     });
     let why = door(address).await.expect_err("nobody is behind it");
-    assert!(why.contains("closed as soon as it was open"), "{why}");
+    assert!(why.contains("the server closed the connection at once"), "{why}");
 }

@@ -133,8 +133,7 @@ impl Agreement {
         if counts.iter().any(|(digest, count)| *digest != own && *count >= majority) {
             let why = format!(
                 "its state at log index {index} differs from the majority's: its memory, disk or build is \
-                 at fault. Leave it stopped and keep its log and data directory for a report; the other two go \
-                 on without it"
+                 at fault. Leave it stopped and keep its log and data directory for a report; the other two continue without it"
             );
             return self.halt(why);
         }

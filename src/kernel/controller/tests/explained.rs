@@ -208,7 +208,12 @@ fn hold_target_drained() {
         Action::Drain { plane: plane("west"), on: true, reason: "works".to_owned(), for_ms: None };
     trio.ask_action(1, drain);
     outage(&mut trio);
-    holds(&mut trio, "drain", "works", "the drain is lifted");
+    holds(
+        &mut trio,
+        "drain",
+        "works",
+        "the plane is allowed as a target again (`biplane undrain`)",
+    );
 }
 
 #[test]

@@ -101,7 +101,11 @@ fn of_a_plane_that_is_well_every_closed_guard_is_told() {
         told.would_switch_if.join("; ")
     };
     let told = conditions(&trio);
-    for part in ["a critical service is down", "the drain is lifted", "mode is auto"] {
+    for part in [
+        "a critical service is down",
+        "the plane is allowed as a target again (`biplane undrain`)",
+        "mode is auto",
+    ] {
         assert!(told.contains(part), "{told}");
     }
     assert!(!told.contains("observers agree") && !told.contains("second site"), "{told}");

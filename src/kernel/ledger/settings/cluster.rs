@@ -438,8 +438,7 @@ impl Cluster {
                 ))
             } else if !self.observing().reached(probing - observers) {
                 Some(format!(
-                    "the loss of site {site} takes the quorum of observers, and nothing would be moved without a \
-                     person's --forced: {observers} of {probing} stand there"
+                    "the loss of site {site} would end the quorum of observers, and only a forced switchover would be possible: {observers} of {probing} are there"
                 ))
             } else {
                 None

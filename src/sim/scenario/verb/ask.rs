@@ -53,7 +53,7 @@ fn read_wish(words: &[&str]) -> Option<Result<Wish, String>> {
         return Some(Err("only a switch can be forced".to_owned()));
     }
     if loss.is_some() && !forced && words != ["skip"] {
-        return Some(Err("only who forces or skips loses something".to_owned()));
+        return Some(Err("`losing` works only with `forced` or `skip`".to_owned()));
     }
     if let [word] = words
         && let Ok(what) = word.parse::<Intervention>()
@@ -102,8 +102,7 @@ fn answer(approve: bool, words: &[&str]) -> Result<Wish, String> {
     match words {
         [] => Ok(Wish::Answer { approve, own: false }),
         ["own"] => Ok(Wish::Answer { approve, own: true }),
-        _ => Err("write approve or deny, and `own` after it where it is the word of whoever asked"
-            .to_owned()),
+        _ => Err("write approve or deny, and add `own` if the requester answers".to_owned()),
     }
 }
 

@@ -40,7 +40,7 @@ fn kind(word: &str) -> Result<Option<Kind>, String> {
     let known = Kind::ALL.into_iter().find(|(_, known)| *known == word);
     known.map(|(kind, _)| Some(kind)).ok_or_else(|| {
         let words = Kind::ALL.map(|(_, word)| word).join(", ");
-        format!("`{word}` is no kind of frame: {ALL}, {words}")
+        format!("`{word}` is not a kind of frame: {ALL}, {words}")
     })
 }
 

@@ -17,7 +17,7 @@ const WORDS: [(&str, Does); 3] =
 
 fn read(words: &[&str]) -> Option<Result<Action, String>> {
     if let ["program", "replication", "lags", span] = words {
-        let lag = parse_lag(span).ok_or_else(|| format!("`{span}` is no span of time"));
+        let lag = parse_lag(span).ok_or_else(|| format!("`{span}` is not a duration"));
         return Some(
             lag.map(|lag| Action::Program { hook: Hook::Replication, does: Does::Lags(lag) }),
         );
