@@ -170,11 +170,17 @@ pub enum Mutant {
     M84NewestCountsAsTold = 84,
     /// DNS sends the other plane the share of a shift that is to stay.
     M85ShareTurned = 85,
+    /// A gradual shift takes its next step although too few connections were counted.
+    M86TooFewAreFit = 86,
+    /// The hook `after` of an automatic switchover is never queued.
+    M87AfterNotQueued = 87,
+    /// An evacuation records a group that has left the plane as one that stayed.
+    M88MovedMeansStayed = 88,
 }
 
 impl Mutant {
     /// Every mutant, in order.
-    pub const ALL: [Self; 80] = [
+    pub const ALL: [Self; 83] = [
         Self::M1VoteNotPersisted,
         Self::M2TermNotPersisted,
         Self::M3SentBeforePersisted,
@@ -255,6 +261,9 @@ impl Mutant {
         Self::M83AfterForgotten,
         Self::M84NewestCountsAsTold,
         Self::M85ShareTurned,
+        Self::M86TooFewAreFit,
+        Self::M87AfterNotQueued,
+        Self::M88MovedMeansStayed,
     ];
 
     /// Whether it breaks no promise, and why is written in `docs/mutants.md`: it must survive, or that is wrong.

@@ -144,17 +144,27 @@ pub struct Trace {
     pub digest: Digest,
     last: VecDeque<(Micros, Note)>,
     keep: usize,
+    /// No more events are kept.
+    closed: bool,
 }
 
 impl Trace {
     /// Keeps the last events, or (when asked to) all of them.
     pub fn new(everything: bool) -> Self {
         let keep = if everything { usize::MAX } else { LAST_EVENTS };
-        Self { digest: Digest::default(), last: VecDeque::new(), keep }
+        Self { digest: Digest::default(), last: VecDeque::new(), keep, closed: false }
+    }
+
+    /// An oracle has found something. The run continues for the other oracles, but the last events stay those that led here.
+    pub const fn mark_finding(&mut self) {
+        self.closed = self.keep == LAST_EVENTS;
     }
 
     /// Keeps one event.
     pub fn note(&mut self, at: Micros, note: Note) {
+        if self.closed {
+            return;
+        }
         if self.last.len() >= self.keep {
             self.last.pop_front();
         }

@@ -91,6 +91,12 @@ impl Wanted {
         if wanted.from > 1 && !wanted.only.is_empty() {
             return Err("--from needs `--only none`".to_owned());
         }
+        if wanted.only.is_empty() && (wanted.file.is_some() || wanted.shrink.is_some()) {
+            return Err("--file and --shrink need a planted fault, not `--only none`".to_owned());
+        }
+        if let Some(dir) = wanted.shrink.as_ref().filter(|dir| !dir.is_dir()) {
+            return Err(format!("{} is not a directory: create it first", dir.display()));
+        }
         if wanted.from > wanted.seeds {
             return Err(format!("--from {} is after the last seed, {}", wanted.from, wanted.seeds));
         }
@@ -235,7 +241,7 @@ fn each_in(file: &std::path::Path, mutants: &[Mutant]) -> bool {
             let found: Vec<String> = found.into_iter().chain(unmet).collect();
             let found =
                 if found.is_empty() { "nothing found".to_owned() } else { found.join("; ") };
-            println!("M{} {name}: {found}", *mutant as u8);
+            println!("{}: {found}", format!("M{} {name}", *mutant as u8).trim_end());
         }
     }
     uproot();

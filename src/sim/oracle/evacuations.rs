@@ -1,5 +1,5 @@
 //! The record of an evacuation says where its groups are: one that has left the plane is not there, unless somebody brought it back;
-//! and none is forgotten.
+//! one that it moved is not listed as staying; and none is forgotten.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -8,7 +8,7 @@ use super::{Book, Finding, Oracle};
 use crate::kernel::controller::View;
 use crate::kernel::domain::{EvacuationId, GroupName};
 use crate::kernel::ledger::Evacuation;
-use crate::kernel::switchover::Switchover;
+use crate::kernel::switchover::{State, Switchover};
 use crate::sim::queue::Micros;
 
 /// What was said of each.
@@ -17,6 +17,8 @@ pub(super) struct Evacuations {
     listed: BTreeMap<EvacuationId, BTreeSet<GroupName>>,
     /// Groups that were looked at when they were first said to have left.
     left: BTreeSet<(EvacuationId, GroupName)>,
+    /// The same for groups that were said to stay.
+    stayed: BTreeSet<(EvacuationId, GroupName)>,
     shown: u64,
 }
 
@@ -24,6 +26,14 @@ pub(super) struct Evacuations {
 fn came_back(view: &View, it: &Evacuation, group: &GroupName) -> bool {
     let back = |s: &&Arc<Switchover>| s.group == *group && s.to == it.plane;
     view.ledger.switchovers().values().filter(back).any(|s| s.id.index >= it.id.index)
+}
+
+/// Whether the evacuation's own switchover of a group succeeded without help.
+fn was_moved(view: &View, it: &Evacuation, group: &GroupName) -> bool {
+    view.ledger.switchovers().values().any(|s| {
+        (s.evacuation, &s.group, s.state) == (Some(it.id), group, State::Done)
+            && s.steps.iter().all(|step| step.step.as_str() != "stuck")
+    })
 }
 
 impl Evacuations {
@@ -50,6 +60,14 @@ impl Evacuations {
                     "{} says that {group} has left {}, and it is there",
                     it.id, it.plane
                 ));
+            }
+        }
+        for group in it.left.keys() {
+            if self.stayed.insert((it.id, group.clone()))
+                && was_moved(view, it, group)
+                && !came_back(view, it, group)
+            {
+                return Err(format!("{} says that {group} stayed, but it has moved it", it.id));
             }
         }
         Ok(())

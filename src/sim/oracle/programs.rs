@@ -1,12 +1,13 @@
 //! What a switchover has to wait for: the program that comes before a planned one has ended well, or a person went on without it; and the
-//! target of an exclusive group is opened when its data is near enough, or when a person accepts the loss.
+//! target of an exclusive group is opened when its data is near enough, or when a person accepts the loss. The hook `after` of a
+//! completed switchover has been started, or is still queued.
 
 use std::collections::BTreeSet;
 
 use super::{Book, Finding, Oracle};
-use crate::kernel::controller::View;
+use crate::kernel::controller::{Effect, View};
 use crate::kernel::domain::SwitchoverId;
-use crate::kernel::switchover::{Hook, Hooks, Kind, Switchover};
+use crate::kernel::switchover::{Hook, Hooks, Kind, State, Switchover};
 use crate::sim::queue::Micros;
 
 /// Those that have changed something, and were looked at then.
@@ -14,6 +15,8 @@ use crate::sim::queue::Micros;
 pub(super) struct Programs {
     left: BTreeSet<SwitchoverId>,
     opened: BTreeSet<SwitchoverId>,
+    /// Switchovers whose hook `after` a controller has started.
+    ran_after: BTreeSet<SwitchoverId>,
     shown: u64,
 }
 
@@ -47,6 +50,15 @@ impl Oracle for Programs {
         "programs"
     }
 
+    fn performed(&mut self, _node: usize, _view: Option<&View>, effect: &Effect) -> Finding {
+        if let Effect::Hook(order) = effect
+            && order.hook == Hook::After
+        {
+            self.ran_after.extend(order.switchover);
+        }
+        Ok(())
+    }
+
     fn published(&mut self, book: &Book, _at: Micros, _node: usize, view: &View) -> Finding {
         if view.applied <= self.shown {
             return Ok(());
@@ -71,6 +83,17 @@ impl Oracle for Programs {
                 && let Some(hooks) = then().filter(|then| now().as_ref() == Some(then))
             {
                 was_near(s, &hooks)?;
+            }
+            if s.state == State::Done
+                && !s.handover.owes_after
+                && !self.ran_after.contains(&s.id)
+                && book.settings.number_at(s.id.index) == view.ledger.config_version()
+                && now().is_some_and(|hooks| hooks.after.is_some())
+            {
+                return Err(format!(
+                    "{} is done, but its hook `after` is neither run nor queued",
+                    s.id
+                ));
             }
         }
         Ok(())

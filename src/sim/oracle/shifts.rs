@@ -37,6 +37,13 @@ impl Shifts {
                 let (id, to) = (shift.id, &shift.to);
                 return Err(format!("{id} took {to} for fit: {compared:?}"));
             }
+            if let Some(Compared { home, to, .. }) = before.compared.as_ref().filter(|_| fit)
+                && let counted = all(home).min(all(to))
+                && counted < shift.answers
+            {
+                let (id, needed) = (shift.id, shift.answers);
+                return Err(format!("{id} continued after {counted} of {needed} connections"));
+            }
             let lasted = after.since.at.0 - before.since.at.0 >= shift.bake_ms;
             if fit && lasted {
                 continue;
@@ -51,11 +58,14 @@ impl Shifts {
     }
 }
 
+const fn all(seen: &Seen) -> u64 {
+    seen.answered + seen.failed
+}
+
 /// Whether anybody would call the other plane worse: it fails most of its users, or lets them wait three times as long.
 fn plainly_worse(Compared { home, to, .. }: &Compared) -> bool {
     const FEW: u64 = 50;
     const UNFELT_US: u64 = 20_000;
-    let all = |seen: &Seen| seen.answered + seen.failed;
     let enough = all(home) >= FEW && all(to) >= FEW;
     let fails = 2 * to.failed >= all(to) && 10 * home.failed <= all(home);
     let waits = home.half_us.zip(to.half_us).is_some_and(|(home, to)| to >= 3 * home + UNFELT_US);

@@ -63,7 +63,10 @@ pub(super) struct Env {
     last_number: u64,
 }
 
-fn draw_findings(picture: Option<&mut Recorder>, findings: &[Violation]) {
+fn record_findings(trace: &mut Trace, picture: Option<&mut Recorder>, findings: &[Violation]) {
+    if !findings.is_empty() {
+        trace.mark_finding();
+    }
     let Some(picture) = picture else { return };
     for found in findings {
         picture.violated(found.at, found.oracle, &found.what);
@@ -112,13 +115,13 @@ impl Env {
     /// Asks every oracle.
     pub(super) fn ask_oracles(&mut self, ask: impl Fn(&mut dyn Oracle, &Book) -> Finding) {
         let found = self.checker.ask_all(self.now, |oracle| ask(oracle, &self.book));
-        draw_findings(self.picture.as_deref_mut(), found);
+        record_findings(&mut self.trace, self.picture.as_deref_mut(), found);
     }
 
     /// Asks the oracles that check every turn.
     pub(super) fn ask_of_turn(&mut self, ask: impl Fn(&mut dyn Oracle, &Book) -> Finding) {
         let found = self.checker.ask_of_turn(self.now, |oracle| ask(oracle, &self.book));
-        draw_findings(self.picture.as_deref_mut(), found);
+        record_findings(&mut self.trace, self.picture.as_deref_mut(), found);
     }
 
     /// When an outsider that a node turns to has answered; nothing when that is later than the node waits.

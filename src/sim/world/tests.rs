@@ -297,10 +297,10 @@ fn a_move_of_a_frozen_group_or_to_a_bad_plane_or_without_any_cause_is_found() {
     finds(show(oracle.as_mut(), &world, &view), "frozen");
 
     world.env.book.bad_since.insert((group("shop"), 1, 1), 0);
-    finds(show(plain("hold").as_mut(), &world, &view), "long been bad");
+    finds(show(plain("hold").as_mut(), &world, &view), "long been unhealthy");
     world.env.book.bad_since.clear();
     world.env.book.well_since = Some(0);
-    finds(show(plain("hold").as_mut(), &world, &view), "long been well");
+    finds(show(plain("hold").as_mut(), &world, &view), "long been healthy");
 }
 
 fn configures(entry: &Committed) -> bool {

@@ -13,6 +13,7 @@ use crate::kernel::domain::{
     Epoch, GatewayName, GroupName, LedgerTime, Moment, Reason, Reasons, Route, ShiftId, reasons,
 };
 use crate::kernel::ledger::{Command, DRILLS_SINCE, Ledger};
+use crate::kernel::mutants::{self, Mutant};
 use crate::kernel::shift::{
     Compared, Found, Look, Seen, Shift, State, Tally, Traffic, Windows, limits as of_shifts,
     needed, worse,
@@ -200,7 +201,8 @@ impl Shifting {
         let windows = sampled.map_or(&none, |sampled| &sampled.windows);
         let until = shift.until?;
         let wanted = needed(shift.answers, &home);
-        let enough = home.all() >= wanted && to.all() >= wanted;
+        let enough = (home.all() >= wanted && to.all() >= wanted)
+            || mutants::active(Mutant::M86TooFewAreFit);
         let poor = too_many_failures(shift, &to);
         let (found, why) = if until > now {
             (Found::Worse, worse(&home, &to, windows, Look::Early)?)

@@ -181,7 +181,8 @@ fn came_of(
         return None;
     }
     // Of one that is stuck nobody knows whether its users followed.
-    let gone = !there && switchover.state != State::Stuck;
+    let gone =
+        !there && switchover.state != State::Stuck && !mutants::active(Mutant::M88MovedMeansStayed);
     if gone || mutants::active(Mutant::M81EndedMeansLeft) {
         return Some(Moved::There);
     }

@@ -257,7 +257,8 @@ pub(super) fn take_step(
 fn record_step(ledger: &mut Ledger, switchover: &Switchover, event: Event, term: u64) {
     let (now, wall) = (ledger.time, ledger.wall);
     let done = matches!(event, Event::Verified | Event::Accept);
-    let after = hooks_of(ledger, switchover).is_some_and(|hooks| hooks.after.is_some());
+    let after = hooks_of(ledger, switchover).is_some_and(|hooks| hooks.after.is_some())
+        && !(mutants::active(Mutant::M87AfterNotQueued) && switchover.kind == Kind::Automatic);
     ledger.switchovers.change(switchover.id, |s| {
         s.advance(event, now, wall, term).expect("the table was asked before the step");
         s.handover.owes_after = done && after;

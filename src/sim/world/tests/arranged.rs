@@ -1,6 +1,7 @@
 //! What people arrange, and what is told and shown of it.
 
 use super::*;
+use crate::kernel::controller::{Effect, HookOrder};
 use crate::kernel::domain::EventId;
 use crate::kernel::drill::DrillKind;
 use crate::kernel::switchover::{Hook, Intervention};
@@ -56,8 +57,25 @@ fn a_paused_switchover_that_goes_on_is_found() {
         });
         oracle.published(&world.env.book, 0, 0, &view)
     };
-    finds(goes_on("routed"), "went on to `routed`");
-    finds(goes_on("resumed"), "people wanted that 0 times");
+    finds(goes_on("routed"), "continued to `routed`");
+    finds(goes_on("resumed"), "operators resumed it 0 times");
+}
+
+/// The order to run the hook `after` of the only switchover.
+fn after_hook(view: &View) -> Effect {
+    let s = view.ledger.switchovers().values().next().expect("a switchover");
+    Effect::Hook(Box::new(HookOrder {
+        hook: Hook::After,
+        program: Vec::new(),
+        switchover: Some(s.id),
+        group: s.group.to_string(),
+        from: s.from.to_string(),
+        to: s.to.to_string(),
+        kind: s.kind.to_string(),
+        epoch: s.base,
+        reason: String::new(),
+        drill: None,
+    }))
 }
 
 #[test]
@@ -66,11 +84,17 @@ fn a_switchover_that_does_not_wait_for_its_programs_is_found() {
     let world = world_of(shape, [(6_000, ask(0, switch()))]);
     let view = view_of(&world, 0);
     assert_eq!(view.routes[&group("shop")].plane, plane("west"));
-    assert_eq!(plain("programs").published(&world.env.book, 0, 0, &view), Ok(()));
+    let mut oracle = plain("programs");
+    assert_eq!(oracle.performed(0, Some(&view), &after_hook(&view)), Ok(()));
+    assert_eq!(oracle.published(&world.env.book, 0, 0, &view), Ok(()));
+    finds(plain("programs").published(&world.env.book, 0, 0, &view), "neither run nor queued");
+    let queued =
+        changed(&view, |ledger| only(&mut ledger["switchovers"])["owes_after"] = true.into());
+    assert_eq!(plain("programs").published(&world.env.book, 0, 0, &queued), Ok(()));
     let failed = changed(&view, |ledger| {
         only(&mut ledger["switchovers"])["hooks"]["before"]["passed"] = false.into();
     });
-    finds(plain("programs").published(&world.env.book, 0, 0, &failed), "had not ended well");
+    finds(plain("programs").published(&world.env.book, 0, 0, &failed), "had not succeeded");
 }
 
 #[test]
@@ -94,7 +118,7 @@ fn a_switch_that_one_person_alone_wanted_is_found() {
         }
         assert_eq!(oracle.committed(&world.env.book, &entry), Ok(()));
     }
-    finds(oracle.published(&world.env.book, 0, 0, &view), "one person alone");
+    finds(oracle.published(&world.env.book, 0, 0, &view), "without a second person");
 }
 
 #[test]
@@ -121,6 +145,12 @@ fn a_record_of_an_evacuation_that_is_not_so_is_found() {
         assert_eq!(moved.pop(), Some("shop".into()));
     });
     finds(oracle.published(&world.env.book, 0, 0, &forgets), "has forgotten shop");
+    let stays = changed(&view, |ledger| {
+        let evacuation = only(&mut ledger["evacuations"]);
+        evacuation["moved"] = serde_json::json!(["mail"]);
+        evacuation["left"] = serde_json::json!({ "shop": "no reason" });
+    });
+    finds(plain("evacuations").published(&world.env.book, 0, 0, &stays), "says that shop stayed");
     let mut there = view;
     let routes = Arc::make_mut(&mut there.routes);
     routes.get_mut(&group("mail")).expect("it is there").plane = plane("east");
@@ -146,7 +176,7 @@ fn a_notice_that_nobody_was_told_is_found() {
     });
     let mut oracle = plain("delivered");
     assert_eq!(oracle.published(&world.env.book, 0, 0, &view), Ok(()));
-    finds(oracle.published(&world.env.book, 0, 0, &told), "nobody has told it");
+    finds(oracle.published(&world.env.book, 0, 0, &told), "never received the notification");
     let mut oracle = plain("delivered");
     assert_eq!(oracle.published(&world.env.book, 0, 0, &view), Ok(()));
     for notice in waiting {
@@ -156,7 +186,7 @@ fn a_notice_that_nobody_was_told_is_found() {
     let gone = changed(&view, |ledger| ledger["alarms"]["notices"] = serde_json::json!([]));
     let mut oracle = plain("delivered");
     assert_eq!(oracle.published(&world.env.book, 0, 0, &view), Ok(()));
-    finds(oracle.published(&world.env.book, 0, 0, &gone), "waits no more");
+    finds(oracle.published(&world.env.book, 0, 0, &gone), "no longer queued");
 }
 
 #[test]

@@ -43,7 +43,7 @@ fn what_the_quorum_moves_where_people_decide_is_found() {
     let view = view_of(&world, 0);
     assert_eq!(show(plain("permitted").as_mut(), &world, &view), Ok(()));
     under(&mut world, cluster(&Shape { mode: Mode::Ask, ..Shape::default() }));
-    finds(show(plain("permitted").as_mut(), &world, &view), "a person is to decide");
+    finds(show(plain("permitted").as_mut(), &world, &view), "although it needs approval");
 }
 
 #[test]
@@ -190,7 +190,7 @@ fn what_is_done_to_the_outside_without_a_word_in_the_log_is_found() {
         let (target, settings) = (target.clone(), settings.clone());
         Effect::Notify { target, settings, id, body: String::new() }
     };
-    finds(performed(&told(id)), "which is not noted");
+    finds(performed(&told(id)), "which is not in the ledger");
     assert_eq!(performed(&told(None)), Ok(()));
     // What is shown in the same turn explains it, or does not.
     let mut oracle = plain("intent");
@@ -234,5 +234,5 @@ fn answers_and_gateways_that_say_what_nobody_showed_are_found() {
         route.epoch = route.epoch.next();
         other_plane(route);
     }));
-    finds(oracle.gateway(0, &gateway), "nobody showed anything but");
+    finds(oracle.gateway(0, &gateway), "the controllers showed only");
 }

@@ -133,7 +133,7 @@ fn what_clients_heard_of_a_group_fits_or_is_found() {
     finds(told(&with(2, history[0].heard.as_ref())), "explains");
     finds(told(&with(0, history[2].heard.as_ref())), "explains");
     let made_up = Heard::Accepted { switchover: "s7-0".to_owned() };
-    finds(told(&with(1, Some(&made_up))), "nobody shows that");
+    finds(told(&with(1, Some(&made_up))), "no controller shows it");
     finds(told(&with(3, Some(&Heard::Refused))), "explains request 4");
     assert_eq!(told(&with(3, None)), Ok(()), "who heard nothing may have frozen it");
     assert_eq!(told(&with(1, Some(&Heard::Unknown))), Ok(()));
