@@ -343,15 +343,6 @@ fn the_rate_of_probes_is_taken_at_its_limit_and_refused_one_beyond() {
 }
 
 #[test]
-fn limits_page_is_the_table() {
-    let path = concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs/reference/limits.md");
-    if std::env::var_os("REWRITE").is_some() {
-        std::fs::write(path, limits::page()).unwrap();
-    }
-    assert_eq!(std::fs::read_to_string(path).unwrap(), limits::page());
-}
-
-#[test]
 fn two_routes_with_one_front_door_are_warned_of() {
     let more = "[routes.web2]\ngroup = \"shop\"\nupstream = { east = \"192.0.2.20:1\", west = \"192.0.2.21:1\" }\n\
                 front_door = \"203.0.113.80:443\"\n";

@@ -1,6 +1,10 @@
 //! `biplane config check` on a table of broken files: what it says is committed beside each of them, and the
 //! committed examples are sound. `REWRITE=1 cargo test --test it config` writes what it says now.
 
+mod keys;
+mod page;
+mod reference;
+
 use std::path::{Path, PathBuf};
 use std::process::{Command, Output};
 use std::time::{Duration, Instant};
@@ -136,7 +140,6 @@ fn deep_huge_and_repeated_input_ends_in_faults_and_soon() {
     }
 }
 
-/// What is said of a file beside these others, which is sound.
 /// A cluster of so many groups, each rule about thirty of them.
 fn ruled(groups: usize, rules: usize) -> String {
     let example = std::fs::read_to_string(root().join("config/cluster.toml")).unwrap();
@@ -176,6 +179,7 @@ fn twenty_rules_over_fifty_groups_are_judged_within_two_seconds() {
     assert!(took < Duration::from_secs(2), "{took:?}");
 }
 
+/// The output for a valid file that is checked in a directory with these files.
 fn warned(files: &[(&str, &str)], checked: &str) -> (String, String) {
     let temp = tempfile::tempdir().unwrap();
     let dir = temp.path().to_str().unwrap();

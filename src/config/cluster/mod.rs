@@ -246,10 +246,7 @@ fn read_member(section: &Section<'_>, name: MemberName) -> Option<Member> {
             Address::try_from(text.to_owned())
         })
     };
-    let id = section.number(
-        "id",
-        &limits::NumberLimit { key: "id", default: None, min: 1, max: u64::MAX >> 1, meaning: "" },
-    );
+    let id = section.number("id", &limits::ID);
     let site = section.parsed("site", "the name of its site", SiteName::new);
     let roles = [Role::Controller, Role::Witness].map(|role| (role.as_str(), role));
     let role = section.choice("role", &roles);

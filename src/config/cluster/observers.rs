@@ -22,14 +22,7 @@ pub(super) fn read(
                 format!("`{}` is a member, and every member is an observer already", name.value);
             section.fault(&name.place, "", what, "choose another name");
         }
-        let limit = limits::NumberLimit {
-            key: "id",
-            default: None,
-            min: 1,
-            max: u64::MAX >> 1,
-            meaning: "",
-        };
-        let id = section.number("id", &limit).map(MemberId);
+        let id = section.number("id", &limits::ID).map(MemberId);
         let site = section.parsed("site", "the name of its site", SiteName::new);
         let own = id.filter(|id| ids.take(&section, *id, format!("observer `{}`", name.value)));
         if let (Some(id), Some(site)) = (own, site) {

@@ -5,7 +5,7 @@ use std::fmt::Write as _;
 
 use super::source::Source;
 
-/// Bounds of the configuration have a page of their own: `limits.md`.
+/// Bounds of the configuration have a page of their own: `configuration.md`.
 const CONFIGURATION: &str = "src/config/limits.rs";
 /// A constant outside of a `limits` module is a bound if its name has one of these words.
 const WORDS: &[&str] = &[
@@ -104,7 +104,7 @@ pub(super) fn undocumented(bounds: &[Bound]) -> Vec<String> {
 pub(super) fn page(bounds: &[Bound]) -> String {
     let mut page = String::from(
         "# Internal limits\n\nFixed limits of the program, generated from its sources. For limits that you can configure, see \
-         [Configuration limits](limits.md).\n\n\
+         [Configuration](configuration.md).\n\n\
          To update this page, run `REWRITE=1 cargo test --test it tidy`.\n",
     );
     let mut last = "";
