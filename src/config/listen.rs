@@ -88,7 +88,7 @@ mod tests {
         for (text, says) in [
             ("proxies = []", "no client could connect"),
             ("proxies = [\"10.0.0.0/33\"]", "`/33`"),
-            ("proxies = [\"balancer\"]", "`balancer` is no IP address"),
+            ("proxies = [\"balancer\"]", "`balancer` is not an IP address"),
             ("proxy_protocol = \"v3\"", "`v3`"),
         ] {
             let faults = read(text).expect_err(text);

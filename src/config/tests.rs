@@ -284,7 +284,7 @@ fn observers_beside_the_members_count_and_clash_with_nobody() {
     // Half of all eyes at one site, and it takes the quorum of observers with it.
     let crowd = format!("{one}{two}[observers.probe-3]\nid = 103\nsite = \"fourth\"\n");
     let warned = with(&crowd).unwrap().warnings.join("\n");
-    assert!(warned.contains("takes the quorum of observers"), "{warned}");
+    assert!(warned.contains("end the quorum of observers"), "{warned}");
 }
 
 #[test]
