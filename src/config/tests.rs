@@ -66,6 +66,16 @@ fn all_faults_are_told_at_once_in_the_order_of_the_file() {
 }
 
 #[test]
+fn a_fault_does_not_make_other_keys_unknown() {
+    let home = edited("home = \"east\"", "home = \"north\"\ntwo_persons = true");
+    let name = edited("\"shop-prod\"", "\"Shop\"") + "[goals]\ndetect = \"30s\"\n";
+    for text in [home, name] {
+        let faults = parse_cluster("c", &text).unwrap_err();
+        assert_eq!(faults.count(), 1, "{faults}");
+    }
+}
+
+#[test]
 fn each_fault_is_named_in_words_that_help() {
     let cases: &[(&str, &str, &str)] = &[
         ("cluster = \"shop-prod\"", "cluster = \"Shop\"", "is not a name"),

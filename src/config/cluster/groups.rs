@@ -70,6 +70,7 @@ fn read_group(
     let drill = drills::read(section);
     let abort = drills::read_abort(section);
     let shared = read_shared(section, services, &members);
+    let two_persons = section.boolean("two_persons", false);
     Some(Group {
         services: members.sound,
         out_when,
@@ -81,7 +82,7 @@ fn read_group(
         drill,
         abort,
         shared,
-        two_persons: section.boolean("two_persons", false),
+        two_persons,
     })
 }
 

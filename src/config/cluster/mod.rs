@@ -114,6 +114,7 @@ fn read_cluster(top: &Section<'_>) -> Option<Cluster> {
     let devices = devices::read(top, &groups);
     let freezes = freezes::read(top, &groups);
     let rules = rules::read(top, known, &groups);
+    let goals = timing::read_goals(top);
     let cluster = Cluster {
         name: name?,
         planes: planes?,
@@ -128,7 +129,7 @@ fn read_cluster(top: &Section<'_>) -> Option<Cluster> {
         devices,
         freezes,
         rules,
-        goals: timing::read_goals(top),
+        goals,
         timing: timing?,
     };
     across::check(top, &cluster);
