@@ -136,7 +136,7 @@ fn read_watchdog(file: &Path, top: &Section<'_>) -> Option<(PathBuf, Duration)> 
     if !top.has("watchdog") {
         if top.has("watchdog_timeout") {
             let what = "has no effect without `watchdog`".to_owned();
-            let write = "write watchdog = \"/dev/watchdog0\", or remove it";
+            let write = "write watchdog = \"/dev/watchdog0\", or remove this key";
             top.fault(&top.place_of("watchdog_timeout"), "watchdog_timeout", what, write);
         }
         return None;
@@ -144,7 +144,8 @@ fn read_watchdog(file: &Path, top: &Section<'_>) -> Option<(PathBuf, Duration)> 
     let device = path(file, top, "watchdog", "the path of a watchdog device");
     if !top.has("watchdog_timeout") {
         let what = "is missing: the timeout of the device, which the agent does not change";
-        let write = "write it as the driver has it, for example watchdog_timeout = \"7s\"";
+        let write =
+            "write the timeout that is set in the driver, for example watchdog_timeout = \"7s\"";
         top.fault(&top.place_of("watchdog"), "watchdog_timeout", what.to_owned(), write);
     }
     device.zip(timeout)
@@ -159,7 +160,12 @@ fn read_check(section: &Section<'_>) -> (Vec<String>, Option<CheckRule>) {
         for key in ["check_interval", "on_check_failure"].into_iter().filter(|key| section.has(key))
         {
             let what = "has no effect without `check`".to_owned();
-            section.fault(&section.place_of(key), key, what, "write check, or remove it");
+            section.fault(
+                &section.place_of(key),
+                key,
+                what,
+                "add a `check` program, or remove this key",
+            );
         }
         return (check, None);
     }
@@ -208,7 +214,7 @@ fn program(section: &Section<'_>, key: &'static str, needed: bool) -> Vec<String
         && !Path::new(&first.value).is_absolute()
     {
         let what = format!("`{}` is not an absolute path", first.value);
-        section.fault(&first.place, key, what, "write the program's whole path");
+        section.fault(&first.place, key, what, "write the absolute path of the program");
     }
     let empty = section.is_empty(key) || !section.has(key);
     if needed && empty {

@@ -157,7 +157,7 @@ impl fmt::Display for Faults {
             self.write_fault(f, fault)?;
         }
         let count = self.count();
-        write!(f, "{}: {count} fault{}", self.file, if count == 1 { "" } else { "s" })?;
+        write!(f, "{}: {count} error{}", self.file, if count == 1 { "" } else { "s" })?;
         if count > SHOWN { write!(f, ", the first {SHOWN} are shown") } else { Ok(()) }
     }
 }
@@ -184,9 +184,9 @@ mod tests {
     #[test]
     fn carets_stand_under_the_place_in_characters() {
         let text = "first\nä\tü = 1\r\n";
-        assert_eq!(shown(text, 11..14), "f:2:4: wrong\n 2 | ä ü = 1\n   |    ^^^\nf: 1 fault");
+        assert_eq!(shown(text, 11..14), "f:2:4: wrong\n 2 | ä ü = 1\n   |    ^^^\nf: 1 error");
         let end = shown("a = [", 5..5);
-        assert_eq!(end, "f:1:6: wrong\n 1 | a = [\n   |      ^\nf: 1 fault");
+        assert_eq!(end, "f:1:6: wrong\n 1 | a = [\n   |      ^\nf: 1 error");
         assert!(shown("", 0..0).starts_with("f:1:1: wrong\n 1 | \n   | ^\n"));
     }
 
@@ -234,7 +234,7 @@ mod tests {
         };
         let faults = Faults::new("f", &"x\n".repeat(400), (0..300).map(fault).collect(), 7);
         let text = faults.to_string();
-        assert!(text.ends_with("f: 307 faults, the first 200 are shown"), "{text}");
+        assert!(text.ends_with("f: 307 errors, the first 200 are shown"), "{text}");
         assert_eq!(text.matches("wrong").count(), 200);
     }
 }

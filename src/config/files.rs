@@ -164,12 +164,16 @@ const GATEWAY_ADMIN: SocketAddr =
 pub fn parse_node(file: &Path, text: &str) -> Result<NodeSettings, Faults> {
     let at = |section: &Section<'_>, key, write| path(file, section, key, write);
     Reader::read(&file.display().to_string(), text, |top| {
-        let member = top.parsed("member", "the member's name in the cluster file", MemberName::new);
+        let member = top.parsed(
+            "member",
+            "the controller's name under [members] in the cluster file",
+            MemberName::new,
+        );
         let cluster = at(top, "cluster", "the path of cluster.toml");
         let data_dir = at(top, "data_dir", "the path of a directory");
         let ca = at(top, "ca", "the path of ca.crt");
-        let certificate = at(top, "certificate", "the path of the member's certificate");
-        let key = at(top, "key", "the path of the member's key");
+        let certificate = at(top, "certificate", "the path of the controller's certificate");
+        let key = at(top, "key", "the path of the controller's key");
         let tokens = at(top, "tokens", "the path of the file with hashed tokens");
         let listen = |key| top.parsed_or_none(key, "ADDRESS:PORT", super::cluster::socket);
         let (member_listen, api_listen) = (listen("member_listen"), listen("api_listen"));
@@ -261,7 +265,7 @@ fn read_program(section: &Section<'_>, example: &str) -> Vec<String> {
         && !Path::new(&first.value).is_absolute()
     {
         let what = format!("`{}` is not an absolute path", first.value);
-        section.fault(&first.place, "program", what, "write the program's whole path");
+        section.fault(&first.place, "program", what, "write the absolute path of the program");
     }
     program.into_iter().map(|word| word.value).collect()
 }
@@ -341,7 +345,7 @@ fn read_credential(file: &Path, top: &Section<'_>) -> Option<Credential> {
     }
     if top.has("certificate") {
         let certificate = path(file, top, "certificate", "the path of a client's certificate");
-        let key = path(file, top, "key", "the path of its key");
+        let key = path(file, top, "key", "the path of the certificate's key");
         return Some(Credential::Certificate(certificate?, key?));
     }
     let token = path(file, top, "token", "the path of a file that holds a token");
@@ -363,13 +367,7 @@ pub(super) fn path(
 
 fn read_exec(top: &Section<'_>) -> Vec<PathBuf> {
     let write = "a list of absolute paths, for example [\"/usr/lib/biplane/checks\"]";
-    read_directories(
-        top,
-        "exec",
-        &limits::EXEC_DIRS,
-        write,
-        "let every program of this machine run",
-    )
+    read_directories(top, "exec", &limits::EXEC_DIRS, write, "allow every program on this machine")
 }
 
 fn read_secrets(top: &Section<'_>) -> Vec<PathBuf> {
@@ -377,7 +375,13 @@ fn read_secrets(top: &Section<'_>) -> Vec<PathBuf> {
         return vec![PathBuf::from(SECRETS)];
     }
     let write = format!("a list of absolute paths, for example [\"{SECRETS}\"]");
-    read_directories(top, "secrets", &limits::SECRET_DIRS, &write, "let checks send every file")
+    read_directories(
+        top,
+        "secrets",
+        &limits::SECRET_DIRS,
+        &write,
+        "allow checks to send every file on this machine",
+    )
 }
 
 /// Never relative: what may be used must not depend on where a file lies.
@@ -392,7 +396,12 @@ fn read_directories(
     let most = limit.max;
     if u64::try_from(list.len()).unwrap_or(u64::MAX) > most {
         let what = format!("names {} directories; the limit is {most}", list.len());
-        top.fault(&top.place_of(key), key, what, "write fewer");
+        top.fault(
+            &top.place_of(key),
+            key,
+            what,
+            "remove some, or write a directory that contains several",
+        );
     }
     let mut dirs = Vec::new();
     for item in list {

@@ -84,7 +84,7 @@ fn is_no_host(text: &str) -> Option<String> {
         return Some(format!("write `{before}`, and path = \"/{path}\" in its check"));
     }
     text.contains('%').then(|| {
-        "a scope id (`%…`) names an interface of one machine, and every node uses this address: write one that all of them reach"
+        "a scope id (`%…`) names an interface of one machine, but every observer uses this address: write one that all of them can reach"
             .to_owned()
     })
 }

@@ -29,7 +29,7 @@ fn read_nft(section: &Section<'_>) -> PathBuf {
         path if path.is_absolute() => Ok(path.to_owned()),
         _ => Err(format!("`{text}` is not an absolute path")),
     };
-    let nft = section.parsed_or_none("nft", "the program's whole path", absolute);
+    let nft = section.parsed_or_none("nft", "the absolute path of nft", absolute);
     nft.unwrap_or_else(|| NFT.into())
 }
 
@@ -48,7 +48,7 @@ fn read_passes(section: &Section<'_>, plane: Option<Option<&PlaneName>>) -> Vec<
     let place = section.place_of("passes");
     if let Some(beyond) = tables.get(PASSES) {
         let what = format!("there are {} passes; the limit is {PASSES}", tables.len());
-        section.fault(&beyond.place, "passes", what, "write fewer");
+        section.fault(&beyond.place, "passes", what, "remove some passes");
     } else if tables.is_empty() {
         let what = "is missing: without a pass, the packet-filter fence blocks nothing".to_owned();
         let write = "write [[kernel_gate.passes]] with group, protocol, address and port";
@@ -71,7 +71,9 @@ fn read_pass(table: &Section<'_>, plane: Option<Option<&PlaneName>>) -> Option<P
         let what = "is missing".to_owned();
         table.fault(&table.place.clone(), "port", what, &format!("write {write}"));
     }
-    let port = table.scalar_or_none("port", write, |text| text.parse::<NonZeroU16>());
+    let port = table.scalar_or_none("port", write, |text| {
+        text.parse::<NonZeroU16>().map_err(|_| format!("`{text}` is not a port"))
+    });
     table.finish();
     Some(Pass { way: (group?, plane?), protocol, address, port: port? })
 }

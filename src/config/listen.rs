@@ -42,7 +42,12 @@ fn read_proxies(entry: &Section<'_>) -> Vec<Network> {
     let most = limits::PROXIES.max;
     if u64::try_from(list.len()).unwrap_or(u64::MAX) > most {
         let what = format!("names {} networks; the limit is {most}", list.len());
-        entry.fault(&entry.place_of("proxies"), "proxies", what, "write larger networks");
+        entry.fault(
+            &entry.place_of("proxies"),
+            "proxies",
+            what,
+            "combine them into larger networks",
+        );
     }
     if entry.has("proxies") && list.is_empty() {
         let what = "is empty: no client could connect".to_owned();
@@ -50,7 +55,7 @@ fn read_proxies(entry: &Section<'_>) -> Vec<Network> {
             &entry.place_of("proxies"),
             "proxies",
             what,
-            "write the proxies, or leave it out",
+            "write the addresses of the load balancers, or remove this key",
         );
     }
     let mut proxies = Vec::new();

@@ -41,13 +41,12 @@ fn of_error(text: &str, error: &Error) -> Fault {
     let broken = !message.starts_with(TWICE) && !message.starts_with(EXTENDS);
     if let Some(strange) = strange.filter(|_| broken) {
         let code = u32::from(strange);
-        let what =
-            format!("not TOML: a character that looks like a space and is none (U+{code:04X})");
+        let what = format!("not TOML: this character looks like a space, but is U+{code:04X}");
         return Fault {
             place,
             path: String::new(),
             what,
-            write: "put a plain space there".to_owned(),
+            write: "replace it by a plain space".to_owned(),
         };
     }
     let (what, write) = if message.starts_with(TWICE) {
@@ -55,7 +54,7 @@ fn of_error(text: &str, error: &Error) -> Fault {
     } else if message.starts_with(BARE) {
         ("a text needs quotes".to_owned(), format!("write \"{there}\""))
     } else if message.starts_with(EXTENDS) {
-        (format!("`{there}` holds a value and a table"), "keep one of them".to_owned())
+        (format!("`{there}` is both a value and a table"), "keep one of them".to_owned())
     } else {
         let write = instead(text, place.start, &message);
         (format!("not TOML: {message}"), write)
@@ -79,11 +78,11 @@ const INSTEAD: &[(&str, &str)] = &[
     ("missing table open", "write the whole header: `[name]`"),
     ("key with no value", "write `key = value`"),
     ("invalid key-value pair", "write `key = value`, or `[name]` to begin a table"),
-    ("unexpected key or value", "end the line before it: one `key = value` to a line"),
-    ("extra", "take it out"),
+    ("unexpected key or value", "begin a new line here: each line holds one `key = value`"),
+    ("extra", "remove it"),
     ("missing escaped value", "write `\\\\` for a backslash, or put the text in single quotes"),
-    ("invalid comment character", "take out the character that does not print"),
-    ("carriage return", "end the lines with a newline alone"),
+    ("invalid comment character", "remove the control character"),
+    ("carriage return", "remove the carriage return, or put a newline after it"),
     ("unquoted keys cannot be empty", "write a name of letters, digits, `-` and `_` here"),
     ("invalid unquoted key", "write a name of letters, digits, `-` and `_` here"),
     ("invalid boolean", "write true or false, or put a text in quotes"),
@@ -102,7 +101,7 @@ fn instead(text: &str, at: usize, message: &str) -> String {
     if message.contains(" string") {
         return match message.rsplit_once("expected ") {
             Some((_, quote @ ("`\"`" | "`'`"))) => format!("close the text with {quote}"),
-            _ => "take out the character that does not print".to_owned(),
+            _ => "remove the control character".to_owned(),
         };
     }
     let known = INSTEAD.iter().find(|(begins, _)| message.starts_with(begins));
@@ -125,7 +124,7 @@ mod tests {
             ("a = 1\na = 2\nb = 3", "6..7 `a` is defined twice"),
             ("[x]\na = 1\n[x]\nb = 2", "11..12 `x` is defined twice"),
             ("a = east", "4..8 a text needs quotes"),
-            ("a = 1\n[a.b]\nc = 2", "7..8 `a` holds a value and a table"),
+            ("a = 1\n[a.b]\nc = 2", "7..8 `a` is both a value and a table"),
         ] {
             let (goes_on, all) = faults(text);
             assert!(goes_on, "{text}");
@@ -164,22 +163,22 @@ mod tests {
             ("[[timing]\nb = 2", "write [[timing]]"),
             ("a = [1, 2\nb = 3", "put a `,` before it, or close what is open in the line above"),
             ("a 1\nb = 2", "write `key = value`"),
-            ("a = 1 b = 2", "end the line before it: one `key = value` to a line"),
+            ("a = 1 b = 2", "begin a new line here: each line holds one `key = value`"),
             ("a = \"x\nb = 1", "close the text with `\"`"),
             ("a = 'x\nb = 1", "close the text with `'`"),
-            ("a = \"\u{1}\"", "take out the character that does not print"),
-            ("# \u{1}", "take out the character that does not print"),
+            ("a = \"\u{1}\"", "remove the control character"),
+            ("# \u{1}", "remove the control character"),
             ("a! = 1", "write a name of letters, digits, `-` and `_` here"),
             ("= 3", "write a name of letters, digits, `-` and `_` here"),
-            ("a == 3", "take it out"),
-            ("a = [,]", "take it out"),
+            ("a == 3", "remove it"),
+            ("a = [,]", "remove it"),
             ("a = \"\\q\"", "write `\\\\` for a backslash, or put the text in single quotes"),
             ("]", "write the whole header: `[name]`"),
             ("{}", "write `key = value`, or `[name]` to begin a table"),
             ("a = tru", "write true or false, or put a text in quotes"),
             ("a = 1.5.5", A_VALUE),
             ("a = 2026-13-45", A_VALUE),
-            ("a = 1\r", "end the lines with a newline alone"),
+            ("a = 1\r", "remove the carriage return, or put a newline after it"),
         ] {
             let mut told = Vec::new();
             parse(text, |fault| told.push(fault.write));

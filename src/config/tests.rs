@@ -35,7 +35,7 @@ cluster.toml:70:8: `groups.shop.mode`: `atuo` is not known here
  70 | mode = \"atuo\"                # \"ask\": a person confirms; \"auto\": the quorum decides; \"observe\": only shown
     |        ^^^^^^
     = write \"ask\" or \"auto\" or \"observe\"
-cluster.toml: 1 fault";
+cluster.toml: 1 error";
     assert_eq!(shown, expected);
 }
 
@@ -80,7 +80,7 @@ fn each_fault_is_named_in_words_that_help() {
     let cases: &[(&str, &str, &str)] = &[
         ("cluster = \"shop-prod\"", "cluster = \"Shop\"", "is not a name"),
         ("cluster = \"shop-prod\"", "", "`cluster`: is missing"),
-        ("[planes.west]\nsite = \"west\"", "", "there are 1 planes"),
+        ("[planes.west]\nsite = \"west\"", "", "and the file has 1"),
         ("id = 2", "id = 1", "`members.b.id`: 1 is the id of member `a` too (line 18)"),
         (
             "\"198.51.100.10:7410\"",
@@ -96,10 +96,10 @@ fn each_fault_is_named_in_words_that_help() {
         ("\"192.0.2.10:7410\"", "\"192.0.2.10\"", "is not HOST:PORT"),
         ("critical = true ", "critical = \"yes\" ", "wrong type"),
         ("require = \"all\" ", "require = \"most\" ", "`most` is not known here"),
-        ("require = \"all\" ", "require = { at_least = 3 } ", "there are only 2 checks"),
+        ("require = \"all\" ", "require = { at_least = 3 } ", "the number of checks is 2"),
         ("kind = \"http\" ", "kind = \"htp\" ", "`htp` is not known here"),
         ("path = \"/healthz\"", "path = \"healthz\"", "must start with /"),
-        ("status = \"200-299\"", "status = \"99\"", "neither a status nor a range"),
+        ("status = \"200-299\"", "status = \"99\"", "is not an HTTP status"),
         ("interval = \"1s\"", "intervall = \"1s\"", "did you mean `interval`?"),
         ("timeout = \"500ms\"", "timeout = \"5h\"", "out of range"),
         ("fast_interval = \"200ms\"", "fast_interval = \"2s\"", "longer than interval (1s)"),
@@ -110,7 +110,7 @@ fn each_fault_is_named_in_words_that_help() {
         (
             "out_when = \"any_critical\"",
             "out_when = { at_least = 2 }",
-            "only 1 services are critical",
+            "the number of critical services is 1",
         ),
         ("budget = { switches = 3,", "budget = { switches = 0,", "0 is out of range"),
         ("[groups.shop]", "[groups.last]", "means the last switchover"),
@@ -202,7 +202,7 @@ fn a_witness_serves_nothing_and_somebody_has_to() {
     let alone = check(&with_witnesses(&["b", "c"])).unwrap();
     assert!(alone.warnings[0].contains("only one controller answers DNS"), "{:?}", alone.warnings);
     let shown = check(&with_witnesses(&["a", "b", "c"])).unwrap_err();
-    assert!(shown.contains("all members are witnesses"), "{shown}");
+    assert!(shown.contains("all controllers are witnesses"), "{shown}");
     assert!(shown.contains("remove `role` from at least one"), "{shown}");
     for (key, address) in [("api", "203.0.113.10:7400"), ("dns", "203.0.113.10:53")] {
         let line = format!("role = \"witness\"\n{key} = \"{address}\"\n");
@@ -277,7 +277,7 @@ fn observers_beside_the_members_count_and_clash_with_nobody() {
     let faults = [
         (one.replace("101", "2"), "2 is the id of member `b` too (line 24)"),
         (format!("{one}{}", two.replace("102", "101")), "101 is the id of observer `probe-1` too"),
-        (one.replace("probe-1", "a"), "`a` is a member"),
+        (one.replace("probe-1", "a"), "`a` is the name of a controller"),
         (one.replace("site = \"fourth\"", ""), "`observers.probe-1.site`: is missing"),
     ];
     for (text, words) in faults {

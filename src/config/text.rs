@@ -10,7 +10,7 @@ pub fn text_of(file: &str, bytes: Vec<u8>) -> Result<String, Faults> {
         Ok(text) if text.len() <= most => return Ok(text),
         Ok(_) => {
             let what = format!("the file is longer than {} MiB", most >> 20);
-            return Err(of_file(file, "", 0, what, "name a configuration file"));
+            return Err(of_file(file, "", 0, what, "check that this is a configuration file"));
         }
         Err(error) => error,
     };

@@ -18,7 +18,7 @@ pub(super) fn check(top: &Section<'_>, cluster: &Cluster) {
     let rate = probes_a_second(cluster);
     if rate > limits::PROBE_RATE.max {
         let what = format!(
-            "one node would start up to {rate} probes a second while results disagree; the limit is {}",
+            "each observer would start up to {rate} probes a second with all checks at fast_interval; the limit is {}",
             limits::PROBE_RATE.max
         );
         let place = top.place_of("services");
@@ -92,12 +92,12 @@ pub(super) fn warnings(cluster: &Cluster) -> Vec<String> {
         if let Some(other) = doors.insert(door, name) {
             warnings.push(format!(
                 "routes.{other}.front_door and routes.{name}.front_door are both {door}: a gateway's listener carries \
-                 one route, so one of the two would be verified at the public endpoint of the other; give each its own"
+                 one route, so Biplane would verify one route at the public endpoint of the other; give each its own"
             ));
         }
         if let Some((plane, _)) = route.upstream.iter().find(|(_, upstream)| *upstream == door) {
             warnings.push(format!(
-                "routes.{name}.front_door is the upstream of plane {plane}: a switchover would be verified there, \
+                "routes.{name}.front_door is the upstream of plane {plane}: Biplane would verify a switchover there, \
                  not where users connect; write the gateway's address"
             ));
         }

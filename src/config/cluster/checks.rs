@@ -40,7 +40,12 @@ pub(super) fn read(section: &Section<'_>) -> Option<ProbeKind> {
     let kind = section.choice("kind", KINDS);
     if !section.has("kind") {
         let what = "is missing".to_owned();
-        section.fault(&section.place, "kind", what, "write kind = \"http\" or kind = \"tcp\"");
+        section.fault(
+            &section.place,
+            "kind",
+            what,
+            "write the kind of the check, for example kind = \"http\" or kind = \"tcp\"",
+        );
     }
     match kind {
         Kind::Tcp => Some(ProbeKind::Tcp),
@@ -174,7 +179,7 @@ fn read_dns(section: &Section<'_>) -> Option<DnsProbe> {
         known.map(|(_, record)| *record).ok_or_else(|| format!("`{text}` is not known here"))
     });
     let record = record.or_else(|| (!section.has("type")).then_some(DnsType::A));
-    let write = "what one of the records must be or contain";
+    let write = "the address or text that one of the records must have";
     let contains = section.parsed_or_none("contains", write, |text| wanted(text, record));
     Some(DnsProbe { name: name?, record: record?, contains: contains.unwrap_or_default() })
 }
@@ -186,19 +191,20 @@ fn wanted(text: &str, record: Option<DnsType>) -> Result<String, String> {
         Some(DnsType::A) => text
             .parse::<Ipv4Addr>()
             .map(|ip| ip.to_string())
-            .map_err(|_| no_address("an IPv4 address, as an A record holds")),
+            .map_err(|_| no_address("an IPv4 address, which an A record needs")),
         Some(DnsType::Aaaa) => text
             .parse::<Ipv6Addr>()
             .map(|ip| ip.to_string())
-            .map_err(|_| no_address("an IPv6 address, as an AAAA record holds")),
+            .map_err(|_| no_address("an IPv6 address, which an AAAA record needs")),
         _ => one_line(text).map_err(str::to_owned),
     }
 }
 
 fn read_grpc(section: &Section<'_>) -> GrpcProbe {
     let most = limits::CHECK_TEXT.max;
-    let service =
-        section.parsed_or_none("service", "a service's full name", |text| short_line(text, most));
+    let service = section.parsed_or_none("service", "the full name of the gRPC service", |text| {
+        short_line(text, most)
+    });
     let host = read_host(section);
     let Transport { tls, tls_verify, ca } = read_transport(section);
     let fields = requests::read(section);
@@ -212,7 +218,7 @@ fn read_prometheus(section: &Section<'_>) -> Option<PrometheusProbe> {
     let bound = |key| section.decimal_or_none(key, "a number, for example 0.95");
     let (above, below) = (bound("above"), bound("below"));
     if !section.has("above") && !section.has("below") {
-        let what = "is missing, and so is below: the check needs at least one of them".to_owned();
+        let what = "is missing, and so is `below`: the check needs at least one of them".to_owned();
         section.fault(&section.place, "above", what, "write above = NUMBER or below = NUMBER");
     }
     if let (Some(above), Some(below)) = (above, below)
@@ -221,7 +227,11 @@ fn read_prometheus(section: &Section<'_>) -> Option<PrometheusProbe> {
         let what = format!("no number is above {above} and below {below}");
         section.fault(&section.place_of("below"), "below", what, "write a greater number");
     }
-    let path = section.parsed_or_none("path", "the path of its API", url_path);
+    let path = section.parsed_or_none(
+        "path",
+        "the path of the query API, for example \"/api/v1/query\"",
+        url_path,
+    );
     let path = path.or_else(|| (!section.has("path")).then(|| QUERY_PATH.to_owned()));
     let host = read_host(section);
     let Transport { tls, tls_verify, ca } = read_transport(section);
@@ -263,7 +273,7 @@ fn read_exec(section: &Section<'_>) -> Option<ExecProbe> {
     let most = limits::EXEC_ARGS.max;
     if u64::try_from(list.len()).unwrap_or(u64::MAX) > most {
         let what = format!("has {} arguments; the limit is {most}", list.len());
-        section.fault(&section.place_of("args"), "args", what, "write fewer");
+        section.fault(&section.place_of("args"), "args", what, "move arguments into a script");
     }
     let mut args = Vec::new();
     for item in list {

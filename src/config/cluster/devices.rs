@@ -22,7 +22,7 @@ pub(super) fn read(top: &Section<'_>, groups: &Groups) -> BTreeMap<DeviceName, D
     let (count, hosts) = (all.len(), all.values().map(|device| device.hosts.len()).sum::<usize>());
     for (what, count, most) in [
         ("devices", count, limits::DEVICES.max),
-        ("hosts of devices", hosts, limits::DEVICE_HOSTS.max),
+        ("hosts in all devices together", hosts, limits::DEVICE_HOSTS.max),
     ] {
         if u64::try_from(count).is_ok_and(|count| count > most) {
             let what = format!("there are {count} {what}, more than {most}");
@@ -35,7 +35,8 @@ pub(super) fn read(top: &Section<'_>, groups: &Groups) -> BTreeMap<DeviceName, D
 
 /// The hosts of a device. Each has one that cuts it off: two that answer for it would have to agree.
 fn hosts(section: &Section<'_>, before: &BTreeMap<DeviceName, Device>) -> BTreeSet<HostName> {
-    let list = section.list("hosts", "the hosts that it cuts off, for example [\"db-1\"]");
+    let list =
+        section.list("hosts", "a list of the hosts that it cuts off, for example [\"db-1\"]");
     if section.is_empty("hosts") {
         let place = section.place_of("hosts");
         let write =
@@ -58,7 +59,7 @@ fn hosts(section: &Section<'_>, before: &BTreeMap<DeviceName, Device>) -> BTreeS
                 &item.place,
                 "hosts",
                 what,
-                "let one program take all the steps for this host",
+                "name the host in one device only, and let its program do all the steps",
             );
             continue;
         }

@@ -42,7 +42,7 @@ fn read_overrides(section: &Section<'_>) -> BTreeSet<RuleName> {
 
 /// A time of the calendar that comes again.
 pub(super) fn read_when(section: &Section<'_>) -> Option<Written> {
-    let five = "when: MINUTE HOUR DAY MONTH WEEKDAY, for example \"0 3 * * tue\"";
+    let five = "a schedule: MINUTE HOUR DAY MONTH WEEKDAY, for example \"0 3 * * tue\"";
     let at = section.text("at", five);
     let zone = section.text_or_none("zone", "a time zone, for example \"Europe/Berlin\"");
     let (only, except) = (windows(section, "only"), windows(section, "except"));
@@ -51,7 +51,12 @@ pub(super) fn read_when(section: &Section<'_>) -> Option<Written> {
     let Err(faults) = Schedule::read(&when) else { return Some(when) };
     for fault in faults {
         let place = section.place_of(fault.key);
-        section.fault(&place, fault.key, fault.what, "docs/guides/failover-drills.md shows some");
+        section.fault(
+            &place,
+            fault.key,
+            fault.what,
+            "see \"Schedule keys\" in docs/reference/configuration.md",
+        );
     }
     None
 }
@@ -86,7 +91,7 @@ fn windows(section: &Section<'_>, key: &'static str) -> Vec<Window> {
     let most = limits::DRILL_WINDOWS.max;
     if u64::try_from(tables.len()).unwrap_or(u64::MAX) > most {
         let what = format!("has {} windows; the limit is {most}", tables.len());
-        section.fault(&section.place_of(key), key, what, "write fewer");
+        section.fault(&section.place_of(key), key, what, "remove some, or combine them");
         return Vec::new();
     }
     tables.iter().filter_map(window).collect()

@@ -29,7 +29,12 @@ pub(super) fn read(top: &Section<'_>, groups: &Groups) -> BTreeMap<FreezeName, F
     }
     if u64::try_from(count).is_ok_and(|count| count > limits::FREEZES.max) {
         let what = format!("there are {count} freeze windows, more than {}", limits::FREEZES.max);
-        top.fault(&top.place_of("freezes"), "freezes", what, "let one name more groups");
+        top.fault(
+            &top.place_of("freezes"),
+            "freezes",
+            what,
+            "combine windows: one window can name several groups",
+        );
     }
     all
 }

@@ -54,7 +54,7 @@ fn read_group(
 ) -> Option<Group> {
     let members = read_members(section, services, name, owner);
     let out_when = read_out_when(section, services, &members);
-    let home = section.parsed_or_none("home", "the preferred plane", |text| {
+    let home = section.parsed_or_none("home", "the name of a plane from [planes]", |text| {
         let plane = PlaneName::new(text).map_err(|error| error.to_string())?;
         let known = planes.is_none_or(|planes| planes.contains(&plane));
         if known { Ok(plane) } else { Err(format!("`{text}` is not one of the two planes")) }
@@ -99,12 +99,18 @@ fn read_out_when(section: &Section<'_>, services: &Services, members: &Members) 
     let critical = members.sound.iter().filter(is_critical).count();
     if critical == 0 && !members.sound.is_empty() {
         let what = "has no critical service, so it could never fail over".to_owned();
-        section.fault(&section.place_of("services"), "services", what, "make one of them critical");
+        section.fault(
+            &section.place_of("services"),
+            "services",
+            what,
+            "write critical = true for one of its services",
+        );
     }
     if let OutWhen::AtLeast(wanted) = out_when
         && wanted > critical
     {
-        let what = format!("at_least = {wanted}, but only {critical} services are critical");
+        let what =
+            format!("at_least = {wanted}, but the number of critical services is {critical}");
         section.fault(&section.place_of("out_when"), "out_when", what, "write a smaller number");
     }
     out_when
@@ -127,7 +133,12 @@ fn read_members(
     let list = section.list("services", "a list of services, for example [\"web\"]");
     if section.is_empty("services") {
         let place = section.place_of("services");
-        section.fault(&place, "services", "has no services".to_owned(), "name at least one");
+        section.fault(
+            &place,
+            "services",
+            "has no services".to_owned(),
+            "write at least one, for example services = [\"web\"]",
+        );
     }
     let mut members = Members::default();
     for item in list {
@@ -143,7 +154,7 @@ fn read_members(
         };
         if let Some(other) = owner.insert(service.clone(), name.clone()) {
             let what = format!("service `{service}` belongs to group `{other}` already");
-            section.fault(&item.place, "services", what, "a service can belong to only one group");
+            section.fault(&item.place, "services", what, "remove it from one of the two groups");
             continue;
         }
         members.sound.push(service);
@@ -154,7 +165,9 @@ fn read_members(
 /// Services that both planes use. They move with no group because of that, and many groups may name one.
 fn read_shared(section: &Section<'_>, services: &Services, members: &Members) -> Vec<ServiceName> {
     let mut shared = Vec::new();
-    for item in section.list("shared", "a list of services that both planes use, as [\"ldap\"]") {
+    for item in
+        section.list("shared", "a list of services that both planes use, for example [\"ldap\"]")
+    {
         let named = ServiceName::new(&item.value).ok();
         match named.filter(|name| services.sound.contains_key(name)) {
             Some(service) if members.sound.contains(&service) => {

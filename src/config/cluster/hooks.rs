@@ -69,15 +69,16 @@ fn program(section: &Section<'_>, key: &'static str) -> Option<Vec<String>> {
     }
     if u64::try_from(list.len()).unwrap_or(u64::MAX) > most + 1 {
         let what = format!("has {} arguments; the limit is {most}", list.len() - 1);
-        section.fault(&place, key, what, "write fewer");
+        section.fault(&place, key, what, "move arguments into a script");
         return None;
     }
     let most = limits::CHECK_TEXT.max;
     let long =
         |text: &String| u64::try_from(text.len()).unwrap_or(u64::MAX) > most || text.contains('\0');
     if let Some(item) = list.iter().find(|item| long(&item.value)) {
-        let what = format!("has a text of more than {most} bytes, or with a NUL in it");
-        section.fault(&item.place, key, what, "write a shorter one");
+        let what =
+            format!("has an argument that is longer than {most} bytes or contains a zero byte");
+        section.fault(&item.place, key, what, "shorten the argument, or remove the zero byte");
         return None;
     }
     Some(list.into_iter().map(|item| item.value).collect())

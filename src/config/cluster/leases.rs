@@ -53,7 +53,7 @@ pub(super) fn read(group: &Section<'_>, timing: Option<&Timing>) -> Option<Exclu
         pace.filter(|_| !terms.keep).and_then(|pace| terms.check(&pace).err()).into_iter().flatten()
     {
         let place = group.place_of(if group.has("lease") { "lease" } else { "kind" });
-        let write = "see docs/guides/exclusive-groups.md for these times and what they cost";
+        let write = "see \"Leases\" in docs/reference/configuration.md";
         group.fault(&place, "lease", fault.to_string(), write);
     }
     Some(Exclusive { terms, enforcement, start, timeout })

@@ -182,9 +182,9 @@ fn read_planes(top: &Section<'_>) -> Option<[Plane; 2]> {
         }
     }
     if count != 2 {
-        let what = format!("there are {count} planes; Biplane moves users between exactly two");
+        let what = format!("Biplane needs exactly two planes, and the file has {count}");
         let place = top.place_of("planes");
-        top.fault(&place, "planes", what, "write [planes.NAME] twice, each with its site");
+        top.fault(&place, "planes", what, "write two [planes.NAME] tables, each with its site");
     }
     planes.try_into().ok()
 }
@@ -199,7 +199,7 @@ impl Ids {
         let place = section.place_of("id");
         if let Some((other, line)) = self.0.get(&id) {
             let what = format!("{id} is the id of {other} too (line {line})");
-            let write = "give each member and each observer its own, for example 101";
+            let write = "give each controller and each observer its own id";
             section.fault(&place, "id", what, write);
             return false;
         }
@@ -222,7 +222,8 @@ fn read_members(top: &Section<'_>, ids: &mut Ids) -> BTreeMap<MemberId, Member> 
         section.finish();
     }
     if !members.is_empty() && members.values().all(|member| member.role == Role::Witness) {
-        let what = "all members are witnesses: none of them would answer DNS or the API".to_owned();
+        let what =
+            "all controllers are witnesses: none of them would answer DNS or the API".to_owned();
         let place = top.place_of("members");
         top.fault(
             &place,
@@ -233,7 +234,10 @@ fn read_members(top: &Section<'_>, ids: &mut Ids) -> BTreeMap<MemberId, Member> 
     }
     let limit = limits::MEMBERS;
     if count.is_multiple_of(2) || count < limit.min || count > limit.max {
-        let what = format!("there are {count} members: a majority needs an odd number");
+        let (min, max) = (limit.min, limit.max);
+        let what = format!(
+            "a cluster needs an odd number of controllers from {min} to {max}, and the file has {count}"
+        );
         let write = "write three [members.NAME] tables, at three sites if you can";
         let place = top.place_of("members");
         top.fault(&place, "members", what, write);
@@ -331,7 +335,7 @@ fn endpoints(
         let known = planes.is_none_or(|planes| planes.iter().any(|p| p.as_str() == key.value));
         if !known {
             let what = "is not one of the two planes".to_owned();
-            section.fault(&key.place, &key.value, what, "use the planes' names");
+            section.fault(&key.place, &key.value, what, "write the name of a plane from [planes]");
             continue;
         }
         let endpoint = section.parsed_named(&key, "\"HOST:PORT\"", endpoint);
@@ -391,7 +395,12 @@ fn read_references(top: &Section<'_>) -> BTreeMap<SiteName, Vec<Endpoint>> {
         let site = match SiteName::new(&key.value) {
             Ok(site) => site,
             Err(error) => {
-                section.fault(&key.place, &key.value, error.to_string(), "use a site's name");
+                section.fault(
+                    &key.place,
+                    &key.value,
+                    error.to_string(),
+                    "write the name of a site",
+                );
                 continue;
             }
         };

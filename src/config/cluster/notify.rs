@@ -36,7 +36,8 @@ pub(super) fn read(top: &Section<'_>) -> BTreeMap<NotifyName, Notify> {
         let timeout = section.time("timeout", &limits::NOTIFY_TIMEOUT);
         let alive = section.time_or_none("alive", &limits::NOTIFY_ALIVE);
         if alive.is_some() && format.as_ref().is_some_and(Format::for_people) {
-            let what = "sends heartbeat alerts to a receiver that notices when they stop, but this format is for people";
+            let what =
+                "does not work with this format: people do not notice when heartbeat alerts stop";
             let write = "leave it out here, and send heartbeat alerts to another receiver, for example Alertmanager";
             section.fault(&section.place_of("alive"), "alive", what.to_owned(), write);
         }
@@ -63,7 +64,7 @@ fn format(section: &Section<'_>, has_webhook: bool) -> Option<Format> {
     let template = section.parsed_or_none("template", write, |text| {
         let most = limits::TEMPLATE.max;
         if u64::try_from(text.chars().count()).is_ok_and(|count| count > most) {
-            return Err(format!("it has more than {most} characters"));
+            return Err(format!("has more than {most} characters"));
         }
         check_template(text).map_err(|error| error.to_string())?;
         Ok(Format::Template(text.to_owned()))

@@ -18,8 +18,10 @@ pub(super) fn read(
     let count = u64::try_from(sections.len()).unwrap_or(u64::MAX);
     for (name, section) in sections {
         if members.values().any(|member| member.name == name.value) {
-            let what =
-                format!("`{}` is a member, and every member is an observer already", name.value);
+            let what = format!(
+                "`{}` is the name of a controller, and every controller is already an observer",
+                name.value
+            );
             section.fault(&name.place, "", what, "choose another name");
         }
         let id = section.number("id", &limits::ID).map(MemberId);
@@ -33,7 +35,7 @@ pub(super) fn read(
     if count > limits::OBSERVERS.max {
         let what = format!("there are {count} observers; the limit is {}", limits::OBSERVERS.max);
         let place = top.place_of("observers");
-        top.fault(&place, "observers", what, "write fewer: one for each site is enough");
+        top.fault(&place, "observers", what, "remove some: one for each site is enough");
     }
     observers
 }

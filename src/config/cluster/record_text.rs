@@ -11,7 +11,7 @@ pub(super) fn target(text: &str, origin: &str) -> Result<DomainName, String> {
     let name = text.strip_suffix('.').unwrap_or(text).to_ascii_lowercase();
     if !text.contains('.') && is_name(&name) {
         return Err(format!(
-            "`{text}` has no dot: it could be `{text}.{origin}`, or `{text}.` of the root"
+            "`{text}` has no dot: it could be `{text}.{origin}`, or the top-level name `{text}.`"
         ));
     }
     if is_name(&name) {
@@ -77,7 +77,7 @@ pub(super) fn caa(text: &str) -> Result<Caa, String> {
     let (tag, value) = rest.trim_start().split_once(char::is_whitespace).ok_or_else(not)?;
     let flags = flags.parse().map_err(|_| format!("`{flags}` is not a number from 0 to 255"))?;
     if tag.len() > 15 || !tag.bytes().all(|b| b.is_ascii_alphanumeric()) {
-        return Err(format!("the tag `{tag}` is not up to 15 letters and digits"));
+        return Err(format!("the tag `{tag}` must have at most 15 letters and digits"));
     }
     match &txt(value)?[..] {
         [value] => Ok(Caa { flags, tag: tag.to_ascii_lowercase(), value: value.clone() }),
@@ -123,13 +123,13 @@ fn quoted(text: &str) -> Result<(String, &str), String> {
         let escaped = rest[plain..].strip_prefix('\\');
         let Some(escaped) = escaped else {
             let string = String::from_utf8(octets);
-            let string = string.map_err(|_| "has a \\DDD that makes it no UTF-8".to_owned())?;
+            let string = string.map_err(|_| "has a \\DDD that is not valid UTF-8".to_owned())?;
             return Ok((string, &rest[plain + 1..]));
         };
         let digits = escaped.get(..3).filter(|all| all.bytes().all(|b| b.is_ascii_digit()));
         rest = if let Some(digits) = digits {
             octets
-                .push(digits.parse().map_err(|_| format!("has \\{digits}, and 255 is the most"))?);
+                .push(digits.parse().map_err(|_| format!("has \\{digits}, but the limit is 255"))?);
             &escaped[3..]
         } else {
             let sign = escaped.chars().next().ok_or("ends in a backslash")?;
@@ -165,8 +165,8 @@ mod tests {
         for (text, why) in [
             ("\"open", "no closing"),
             ("\"a\" b", "after its closing quote: `b`"),
-            ("\"\\999\"", "255 is the most"),
-            ("\"\\195\"", "no UTF-8"),
+            ("\"\\999\"", "the limit is 255"),
+            ("\"\\195\"", "not valid UTF-8"),
             ("\"\\", "backslash"),
             ("“v=spf1 -all”", "typographic"),
         ] {

@@ -192,5 +192,5 @@ fn each<T: PartialEq>(
 }
 
 fn address<A: std::str::FromStr>(text: &str) -> Result<A, String> {
-    text.trim().parse().map_err(|_| format!("`{text}` is not an address of this type"))
+    text.trim().parse().map_err(|_| format!("`{text}` is not an address for this record type"))
 }

@@ -45,8 +45,8 @@ fn read_headers(section: &Section<'_>) -> BTreeMap<String, FieldValue> {
     let keys = table.keys();
     let most = limits::HEADERS.max;
     if u64::try_from(keys.len()).unwrap_or(u64::MAX) > most {
-        let what = format!("has {} fields; the limit is {most}", keys.len());
-        section.fault(&section.place_of("headers"), "headers", what, "write fewer");
+        let what = format!("has {} headers; the limit is {most}", keys.len());
+        section.fault(&section.place_of("headers"), "headers", what, "remove some headers");
     }
     for key in keys {
         let name = key.value.to_ascii_lowercase();
@@ -102,7 +102,7 @@ fn in_the_open(
             .any(|part| name.contains(part));
     if secret {
         let what = "contains a secret, but every controller stores and shows this file".to_owned();
-        let write = format!("put the value into a file on each node, and write {SECRET}");
+        let write = format!("put the value into a file on each observer, and write {SECRET}");
         table.fault(&key.place, &key.value, what, &write);
         return None;
     }
@@ -111,11 +111,11 @@ fn in_the_open(
 
 /// A file that each node has, with what is sent before its content.
 fn read_file(section: &Section<'_>, with_prefix: bool) -> Option<FieldValue> {
-    let file = section.parsed("file", "the absolute path of a file on each node", absolute);
+    let file = section.parsed("file", "the absolute path of a file on each observer", absolute);
     let prefix = if with_prefix {
         section.parsed_or_none(
             "prefix",
-            "what is sent before it, for example \"Bearer \"",
+            "the text to send before the secret, for example \"Bearer \"",
             one_line,
         )
     } else {
@@ -154,7 +154,8 @@ fn read_basic_auth(section: &Section<'_>) -> Option<BasicAuth> {
                 false => "is missing",
             };
             let place = table.place_of("password");
-            let write = format!("put it into a file on each node, and write password = {SECRET}");
+            let write =
+                format!("put it into a file on each observer, and write password = {SECRET}");
             table.fault(&place, "password", what.to_owned(), &write);
             None
         }
@@ -170,7 +171,7 @@ fn read_basic_auth(section: &Section<'_>) -> Option<BasicAuth> {
 
 /// Reads `ca`: a path, or certificates. `verified` is whether a certificate must be good at all.
 pub(super) fn read_ca(section: &Section<'_>, verified: bool) -> String {
-    let write = "the absolute path of a file on each node, or certificates as PEM";
+    let write = "the absolute path of a file on each observer, or certificates as PEM";
     let ca = match section.text_or_table("ca") {
         Some(table) => match read_file(&table, false) {
             Some(FieldValue::File { file, .. }) => Some(file),
@@ -251,7 +252,7 @@ pub(super) fn read_statuses(section: &Section<'_>) -> Option<(Statuses, Vec<Stat
 }
 
 fn status_range(text: &str) -> Result<(u16, u16), String> {
-    let wrong = || format!("`{text}` is neither a status nor a range of them");
+    let wrong = || format!("`{text}` is not an HTTP status or a range of statuses");
     if let [class @ b'1'..=b'5', b'x' | b'X', b'x' | b'X'] = text.as_bytes() {
         let low = u16::from(class - b'0') * 100;
         return Ok((low, low + 99));

@@ -28,7 +28,12 @@ pub(super) fn read(
     }
     if u64::try_from(places.len()).is_ok_and(|count| count > limits::RULES.max) {
         let what = format!("there are {} rules, more than {}", places.len(), limits::RULES.max);
-        top.fault(&top.place_of("rules"), "rules", what, "let one rule name more groups");
+        top.fault(
+            &top.place_of("rules"),
+            "rules",
+            what,
+            "combine rules: one rule can name several groups",
+        );
     }
     for (name, group) in &groups.sound {
         let named = group.value.drill.iter().flat_map(|drill| &drill.overrides);
@@ -43,7 +48,7 @@ pub(super) fn read(
         for rule in named.filter(|rule| !places.contains_key(*rule)) {
             let what = format!("there is no rule `{rule}`");
             let path = format!("groups.{name}.drill.override");
-            top.fault(&group.place, &path, what, "name one of [rules]");
+            top.fault(&group.place, &path, what, "write the name of a rule from [rules]");
         }
     }
     for trap in planes.map(|planes| traps(&all, planes.each_ref())).into_iter().flatten() {
@@ -62,7 +67,12 @@ fn read_rule(
     let of = listed(section, "of", groups);
     if section.is_empty("of") {
         let what = "names no group".to_owned();
-        section.fault(&section.place_of("of"), "of", what, "name its groups");
+        section.fault(
+            &section.place_of("of"),
+            "of",
+            what,
+            "write the groups of this rule, for example of = [\"shop\"]",
+        );
     }
     let on = section.parsed_or_none("on", "the name of a plane", |text| {
         let plane = PlaneName::new(text).map_err(|error| error.to_string())?;
@@ -77,7 +87,7 @@ fn read_demand(section: &Section<'_>, groups: &Groups, of: &BTreeSet<GroupName>)
     let [at_least, at_most, after, gate] = DEMANDS.map(|key| section.has(key));
     if [at_least, at_most, after, gate].into_iter().filter(|there| *there).count() != 1 {
         let what = "a rule needs exactly one of at_least, at_most, after and gate".to_owned();
-        section.fault(&section.place, "", what, "write only one of them, for example at_most = 1");
+        section.fault(&section.place, "", what, "write one of them, for example at_most = 1");
         return None;
     }
     let yields = listed(section, "yields", groups);
@@ -96,7 +106,12 @@ fn read_demand(section: &Section<'_>, groups: &Groups, of: &BTreeSet<GroupName>)
         let groups = listed(section, key, groups);
         if let Some(group) = groups.intersection(of).next() {
             let what = format!("`{group}` would have to move after itself");
-            section.fault(&section.place_of(key), key, what, "name other groups");
+            section.fault(
+                &section.place_of(key),
+                key,
+                what,
+                "remove it from this list, or from `of`",
+            );
         }
         return Some(if after { Demand::After { groups } } else { Demand::Gate { groups } });
     }
@@ -117,6 +132,6 @@ fn within(
 ) {
     if let Some(other) = named.difference(of).next() {
         let what = format!("`{other}` is not one of the rule's groups");
-        section.fault(&section.place_of(key), key, what, "name some of those under `of`");
+        section.fault(&section.place_of(key), key, what, "add it to `of`, or remove it here");
     }
 }

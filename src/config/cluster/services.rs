@@ -55,7 +55,7 @@ fn read_service(section: &Section<'_>, planes: Option<&[PlaneName; 2]>) -> Optio
         && wanted > written
         && written > 0
     {
-        let what = format!("at_least = {wanted}, but there are only {written} checks");
+        let what = format!("at_least = {wanted}, but the number of checks is {written}");
         section.fault(&section.place_of("require"), "require", what, "write a smaller number");
     }
     (checks.len() == written && written > 0).then_some(Service { critical, checks, require })
@@ -81,7 +81,12 @@ fn read_check(
     let slow = section.time_or_none("slow", &limits::SLOW);
     if slow.is_some_and(|slow| slow >= timeout) {
         let what = format!("is not shorter than timeout ({})", limits::words(timeout));
-        section.fault(&section.place_of("slow"), "slow", what, "write a shorter time, or none");
+        section.fault(
+            &section.place_of("slow"),
+            "slow",
+            what,
+            "write a shorter time, or remove this key",
+        );
     }
     let fall = section.number("fall", &limits::FALL);
     let rise = section.number("rise", &limits::RISE);

@@ -51,7 +51,12 @@ pub(super) fn read_goals(top: &Section<'_>) -> Goals {
     if !(goals.detect <= goals.locate && goals.locate <= goals.recover) {
         let what =
             "each time must be at least as long as the one before it: detect, locate, recover";
-        section.fault(&section.place, "", what.to_owned(), "write times that grow");
+        section.fault(
+            &section.place,
+            "",
+            what.to_owned(),
+            "shorten the earlier goal, or lengthen the later one",
+        );
     }
     goals
 }
@@ -86,7 +91,7 @@ fn check(section: &Section<'_>, timing: &Timing, needed: Duration, why: &str) {
     let words = limits::words;
     if !timing.heartbeat.as_micros().is_multiple_of(timing.tick.as_micros().max(1)) {
         let what = format!("is not a multiple of tick ({})", words(timing.tick));
-        fault("heartbeat", what, "write a multiple");
+        fault("heartbeat", what, "write a multiple of tick");
     }
     if timing.election_min < 3 * timing.heartbeat {
         let least = words(3 * timing.heartbeat);
@@ -95,7 +100,7 @@ fn check(section: &Section<'_>, timing: &Timing, needed: Duration, why: &str) {
     }
     if timing.election_max < timing.election_min + 2 * timing.tick {
         let least = words(timing.election_min + 2 * timing.tick);
-        let what = "is too close to election_min to spread elections".to_owned();
+        let what = "must be at least two ticks longer than election_min, so that controllers do not start elections together".to_owned();
         fault("election_max", what, &format!("write \"{least}\" or more"));
     }
     if timing.question_window < needed {

@@ -114,7 +114,7 @@ impl<'a> Names<'a> {
         }
         let name = &entry.name;
         let what = format!(
-            "`{name}` belongs to the zone `{other}` of this file, so it would never be answered from here"
+            "`{name}` belongs to the zone `{other}` of this file, so this entry would never be used"
         );
         wrong(what, &format!("write it in [zones.\"{other}\"]"))
     }
@@ -197,7 +197,7 @@ impl<'a> Names<'a> {
             return None;
         }
         let what = format!("`{cut}` is delegated: its own servers answer for `{}`", entry.name);
-        wrong(what, "remove it here, or the NS")
+        wrong(what, "remove this record, or remove the delegation (`ns`)")
     }
 
     fn cut_of(&self, name: &str) -> Option<(&'a str, &'a [DomainName])> {
@@ -273,6 +273,6 @@ impl<'a> Names<'a> {
             return None;
         }
         let what = format!("leads through more than {CNAMES} CNAMEs, or back to itself");
-        wrong(what, "write the name at the end")
+        wrong(what, "point it directly to a name that has addresses")
     }
 }

@@ -219,7 +219,7 @@ pub(super) fn name_inside(text: &str, origin: &str) -> Result<DomainName, String
     if !is_under(&name, origin) {
         let meant = match text.contains('.') {
             true => String::new(),
-            false => format!(": names are full names, \"{text}.{origin}\" in quotes"),
+            false => format!(": write the full name in quotes, \"{text}.{origin}\""),
         };
         return Err(format!("`{text}` is not inside the zone `{origin}`{meant}"));
     }
@@ -240,7 +240,7 @@ fn check_name(
 ) -> Result<DomainName, String> {
     let name = name_inside(text, origin)?;
     if servers.iter().any(|server| server.name == name) {
-        return Err(format!("`{text}` is a name server of the zone: it cannot follow a route"));
+        return Err(format!("`{text}` is a name server of the zone: it cannot follow a group"));
     }
     if !seen.insert(name.clone()) {
         return Err(format!("`{text}` is defined twice"));

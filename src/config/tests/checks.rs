@@ -288,7 +288,7 @@ fn headers_certificates_and_directories_of_secrets_have_limits() {
     };
     read(&headers(32)).unwrap();
     let shown = read(&headers(33)).unwrap_err();
-    assert!(shown.contains("has 33 fields; the limit is 32"), "{shown}");
+    assert!(shown.contains("has 33 headers; the limit is 32"), "{shown}");
     let pair = rcgen::KeyPair::generate().unwrap();
     let wanted = rcgen::CertificateParams::new(vec!["shop.test".to_owned()]).unwrap();
     let pem = wanted.self_signed(&pair).unwrap().pem();

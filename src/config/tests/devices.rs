@@ -60,7 +60,7 @@ fn so_many_devices_and_hosts_are_read_and_one_more_is_refused() {
     with(LEASE, &hosts(most_hosts)).unwrap();
     for (devices, told) in [
         (devices(most + 1), "there are 65 devices, more than 64"),
-        (hosts(most_hosts + 1), "there are 1001 hosts of devices, more than 1000"),
+        (hosts(most_hosts + 1), "there are 1001 hosts in all devices together, more than 1000"),
     ] {
         let shown = with(LEASE, &devices).unwrap_err();
         assert!(shown.contains(told), "{shown}");
