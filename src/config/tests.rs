@@ -32,7 +32,7 @@ fn a_fault_shows_line_caret_and_what_to_write() {
     let shown = check(&edited("mode = \"auto\" ", "mode = \"atuo\"")).unwrap_err();
     let expected = "\
 cluster.toml:70:8: `groups.shop.mode`: `atuo` is not known here
- 70 | mode = \"atuo\"                # \"ask\": a person confirms; \"auto\": the quorum decides; \"observe\": only shown
+ 70 | mode = \"atuo\"                # \"auto\": Biplane fails over; \"ask\": a person approves; \"observe\": Biplane only reports
     |        ^^^^^^
     = write \"ask\" or \"auto\" or \"observe\"
 cluster.toml: 1 error";
