@@ -84,7 +84,7 @@ pub(super) fn run(command: ConfigCommand, context: &Context) -> Result<Exit, Fai
 
 fn show(version: Option<u64>, list: bool, context: &Context) -> Result<Exit, Failure> {
     let reach = Reach::open(&context.shared)?;
-    let body: ConfigBody = block_on(kept(&reach, version))??;
+    let body: ConfigBody = block_on(reach.show(&path_of(version)))??;
     if context.shared.json {
         print_json(&body)?;
     } else if list {
@@ -99,12 +99,15 @@ fn show(version: Option<u64>, list: bool, context: &Context) -> Result<Exit, Fai
             ));
         }
     }
-    Ok(Exit::Done)
+    reach.shown()
+}
+
+fn path_of(version: Option<u64>) -> String {
+    version.map_or_else(|| "/v1/config".to_owned(), |n| format!("/v1/config/{n}"))
 }
 
 async fn kept(reach: &Reach, version: Option<u64>) -> Result<ConfigBody, ApiError> {
-    let path = version.map_or_else(|| "/v1/config".to_owned(), |n| format!("/v1/config/{n}"));
-    reach.client.get_json(&path).await
+    reach.client.get_json(&path_of(version)).await
 }
 
 /// The text, or the reason why it is missing.

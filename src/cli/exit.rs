@@ -131,6 +131,9 @@ impl From<Faults> for Failure {
     }
 }
 
+/// The next step without a quorum.
+const NO_QUORUM: &str = "start the missing controllers: `biplane status` names them";
+
 impl From<ApiError> for Failure {
     fn from(error: ApiError) -> Self {
         let exit = match &error {
@@ -155,9 +158,10 @@ impl From<ApiError> for Failure {
                         meant.unwrap_or_default().to_owned() + SHOWN_BY
                     }
                     // A parameter of the API, which no command has.
-                    _ => problem
-                        .next
-                        .replace(", or add ?stale=true for what this node knew last", ""),
+                    _ => problem.next.replace(
+                        "ask another node, or add ?stale=true for this node's last known state",
+                        NO_QUORUM,
+                    ),
                 },
             },
             other => Self { exit, what: other.to_string(), next: String::new() },

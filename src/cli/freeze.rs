@@ -114,9 +114,46 @@ pub(super) fn freeze(args: FreezeArgs, context: &Context) -> Result<Exit, Failur
     let FreezeArgs { whose, span, abort } = args;
     let until = until(span, &format!("biplane thaw {}", whose.argument()));
     let told = format!("{} frozen: no automatic switchovers {until}\n", whose.words());
-    let path = whose.path();
-    let body = FreezeBody { on: true, reason: whose.reason, for_ms: in_ms(span), abort };
-    set(&path, &body, &told, context)
+    let body = FreezeBody { on: true, reason: whose.reason.clone(), for_ms: in_ms(span), abort };
+    set(&whose.path(), &body, "", context)?;
+    if !context.shared.json {
+        let longer = span.and_then(|span| longer_freezes(&whose, span, context));
+        print(&longer.unwrap_or(told));
+    }
+    Ok(Exit::Done)
+}
+
+/// What to say if an earlier freeze lasts longer than the new one, and so stays in force.
+fn longer_freezes(whose: &Whose, span: Duration, context: &Context) -> Option<String> {
+    let reach = Reach::open(&context.shared).ok()?;
+    let status: Status = block_on(reach.client.get_json("/v1/status")).ok()?.ok()?;
+    let mut longer = status.groups.iter().filter_map(|group| {
+        let named = whose.group.as_ref().is_none_or(|name| *name == group.name);
+        let by = group.frozen_by.as_ref().filter(|by| named && lasts_longer(by, span))?;
+        Some((&group.name, by))
+    });
+    let (name, by) = longer.next()?;
+    let until = by.until.map_or_else(|| "it is thawed".to_owned(), |until| until.to_string());
+    let others = match (&whose.group, longer.count()) {
+        (Some(_), _) => String::new(),
+        (None, 0) => format!("all current groups are frozen for at least {}\n", duration(span)),
+        (None, more) => format!(
+            "all current groups are frozen for at least {}, and {} of them for longer\n",
+            duration(span),
+            more + 1
+        ),
+    };
+    Some(format!(
+        "{others}group {name} is already frozen by {} until {until}; to shorten this, run `biplane thaw {name}` first\n",
+        by.by
+    ))
+}
+
+/// Whether a freeze has no end, or was set for longer than `span` and ends after it.
+fn lasts_longer(by: &PlacedBy, span: Duration) -> bool {
+    let ms = in_ms(Some(span)).unwrap_or(u64::MAX);
+    let end = Clock.wall().0.saturating_add(ms);
+    by.until.is_none_or(|until| until.0 > end && until.0.saturating_sub(by.at.0) > ms)
 }
 
 pub(super) fn thaw(args: ThawArgs, context: &Context) -> Result<Exit, Failure> {

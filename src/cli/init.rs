@@ -160,7 +160,7 @@ fn write_member(
     writer.secret(&format!("{name}/tokens"), tokens)?;
     writer.secret(&format!("{name}/data/{BIRTH_TOKEN_FILE}"), &format!("{birth}\n"))?;
     let node = format!(
-        "# A controller. The example config/node.toml explains every key.\n\
+        "# A controller. docs/reference/configuration.md explains every key.\n\
          member = \"{name}\"\ncluster = \"../cluster.toml\"\ndata_dir = \"data\"\nca = \"ca.crt\"\n\
          certificate = \"member.crt\"\nkey = \"member.key\"\ntokens = \"tokens\"\n"
     );
@@ -180,7 +180,7 @@ fn write_observer(
     writer.secret(&format!("{name}/observer.key"), &issued.key)?;
     writer.public(&format!("{name}/ca.crt"), &authority.issued.certificate)?;
     let text = format!(
-        "# A standalone observer. The example config/observer.toml explains every key.\n\
+        "# A standalone observer. docs/reference/configuration.md explains every key.\n\
          observer = \"{name}\"\ncluster = \"../cluster.toml\"\ndata_dir = \"data\"\nca = \"ca.crt\"\n\
          certificate = \"observer.crt\"\nkey = \"observer.key\"\n"
     );
@@ -201,7 +201,7 @@ fn write_clients(
     let client = format!("{controllers}\nca = \"ca.crt\"\ntoken = \"token\"\n");
     writer.public("client.toml", &client)?;
     let mut gateway = format!(
-        "# A gateway for all routes of the cluster file. The example config/gateway.toml explains every key.\n\
+        "# A gateway for all routes of the cluster file. docs/reference/configuration.md explains every key.\n\
          name = \"gateway-1\"           # unique for each gateway\n\
          admin = \"{GATEWAY_ADMIN}\"    # unique for each gateway of a host\n\
          {controllers}\nca = \"ca.crt\"\ntoken = \"gateway.token\"\n\
@@ -268,7 +268,7 @@ fn mode(members: &[NewMember]) -> &'static str {
 /// A cluster file to edit: the given controllers, and two planes and one service as an example.
 fn template(options: &InitOptions) -> String {
     let mut text = format!(
-        "# The cluster file: the same on every controller. The example config/cluster.toml explains every key.\n\
+        "# The cluster file: the same on every controller. docs/reference/configuration.md explains every key.\n\
          # Edit planes, services, groups and zones before the first start: then the first leader stores this file\n\
          # in the replicated log.\ncluster = \"{}\"\n\n\
          [planes.east]\nsite = \"east\"\n[planes.west]\nsite = \"west\"\n\n",

@@ -224,7 +224,7 @@ pub(super) fn switchover(record: &SwitchoverRecord) -> String {
     }
     line(&mut text, "skipped", &record.skipped.join(", "));
     record.passed_over.iter().for_each(|what| line(&mut text, "overridden", what));
-    line(&mut text, "not updated yet", &record.converging.join(", "));
+    line(&mut text, "not updated yet", &not_updated(record).join(", "));
     section(&mut text, &steps(&record.steps));
     section(&mut text, &leases::fencing(&record.fencing));
     section(&mut text, &ballots(record));
@@ -440,6 +440,15 @@ fn own_probes(explanation: &Explanation) -> Table {
         }
     }
     probes
+}
+
+/// The DNS servers and gateways that did not use the new route yet when a switchover ended.
+pub(super) fn not_updated(record: &SwitchoverRecord) -> Vec<String> {
+    let named = |who: &String| match who.strip_prefix("member ") {
+        Some(name) => format!("the DNS server of controller {name}"),
+        None => who.clone(),
+    };
+    record.converging.iter().map(named).collect()
 }
 
 #[cfg(test)]

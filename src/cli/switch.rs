@@ -322,7 +322,7 @@ fn not_followed(record: &SwitchoverRecord) -> Vec<String> {
         let (what, alarm) = if who.starts_with("member ") {
             ("its DNS server may still send users to", "dns-behind")
         } else {
-            ("its users may still be on", "gateway-behind")
+            ("its users may still be on", "gateway-behind or gateway-lost")
         };
         format!(
             "{who} does not use {to} yet: {what} {from}. If this lasts, `biplane alarms` shows it ({alarm})"

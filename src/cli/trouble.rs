@@ -27,6 +27,9 @@ pub(super) struct Trouble {
     pub(super) why: String,
     /// The next step.
     pub(super) next: String,
+    /// Whether a switchover or shift waits for a person.
+    #[serde(skip)]
+    stuck: bool,
 }
 
 /// Critical services that are not up on a plane.
@@ -75,7 +78,8 @@ impl Trouble {
             // Only a switchover that waits no longer by itself can be retried: its alarm says so.
             _ if let Some(alarm) = stuck => match &group.switchover {
                 Some(id)
-                    if alarm.reasons.legacy("text", &alarm.text).contains("switchover retry") =>
+                    if let text = alarm.reasons.legacy("text", &alarm.text)
+                        && text.starts_with(&format!("{id} is stuck")) =>
                 {
                     format!("fix the cause, then run `biplane switchover retry {id}`")
                 }
@@ -96,13 +100,12 @@ impl Trouble {
                 by_hand
             }
             _ => format!(
-                "wait until this reason no longer applies, or switch manually: `biplane switch {name}`, with --forced if the \
-                 other plane is not known to be healthy"
+                "wait until this reason no longer applies, or switch manually: `biplane switch {name}`, with --forced --to PLANE if the other plane is not known to be healthy"
             ),
         };
         let why = stuck.map_or_else(|| group.because.clone(), |alarm| alarm.text.clone());
         let since = own.iter().map(|alarm| alarm.at).min();
-        Some(Self { group: name.clone(), since, what, why, next })
+        Some(Self { group: name.clone(), since, what, why, next, stuck: stuck.is_some() })
     }
 
     /// The problems of all groups, or of this one. Empty if they cannot be read.
@@ -135,11 +138,16 @@ impl Trouble {
 
     /// The problem, its reason and the next step, as sentences.
     pub(super) fn sentences(&self) -> [String; 3] {
-        let Self { group, since, what, why, next } = self;
+        let Self { group, since, what, why, next, stuck } = self;
+        let (state, cause) = if *stuck {
+            ("needs an operator", "Cause")
+        } else {
+            ("is unhealthy now", "Why there is no failover")
+        };
         let since = since.map_or_else(String::new, |at| format!(" (reported at {at})"));
         [
-            format!("{group} is unhealthy now: {what}{since}."),
-            format!("Why there is no failover: {why}."),
+            format!("{group} {state}: {what}{since}."),
+            format!("{cause}: {why}."),
             format!("Next step: {next}."),
         ]
     }
@@ -227,7 +235,7 @@ mod tests {
             };
             Trouble::of(&moving, &[alarm]).unwrap().next
         };
-        assert!(next("then `biplane switchover retry s9-0`").contains("switchover retry s9-0"));
+        assert!(next("s9-0 is stuck: not verified in time").contains("switchover retry s9-0"));
         assert!(!next("an agent has not stopped yet").contains("retry"));
     }
 

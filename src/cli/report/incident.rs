@@ -7,6 +7,7 @@ use serde::Serialize;
 
 use super::Goals;
 use crate::cli::render::{duration, millis};
+use crate::cli::show::not_updated;
 use crate::cli::trouble::Trouble;
 use crate::kernel::controller::{StepRecord, SwitchoverRecord};
 use crate::kernel::domain::{HealthState, WallTime};
@@ -126,6 +127,8 @@ impl Incident {
                         "{who}{after}. This was forced: Biplane did not check whether {to} serves them, but `biplane \
                          status` shows it."
                     )
+                } else if !record.converging.is_empty() {
+                    format!("{who}{after}. These had not followed yet: {}.", not_updated(record).join(", "))
                 } else {
                     format!("{who}. All users were served there{after}.")
                 });
@@ -148,7 +151,12 @@ impl Incident {
         }
         said.extend(record.impact.connections_lost.map(connections_lost));
         if state == "done" && !by_force {
-            said.push("No action is needed.".to_owned());
+            let next = if record.converging.is_empty() {
+                "No action is needed."
+            } else {
+                "If they still use the old plane, `biplane alarms` shows it."
+            };
+            said.push(next.to_owned());
         }
         said
     }

@@ -100,7 +100,7 @@ async fn know_them(state: &ApiState, method: &Method, uri: &Uri) -> Result<(), P
     }
     Err(Problem::new(
         ProblemKind::Unavailable,
-        "no quorum: this node has not reached a majority since it started, so it cannot check tokens; nothing was changed",
+        "no quorum: this node cannot reach a majority, so it cannot check tokens; nothing was changed",
         if reads {
             "ask another node, or add ?stale=true for this node's last known state"
         } else {

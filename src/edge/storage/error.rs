@@ -7,9 +7,7 @@ use std::path::{Path, PathBuf};
 pub enum StoreError {
     /// Neither a store nor a birth token: this disk has no right to the member's id.
     #[error(
-        "{0} holds neither a store nor a birth token. Check data_dir in node.toml first. A member that lost its \
-         disk must not vote again under its old id, and neither must an old copy of its store: as long as two \
-         of three members are alive, leave this one stopped; to have three again, make a new cluster with \
+        "{0} holds neither a store nor a birth token, so it has no controller data. Check data_dir in node.toml first. If the disk was lost, leave this controller stopped, and do not start it from a copy: it must not vote again under its old id. Two of three controllers keep the cluster running; to have three again, make a new cluster with \
          `biplane init` in another directory"
     )]
     NoBirth(PathBuf),

@@ -328,8 +328,9 @@ impl Link {
         if news {
             tracing::info!(
                 member = %self.id,
+                name = %self.peer.server_name,
                 address = %self.peer.address,
-                "no connection to a member: {why}; retrying"
+                "cannot reach another controller: {why}; retrying"
             );
         }
     }

@@ -158,6 +158,9 @@ const fn advice_on_conflict(reason: &RefusalReason) -> &'static str {
         RefusalReason::Evacuating(_) | RefusalReason::NoEvacuation => {
             "`biplane evacuate` shows the last one"
         }
+        RefusalReason::NotNow(_) => {
+            "`biplane explain last` shows the state of the newest switchover"
+        }
         RefusalReason::ShiftIs(..) => "`biplane shift status` shows the progress",
         _ => "`biplane explain GROUP` shows which conditions are not met",
     }

@@ -101,7 +101,10 @@ fn a_record_tells_the_guards_of_then_and_an_explanation_those_of_now() {
     };
     assert_eq!(named(&record.decided.guards), named(&explained.guards));
     assert!(record.decided.guards.iter().all(|guard| guard.open), "{:?}", record.decided.guards);
-    assert_eq!(said(&record.decided.guards, "dwell"), (true, "10m have passed".to_owned()));
+    assert_eq!(
+        said(&record.decided.guards, "dwell"),
+        (true, "the cooldown of 10m is over".to_owned())
+    );
     assert!(
         said(&record.decided.guards, "budget").1.starts_with("0 of 3 used in 1h"),
         "{:?}",
@@ -164,7 +167,7 @@ fn hold_degraded() {
     });
     trio.slow = true;
     trio.run(Duration::from_secs(5));
-    holds(&mut trio, "source", "not out", "a critical service is down, or degraded_is_out");
+    holds(&mut trio, "source", "no outage", "a critical service is down, or degraded_is_out");
 }
 
 #[test]
@@ -174,7 +177,7 @@ fn hold_not_enough_down() {
         shop.out_when = OutWhen::AtLeast(2);
     });
     outage(&mut trio);
-    holds(&mut trio, "source", "not out", "more critical services are down");
+    holds(&mut trio, "source", "no outage", "more critical services are down");
 }
 
 #[test]

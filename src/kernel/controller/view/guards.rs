@@ -19,15 +19,15 @@ pub(crate) fn guard_words(guards: &Guards) -> Vec<GuardStatus> {
     };
     let Guards { source, source_out, target, target_good, .. } = guards;
     let drained = guards.drained.clone().map(Hold::TargetDrained);
-    let not_out = if *source_out { "" } else { "not out: " };
+    let not_out = if *source_out { "" } else { "no outage: " };
     let mut all = vec![
         GuardStatus {
             value: format!("{not_out}{source}"),
             ..guard_for("source", *source_out, source)
         },
         guard_for("target", *target_good, target),
-        held_by("drain", drained, "not drained"),
-        held_by("flap", guards.unstable.then_some(Hold::TargetUnstable), "calm"),
+        held_by("drain", drained, "not excluded"),
+        held_by("flap", guards.unstable.then_some(Hold::TargetUnstable), "not flapping"),
         own("freeze", guards.frozen.clone().map(Hold::Frozen), "not frozen".to_owned()),
         own("dwell", dwell_hold(guards), dwell_words(guards)),
         own("budget", budget_hold(guards), budget_words(guards)),
@@ -60,7 +60,7 @@ fn dwell_words(guards: &Guards) -> String {
     }
     match guards.dwell_ms {
         0 => "none".to_owned(),
-        ms => format!("{} have passed", span_words(Duration::from_millis(ms))),
+        ms => format!("the cooldown of {} is over", span_words(Duration::from_millis(ms))),
     }
 }
 
@@ -86,7 +86,7 @@ fn sites(guards: &Guards, own: impl Fn(&str, Option<Hold>, String) -> GuardStatu
         (!guards.two_sites_voted && guards.source_out).then_some(Hold::OneSiteVoted)
     };
     let otherwise = if guards.two_sites_voted {
-        "health votes come from two sites"
+        "health votes come from at least two sites"
     } else {
         "no health votes against the active plane"
     };

@@ -11,7 +11,7 @@ catalogue! {
     hold_degraded() = "the active plane is degraded, not out" => "the active plane is degraded, but has not failed";
     hold_dwell(left_ms) = "dwell: {left_ms:left} left since the last change"
         => "cooldown (`dwell`): {left_ms:left} left";
-    hold_frozen(why) = "the group is frozen: {why}";
+    hold_frozen(why) = "the group is frozen: {why}" => "the group is frozen[: {why}]";
     hold_in_flight() = "a switchover of this group is under way";
     hold_no_data() = "too few observers can see the active plane";
     hold_not_enough_down() = "fewer critical services are down than the group demands"
@@ -23,7 +23,7 @@ catalogue! {
         => "observers disagree about the active plane: a network path is broken";
     hold_rule(rule, why) = "rule `{rule}`: {why}";
     hold_shared_down(service) = "`{service}`, which both planes use, is down: switching cannot help";
-    hold_target_drained(why) = "the target is drained: {why}" => "the target is excluded (drained): {why}";
+    hold_target_drained(why) = "the target is drained: {why}" => "the target is excluded (drained)[: {why}]";
     hold_target_not_good(health) = "the target is not known to be good: {health}"
         => "the target is not known to be healthy: {health}";
     hold_target_unstable() = "the target flapped too often: unstable (`biplane ack` of that alarm takes it as calm)"

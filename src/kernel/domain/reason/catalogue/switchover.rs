@@ -30,7 +30,7 @@ catalogue! {
         => "wait skipped by {by}[: {reason}]";
     overtaken_by(id) = "overtaken by {id}";
     replaces_switchover(id, by, state) = "{id}, by {by}, is {state}, and this takes its place"
-        => "this supersedes {id} by {by}, which is {state}";
+        => "this replaces switchover {id} (started by {by}, now {state})";
     routed(group, plane, epoch) = "{group} on {plane} since epoch {epoch}";
     skipped_before_hook() = "hook `before`";
     skipped_drain() = "drain of the target";
