@@ -120,6 +120,7 @@ const PRACTISE: &[Step] = &[
     Await("drill plan"),
     Replace("--goal 5s --stay 10m", "--goal 50s --stay 1s"),
     // The command polls, so it can miss the steps of such a short drill.
+    Replace("d231-0: switch of shop, from east to west\n", ""),
     Replace("d231-0: shop is served by west after 1.1 s\nd231-0: shop returns to east", "…"),
     Run("--goal"),
     Page("gradual-shifts"),
