@@ -2,7 +2,7 @@
 
 use super::pages::{Excerpt, Manual};
 use super::tour::{Step, resolve};
-use super::{commands, guides, integrations, settings, tutorial};
+use super::{commands, dns, guides, integrations, proxies, settings, tutorial};
 
 const EXAMPLE: &str = "run by tests/it/cluster/agents/guide.rs";
 const UNIT: &str = "run by tests/it/cluster/systemd.rs";
@@ -29,8 +29,6 @@ const LISTED: &[(&str, &str, &str)] = &[
     ("deployment", "--now biplane-node", UNIT),
     ("deployment", "--now biplane-gateway", SYSTEMD),
     ("deployment", "--now biplane-observer", SYSTEMD),
-    ("dns", "CNAME", PROGRAM),
-    ("dns", "+short www.example.com", "not covered: needs a delegated domain"),
     ("exclusive-groups", "mkdir try", EXAMPLE),
     ("exclusive-groups", "cat > activate", EXAMPLE),
     ("exclusive-groups", "biplane agent", EXAMPLE),
@@ -40,23 +38,22 @@ const LISTED: &[(&str, &str, &str)] = &[
     ("fencing", "W = length", NOTATION),
     ("fencing", "[cooperative:", OUTPUT),
     ("gateways", "systemctl", SYSTEMD),
-    ("integrations", "ns1.gslb  A", PROGRAM),
-    ("integrations", "pdnsutil", PROGRAM),
-    ("integrations", "aws route53", PROGRAM),
-    ("integrations", "static-stub", PROGRAM),
-    ("integrations", "forward-zones", PROGRAM),
-    ("integrations", "addNTA", PROGRAM),
-    ("integrations", "update-policy", PROGRAM),
-    ("integrations", "frontend web", PROGRAM),
-    ("integrations", "backend web", PROGRAM),
-    ("integrations", "listen web", PROGRAM),
     ("monitoring", "promtool test", "not covered: tests/it/alerts runs the same rule tests"),
     ("monitoring", "journalctl", SYSTEMD),
 ];
 
 /// The blocks that a tour or the list names. Panics if one of them is gone.
 fn named(manual: &Manual) -> Vec<(&Excerpt, &'static str)> {
-    let tours = [tutorial::TOUR, guides::TOUR, integrations::TOUR].concat();
+    let tours = [
+        tutorial::TOUR,
+        guides::TOUR,
+        integrations::TOUR,
+        dns::TOUR,
+        dns::ROUTE_53,
+        proxies::HAPROXY,
+        proxies::NGINX,
+    ]
+    .concat();
     let mut named = Vec::new();
     let mut replaced = false;
     for (step, block) in resolve(manual, &tours) {

@@ -5,9 +5,11 @@
 
 mod commands;
 mod coverage;
+mod dns;
 mod guides;
 mod integrations;
 mod pages;
+mod proxies;
 mod settings;
 mod shell;
 mod tour;

@@ -21,7 +21,8 @@ pub(super) struct Shell {
 }
 
 impl Shell {
-    /// Starts in an empty `$HOME`, with `biplane` in `$PATH` and the source tree in `$TREE`. Panics outside a room.
+    /// Starts in an empty `$HOME`, with `biplane` in `$PATH`, the source tree in `$TREE` and this directory in `$TESTS`.
+    /// Panics outside a room.
     pub(super) fn start() -> Self {
         room::etc("/etc/resolv.conf", "nameserver 127.0.0.1\n");
         let dir = std::env::temp_dir();
@@ -36,6 +37,7 @@ impl Shell {
                 format!("{programs}:/usr/bin:/usr/sbin:{}", std::env::var("PATH").unwrap()),
             )
             .envs([("HOME", &*home), ("TMPDIR", &dir), ("TREE", root())])
+            .env("TESTS", root().join("tests/it/manual"))
             .current_dir(home)
             .stdin(Stdio::piped())
             .spawn()
