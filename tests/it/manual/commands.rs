@@ -3,7 +3,7 @@
 use clap::Command;
 use clap::error::ErrorKind;
 
-use super::pages::{Excerpt, Manual};
+use super::pages::Manual;
 use super::transcript::entries;
 
 /// The words of each simple command in a shell line, without quotes, comments and redirections.
@@ -46,11 +46,6 @@ fn arguments(words: &[String]) -> Option<&[String]> {
 
 fn commands_of(text: &str) -> Vec<Vec<String>> {
     entries(text).iter().flat_map(|entry| simple_commands(&entry.command)).collect()
-}
-
-/// Whether the block has only `biplane` commands, so that the parser checks all of them.
-pub(super) fn covers(block: &Excerpt) -> bool {
-    commands_of(&block.text).iter().all(|words| arguments(words).is_some())
 }
 
 fn parse(parser: &mut Command, arguments: &[String]) -> Result<(), clap::Error> {

@@ -2,44 +2,24 @@
 
 use super::pages::{Excerpt, Manual};
 use super::tour::{Step, resolve};
-use super::{commands, dns, guides, integrations, proxies, settings, tutorial};
+use super::{dns, guides, hosts, incident, integrations, offline, proxies, settings, tutorial};
 
 const EXAMPLE: &str = "run by tests/it/cluster/agents/guide.rs";
-const UNIT: &str = "run by tests/it/cluster/systemd.rs";
-const SYSTEMD: &str = "not covered: needs a running systemd";
-const PROGRAM: &str = "not covered: for a program or service that tests/run does not install";
-const OUTPUT: &str = "not covered: sample output of a situation that no tour sets up";
-const NOTATION: &str = "not covered: a diagram, formula or format";
+const BY_HAND: &str = "run by hand, with tests/it/manual/readme.sh";
+const NOTATION: &str = "nothing to run: a diagram or a format";
 
-/// Blocks that this module does not check completely: page, part of the text, reason.
+/// Blocks that no tour has: page, part of the text, reason.
 const LISTED: &[(&str, &str, &str)] = &[
-    ("README", "cargo install", "not covered: a release build"),
-    ("README", "tests/run", "not covered: it runs this test"),
+    ("README", "cargo install", BY_HAND),
+    ("README", "tests/run", BY_HAND),
     ("README", "──▶", NOTATION),
-    ("getting-started", "scp", "not covered: needs a second host with ssh"),
     ("access-control", "NAME ROLE SHA256", NOTATION),
-    ("agents", "systemctl enable", UNIT),
-    ("agents", "\"watchdog\"", OUTPUT),
-    ("alerting", "shop fails over", OUTPUT),
-    ("alerting", "POST /hooks", NOTATION),
-    ("alerting", "hmac.new", "not covered: a fragment of the reader's own program"),
-    ("alerting", "open_alarms", OUTPUT),
-    ("audit-log", "jq -c", PROGRAM),
-    ("audit-log", "\"index\"", NOTATION),
-    ("deployment", "--now biplane-node", UNIT),
-    ("deployment", "--now biplane-gateway", SYSTEMD),
-    ("deployment", "--now biplane-observer", SYSTEMD),
+    ("agents", "systemctl enable", "run by tests/it/cluster/systemd.rs"),
     ("exclusive-groups", "mkdir try", EXAMPLE),
     ("exclusive-groups", "cat > activate", EXAMPLE),
     ("exclusive-groups", "biplane agent", EXAMPLE),
     ("exclusive-groups", "biplane switch job", EXAMPLE),
-    ("exclusive-groups", "REQUEST", OUTPUT),
-    ("exclusive-groups", "groups.db.lease", OUTPUT),
-    ("fencing", "W = length", NOTATION),
-    ("fencing", "[cooperative:", OUTPUT),
-    ("gateways", "systemctl", SYSTEMD),
-    ("monitoring", "promtool test", "not covered: tests/it/alerts runs the same rule tests"),
-    ("monitoring", "journalctl", SYSTEMD),
+    ("monitoring", "promtool test rules tests/data/alerts-test.yml\n", "run by tests/it/alerts"),
 ];
 
 /// The blocks that a tour or the list names. Panics if one of them is gone.
@@ -47,11 +27,15 @@ fn named(manual: &Manual) -> Vec<(&Excerpt, &'static str)> {
     let tours = [
         tutorial::TOUR,
         guides::TOUR,
+        incident::TOUR,
+        offline::TOUR,
         integrations::TOUR,
         dns::TOUR,
         dns::ROUTE_53,
         proxies::HAPROXY,
         proxies::NGINX,
+        hosts::SSH,
+        hosts::SYSTEMD,
     ]
     .concat();
     let mut named = Vec::new();
@@ -78,7 +62,6 @@ fn named(manual: &Manual) -> Vec<(&Excerpt, &'static str)> {
 fn coverage(block: &Excerpt, named: &[(&Excerpt, &'static str)]) -> Option<&'static str> {
     let how = named.iter().find(|(other, _)| *other == block).map(|(_, how)| *how);
     how.or_else(|| settings::covers(block).then_some("read as configuration"))
-        .or_else(|| commands::covers(block).then_some("only parsed"))
 }
 
 #[test]
@@ -90,7 +73,7 @@ fn every_block_is_checked_or_listed() {
         match coverage(block, &named) {
             Some(how) => println!("{}", block.fault(how)),
             None => faults.push(block.fault(format!(
-                "neither valid TOML nor `biplane` commands: correct it, add it to a tour, or list it in {}",
+                "no test runs this block, and it is not valid TOML: correct it, add it to a tour, or list it in {}",
                 file!()
             ))),
         }
@@ -100,7 +83,7 @@ fn every_block_is_checked_or_listed() {
 
 #[test]
 fn an_unchecked_block_is_found() {
-    for page in ["    biplan status", "    biplane status | less", "    [goals]\n    drill = 90d"] {
+    for page in ["    biplane status", "    [goals]\n    drill = 90d"] {
         assert_eq!(coverage(&Manual::of("page", page).blocks[0], &[]), None, "{page}");
     }
 }

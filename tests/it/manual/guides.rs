@@ -7,13 +7,13 @@ use super::tour::Step::{self, Await, Do, Fails, InputOf, OutputOf, Page, Replace
 use super::tour::take;
 
 pub(super) const TOUR: &[&[Step]] =
-    &[DEPLOY, CONNECT, CONFIGURE, SWITCH, OUTAGE, PRACTISE, TWO_PEOPLE, AUDIT, MEMBERS];
+    &[DEPLOY, CONNECT, CONFIGURE, SWITCH, OUTAGE, PRACTISE, EXCLUSIVE, TWO_PEOPLE, AUDIT, MEMBERS];
 
 const DEPLOY: &[Step] = &[
-    Do(". \"$TREE/tests/it/manual/shop.sh\" && start_planes"),
+    Do(". \"$TESTS/shop.sh\" && start_planes"),
     Page("deployment"),
     Run("biplane init"),
-    Do("add_groups"),
+    Do("add_groups && add_replication"),
     Run("config check"),
     // Controller `a` runs with a renewed certificate.
     Page("access-control"),
@@ -53,7 +53,7 @@ const CONNECT: &[Step] = &[
     Run("config check"),
     Do("start_west_agent"),
     Replace("/run/biplane/", ""),
-    Await("--unix-socket"),
+    Await("may-act"),
 ];
 
 const CONFIGURE: &[Step] = &[
@@ -88,6 +88,8 @@ const SWITCH: &[Step] = &[
     Do("is_on shop west && biplane switch shop --to east"),
     Run("biplane freeze"),
     Run("biplane drain"),
+    Replace("biplane events --follow", "grep -q shop <(biplane events --follow)"),
+    Run("biplane events"),
 ];
 
 const OUTAGE: &[Step] = &[
@@ -97,8 +99,8 @@ const OUTAGE: &[Step] = &[
     Do("rm east/healthz"),
     Replace("release 7", "database upgrade"),
     Await("CONDITION"),
-    Until("biplane alarms | grep ' ask '"),
     Page("alerting"),
+    Await("$ biplane alarms"),
     Replace("ack a203-0", "ack $(biplane alarms | awk '$2 == \"ask\" { print $1 }')"),
     Run("biplane ack"),
     Page("switchovers"),
@@ -135,6 +137,23 @@ const PRACTISE: &[Step] = &[
     Await("shift plan"),
 ];
 
+const EXCLUSIVE: &[Step] = &[
+    // By now the agent has run its first check.
+    Page("agents"),
+    Replace("cgroup", "process-group"),
+    Replace("/run/biplane/", ""),
+    Await("agent/status"),
+    Page("switchover-hooks"),
+    Do("echo 12s > lag && biplane switch db --no-wait"),
+    Until("biplane explain last | grep 'db from east.*: fencing'"),
+    // The block shows two ways to accept a loss. The first moves `db` to west, and the second moves it back.
+    Replace("skip ID", "skip last"),
+    Replace("\nbiplane switch", "\nwait_for_db west && biplane switch"),
+    Replace("--to west", "--to east"),
+    Run("--accept-loss"),
+    Do("wait_for_db east && echo 0s > lag"),
+];
+
 const TWO_PEOPLE: &[Step] = &[
     Page("switchovers"),
     Replace("$ biplane approve p310-0", "$ biplane approve $(request)"),
@@ -151,7 +170,10 @@ const TWO_PEOPLE: &[Step] = &[
     OutputOf("warning: rule", "biplane status"),
     Page("fencing"),
     Do("kill -9 $east_agent && biplane switch db --no-wait"),
-    Until("biplane status | grep 'east is fenced'"),
+    // With `on_loss = "keep"`, the wait has no end.
+    Replace(", at most 5105 ms", ""),
+    Replace("[cooperative: west", "…[cooperative: east"),
+    OutputOf("[cooperative:", "biplane status"),
     Replace("$ biplane approve p214-0", "$ biplane approve $(request)"),
     Run("--certify-fenced"),
     Until("is_on db west && biplane explain last | grep ': done'"),
@@ -168,6 +190,15 @@ const AUDIT: &[Step] = &[
     Run("audit head"),
     Do("head=$(biplane audit head)"),
     Run("audit export"),
+    OutputOf("\"index\"", "cat log.jsonl"),
+    Replace("2026-12-22", "yesterday"),
+    Replace("2026-12-23", "tomorrow"),
+    Replace("log.jsonl", "log.jsonl | jq -r '.[].by' > people"),
+    Run("jq -c"),
+    Do("grep -x admin people && grep -x ann people && ! grep null people"),
+    Replace("2026-12-", "2020-12-"),
+    Replace("log.jsonl", "log.jsonl > none && [ ! -s none ]"),
+    Run("jq -c"),
     Replace("--head ", "--head $head # "),
     Run("audit verify"),
 ];
@@ -189,5 +220,5 @@ const MEMBERS: &[Step] = &[
 #[test]
 fn the_commands_of_the_guides_work_on_a_cluster() {
     let _turn = alone();
-    in_a_room(|| take(TOUR, &["python3", "curl", "dig", "openssl"]));
+    in_a_room(|| take(TOUR, &["python3", "curl", "dig", "openssl", "jq"]));
 }

@@ -17,7 +17,6 @@ pub(super) const TOUR: &[&[Step]] = &[&[
     Replace("expr:", "groups:\n- name: a\n  rules:\n  - alert: A\n    expr:"),
     InputOf("expr:", "cat > rule.yml && promtool check rules rule.yml"),
     Page("alerting"),
-    Run("/dev/urandom"),
     Replace("route:", "receivers: [name: heartbeat, name: pager]\nroute:\n  receiver: pager"),
     InputOf("matchers", "cat > alertmanager.yml && amtool check-config alertmanager.yml"),
 ]];

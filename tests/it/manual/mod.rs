@@ -1,13 +1,16 @@
 //! Tests the README, the tutorial and the guides from their own text.
 //!
-//! `commands` and `settings` pass commands and snippets to the real parsers. `tutorial`, `guides` and `integrations` run blocks
-//! in a room. `coverage` fails for a block that none of them checks. Links are checked in `tidy`.
+//! `commands` and `settings` pass commands and snippets to the real parsers. The modules with a `tour` run blocks in a room,
+//! with real programs. `coverage` fails for a block that none of them checks. Links are checked in `tidy`.
 
 mod commands;
 mod coverage;
 mod dns;
 mod guides;
+mod hosts;
+mod incident;
 mod integrations;
+mod offline;
 mod pages;
 mod proxies;
 mod settings;

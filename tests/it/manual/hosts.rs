@@ -1,0 +1,77 @@
+//! Runs the commands that install Biplane on another host, with a real sshd and a real systemd.
+
+use rustix::process::getuid;
+
+use super::super::cluster::alone;
+use super::super::room::in_a_room;
+use super::tour::Step::{self, Await, Do, InputOf, Page, Replace, Run, Until};
+use super::tour::take;
+
+const START: Step = Do(". \"$TESTS/shop.sh\" && . \"$TESTS/hosts.sh\"");
+
+pub(super) const SSH: &[&[Step]] = &[&[
+    START,
+    Do("take_addresses 192.0.2.10 && start_sshd"),
+    Until("ssh 192.0.2.10 true"),
+    Page("getting-started"),
+    Run("--members"),
+    Replace("node.toml", "node.toml 2> a.log &"),
+    Run("scp"),
+    Until("curl -f --cacert prod/ca.crt https://192.0.2.10:7400/healthz"),
+]];
+
+#[test]
+fn the_tutorial_starts_a_controller_by_ssh() {
+    if !getuid().is_root() {
+        return println!("SKIPPED: examples of the manual with ssh (as root; tests/run --all)");
+    }
+    in_a_room(|| take(SSH, &["ssh", "sshd", "curl"]));
+}
+
+pub(super) const SYSTEMD: &[&[Step]] = &[INSTALL, OPERATE];
+
+/// Controller `a`, the gateway and the observer share one host. `b` and `c` run beside the test.
+const INSTALL: &[Step] = &[
+    START,
+    Do("start_planes && create_cluster && mv prod/cluster.toml . && rm -r prod"),
+    Do("add_route web 8080 cluster.toml"),
+    Page("observers"),
+    InputOf("[observers.", "cat >> cluster.toml"),
+    Do("biplane init prod --cluster-file cluster.toml && boot && start_controllers b c"),
+    Until("host systemctl is-system-running"),
+    Page("deployment"),
+    InputOf("--now biplane-node", "on_host"),
+    InputOf("--now biplane-gateway", "on_host"),
+    InputOf("--now biplane-observer", "on_host"),
+    Until("biplane status | grep 'a up, b up, c up, probe-1 up'"),
+    Until("curl -f 127.0.0.1:7480/healthz"),
+    Page("monitoring"),
+    Replace("$ journalctl", "$ host journalctl"),
+    Await("journalctl"),
+];
+
+const OPERATE: &[Step] = &[
+    Do(
+        "host sed -i s/7480/7481/ /etc/biplane/gateway.toml && host systemctl reload biplane-gateway",
+    ),
+    Until("curl -f 127.0.0.1:7481/healthz"),
+    Do("old=$(shows biplane-gateway MainPID)"),
+    Do("host systemctl kill --kill-whom=main --signal=USR2 biplane-gateway"),
+    Until("host ! test -e /proc/$old"),
+    Do("[ $(shows biplane-gateway NRestarts) = 0 ] && curl -f 127.0.0.1:7481/healthz"),
+    Do("host sed -i s/=443/=7481/ biplane-gateway.socket"),
+    Page("gateways"),
+    InputOf("biplane-gateway.socket", "on_host"),
+    Until("request_while_stopped"),
+];
+
+#[test]
+fn the_guides_install_a_controller_a_gateway_and_an_observer_under_systemd() {
+    if !getuid().is_root() || std::env::var_os("BIPLANE_SYSTEMD").is_none() {
+        return println!(
+            "SKIPPED: examples of the manual with systemd (as root, with BIPLANE_SYSTEMD; tests/run --all)"
+        );
+    }
+    let _turn = alone();
+    in_a_room(|| take(SYSTEMD, &["/lib/systemd/systemd", "nsenter", "useradd", "python3", "curl"]));
+}

@@ -1,0 +1,55 @@
+//! Runs the commands that need no cluster of the reader: the demo, the simulator and `config check`.
+
+use super::super::room::in_a_room;
+use super::tour::Step::{self, Await, Do, InputOf, OutputOf, Page, Replace, Run};
+use super::tour::take;
+
+pub(super) const TOUR: &[&[Step]] = &[README, TIMERS, CHECKS];
+
+const README: &[Step] = &[
+    Page("README"),
+    // The demo has time limits of its own, which a loaded machine can miss. tests/it/demo.rs gives it one attempt.
+    Await("biplane demo"),
+    Do("biplane config check prod/cluster.toml"),
+];
+
+const TIMERS: &[Step] = &[
+    Page("timer-validation"),
+    Do("cp \"$TREE/config/cluster.toml\" ."),
+    Replace("--search", "--search --seeds 1"),
+    Run("--search"),
+    Do("cp \"$TREE/simulations/clusters/one-failure-is-enough.toml\" cluster.toml"),
+    Replace("--seeds 4\n", "--seeds 4; [ $? = 1 ]\n"),
+    Run("--trial hiccup"),
+];
+
+/// Writes a cluster file that ends with the exclusive group `db`, and has the default timers.
+const EXCLUSIVE: &str = r#"sed '/^\[services/,$ d' prod/cluster.toml | cat - "$TESTS/web.toml" |
+    sed -e s/shop/db/ -e '$ a kind = "exclusive"' -e 's/, timeout = "10s"//' > cluster.toml"#;
+
+/// Computes the formula for the default lease, and looks for the result in the output of `config check`.
+const WAIT: &str = r#"formula=$(sed -e 's/×/*/' -e 's/−/-/' -e 's/\(.*[^ ]\)   *\(ρ = .*\)/\2; \1/' -e 's/,000/000/g') &&
+    wait=$(python3 -c "length, margin, max_clock_drift_ppm = 5, 0.1, 500; $formula; print(f'waits {W * 1000:.0f}ms')") &&
+    biplane config check cluster.toml | tee /dev/stderr | grep -F "$wait""#;
+
+const CHECKS: &[Step] = &[
+    Do(EXCLUSIVE),
+    Page("fencing"),
+    InputOf("W = length", WAIT),
+    Page("exclusive-groups"),
+    Do("echo 'lease = { length = \"3s\" }' >> cluster.toml"),
+    Replace(":\nthe loss", ": the loss"),
+    OutputOf("groups.db.lease", "! biplane config check cluster.toml"),
+    Page("health-checks"),
+    Do("cd prod/a && cp ../cluster.toml . && sed -i 's|\\.\\./||' node.toml"),
+    Replace("ca = ", "tls = true\nca = "),
+    InputOf("/secrets/shop-token\"", "sed '/^path = /r /dev/stdin' ../cluster.toml > cluster.toml"),
+    Do("biplane config check cluster.toml"),
+    Replace("services.api", "services.web"),
+    Run("config check node.toml"),
+];
+
+#[test]
+fn commands_without_a_cluster_print_what_the_pages_show() {
+    in_a_room(|| take(TOUR, &["python3"]));
+}
