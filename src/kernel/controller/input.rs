@@ -7,6 +7,7 @@ use bytes::Bytes;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
+use super::credential_report::CredentialReport;
 use super::ids::RequestId;
 use crate::kernel::domain::{
     AlarmId, AskId, DrillId, Epoch, GatewayName, GroupName, HolderName, HostName, Incarnation,
@@ -71,6 +72,13 @@ pub enum Input {
     Stopping,
     /// This node's cluster file has changed. It is compared with what is in force, and nothing else comes of it.
     ClusterFile(#[serde(with = "as_text")] Arc<Cluster>),
+    /// This node's certificate has changed, or what it knows about the certificates and tokens of others.
+    Credentials {
+        /// When its own certificate expires, if that is known.
+        until: Option<WallTime>,
+        /// The rest.
+        report: CredentialReport,
+    },
 }
 
 impl Input {
@@ -92,6 +100,7 @@ impl Input {
             Self::LoginsFailed { .. } => "logins",
             Self::Stopping => "stopping",
             Self::ClusterFile(_) => "cluster-file",
+            Self::Credentials { .. } => "credentials",
         }
     }
 }

@@ -188,6 +188,10 @@ pub const CLOCK_SPANS: usize = 4;
 pub const CLOCK_DIFFERENCE_MS: i64 = 1_000;
 /// A certificate that expires within this many days is reported to people.
 pub const CERTIFICATE_DAYS: i64 = 30;
+/// Most logins that a controller reports for expiry alarms.
+pub const LOGINS_REPORTED: usize = 1_000;
+/// A controller's report of certificates and tokens counts for this long, unless it is repeated.
+pub const CREDENTIAL_REPORT_LIFE: Duration = Duration::from_secs(20);
 /// Most checks that an observer reports as impossible to run. An observer that reaches this number is reported as blind.
 pub const UNMADE_TOLD: usize = 20;
 /// Most warnings in `status` about checks that cannot run. Further ones are only counted.

@@ -14,6 +14,7 @@
 
 mod alarm;
 mod context;
+mod credential_report;
 mod digest;
 mod drill;
 mod events;
@@ -48,6 +49,7 @@ mod view;
 mod tests;
 
 pub(crate) use context::Context;
+pub use credential_report::{CredentialReport, Login};
 pub use digest::OutputDigest;
 pub use drill::next::NextDrill;
 pub use drill::report::{DrillPlan, DrillReport};

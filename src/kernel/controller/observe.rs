@@ -48,6 +48,7 @@ impl Controller {
             if self.soft.cards.is_due(&self.cx) {
                 self.soft.holders.tell(&self.cx, &mut self.out, &self.soft.peers);
                 self.soft.unmade.tell(&self.cx, &mut self.out, &self.soft.peers, &self.soft.local);
+                self.soft.credentials.tell(&self.cx, &mut self.out, &self.soft.peers);
                 self.soft.cards.tell(&self.cx, &mut self.out, &self.soft.peers);
             }
         }

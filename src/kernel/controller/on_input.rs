@@ -54,6 +54,10 @@ impl Controller {
                 self.soft.file.on_changed(&mut self.out, cluster);
                 self.soft.file.compare(&self.cx, &mut self.out, self.publishing.in_quorum());
             }
+            Input::Credentials { until, report } => {
+                self.soft.cards.on_own_certificate(&mut self.out, until);
+                self.soft.credentials.on_own(&self.cx, &mut self.out, &self.soft.peers, report);
+            }
             Input::WallClock(wall) => self.cx.wall = (wall, self.cx.now),
             Input::Stopping => {
                 if self.consensus.transfer_leadership() {
@@ -123,6 +127,7 @@ impl Controller {
             PeerMessage::Traffic(gateway, traffic) => {
                 self.soft.shifting.on_traffic(&self.cx, gateway, traffic)
             }
+            PeerMessage::Credentials(told) => self.soft.credentials.on_report(&self.cx, from, told),
             PeerMessage::Hint(hint) => self.on_hint(&hint),
             // Members tell each other neither.
             PeerMessage::Present(_) | PeerMessage::Brief(_) => {}

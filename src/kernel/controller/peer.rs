@@ -6,6 +6,7 @@ use std::collections::BTreeMap;
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
+use super::credential_report::CredentialReport;
 use super::input::{DataPlaneHint, GatewayReport};
 use crate::kernel::domain::{Epoch, GatewayName, GroupName, Incarnation, QuestionId, ServiceName};
 use crate::kernel::lease::Holder;
@@ -55,6 +56,8 @@ pub(super) enum PeerMessage {
     Losses(GatewayName, Incarnation, BTreeMap<GroupName, u64>),
     /// What a gateway counted of the groups that are shifted: to everybody who knows ruleset 5.
     Traffic(GatewayName, BTreeMap<GroupName, Traffic>),
+    /// What this member knows about certificates and tokens: to everybody who knows ruleset 9.
+    Credentials(CredentialReport),
 }
 
 /// What members pass on of a [`GatewayReport`]: what it counted travels by itself, for older members.

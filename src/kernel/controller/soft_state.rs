@@ -9,6 +9,7 @@ use super::lease::holders::Holders;
 use super::lease::waits::LeaseWaits;
 use super::member::agreement::Agreement;
 use super::member::cluster_file::ClusterFile;
+use super::member::credentials::Credentials;
 use super::member::health::Cards;
 use super::member::peers::Peers;
 use super::observer::turn::LocalObserver;
@@ -23,6 +24,8 @@ use crate::kernel::ledger::RULESET;
 pub(crate) struct SoftState {
     pub(crate) peers: Peers,
     pub(crate) cards: Cards,
+    #[serde(default)]
+    pub(crate) credentials: Credentials,
     pub(crate) agreement: Agreement,
     pub(crate) file: ClusterFile,
     pub(crate) local: LocalObserver,
@@ -39,6 +42,7 @@ impl SoftState {
         Self {
             peers: Peers::default(),
             cards: Cards::new(certificate_until),
+            credentials: Credentials::default(),
             agreement: Agreement::knowing(RULESET),
             file: ClusterFile::new(file_text),
             local: LocalObserver::new(seed),

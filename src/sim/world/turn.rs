@@ -185,5 +185,6 @@ const fn name_of(input: &Input) -> &'static str {
         Input::LoginsFailed { .. } => "logins failed",
         Input::Stopping => "stopping",
         Input::ClusterFile(_) => "cluster file",
+        Input::Credentials { .. } => "credentials",
     }
 }

@@ -52,6 +52,8 @@ impl Survey<'_> {
         let mut all = Conditions::default();
         self.conditions_of_groups(&mut all);
         self.conditions_of_members(&mut all);
+        // First: its text for a token also names who uses it.
+        self.soft.credentials.conditions(self.cx, &mut all);
         conditions_of_tokens(self.cx, &mut all);
         self.soft.unmade.conditions(self.cx, &self.soft.local, &mut all);
         self.conditions_of_others(&mut all);

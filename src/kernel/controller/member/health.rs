@@ -65,6 +65,14 @@ impl Cards {
         Self { certificate_until, ..Self::default() }
     }
 
+    /// This member uses a certificate that expires then. The next heartbeat tells the others.
+    pub(crate) fn on_own_certificate(&mut self, out: &mut Sink, until: Option<WallTime>) {
+        if std::mem::replace(&mut self.certificate_until, until) != until {
+            (self.due, self.shown) = (Moment::default(), None);
+            out.view_changed();
+        }
+    }
+
     /// Whether the next heartbeat comes with a card. Most do not.
     pub(crate) fn is_due(&self, cx: &Context) -> bool {
         cx.now >= self.due && cx.wall.0 != WallTime::default()

@@ -53,6 +53,8 @@ pub enum ObserverInput {
     Probed(ProbeResult),
     /// What the wall clock says.
     WallClock(WallTime),
+    /// It uses another certificate, which expires then.
+    Certificate(Option<WallTime>),
 }
 
 /// One wish.
@@ -138,6 +140,9 @@ impl Observer {
             ObserverInput::Told { from, frame } => self.on_member_frame(from, &frame),
             ObserverInput::Probed(result) => self.on_probed(result),
             ObserverInput::WallClock(wall) => self.wall = (wall, now),
+            ObserverInput::Certificate(until) => {
+                self.certificate_until = until.unwrap_or_default().0;
+            }
         }
         if !self.left {
             self.turn();

@@ -3,6 +3,10 @@
 use super::entry::{Entry, build, catalogue};
 
 catalogue! {
+    client_certificate_expired(name) =
+        "the certificate of client {name} has expired: issue another one with `biplane certificate {name}`, or revoke the name";
+    client_certificate_expiring(name, days) =
+        "the certificate of client {name} expires in {days} days: issue another one with `biplane certificate {name}`";
     logins_failed(count, name, from) = "{count} failed logins at {name}, the last from {from}";
     token_created(name, role, by) = "token of {name} made, {role}, by {by}"
         => "token {name} created with role {role}, by {by}";
@@ -11,5 +15,9 @@ catalogue! {
         => "token {name}, which expired at {expired:time}, was deleted to make room for {for_whom}";
     token_expiring(name, days) =
         "token {name} expires in {days} days: create another one, give it to the users of this one, and revoke this one";
+    token_in_use_expired(name, party) =
+        "token {name} of {party} has expired: create another one, and write it to the token file there";
+    token_in_use_expiring(name, party, days) =
+        "token {name} of {party} expires in {days} days: create another one, and write it to the token file there";
     token_revoked(name, by) = "{name} revoked, by {by}";
 }

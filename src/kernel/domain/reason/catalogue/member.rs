@@ -5,10 +5,15 @@ use super::entry::{Entry, build, catalogue};
 catalogue! {
     certificate_expired(name) =
         "the certificate of controller {name} has expired, so the others reject it; renew it: \
-         docs/guides/access-control.md";
+         docs/guides/access-control.md"
+        => "the certificate of controller {name} has expired, so the others reject it: run `biplane certificate renew {name}`";
     certificate_expiring(name, days) =
         "the certificate of controller {name} expires in {days} days, and then the others reject it; renew it: \
-         docs/guides/access-control.md";
+         docs/guides/access-control.md"
+        => "the certificate of controller {name} expires in {days} days, and then the others reject it: run \
+            `biplane certificate renew {name}`";
+    certificate_files_rejected(name, why) =
+        "controller {name} does not use its changed certificate files, and keeps the old ones: {why}";
     clock_ahead(name, ms) =
         "the clock of controller {name} differs by {ms} ms: records and expiry times use the leader's clock";
     clock_behind(name, ms) =
