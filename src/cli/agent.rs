@@ -28,7 +28,7 @@ pub(super) fn run(args: &AgentArgs) -> Result<Exit, Failure> {
     let metrics = Metrics::install().map_err(|error| Failure::failed(error.to_string(), ""))?;
     on_runtime(async {
         let stop = stop_on_signals().map_err(|error| Failure::failed(error.to_string(), ""))?;
-        outlive_hangups("ignored: an agent reads agent.toml only when it starts")
+        outlive_hangups("reads its `ca` and `token` again; agent.toml is read only at the start")
             .map_err(|error| Failure::failed(error.to_string(), ""))?;
         agent::run(settings, Some(metrics), stop)
             .await

@@ -31,10 +31,8 @@ pub(super) fn run(args: &NodeArgs) -> Result<Exit, Failure> {
     let metrics = Metrics::install().map_err(|e| Failure::failed(e.to_string(), ""))?;
     on_runtime(async {
         let stop = stop_on_signals().map_err(|error| Failure::failed(error.to_string(), ""))?;
-        outlive_hangups(
-            "ignored: a controller reads a changed cluster file without it, and node.toml only when it starts",
-        )
-        .map_err(|error| Failure::failed(error.to_string(), ""))?;
+        outlive_hangups("reads its certificates again; node.toml is read only at the start")
+            .map_err(|error| Failure::failed(error.to_string(), ""))?;
         tracing::info!(member = %settings.member, "starting");
         node::run(&settings, cluster, text, Some(metrics), stop)
             .await

@@ -27,7 +27,7 @@ pub(super) fn run(args: &ObserverArgs) -> Result<Exit, Failure> {
     }
     on_runtime(async {
         let stop = stop_on_signals().map_err(|error| Failure::failed(error.to_string(), ""))?;
-        outlive_hangups("ignored: an observer reads its files only when it starts")
+        outlive_hangups("reads its certificates again; other files are read only at the start")
             .map_err(|error| Failure::failed(error.to_string(), ""))?;
         observer::run(&settings, cluster, stop)
             .await

@@ -1,5 +1,6 @@
 //! An agent: the shell around the machine that holds leases. It does what the machine says, and makes no choices.
 
+mod access;
 mod guard;
 mod hooks;
 mod listen;
@@ -8,24 +9,21 @@ mod unheld;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, PoisonError};
-use std::time::Duration;
 
 use tokio::sync::mpsc;
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 
 use super::clock::Clock;
-use super::holder_client::{Speaker, Unheard, credential};
+use super::holder_client::{Speaker, Unheard};
 use super::kernel_gate;
-use super::limits::{
-    AGENT_ANSWER, AGENT_INPUTS, AGENT_LOOK, LEASE_ANSWER, REPORT_CONNECT, WATCH_SILENCE,
-};
+use super::limits::{AGENT_ANSWER, AGENT_INPUTS, AGENT_LOOK, LEASE_ANSWER};
 use super::previous_runs::Earlier;
 use super::service;
 use crate::config::AgentSettings;
 use crate::edge::agent::{Kept, KeptError, NoCgroup, WatchdogError};
-use crate::edge::api::client::{ApiClient, ClientTimes, Watch, WatchEvent};
-use crate::edge::identity::{IdentityError, api_client_tls};
+use crate::edge::api::client::{Watch, WatchEvent};
+use crate::edge::identity::IdentityError;
 use crate::edge::kernel_gate::{GateError, KernelGate};
 use crate::edge::telemetry::Metrics;
 use crate::kernel::domain::{Epoch, GroupName, HolderName, Moment};
@@ -145,7 +143,8 @@ impl RunningAgent {
         metrics: Option<Metrics>,
     ) -> Result<Self, AgentError> {
         let guard = Arc::new(Guard::new(settings.watchdog.clone())?);
-        let client = clients(&settings)?;
+        let follows = Arc::new(access::client(&settings, AGENT_ANSWER)?);
+        let speaks = Arc::new(access::client(&settings, LEASE_ANSWER)?);
         let run = new_run();
         let holder = Holder { name: settings.name.clone(), run };
         // Nothing passes from here on that the file names, whatever a process before left open.
@@ -173,13 +172,14 @@ impl RunningAgent {
         let kept = Arc::new(Mutex::new(kept));
         let earlier = Arc::new(Earlier::new(Arc::clone(&kept), after.clone()));
         let groups = settings.groups.keys().cloned().collect();
-        let followed =
-            follow(client(AGENT_ANSWER).watch(), into.clone(), (groups, Arc::clone(&unheld)));
+        let followed = follow(follows.watch(), into.clone(), (groups, Arc::clone(&unheld)));
         tasks.spawn(end.clone().run_until_cancelled_owned(followed));
+        let reloaded = access::keep_current(Arc::clone(&settings), [follows, Arc::clone(&speaks)]);
+        tasks.spawn(end.clone().run_until_cancelled_owned(reloaded));
         tracing::info!(holder = %holder, plane = %settings.plane, "the agent has started: it runs the fence hooks first");
         Ok(Self {
             speaker: Arc::new(Speaker {
-                client: client(LEASE_ANSWER),
+                client: speaks,
                 holder,
                 host: settings.host.clone(),
                 after,
@@ -356,31 +356,6 @@ impl RunningAgent {
             }
         }));
     }
-}
-
-/// Makes clients of the controllers: one that follows, one that speaks.
-fn clients(
-    settings: &AgentSettings,
-) -> Result<impl Fn(Duration) -> Arc<ApiClient> + use<>, AgentError> {
-    let no_token = |why: String| {
-        let (file, name) = (settings.token.display().to_string(), settings.name.clone());
-        AgentError::Token { file, why, name }
-    };
-    let token =
-        std::fs::read_to_string(&settings.token).map_err(|error| no_token(error.to_string()))?;
-    if token.trim().is_empty() {
-        return Err(no_token("it is empty".to_owned()));
-    }
-    let told = credential(&settings.token, "agent.toml", settings.name.as_str());
-    let tls = api_client_tls(&settings.ca)?;
-    let controllers = settings.controllers.clone();
-    Ok(move |answer| {
-        let (connect, silence) = (REPORT_CONNECT, WATCH_SILENCE);
-        let times = ClientTimes { connect, answer, silence, ..ClientTimes::default() };
-        let (controllers, token) = (controllers.clone(), token.trim().to_owned());
-        let client = ApiClient::new(controllers, Some(Arc::clone(&tls)), token);
-        Arc::new(client.with_times(times).with_credential(told.clone()))
-    })
 }
 
 fn machine(settings: &AgentSettings, kept: &Kept, holder: &Holder, now: Moment) -> Agent {

@@ -18,6 +18,7 @@ use super::limits::{
 };
 use crate::edge::api::client::{ApiClient, ClientTimes, WatchEvent};
 use crate::edge::dns::{Published, Pulse, Withheld, ask_serial};
+use crate::edge::identity::Current;
 use crate::edge::names::Names;
 use crate::kernel::controller::{Following, NameTable, Offer, SerialQuestion, Served, View};
 use crate::kernel::domain::{Address, MemberId, Moment};
@@ -120,7 +121,7 @@ pub struct Follower {
     /// Whether the kernel turns.
     pub inbox: Inbox,
     /// Shows the node's own certificate.
-    pub tls: Arc<rustls::ClientConfig>,
+    pub tls: Current<Arc<rustls::ClientConfig>>,
 }
 
 impl std::fmt::Debug for Follower {
@@ -139,9 +140,15 @@ impl Follower {
         let mut told = false;
         let mut asking: Option<AbortOnDropHandle<()>> = None;
         let mut followed: Vec<((MemberId, Address), AbortOnDropHandle<()>)> = Vec::new();
+        let mut reloads = self.tls.changes();
         loop {
             tokio::select! {
                 _ = turn.tick() => {}
+                _ = reloads.next() => {
+                    for ((member, _), _) in followed.drain(..) {
+                        self.desk.lock().lost(member);
+                    }
+                }
                 () = self.desk.doubts.notified() => {}
                 heard = news.recv() => match heard {
                     Some(heard) => self.hear(heard),
@@ -238,7 +245,7 @@ impl Follower {
             backoff_max: REPORT_CONNECT,
             ..ClientTimes::default()
         };
-        let client = ApiClient::new(vec![api], Some(Arc::clone(&self.tls)), String::new());
+        let client = ApiClient::new(vec![api], Some(self.tls.get()), String::new());
         let client = Arc::new(client.with_times(times));
         AbortOnDropHandle::new(tokio::spawn(async move {
             let mut watch = client.watch();

@@ -192,6 +192,15 @@ impl RunningGateway {
         }
     }
 
+    /// Checks that other authorities still let it reach the same controllers.
+    pub(super) async fn may_trust(&self, parts: &GatewayParts) -> Result<(), String> {
+        if parts.trust == self.parts.trust || parts.controllers != self.parts.controllers {
+            return Ok(());
+        }
+        let tried = self.clients[0].may_adopt(&parts.client()).await;
+        tried.map_err(|error| format!("its changed `ca` gives no access to a controller: {error}"))
+    }
+
     /// Goes by other settings, except for those that need a new process.
     ///
     /// # Errors

@@ -62,7 +62,7 @@ async fn run_until_stopped(
     let running = start(takeover, given, parts).await?;
     let desk = settings.data_dir.as_deref().and_then(open_desk);
     service::ready();
-    let life = Life { file, program, metrics, settings, running, seen };
+    let life = Life { file, program, metrics, settings, running, seen, distrusted: false };
     life.until(stop, signals, desk).await;
     Ok(())
 }
@@ -236,6 +236,8 @@ struct Life {
     running: RunningGateway,
     /// Its files as they were read last.
     seen: [Stamp; 3],
+    /// Whether its `ca` gave no access when it was tried last. That may change without a change of the file.
+    distrusted: bool,
 }
 
 impl Life {
@@ -258,13 +260,16 @@ impl Life {
                     tracing::info!(signal = "SIGHUP", "reads {} again", self.file.display());
                     self.seen = stamps(&file_names(&self.file, &self.settings)).await;
                     service::reloading();
+                    self.distrusted = false;
                     self.reload().await;
                     service::ready();
                 }
                 _ = look.tick() => {
                     let now = stamps(&file_names(&self.file, &self.settings)).await;
                     if now != self.seen {
-                        self.seen = now;
+                        (self.seen, self.distrusted) = (now, false);
+                        self.reload().await;
+                    } else if self.distrusted {
                         self.reload().await;
                     }
                     self.running.hold_leases_again();
@@ -293,6 +298,18 @@ impl Life {
         let read = tokio::task::spawn_blocking(move || read(&file, metrics)).await;
         let read =
             read.unwrap_or_else(|error| Err(format!("reading it ended in a panic: {error}")));
+        let told = std::mem::take(&mut self.distrusted);
+        let read = match read {
+            Ok((settings, parts)) => {
+                let tried = self.running.may_trust(&parts).await;
+                self.distrusted = tried.is_err();
+                tried.map(|()| (settings, parts))
+            }
+            Err(why) => Err(why),
+        };
+        if told && self.distrusted {
+            return;
+        }
         let changed = match read {
             Ok((settings, parts)) => {
                 let changed = self.running.change(parts).await.map_err(|error| error.to_string());

@@ -10,7 +10,7 @@ use crate::config;
 use crate::edge::agent::KeptError;
 use crate::edge::api::client::ApiClient;
 use crate::edge::gateway::{GatewayError, GatewaySettings, StoredRoutes, TakeoverFault};
-use crate::edge::identity::{IdentityError, api_client_tls};
+use crate::edge::identity::{IdentityError, Trust, trusting_client_tls};
 use crate::edge::kernel_gate::{GateError, GateSettings};
 use crate::edge::telemetry::Metrics;
 use crate::kernel::domain::{Address, HostName, Incarnation};
@@ -24,6 +24,8 @@ pub struct GatewayParts {
     pub controllers: Vec<Address>,
     /// Trusts the cluster's CA. `None` speaks plain HTTP: in tests only.
     pub tls: Option<Arc<rustls::ClientConfig>>,
+    /// The authorities of `tls`.
+    pub trust: Trust,
     /// Lets it in.
     pub token: String,
     /// What to do when it does not.
@@ -71,13 +73,15 @@ impl GatewayParts {
             std::fs::read_to_string(path)
                 .map_err(|error| IdentityError::File { file, why: error.to_string() })
         };
-        let token = text(&settings.token)?;
+        let (token, authority) = (text(&settings.token)?, text(&settings.ca)?);
+        let trust = Trust::parse(&settings.ca, authority.as_bytes())?;
         Ok(Self {
             settings: carried,
             controllers: settings.controllers.clone(),
-            tls: Some(api_client_tls(&settings.ca)?),
-            authority: text(&settings.ca)?,
-            token: token.trim().to_owned(),
+            tls: Some(trusting_client_tls(&trust)?),
+            trust,
+            authority,
+            token: token.trim_start_matches('\u{feff}').trim().to_owned(),
             credential: credential(&settings.token, "gateway.toml", settings.name.as_str()),
             kernel_gate: settings.kernel_gate.clone(),
             host: settings.host.clone(),
@@ -90,8 +94,8 @@ impl GatewayParts {
 
     /// A client of the controllers, let in by these.
     pub(super) fn client(&self) -> ApiClient {
-        let Self { controllers, tls, token, credential, .. } = self.clone();
-        ApiClient::new(controllers, tls, token).with_credential(credential)
+        let Self { controllers, tls, trust, token, credential, .. } = self.clone();
+        ApiClient::new(controllers, tls, token).with_credential(credential).trusting(trust)
     }
 
     /// The file with its last routes, where it has a directory.

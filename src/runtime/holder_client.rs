@@ -34,7 +34,7 @@ pub(super) struct Speaker {
 pub(super) fn credential(file: &Path, toml: &str, name: &str) -> String {
     format!(
         "the token in {} (`token` in {toml}) must be a valid token of this cluster: `biplane token create {name}-2 --role gateway \
-         --group GROUP` prints one, under a name that no token had before; put it there, and start this process again",
+         --group GROUP` prints one, under a name that no token had before; put it there, and this process reads it",
         file.display()
     )
 }

@@ -12,7 +12,9 @@ use super::limits::{
     REQUEST_INPUTS,
 };
 use crate::edge::telemetry::names::{QUEUE_DEPTH, QUEUE_DROPPED};
-use crate::kernel::controller::{ClientRequest, DataPlaneHint, GatewayReport, Input, Receipt};
+use crate::kernel::controller::{
+    ClientRequest, CredentialReport, DataPlaneHint, GatewayReport, Input, Receipt,
+};
 use crate::kernel::domain::{GatewayName, ProbeResult, WallTime};
 use crate::kernel::ledger::Cluster;
 
@@ -65,6 +67,8 @@ struct Waiting {
     wall_since: Option<Instant>,
     /// The cluster file, when it has changed.
     cluster_file: Option<Arc<Cluster>>,
+    /// The newest [`Input::Credentials`].
+    credentials: Option<Input>,
     /// Failed logins: how many, and from where the last.
     logins: Option<(u64, IpAddr)>,
     peers: VecDeque<Input>,
@@ -114,6 +118,11 @@ impl Inbox {
     /// The cluster file has changed. The newest counts.
     pub fn cluster_file(&self, cluster: Arc<Cluster>) {
         self.put(|waiting| waiting.cluster_file = Some(cluster));
+    }
+
+    /// The node's certificate has changed, or what it knows of others. The newest counts.
+    pub fn credentials(&self, until: Option<WallTime>, report: CredentialReport) {
+        self.put(|waiting| waiting.credentials = Some(Input::Credentials { until, report }));
     }
 
     /// Somebody was not let in at the API. Counted until the kernel takes it.
@@ -295,6 +304,7 @@ impl Waiting {
             && self.wall.is_none()
             && self.logins.is_none()
             && self.cluster_file.is_none()
+            && self.credentials.is_none()
             && LANES.iter().all(|lane| self.depth(*lane) == 0)
     }
 
@@ -334,6 +344,9 @@ impl Waiting {
         }
         if let Some(cluster) = self.cluster_file.take() {
             return Some(Input::ClusterFile(cluster));
+        }
+        if let Some(credentials) = self.credentials.take() {
+            return Some(credentials);
         }
         if let Some((count, from)) = self.logins.take() {
             return Some(Input::LoginsFailed { count, from: from.to_string() });

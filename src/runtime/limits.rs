@@ -95,6 +95,8 @@ pub const JOURNAL_LAST_WORDS: Duration = Duration::from_secs(2);
 
 /// Interval between two queries for names that only a leader needs.
 pub const KNOWN_NAMES_EVERY: Duration = Duration::from_secs(30);
+/// Interval between two checks of the certificate files, and of an agent's token.
+pub const CERTIFICATE_FILES_EVERY: Duration = Duration::from_secs(1);
 /// Interval between two checks of the cluster file.
 pub const CLUSTER_FILE_EVERY: Duration = Duration::from_secs(2);
 /// Entries that wait to be written to the audit log.

@@ -23,7 +23,7 @@ use super::node_parts::NodeParts;
 use super::outputs::Publish;
 use super::service;
 use super::shell::{Parts, Shell, ShellError};
-use super::{cluster_file, descriptors, disk_room, dns_gauges, known_names};
+use super::{cluster_file, credentials, descriptors, disk_room, dns_gauges, known_names};
 use crate::config::{NodeSettings, parse_cluster};
 use crate::edge::api::{self, ApiSettings, Backend as _};
 use crate::edge::dns::{DnsServer, Identity as DnsIdentity, Published, ask_epoch};
@@ -152,7 +152,7 @@ async fn run_until_stopped(
 ) -> Result<(), NodeError> {
     descriptors::take("this node", DESCRIPTORS);
     let parts = NodeParts { text, ..NodeParts::read(settings, cluster, metrics)? };
-    let data_dir = parts.data_dir.clone();
+    let (data_dir, certificates) = (parts.data_dir.clone(), parts.certificates.clone());
     let node = match Node::start(parts).await {
         Err(NodeError::Store(error)) if error.is_full() => {
             tracing::error!("{error}");
@@ -164,6 +164,9 @@ async fn run_until_stopped(
     let views = node.shell.backend().view();
     let file = cluster_file::watch(settings.cluster.clone(), node.shell.inbox(), views);
     let _file = AbortOnDropHandle::new(tokio::spawn(file));
+    let told = credentials::tell_kernel(certificates.clone(), node.shell.inbox());
+    let _certificates =
+        [tokio::spawn(certificates.keep_current()), tokio::spawn(told)].map(AbortOnDropHandle::new);
     service::ready();
     let alive = service::watch(Arc::new(node.shell.backend()));
     let alive = AbortOnDropHandle::new(tokio::spawn(alive));
@@ -202,7 +205,7 @@ impl Node {
                 me,
                 cluster: Arc::clone(&parts.cluster),
                 text: Arc::clone(&parts.text),
-                certificate_until: parts.certificate_until,
+                certificate_until: parts.certificates.own.get().until(),
                 recovered,
                 seed: clock.seed(),
                 log_entries: LOG_ENTRIES,
@@ -225,7 +228,7 @@ impl Node {
         let follower = Follower {
             desk: Arc::clone(&desk),
             inbox: shell.inbox(),
-            tls: Arc::clone(&parts.follow_tls),
+            tls: parts.certificates.follow.clone(),
             names,
         };
         let follower = dns.is_some().then(|| AbortOnDropHandle::new(tokio::spawn(follower.run())));
@@ -358,8 +361,7 @@ async fn start_transport(
         cluster: parts.cluster.name.to_string(),
         listen: address,
         peers,
-        server_tls: Arc::clone(&parts.member_tls.server),
-        client_tls: Arc::clone(&parts.member_tls.client),
+        tls: parts.certificates.member.clone(),
         identify: Arc::clone(&parts.identify),
         observers: Arc::new(move |chain| {
             let cluster = in_force.load_full()?;
@@ -384,7 +386,7 @@ async fn start_api(
     let Some(address) = parts.api_listen else { return Ok(None) };
     let settings = ApiSettings {
         listen: address,
-        tls: Some(Arc::clone(&parts.api_tls)),
+        tls: Some(parts.certificates.api.clone()),
         check_token: Arc::clone(&parts.check_token),
         hash_token: token_hash,
         check_certificate: Arc::clone(&parts.check_certificate),

@@ -6,21 +6,21 @@ use std::net::{Ipv4Addr, SocketAddr};
 use std::path::PathBuf;
 use std::sync::Arc;
 
+use super::certificates::Certificates;
 use super::limits::PROBES;
 use super::node::NodeError;
 use crate::config::NodeSettings;
 use crate::edge::api::{self, CheckCertificate, CheckToken};
 use crate::edge::device::Devices;
 use crate::edge::identity::{
-    IdentityError, MemberTls, TlsFiles, Tokens, api_server_tls, certificate_ends,
-    certified_client_tls, good_until, key_is_exposed, member_tls, own_member, peer_client,
+    IdentityError, TlsFiles, Tokens, certificate_ends, member_server_name, peer_client,
     peer_member, read_secret, read_token, webhook_tls,
 };
 use crate::edge::notify::{self, Notifier};
 use crate::edge::probe::ProbeSettings;
 use crate::edge::telemetry::Metrics;
 use crate::edge::transport::Identify;
-use crate::kernel::domain::{AccessRole, Address, Principal, PrincipalName, WallTime};
+use crate::kernel::domain::{AccessRole, Address, Principal, PrincipalName};
 use crate::kernel::ledger::{Cluster, Member};
 
 /// All that [`super::node::Node::start`] needs.
@@ -32,8 +32,6 @@ pub struct NodeParts {
     pub cluster: Arc<Cluster>,
     /// Its text; empty if it has none.
     pub text: Arc<str>,
-    /// Until when the member's certificate is good, if that can be read.
-    pub certificate_until: Option<WallTime>,
     /// Where its store is, or its birth token.
     pub data_dir: PathBuf,
     /// Where it listens for members.
@@ -42,14 +40,10 @@ pub struct NodeParts {
     pub api_listen: Option<SocketAddr>,
     /// Where it answers DNS, by UDP and TCP; a witness does not.
     pub dns_listen: Option<SocketAddr>,
-    /// Between members.
-    pub member_tls: MemberTls,
+    /// Its certificate, and the authorities that it trusts.
+    pub certificates: Certificates,
     /// Which member a certificate belongs to.
     pub identify: Identify,
-    /// For clients of the API.
-    pub api_tls: Arc<rustls::ServerConfig>,
-    /// Towards the API of the other members: it shows the member's own certificate.
-    pub follow_tls: Arc<rustls::ClientConfig>,
     /// Which clients may come in.
     pub check_token: CheckToken,
     /// Which clients may come in by a certificate.
@@ -113,7 +107,6 @@ impl NodeParts {
             Some(_) => Tokens::load(&settings.tokens)?,
             None => Tokens::default(),
         };
-        check_own(&files, &member, &cluster)?;
         Ok(Self {
             data_dir: settings.data_dir.clone(),
             member_listen: settings
@@ -121,10 +114,8 @@ impl NodeParts {
                 .unwrap_or_else(|| listens_at(&member.member_address)),
             api_listen: settings.api_listen.or_else(|| member.api_address.as_ref().map(listens_at)),
             dns_listen: settings.dns_listen.or_else(|| member.dns_address.as_ref().map(listens_at)),
-            member_tls: member_tls(&files)?,
+            certificates: certificates(files, &member, &cluster)?,
             identify: identify(Arc::clone(&cluster)),
-            api_tls: api_server_tls(&files)?,
-            follow_tls: certified_client_tls(&files.ca, &files.certificate, &files.key)?,
             check_token: Arc::new(move |token, now| tokens.check(token, now)),
             check_certificate: check_certificate(&cluster),
             notifier: notifier(settings)?,
@@ -142,7 +133,6 @@ impl NodeParts {
             member,
             cluster,
             text: Arc::from(""),
-            certificate_until: good_until(&files.certificate)?,
             metrics,
         })
     }
@@ -168,19 +158,19 @@ pub fn notifier(settings: &NodeSettings) -> Result<Notifier, NodeError> {
 }
 
 /// A node with another member's certificate would start, and be turned away by everybody.
-fn check_own(files: &TlsFiles, member: &Member, cluster: &Cluster) -> Result<(), NodeError> {
-    if key_is_exposed(&files.key) {
-        let key = files.key.display();
-        tracing::warn!(
-            "every user of this machine can read {key}: run `chmod 600` on it, and treat it as compromised"
-        );
-    }
-    let members = cluster.members.values().map(|member| (member.id, &member.name));
-    let named = own_member(&files.certificate, members, cluster.name.as_str())?;
-    if named == Some(member.id) {
-        return Ok(());
-    }
+fn certificates(
+    files: TlsFiles,
+    member: &Member,
+    cluster: &Cluster,
+) -> Result<Certificates, NodeError> {
     let file = files.certificate.display().to_string();
+    let name = member_server_name(member.name.as_str(), cluster.name.as_str());
+    let api = member.api_address.as_ref().map(|address| address.endpoint().host);
+    let certificates =
+        Certificates::read(files, [name.clone()].into_iter().chain(api).collect(), true)?;
+    if certificates.own.get().is_for(&name) {
+        return Ok(certificates);
+    }
     let (member, cluster) = (member.name.to_string(), cluster.name.to_string());
     Err(IdentityError::NotMine { file, member, cluster }.into())
 }

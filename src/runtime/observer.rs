@@ -8,14 +8,16 @@ use std::time::Duration;
 use tokio::sync::mpsc;
 use tokio::time::{MissedTickBehavior, interval};
 use tokio_util::sync::CancellationToken;
+use tokio_util::task::AbortOnDropHandle;
 
+use super::certificates::Certificates;
 use super::clock::Clock;
 use super::limits::{INCOMING, LONGEST_SLEEP, PROBED, PROBES, WALL_CLOCK_EVERY};
 use super::service;
 use crate::config::ObserverSettings;
 use crate::edge::identity::{
-    IdentityError, TlsFiles, good_until, key_is_exposed, member_server_name, member_tls,
-    own_observer, peer_member,
+    Changes, IdentityError, OwnCertificate, TlsFiles, member_server_name, observer_name,
+    peer_member,
 };
 use crate::edge::names::Names;
 use crate::edge::probe::{ProbeRunner, ProbeSettings};
@@ -68,19 +70,19 @@ async fn run_until_stopped(
         certificate: settings.certificate.clone(),
         key: settings.key.clone(),
     };
-    check_own(&files, name, &cluster)?;
-    let visiting = visiting(&mine, &cluster, &files)?;
-    let boot = |incarnation| {
-        Ok::<_, IdentityError>(ObserverBoot {
-            me: mine.id,
-            cluster: Arc::clone(&cluster),
-            incarnation,
-            certificate_until: good_until(&files.certificate)?,
-            seed: Clock.seed(),
-        })
-    };
+    let certificates = certificates(files, name, &cluster)?;
+    let visiting = visiting(&mine, &cluster, &certificates);
     let data = raised(&settings.data_dir, name, &cluster)?;
-    let machine = Observer::start(Clock.now(), boot(data.incarnation)?);
+    let boot = ObserverBoot {
+        me: mine.id,
+        cluster: Arc::clone(&cluster),
+        incarnation: data.incarnation,
+        certificate_until: certificates.own.get().until(),
+        seed: Clock.seed(),
+    };
+    let machine = Observer::start(Clock.now(), boot);
+    let reloads = certificates.own.changes();
+    let _reload = AbortOnDropHandle::new(tokio::spawn(certificates.keep_current()));
     let (sender, incoming) = mpsc::channel(INCOMING);
     let visits = Visits::start(visiting, sender);
     let (results, probed) = mpsc::channel(PROBED);
@@ -92,7 +94,7 @@ async fn run_until_stopped(
     };
     let names = Names::of_system();
     let keeps = tokio::spawn(names.clone().keep_in(settings.data_dir.clone()));
-    let _keeps = tokio_util::task::AbortOnDropHandle::new(keeps);
+    let _keeps = AbortOnDropHandle::new(keeps);
     let runner = ProbeRunner::new(probes, move || Clock.now(), results, names);
     tracing::info!(
         observer = %name,
@@ -102,7 +104,7 @@ async fn run_until_stopped(
         "observer started"
     );
     service::ready();
-    let running = Running { machine, visits, runner, wake: Clock.now(), left: None };
+    let running = Running { machine, visits, runner, reloads, wake: Clock.now(), left: None };
     let ended = running.until(stop, incoming, probed).await;
     service::stopping();
     ended.map_or(Ok(()), |why| Err(ObserverError::Left(why)))
@@ -113,17 +115,17 @@ fn raised(dir: &Path, name: &MemberName, cluster: &Cluster) -> Result<Incarnatio
         .map_err(|error| error.at(dir))
 }
 
-fn check_own(files: &TlsFiles, name: &MemberName, cluster: &Cluster) -> Result<(), IdentityError> {
-    if key_is_exposed(&files.key) {
-        let key = files.key.display();
-        tracing::warn!(
-            "every user of this machine can read {key}: run `chmod 600` on it, and treat it as compromised"
-        );
-    }
-    if own_observer(&files.certificate, name, cluster.name.as_str())? {
-        return Ok(());
-    }
+fn certificates(
+    files: TlsFiles,
+    name: &MemberName,
+    cluster: &Cluster,
+) -> Result<Certificates, IdentityError> {
     let file = files.certificate.display().to_string();
+    let full = observer_name(name.as_str(), cluster.name.as_str());
+    let certificates = Certificates::read(files, vec![full.clone()], false)?;
+    if certificates.own.get().is_for(&full) {
+        return Ok(certificates);
+    }
     let (observer, cluster) = (name.to_string(), cluster.name.to_string());
     Err(IdentityError::NotObserver { file, observer, cluster })
 }
@@ -131,28 +133,26 @@ fn check_own(files: &TlsFiles, name: &MemberName, cluster: &Cluster) -> Result<(
 fn visiting(
     mine: &Configured,
     cluster: &Arc<Cluster>,
-    files: &TlsFiles,
-) -> Result<TransportSettings, IdentityError> {
-    let tls = member_tls(files)?;
+    certificates: &Certificates,
+) -> TransportSettings {
     let members = cluster.members.values().map(|member| {
         let server_name = member_server_name(member.name.as_str(), cluster.name.as_str());
         (member.id, Peer { address: member.member_address.clone(), server_name })
     });
     let peers: BTreeMap<MemberId, Peer> = members.collect();
     let known = Arc::clone(cluster);
-    Ok(TransportSettings {
+    TransportSettings {
         me: mine.id,
         cluster: cluster.name.to_string(),
         listen: ([127, 0, 0, 1], 0).into(),
         peers,
-        server_tls: tls.server,
-        client_tls: tls.client,
+        tls: certificates.member.clone(),
         identify: Arc::new(move |chain| {
             let members = known.members.values().map(|member| (member.id, &member.name));
             peer_member(chain, members, known.name.as_str())
         }),
         observers: Arc::new(|_| None),
-    })
+    }
 }
 
 /// The machine, and what does as it says.
@@ -160,6 +160,7 @@ struct Running {
     machine: Observer,
     visits: Visits,
     runner: ProbeRunner,
+    reloads: Changes<Arc<OwnCertificate>>,
     wake: Moment,
     left: Option<String>,
 }
@@ -177,6 +178,7 @@ impl Running {
         let mut alive = interval(service::watched_every().unwrap_or(WALL_CLOCK_EVERY));
         alive.set_missed_tick_behavior(MissedTickBehavior::Delay);
         while self.left.is_none() {
+            let patience = self.patience();
             let input = tokio::select! {
                 () = stop.cancelled() => break,
                 _ = wall.tick() => ObserverInput::WallClock(Clock.wall()),
@@ -189,8 +191,9 @@ impl Running {
                     // Its own sending says nothing that it needs.
                     Incoming::Unreachable(_) | Incoming::BulkSent { .. } => continue,
                 },
+                own = self.reloads.next() => ObserverInput::Certificate(own.until()),
                 Some(result) = probed.recv() => ObserverInput::Probed(result),
-                () = tokio::time::sleep(self.patience()) => ObserverInput::TimePassed,
+                () = tokio::time::sleep(patience) => ObserverInput::TimePassed,
             };
             self.turn(input);
         }

@@ -69,6 +69,7 @@ pub use shift::{ShiftBegun, ShiftBody};
 pub use token::{NewToken, TokenShown};
 pub use watch::RouteChange;
 
+use crate::edge::identity::{ApiTls, Current};
 use crate::kernel::domain::{Principal, WallTime};
 
 /// From a token of this node's own file to its owner at this time, or why it is nobody's.
@@ -87,7 +88,7 @@ pub struct ApiSettings {
     /// Where to listen.
     pub listen: SocketAddr,
     /// The server's certificate. `None` serves plain HTTP: in tests only.
-    pub tls: Option<Arc<rustls::ServerConfig>>,
+    pub tls: Option<Current<ApiTls>>,
     /// Who may come in by this node's own file. Must compare in constant time.
     pub check_token: CheckToken,
     /// How tokens are hashed.

@@ -25,6 +25,7 @@ use super::connection_limit::Crowd;
 use super::limits::{ACCEPT_AGAIN, ACCEPT_PAUSE, HEADER_BYTES, HEADER_COUNT, Limits, PEER_DEAD};
 use super::stall::StallGuard;
 use super::{ApiSettings, ApiState, CheckCertificate, router};
+use crate::edge::identity::{ApiTls, Current};
 
 /// Listens and serves until `shutdown`; then connections get a short time to end.
 ///
@@ -49,7 +50,7 @@ pub(super) fn serve_on(
     shutdown: CancellationToken,
 ) -> JoinHandle<()> {
     let limits = settings.limits;
-    let tls = settings.tls.clone().map(TlsAcceptor::from);
+    let tls = settings.tls.clone();
     let router = router(&state);
     let check_certificate = Arc::clone(&settings.check_certificate);
     let door = Door { tls, check_certificate, state, router, limits, shutdown };
@@ -58,7 +59,7 @@ pub(super) fn serve_on(
 
 #[derive(Clone)]
 struct Door {
-    tls: Option<TlsAcceptor>,
+    tls: Option<Current<ApiTls>>,
     check_certificate: CheckCertificate,
     state: Arc<ApiState>,
     router: Router,
@@ -114,16 +115,28 @@ impl Door {
         let _ = socket.set_tcp_user_timeout(Some(PEER_DEAD));
         let stranger = Peer { address, certified: None };
         let Some(tls) = self.tls.clone() else { return self.http(stream, stranger).await };
-        let handshake = tokio::time::timeout(self.limits.handshake, tls.accept(stream));
+        let mut reloads = tls.changes();
+        let acceptor = TlsAcceptor::from(tls.get().server);
+        let handshake = tokio::time::timeout(self.limits.handshake, acceptor.accept(stream));
         let result = tokio::select! {
             () = self.shutdown.cancelled() => return,
             result = handshake => result,
         };
         match result {
             Ok(Ok(stream)) => {
-                let shown = stream.get_ref().1.peer_certificates();
-                let certified = shown.and_then(|shown| (self.check_certificate)(shown));
-                self.http(stream, Peer { certified, ..stranger }).await;
+                let Some(chain) = stream.get_ref().1.peer_certificates().map(<[_]>::to_vec) else {
+                    return self.http(stream, stranger).await;
+                };
+                let certified = (self.check_certificate)(&chain);
+                let distrusted =
+                    async { while reloads.next().await.trust.signer(&chain).is_some() {} };
+                tokio::select! {
+                    () = self.http(stream, Peer { certified, ..stranger }) => {}
+                    () = distrusted => tracing::info!(
+                        %address,
+                        "a connection to the API was closed: ca.crt no longer has the authority of its certificate"
+                    ),
+                }
             }
             Ok(Err(error)) => {
                 tracing::debug!(%error, "a TLS handshake with the API failed");

@@ -11,6 +11,7 @@ use serde::{Deserialize, Serialize};
 use sha2::{Digest as _, Sha256};
 
 use super::limits::STORED_BYTES;
+use crate::edge::identity::{Fingerprint, Trust};
 use crate::kernel::controller::RouteTable;
 
 /// Its name in the gateway's directory.
@@ -24,6 +25,9 @@ struct Held {
     format: u32,
     /// Whose routes they are: the SHA-256 of the authority's certificate.
     cluster: String,
+    /// The authorities in that file. A bundle that has one of them belongs to the same cluster.
+    #[serde(default)]
+    authorities: Vec<Fingerprint>,
     table: RouteTable,
 }
 
@@ -38,6 +42,7 @@ struct Format {
 pub struct StoredRoutes {
     dir: PathBuf,
     cluster: String,
+    authorities: Vec<Fingerprint>,
 }
 
 /// Why the file is not used.
@@ -64,7 +69,8 @@ impl StoredRoutes {
     /// The file in this directory, for the cluster whose authority has this certificate.
     pub fn new(dir: &Path, authority: &[u8]) -> Self {
         let cluster = Sha256::digest(authority).iter().map(|byte| format!("{byte:02x}")).collect();
-        Self { dir: dir.to_owned(), cluster }
+        let authorities = Trust::parse(dir, authority).unwrap_or_default().fingerprints();
+        Self { dir: dir.to_owned(), cluster, authorities }
     }
 
     /// Where it is.
@@ -92,7 +98,8 @@ impl StoredRoutes {
             return Err(StoredFault::Format(format));
         }
         let held: Held = serde_json::from_slice(&text)?;
-        if held.cluster != self.cluster {
+        let related = held.authorities.iter().any(|one| self.authorities.contains(one));
+        if held.cluster != self.cluster && !related {
             return Err(StoredFault::Cluster);
         }
         Ok(Some((shared(held.table), confirmed)))
@@ -104,7 +111,8 @@ impl StoredRoutes {
     /// When it does not: then the file holds what it held, or these.
     pub fn write(&self, table: RouteTable) -> io::Result<()> {
         std::fs::create_dir_all(&self.dir)?;
-        let held = Held { format: FORMAT, cluster: self.cluster.clone(), table: shared(table) };
+        let (cluster, authorities) = (self.cluster.clone(), self.authorities.clone());
+        let held = Held { format: FORMAT, cluster, authorities, table: shared(table) };
         let new = self.dir.join(format!("{NAME}.new"));
         let mut options = OpenOptions::new();
         let mut to = options.write(true).create(true).truncate(true).mode(0o600).open(&new)?;

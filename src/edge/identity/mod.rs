@@ -4,19 +4,27 @@
 //! cluster's own authority, so one of another cluster or another member is nobody's.
 
 mod authority;
+mod current;
+mod own;
+mod pem;
 mod tls;
 mod token;
+mod trust;
 
 #[cfg(test)]
 mod tests;
 
 pub use authority::{Authority, Issued, client_name, member_server_name, observer_name};
+pub use current::{Changes, Current};
+pub use own::{OwnCertificate, OwnTls};
+pub use pem::certificate_ends;
 pub use tls::{
-    ALPN, MemberTls, TlsFiles, api_client_tls, api_server_tls, certificate_ends,
-    certified_client_tls, good_until, key_is_exposed, member_tls, own_member, own_observer,
-    peer_client, peer_member, peer_observer, read_secret, read_token, webhook_tls,
+    ALPN, ApiTls, MemberTls, TlsFiles, api_client_tls, certified_client_tls, key_is_exposed,
+    member_tls, peer_client, peer_member, peer_observer, read_secret, read_token,
+    trusting_client_tls, webhook_tls,
 };
 pub use token::{TokenEntry, Tokens, new_token, token_hash};
+pub use trust::{AUTHORITIES_MAX, Fingerprint, Trust};
 
 /// Why an identity cannot be used, with what to do.
 #[derive(Debug, thiserror::Error)]

@@ -63,7 +63,7 @@ fn files_that_do_not_fit_together_are_refused_with_what_to_do() {
     fs::write(path("b.key"), &b.key).unwrap();
     let files = TlsFiles { ca: path("ca.crt"), certificate: path("a.crt"), key: path("a.key") };
     member_tls(&files).unwrap();
-    api_server_tls(&files).unwrap();
+    OwnCertificate::read(&files).unwrap().tls().unwrap();
     api_client_tls(&files.ca).unwrap();
     let mixed = TlsFiles { key: path("b.key"), ..files.clone() };
     let refused = member_tls(&mixed).unwrap_err().to_string();
@@ -106,9 +106,10 @@ fn the_end_of_a_certificate_is_read_from_its_file() {
     let issued = authority.issue_member("shop", "a", &[], (2031, 2, 3)).unwrap();
     let file = dir.path().join("a.crt");
     fs::write(&file, &issued.certificate).unwrap();
-    assert_eq!(good_until(&file).unwrap(), WallTime::of_date("2031-02-03"));
+    let ends = || certificate_ends(&pem::certificates(&file).unwrap()[0]);
+    assert_eq!(ends(), WallTime::of_date("2031-02-03"));
     fs::write(&file, "-----BEGIN CERTIFICATE-----\nAAAA\n-----END CERTIFICATE-----\n").unwrap();
-    assert_eq!(good_until(&file).unwrap(), None);
+    assert_eq!(ends(), None);
 }
 
 #[test]

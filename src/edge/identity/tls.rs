@@ -9,9 +9,10 @@ use rustls::pki_types::{CertificateDer, PrivateKeyDer, ServerName};
 use rustls::server::WebPkiClientVerifier;
 use rustls::{ClientConfig, RootCertStore, ServerConfig};
 
-use super::IdentityError;
 use super::authority::{member_server_name, observer_name};
-use crate::kernel::domain::{MemberId, MemberName, Principal, PrincipalName, WallTime};
+use super::pem::{certificates, key};
+use super::{IdentityError, OwnCertificate, Trust};
+use crate::kernel::domain::{MemberId, MemberName, Principal, PrincipalName};
 
 /// Minimum size of a secret that signs, in bytes.
 const SECRET_BYTES_MIN: usize = 16;
@@ -37,37 +38,24 @@ pub struct MemberTls {
     pub server: Arc<ServerConfig>,
     /// For connections that are opened.
     pub client: Arc<ClientConfig>,
+    /// The authorities that both trust.
+    pub trust: Trust,
+}
+
+/// TLS of the API: the member's certificate; clients show a token, or a certificate of the cluster's authority.
+#[derive(Clone, Debug)]
+pub struct ApiTls {
+    /// For connections that are accepted.
+    pub server: Arc<ServerConfig>,
+    /// The authorities whose client certificates it accepts.
+    pub trust: Trust,
 }
 
 fn tls(error: impl std::fmt::Display) -> IdentityError {
     IdentityError::Tls(error.to_string())
 }
 
-fn file(path: &Path, why: impl std::fmt::Display) -> IdentityError {
-    IdentityError::File { file: path.display().to_string(), why: why.to_string() }
-}
-
-fn certificates(path: &Path) -> Result<Vec<CertificateDer<'static>>, IdentityError> {
-    let read = CertificateDer::pem_file_iter(path).map_err(|error| file(path, error))?;
-    let list = read.collect::<Result<Vec<_>, _>>().map_err(|error| file(path, error))?;
-    if list.is_empty() { Err(file(path, "holds no certificate")) } else { Ok(list) }
-}
-
-fn roots(path: &Path) -> Result<Arc<RootCertStore>, IdentityError> {
-    let mut roots = RootCertStore::empty();
-    for certificate in certificates(path)? {
-        roots.add(certificate).map_err(|error| file(path, error))?;
-    }
-    Ok(Arc::new(roots))
-}
-
 type Own = (Vec<CertificateDer<'static>>, PrivateKeyDer<'static>);
-
-fn own(files: &TlsFiles) -> Result<Own, IdentityError> {
-    let chain = certificates(&files.certificate)?;
-    let key = PrivateKeyDer::from_pem_file(&files.key).map_err(|error| file(&files.key, error))?;
-    Ok((chain, key))
-}
 
 fn provider() -> Arc<rustls::crypto::CryptoProvider> {
     Arc::new(rustls::crypto::ring::default_provider())
@@ -75,8 +63,12 @@ fn provider() -> Arc<rustls::crypto::CryptoProvider> {
 
 /// Mutual TLS 1.3 between members of one authority.
 pub fn member_tls(files: &TlsFiles) -> Result<MemberTls, IdentityError> {
-    let roots = roots(&files.ca)?;
-    let (chain, key) = own(files)?;
+    member(&OwnCertificate::read(files)?)
+}
+
+pub(super) fn member(own: &OwnCertificate) -> Result<MemberTls, IdentityError> {
+    let OwnCertificate { trust, chain, key } = own;
+    let roots = Arc::new(trust.roots());
     let only = [&rustls::version::TLS13];
     let verifier = WebPkiClientVerifier::builder_with_provider(Arc::clone(&roots), provider())
         .build()
@@ -92,16 +84,15 @@ pub fn member_tls(files: &TlsFiles) -> Result<MemberTls, IdentityError> {
         .with_protocol_versions(&only)
         .map_err(tls)?
         .with_root_certificates(roots)
-        .with_client_auth_cert(chain, key)
+        .with_client_auth_cert(chain.clone(), key.clone_key())
         .map_err(tls)?;
     client.alpn_protocols = vec![ALPN.to_vec()];
-    Ok(MemberTls { server: Arc::new(server), client: Arc::new(client) })
+    Ok(MemberTls { server: Arc::new(server), client: Arc::new(client), trust: trust.clone() })
 }
 
-/// TLS of the API: the member's certificate; clients show a token, or a certificate of the cluster's authority.
-pub fn api_server_tls(files: &TlsFiles) -> Result<Arc<ServerConfig>, IdentityError> {
-    let (chain, key) = own(files)?;
-    let verifier = WebPkiClientVerifier::builder_with_provider(roots(&files.ca)?, provider())
+pub(super) fn api_server(own: &OwnCertificate) -> Result<ApiTls, IdentityError> {
+    let OwnCertificate { trust, chain, key } = own;
+    let verifier = WebPkiClientVerifier::builder_with_provider(Arc::new(trust.roots()), provider())
         .allow_unauthenticated()
         .build()
         .map_err(tls)?;
@@ -109,40 +100,39 @@ pub fn api_server_tls(files: &TlsFiles) -> Result<Arc<ServerConfig>, IdentityErr
         .with_safe_default_protocol_versions()
         .map_err(tls)?
         .with_client_cert_verifier(verifier)
-        .with_single_cert(chain, key)
+        .with_single_cert(chain.clone(), key.clone_key())
         .map_err(tls)?;
     server.alpn_protocols = vec![b"http/1.1".to_vec()];
-    Ok(Arc::new(server))
+    Ok(ApiTls { server: Arc::new(server), trust: trust.clone() })
 }
 
 /// TLS of the API's clients: the cluster's authority and nobody else's.
 pub fn api_client_tls(ca: &Path) -> Result<Arc<ClientConfig>, IdentityError> {
-    client_tls(ca, None)
+    client(&Trust::read(ca)?, None)
+}
+
+/// The same, for authorities that were read before.
+pub fn trusting_client_tls(trust: &Trust) -> Result<Arc<ClientConfig>, IdentityError> {
+    client(trust, None)
 }
 
 /// The same, of a client that shows a certificate instead of a token.
 pub fn certified_client_tls(
     ca: &Path,
     certificate: &Path,
-    key: &Path,
+    key_file: &Path,
 ) -> Result<Arc<ClientConfig>, IdentityError> {
-    client_tls(ca, Some((certificate, key)))
+    client(&Trust::read(ca)?, Some((certificates(certificate)?, key(key_file)?)))
 }
 
-fn client_tls(
-    ca: &Path,
-    own_files: Option<(&Path, &Path)>,
-) -> Result<Arc<ClientConfig>, IdentityError> {
+pub(super) fn client(trust: &Trust, own: Option<Own>) -> Result<Arc<ClientConfig>, IdentityError> {
     let client = ClientConfig::builder_with_provider(provider())
         .with_safe_default_protocol_versions()
         .map_err(tls)?
-        .with_root_certificates(roots(ca)?);
-    let mut client = match own_files {
+        .with_root_certificates(trust.roots());
+    let mut client = match own {
         None => client.with_no_client_auth(),
-        Some((certificate, key)) => {
-            let key = PrivateKeyDer::from_pem_file(key).map_err(|error| file(key, error))?;
-            client.with_client_auth_cert(certificates(certificate)?, key).map_err(tls)?
-        }
+        Some((chain, key)) => client.with_client_auth_cert(chain, key).map_err(tls)?,
     };
     client.alpn_protocols = vec![b"http/1.1".to_vec()];
     Ok(Arc::new(client))
@@ -196,37 +186,6 @@ pub fn read_token(path: &Path) -> Result<String, IdentityError> {
         return Err(wrong("must contain exactly one word".to_owned()));
     }
     Ok(token.to_owned())
-}
-
-/// Which member a node's own certificate names.
-pub fn own_member<'a>(
-    certificate: &Path,
-    members: impl IntoIterator<Item = (MemberId, &'a MemberName)>,
-    cluster: &str,
-) -> Result<Option<MemberId>, IdentityError> {
-    Ok(peer_member(&certificates(certificate)?, members, cluster))
-}
-
-/// Whether an observer's own certificate names it.
-pub fn own_observer(
-    certificate: &Path,
-    name: &MemberName,
-    cluster: &str,
-) -> Result<bool, IdentityError> {
-    let chain = certificates(certificate)?;
-    Ok(peer_observer(&chain, [(MemberId(0), name)], cluster).is_some())
-}
-
-/// Until when a certificate is good; nothing where its dates cannot be read.
-pub fn good_until(certificate: &Path) -> Result<Option<WallTime>, IdentityError> {
-    Ok(certificates(certificate)?.first().and_then(certificate_ends))
-}
-
-/// Until when a certificate is good, if that can be read.
-pub fn certificate_ends(certificate: &CertificateDer<'_>) -> Option<WallTime> {
-    let (_, leaf) = x509_parser::parse_x509_certificate(certificate).ok()?;
-    let seconds = u64::try_from(leaf.validity().not_after.timestamp()).ok()?;
-    Some(WallTime(seconds.saturating_mul(1000)))
 }
 
 /// Whether others than its owner and group may read a key.

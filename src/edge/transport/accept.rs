@@ -14,7 +14,7 @@ use super::bulk::RECEIVED;
 use super::dial::tune;
 use super::door::{Door, Seat, Stranger};
 use super::frame::{FrameError, read_frame, write_frame};
-use super::hello::{Answer, Hello, Lane, Mismatch, decode, encode};
+use super::hello::{Answer, Hello, Lane, Mismatch, Postscript, decode, encode};
 use super::limits::{ACCEPT_PAUSE, HANDSHAKE_TIMEOUT, MAX_BULK_FRAME, MAX_HELLO, MAX_NORMAL_FRAME};
 use super::{Incoming, Shared, outlet};
 use crate::kernel::domain::MemberId;
@@ -23,6 +23,8 @@ use crate::kernel::domain::MemberId;
 const CROWD: &str = "too many connections have not sent a hello";
 /// One member cannot have two lives.
 const TWO_PROCESSES: &str = "its connections keep replacing each other: do two processes run on copies of one data directory? Stop the wrong one";
+/// A reload has removed the authority of a connected peer.
+const DISTRUSTED: &str = "ca.crt no longer has the authority of its certificate: give it a new one with `biplane certificate renew`";
 
 /// Accepts until the transport stops.
 pub(super) async fn run(listener: TcpListener, shared: Arc<Shared>) {
@@ -65,11 +67,12 @@ pub(super) async fn run(listener: TcpListener, shared: Arc<Shared>) {
 /// One connection, from its first byte to its last.
 async fn receive(socket: TcpStream, stranger: Stranger, door: Door, shared: &Shared) {
     let address = stranger.from;
+    let mut reloads = shared.settings.tls.changes();
     let greeted = tokio::select! {
         () = stranger.shed.cancelled() => return,
         greeted = timeout(HANDSHAKE_TIMEOUT, greet(socket, shared)) => greeted,
     };
-    let (connection, member, lane) = match greeted {
+    let Guest { connection, member, lane, chain, postscript } = match greeted {
         Ok(Ok(guest)) => guest,
         Ok(Err(Turned { why, .. })) if why.is_empty() => return,
         Ok(Err(Turned { who, why })) => {
@@ -84,13 +87,15 @@ async fn receive(socket: TcpStream, stranger: Stranger, door: Door, shared: &Sha
     let who = format!("{} {member}", if observes { "observer" } else { "member" });
     let (seat, contested) = Seat::take(&door, (member, lane), Instant::now());
     drop(stranger);
-    if contested {
+    if contested && !postscript.as_ref().is_some_and(|said| said.renews) {
         shared.refusals.refused(&who, TWO_PROCESSES);
     }
     if let Some(link) = shared.links.get(&member) {
         link.peer_seen();
     }
+    let distrusted = async { while reloads.next().await.trust.signer(&chain).is_some() {} };
     let ended = tokio::select! {
+        () = distrusted => return shared.refusals.refused(&who, DISTRUSTED),
         () = seat.replaced.cancelled() => {
             tracing::debug!(%member, ?lane, "a newer connection replaced this one");
             return;
@@ -128,7 +133,14 @@ impl Turned {
     const QUIETLY: Self = Self { who: None, why: String::new() };
 }
 
-type Guest = (TlsStream<TcpStream>, MemberId, Lane);
+/// Somebody who was let in.
+struct Guest {
+    connection: TlsStream<TcpStream>,
+    member: MemberId,
+    lane: Lane,
+    chain: Vec<CertificateDer<'static>>,
+    postscript: Option<Postscript>,
+}
 
 async fn greet(socket: TcpStream, shared: &Shared) -> Result<Guest, Turned> {
     let settings = &shared.settings;
@@ -139,7 +151,7 @@ async fn greet(socket: TcpStream, shared: &Shared) -> Result<Guest, Turned> {
     if !matches!(socket.peek(&mut [0]).await, Ok(1)) {
         return Err(Turned::QUIETLY);
     }
-    let acceptor = TlsAcceptor::from(Arc::clone(&settings.server_tls));
+    let acceptor = TlsAcceptor::from(settings.tls.get().server);
     let mut connection = acceptor.accept(socket).await.map_err(|_| {
         nobody("TLS failed: it shows no certificate of this cluster's CA, or speaks something else")
     })?;
@@ -164,7 +176,8 @@ async fn greet(socket: TcpStream, shared: &Shared) -> Result<Guest, Turned> {
     write_frame(&mut connection, &encode(&welcome))
         .await
         .map_err(|_| Turned { who: shown, why: "it closed during the hello".to_owned() })?;
-    Ok((connection, member, lane))
+    let postscript = decode::<(Hello, Postscript)>(&hello).ok().map(|(_, postscript)| postscript);
+    Ok(Guest { connection, member, lane, chain, postscript })
 }
 
 fn admit(

@@ -27,8 +27,14 @@ pub(super) async fn run(link: Arc<Link>, shared: Arc<Shared>) {
 async fn deliver_all(link: &Link, shared: &Shared) {
     let mut backoff = Backoff::new(shared.settings.me.0 << 32 ^ link.id.0 ^ 1 << 63);
     let mut connection = None;
+    let mut reloads = shared.settings.tls.changes();
     loop {
-        let Ok(work) = timeout(BULK_IDLE, link.next_bulk()).await else {
+        let work = tokio::select! {
+            biased;
+            _ = reloads.next() => None,
+            work = timeout(BULK_IDLE, link.next_bulk()) => work.ok(),
+        };
+        let Some(work) = work else {
             connection = None;
             continue;
         };

@@ -10,7 +10,7 @@ use tokio_rustls::TlsConnector;
 
 use super::Shared;
 use super::frame::{FrameError, read_frame, write_frame};
-use super::hello::{Answer, Hello, Lane, Mismatch, decode, encode};
+use super::hello::{Answer, Hello, Lane, Mismatch, Postscript, decode, encode};
 use super::limits::{
     ACKNOWLEDGED, CONNECT_TIMEOUT, HANDSHAKE_TIMEOUT, KEEPALIVE, KEEPALIVE_EVERY,
     KEEPALIVE_RETRIES, MAX_HELLO,
@@ -41,13 +41,25 @@ pub(super) async fn connect(
     lane: Lane,
     shared: &Shared,
 ) -> Result<Connection, DialError> {
+    open(link, (lane, false), shared).await
+}
+
+/// Connects in order to replace the link's working connection.
+pub(super) async fn reconnect(link: &Link, shared: &Shared) -> Result<Connection, DialError> {
+    open(link, (shared.lane, true), shared).await
+}
+
+/// The lane of a connection, and whether it replaces a working one.
+type Purpose = (Lane, bool);
+
+async fn open(link: &Link, purpose: Purpose, shared: &Shared) -> Result<Connection, DialError> {
     let deadline = Instant::now() + CONNECT_TIMEOUT;
     let socket = timeout_at(deadline, shared.names.reach(&link.peer.address, deadline))
         .await
         .map_err(|_| DialError::Away("no answer to a TCP connect".to_owned()))?
         .map_err(|error| DialError::Away(error.to_string()))?;
     tune(&socket).map_err(|error| DialError::Away(error.to_string()))?;
-    timeout(HANDSHAKE_TIMEOUT, greet(socket, link, lane, shared))
+    timeout(HANDSHAKE_TIMEOUT, greet(socket, link, purpose, shared))
         .await
         .map_err(|_| DialError::Away("no answer to the handshake".to_owned()))?
 }
@@ -55,13 +67,14 @@ pub(super) async fn connect(
 async fn greet(
     socket: TcpStream,
     link: &Link,
-    lane: Lane,
+    (lane, renews): Purpose,
     shared: &Shared,
 ) -> Result<Connection, DialError> {
     let settings = &shared.settings;
     let name = ServerName::try_from(link.peer.server_name.clone())
         .map_err(|_| DialError::Refused(format!("`{}` is no DNS name", link.peer.server_name)))?;
-    let connector = TlsConnector::from(settings.client_tls.clone());
+    let tls = settings.tls.get();
+    let connector = TlsConnector::from(tls.client);
     let mut connection = connector.connect(name, socket).await.map_err(of_tls)?;
 
     let chain = connection.get_ref().1.peer_certificates().unwrap_or_default();
@@ -70,7 +83,8 @@ async fn greet(
         return Err(Mismatch::Other { shown, wanted: link.id }.into());
     }
     let hello = Hello::new(settings.cluster.clone(), settings.me, lane);
-    write_frame(&mut connection, &encode(&hello)).await.map_err(of_frame)?;
+    let postscript = Postscript { trusts: tls.trust.fingerprints(), renews };
+    write_frame(&mut connection, &encode(&(hello, postscript))).await.map_err(of_frame)?;
     let answer = read_frame(&mut connection, MAX_HELLO).await.map_err(of_frame)?;
     match decode(&answer)? {
         Answer::Welcome(theirs) => theirs.accept(&settings.cluster, shown)?,

@@ -9,6 +9,7 @@ use rcgen::{
 use rustls::pki_types::{CertificateDer, PrivateKeyDer};
 
 use super::Identify;
+use crate::edge::identity::{Current, MemberTls, Trust};
 use crate::kernel::domain::MemberId;
 
 /// A certificate authority.
@@ -28,7 +29,7 @@ impl Ca {
     }
 
     /// Both sides' TLS settings for a member called `name`.
-    pub(crate) fn tls(&self, name: &str) -> (Arc<rustls::ServerConfig>, Arc<rustls::ClientConfig>) {
+    pub(crate) fn tls(&self, name: &str) -> Current<MemberTls> {
         let key = KeyPair::generate().unwrap();
         let mut params = CertificateParams::new(vec![name.to_owned()]).unwrap();
         params.extended_key_usages =
@@ -59,7 +60,8 @@ impl Ca {
             .with_root_certificates(roots)
             .with_client_auth_cert(chain, key())
             .unwrap();
-        (Arc::new(server), Arc::new(client))
+        let (server, client) = (Arc::new(server), Arc::new(client));
+        Current::new(MemberTls { server, client, trust: Trust::default() })
     }
 }
 

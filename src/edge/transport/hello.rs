@@ -5,6 +5,7 @@
 
 use serde::{Deserialize, Serialize};
 
+use crate::edge::identity::Fingerprint;
 use crate::kernel::controller::Traffic;
 use crate::kernel::domain::MemberId;
 
@@ -48,6 +49,15 @@ pub(super) struct Hello {
     pub member: MemberId,
     /// What the connection is for.
     pub lane: Lane,
+}
+
+/// Follows the hello of the side that connects. Older versions neither send nor read it.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) struct Postscript {
+    /// The authorities that the speaker trusts.
+    pub trusts: Vec<Fingerprint>,
+    /// Whether this connection replaces a working one, after a reload of certificates.
+    pub renews: bool,
 }
 
 /// What the accepting side says.

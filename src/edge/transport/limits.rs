@@ -75,3 +75,5 @@ pub const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
 pub const REFUSAL_AGAIN: Duration = Duration::from_secs(600);
 /// Refusals that are remembered.
 pub const REFUSALS: usize = 256;
+/// A link that could not connect with reloaded certificates keeps its connection, and tries again after this time.
+pub const RENEW_AGAIN: Duration = Duration::from_secs(5);

@@ -21,6 +21,7 @@ use super::limits::{
     UNREACHABLE_EVERY,
 };
 use super::queue::FrameQueue;
+use super::renewal::Renewal;
 use super::{Incoming, Peer, Shared};
 use crate::kernel::domain::MemberId;
 
@@ -220,11 +221,12 @@ impl Link {
     async fn keep_connected(&self, shared: &Shared) {
         let mut backoff = Backoff::new(shared.settings.me.0 << 32 ^ self.id.0);
         loop {
+            let renewal = Renewal::new(shared);
             match dial::connect(self, shared.lane, shared).await {
                 Ok(connection) => {
                     let begun = Instant::now();
                     self.opened();
-                    let why = self.carry(connection, shared).await;
+                    let why = self.carry_all(connection, renewal, shared).await;
                     self.closed();
                     let steady = begun.elapsed() >= STEADY;
                     if steady {
@@ -242,11 +244,32 @@ impl Link {
         }
     }
 
-    /// Carries frames until the connection breaks: towards the peer, and back if it is one that is visited.
-    async fn carry(&self, connection: Connection, shared: &Shared) -> FrameError {
+    /// Carries frames on this connection, and on each that replaces it after a reload, until one breaks.
+    async fn carry_all(
+        &self,
+        mut connection: Connection,
+        mut renewal: Renewal,
+        shared: &Shared,
+    ) -> FrameError {
+        loop {
+            renewal.carries(&connection);
+            match self.carry(connection, &mut renewal, shared).await {
+                Ok(next) => connection = next,
+                Err(error) => return error,
+            }
+        }
+    }
+
+    /// Carries frames until the connection breaks or is replaced: towards the peer, and back if it is one that is visited.
+    async fn carry(
+        &self,
+        connection: Connection,
+        renewal: &mut Renewal,
+        shared: &Shared,
+    ) -> Result<Connection, FrameError> {
         let (mut from, to) = tokio::io::split(connection);
         if shared.lane != Lane::Observer {
-            return self.pump(from, to).await;
+            return self.pump(from, to, renewal, shared).await;
         }
         let hear = async {
             loop {
@@ -263,8 +286,9 @@ impl Link {
             }
         };
         tokio::select! {
-            ended = hear => ended,
-            ended = self.pump(Never, to) => ended,
+            biased;
+            ended = self.pump(Never, to, renewal, shared) => ended,
+            ended = hear => Err(ended),
         }
     }
 
@@ -273,7 +297,9 @@ impl Link {
         &self,
         mut from: impl AsyncRead + Unpin,
         mut to: impl AsyncWrite + Unpin,
-    ) -> FrameError {
+        renewal: &mut Renewal,
+        shared: &Shared,
+    ) -> Result<Connection, FrameError> {
         let mut end = [0; 1];
         let mut batch = BytesMut::new();
         loop {
@@ -283,12 +309,16 @@ impl Link {
             if taken == 0 {
                 tokio::select! {
                     () = waits => continue,
-                    read = from.read(&mut end) => return read.map_or_else(FrameError::Io, |_| FrameError::Closed),
+                    read = from.read(&mut end) => return Err(read.map_or_else(FrameError::Io, |_| FrameError::Closed)),
+                    () = renewal.due() => match renewal.attempt(self, shared).await {
+                        Some(ended) => return ended,
+                        None => continue,
+                    },
                 }
             }
             if let Err(error) = write_batch(&mut to, &batch).await {
                 self.normal().state.dropped_frames += taken;
-                return error;
+                return Err(error);
             }
             {
                 let mut normal = self.normal();

@@ -22,6 +22,7 @@ mod link;
 mod outlet;
 mod queue;
 mod refusal;
+mod renewal;
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -38,6 +39,7 @@ use tokio_util::task::TaskTracker;
 
 pub use link::PeerState;
 
+use crate::edge::identity::{Current, MemberTls};
 use crate::edge::names::Names;
 use crate::kernel::controller::Traffic;
 use crate::kernel::domain::{Address, MemberId};
@@ -69,10 +71,8 @@ pub struct TransportSettings {
     pub listen: SocketAddr,
     /// The other members.
     pub peers: BTreeMap<MemberId, Peer>,
-    /// Presents this member's certificate and demands one of the same CA from who connects.
-    pub server_tls: Arc<rustls::ServerConfig>,
-    /// Presents this member's certificate and trusts the cluster's CA only.
-    pub client_tls: Arc<rustls::ClientConfig>,
+    /// This member's certificate, and the authorities that it trusts. When they change, every link connects again.
+    pub tls: Current<MemberTls>,
     /// Certificate → member.
     pub identify: Identify,
     /// Certificate → observer beside the members, of the configuration in force.
@@ -162,7 +162,7 @@ impl fmt::Debug for Visits {
 }
 
 impl Visits {
-    /// Connects to every member. Nobody connects to an observer: `listen` and `server_tls` are not used.
+    /// Connects to every member. Nobody connects to an observer: `listen` is not used.
     pub fn start(settings: TransportSettings, incoming: mpsc::Sender<Incoming>) -> Self {
         let shared = Arc::new(Shared::new(settings, incoming, Lane::Observer));
         for link in shared.links.values() {

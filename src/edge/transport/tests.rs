@@ -30,7 +30,7 @@ fn settings(
     name: &str,
     peers: &BTreeMap<MemberId, SocketAddr>,
 ) -> TransportSettings {
-    let (server_tls, client_tls) = ca.tls(name);
+    let tls = ca.tls(name);
     let peer = |id: &MemberId, address: &SocketAddr| {
         (*id, Peer { address: (*address).into(), server_name: name_of(id.0) })
     };
@@ -39,8 +39,7 @@ fn settings(
         cluster: "demo".to_owned(),
         listen: (Ipv4Addr::LOCALHOST, 0).into(),
         peers: peers.iter().map(|(id, address)| peer(id, address)).collect(),
-        server_tls,
-        client_tls,
+        tls,
         observers: Arc::new(|_| None),
         identify: identify(),
     }
@@ -164,7 +163,7 @@ async fn three_members_exchange_frames_in_order() {
 #[tokio::test]
 async fn another_ca_is_refused() {
     refused(&["TLS: ", "TLS failed"], |_, wrong| {
-        (wrong.server_tls, wrong.client_tls) = Ca::new().tls(&name_of(2));
+        wrong.tls = Ca::new().tls(&name_of(2));
     })
     .await;
 }
@@ -180,7 +179,7 @@ async fn another_cluster_is_refused_and_told_why() {
 async fn a_certificate_with_another_members_name_is_refused() {
     let wanted = ["says that it is member 2, but its certificate is that of member 3"];
     refused(&wanted, |ca, wrong| {
-        (wrong.server_tls, wrong.client_tls) = ca.tls(&name_of(3));
+        wrong.tls = ca.tls(&name_of(3));
     })
     .await;
 }
@@ -188,7 +187,7 @@ async fn a_certificate_with_another_members_name_is_refused() {
 #[tokio::test]
 async fn a_certificate_that_is_no_members_is_refused() {
     refused(&["not that of a member"], |ca, wrong| {
-        (wrong.server_tls, wrong.client_tls) = ca.tls("gateway-1");
+        wrong.tls = ca.tls("gateway-1");
     })
     .await;
 }
@@ -334,7 +333,7 @@ async fn rogue(
     ca: &Ca,
     peers: &BTreeMap<MemberId, SocketAddr>,
 ) -> tokio_rustls::client::TlsStream<TcpStream> {
-    let (_, client) = ca.tls(&name_of(2));
+    let client = ca.tls(&name_of(2)).get().client;
     let socket = TcpStream::connect(peers[&MemberId(1)]).await.unwrap();
     let name = rustls::pki_types::ServerName::try_from(name_of(1)).unwrap();
     tokio_rustls::TlsConnector::from(client).connect(name, socket).await.unwrap()

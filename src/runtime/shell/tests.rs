@@ -104,7 +104,7 @@ impl World {
             Some(listener) => listener,
             None => TcpListener::bind(member.member_address.to_string()).await.unwrap(),
         };
-        let (server_tls, client_tls) = self.ca.tls(&name_of(id));
+        let tls = self.ca.tls(&name_of(id));
         let peer = |(id, member): (&MemberId, &crate::kernel::ledger::Member)| {
             (*id, Peer { address: member.member_address.clone(), server_name: name_of(id.0) })
         };
@@ -113,8 +113,7 @@ impl World {
             cluster: "demo".to_owned(),
             listen: member.member_address.socket().expect("an address"),
             peers: self.cluster.members.iter().map(peer).collect(),
-            server_tls,
-            client_tls,
+            tls,
             observers: Arc::new(|_| None),
             identify: identify(),
         };

@@ -4,6 +4,7 @@ mod access;
 mod agents;
 mod alarms;
 mod audit;
+mod certificates;
 mod config;
 mod disk;
 mod drills;

@@ -11,8 +11,8 @@ const FLOORS: &[&[&str]] = &[
     &["kernel::drill", "kernel::policy", "kernel::shift", "kernel::switchover"],
     &["kernel::ledger"],
     &["kernel::controller"],
-    // One way to resolve a name and one to run a program, for every other part of the edge.
-    &["edge::names", "edge::program"],
+    // One way to resolve a name, to run a program and to check a certificate, for every other part of the edge.
+    &["edge::identity", "edge::names", "edge::program"],
     &[
         "edge::actuate",
         "edge::agent",
@@ -22,7 +22,6 @@ const FLOORS: &[&[&str]] = &[
         "edge::device",
         "edge::dns",
         "edge::gateway",
-        "edge::identity",
         "edge::journal",
         "edge::kernel_gate",
         "edge::notify",

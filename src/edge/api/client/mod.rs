@@ -7,6 +7,7 @@ mod answer;
 mod connection;
 mod error;
 mod events;
+mod reload;
 mod round;
 mod settle;
 mod sse;
@@ -34,6 +35,7 @@ pub use events::{EventNews, EventWatch};
 pub use watch::{Watch, WatchEvent};
 
 use super::problem::Problem;
+use crate::edge::identity::{Current, Trust};
 use crate::edge::names::Names;
 use crate::kernel::domain::{Address, EventId};
 use answer::{Attempt, AttemptFault, read_all, read_json};
@@ -74,6 +76,8 @@ impl Default for ClientTimes {
 struct Access {
     controllers: Vec<Address>,
     tls: Option<Arc<rustls::ClientConfig>>,
+    /// The authorities of `tls`, if the owner has named them.
+    trust: Trust,
     token: String,
     /// What whoever is not let in does about it.
     credential: Option<String>,
@@ -88,6 +92,8 @@ pub struct ApiClient {
     preferred: AtomicUsize,
     /// At most one connection is kept for the next request.
     idle: Mutex<Option<(Address, Connection)>>,
+    /// Changes when it gets other authorities or another token.
+    adopted: Current<()>,
 }
 
 impl fmt::Debug for ApiClient {
@@ -125,7 +131,13 @@ impl ApiClient {
         token: String,
     ) -> Self {
         let controllers = controllers.into_iter().map(Into::into).collect();
-        Self::with_access(Access { controllers, tls, token, credential: None })
+        Self::with_access(Access {
+            controllers,
+            tls,
+            trust: Trust::default(),
+            token,
+            credential: None,
+        })
     }
 
     fn with_access(access: Access) -> Self {
@@ -135,6 +147,7 @@ impl ApiClient {
             times: ClientTimes::default(),
             preferred: AtomicUsize::new(0),
             idle: Mutex::new(None),
+            adopted: Current::new(()),
         }
     }
 
@@ -145,13 +158,6 @@ impl ApiClient {
         let access = Access { controllers, ..Access::clone(&self.access.load()) };
         let names = self.names.clone();
         Self { names, ..Self::with_access(access).with_times(self.times) }
-    }
-
-    /// From the next connection on this client asks whom `other` asks, and is let in by what lets that one in.
-    pub fn adopt(&self, other: &Self) {
-        self.access.store(other.access.load_full());
-        // A kept connection was opened with the former certificates.
-        drop(self.idle.lock().unwrap_or_else(PoisonError::into_inner).take());
     }
 
     /// How many controllers it knows.

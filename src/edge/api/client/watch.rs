@@ -140,24 +140,38 @@ impl Follower {
 
     /// Follows one controller until that ends; says why.
     async fn follow(&mut self, controller: &Address) -> Result<String, Gone> {
+        loop {
+            if let Some(why) = self.follow_once(controller).await? {
+                return Ok(why);
+            }
+        }
+    }
+
+    /// The same on one connection. It ends without a reason when the client gets other authorities or another token.
+    async fn follow_once(&mut self, controller: &Address) -> Result<Option<String>, Gone> {
+        let mut adopted = self.client.adopted.changes();
         let (_connection, mut body) = match self.open(controller).await {
             Ok(open) => open,
-            Err(why) => return Ok(why),
+            Err(why) => return Ok(Some(why)),
         };
         let (mut reader, mut events) = (SseReader::default(), Vec::new());
         loop {
-            let bytes = match self.piece(&mut body).await {
+            let piece = tokio::select! {
+                () = adopted.next() => return Ok(None),
+                piece = self.piece(&mut body) => piece,
+            };
+            let bytes = match piece {
                 Ok(bytes) => bytes,
-                Err(why) => return Ok(why),
+                Err(why) => return Ok(Some(why)),
             };
             if let Err(error) = reader.take(&bytes, &mut events) {
-                return Ok(error.to_string());
+                return Ok(Some(error.to_string()));
             }
             for event in events.drain(..) {
                 match understand(&event) {
                     Ok(Some(event)) => self.tell(event).await?,
                     Ok(None) => {}
-                    Err(why) => return Ok(why),
+                    Err(why) => return Ok(Some(why)),
                 }
             }
         }

@@ -15,6 +15,7 @@ use tokio_util::sync::CancellationToken;
 pub(super) use super::wire::*;
 use crate::edge::api::server::serve_on;
 use crate::edge::api::{ApiSettings, ApiState, Backend, Limits, Records, Shows};
+use crate::edge::identity::{ApiTls, Current, Trust};
 use crate::kernel::controller::*;
 use crate::kernel::domain::*;
 use crate::kernel::ledger::{AuditPage, Cluster, Mode, OnSwitch, Plane, Timing};
@@ -442,7 +443,7 @@ pub(in super::super) fn settings(
 ) -> ApiSettings {
     ApiSettings {
         listen,
-        tls,
+        tls: tls.map(|server| Current::new(ApiTls { server, trust: Trust::default() })),
         check_token: Arc::new(check_token),
         hash_token: str::to_owned,
         check_certificate: Arc::new(|_| None),

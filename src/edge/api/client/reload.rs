@@ -1,0 +1,53 @@
+//! Gives a running client other authorities or another token.
+
+use std::sync::{Arc, PoisonError};
+
+use serde::de::IgnoredAny;
+
+use super::{Access, ApiClient, ApiError};
+use crate::edge::identity::Trust;
+
+impl Access {
+    fn is_like(&self, other: &Self) -> bool {
+        self.trust == other.trust && self.token == other.token
+    }
+}
+
+impl ApiClient {
+    /// The same client; `trust` holds the authorities of its TLS settings.
+    #[must_use]
+    pub fn trusting(self, trust: Trust) -> Self {
+        self.access.store(Arc::new(Access { trust, ..Access::clone(&self.access.load()) }));
+        self
+    }
+
+    /// Whether both have the same authorities and the same token.
+    pub fn has_access_of(&self, other: &Self) -> bool {
+        self.access.load().is_like(&other.access.load())
+    }
+
+    /// Checks that this client would still reach a controller after [`Self::adopt`]. Added authorities need no request.
+    ///
+    /// # Errors
+    /// No controller answers `other`, or its token is rejected.
+    pub async fn may_adopt(&self, other: &Self) -> Result<(), ApiError> {
+        let (old, new) = (self.access.load_full(), other.access.load_full());
+        if new.token == old.token && new.trust.includes(&old.trust) {
+            return Ok(());
+        }
+        let trial = Self { names: self.names.clone(), ..Self::with_access(Access::clone(&new)) };
+        trial.with_times(self.times).get_json::<IgnoredAny>("/v1/routes?stale=true").await.map(drop)
+    }
+
+    /// From the next connection on, this client uses the controllers, authorities and token of `other`. If authorities or token
+    /// differ, its watches connect again.
+    pub fn adopt(&self, other: &Self) {
+        let new = other.access.load_full();
+        let old = self.access.swap(Arc::clone(&new));
+        // A kept connection was opened with the former certificates.
+        drop(self.idle.lock().unwrap_or_else(PoisonError::into_inner).take());
+        if !old.is_like(&new) {
+            self.adopted.set(());
+        }
+    }
+}

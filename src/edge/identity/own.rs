@@ -1,0 +1,100 @@
+//! The certificate, key and authorities of one process. They are read once, so all TLS settings come from the same files.
+
+use std::sync::Arc;
+
+use rustls::ClientConfig;
+use rustls::pki_types::{CertificateDer, PrivateKeyDer, ServerName};
+use webpki::{EndEntityCert, Error, KeyUsage};
+
+use super::pem::{certificate_ends, certificates, key};
+use super::tls::{self, ApiTls, MemberTls, TlsFiles};
+use super::{Fingerprint, IdentityError, Trust};
+use crate::kernel::domain::WallTime;
+
+/// What the three files of a controller or an observer hold.
+#[derive(Debug, PartialEq, Eq)]
+pub struct OwnCertificate {
+    pub(super) trust: Trust,
+    pub(super) chain: Vec<CertificateDer<'static>>,
+    pub(super) key: PrivateKeyDer<'static>,
+}
+
+/// Every TLS setting of a controller or an observer.
+#[derive(Clone, Debug)]
+pub struct OwnTls {
+    /// Between members.
+    pub member: MemberTls,
+    /// For clients of the API.
+    pub api: ApiTls,
+    /// Towards the API of other controllers.
+    pub follow: Arc<ClientConfig>,
+}
+
+impl OwnCertificate {
+    /// Reads the files.
+    ///
+    /// # Errors
+    /// A file is missing, empty or cut short.
+    pub fn read(files: &TlsFiles) -> Result<Self, IdentityError> {
+        let (trust, chain) = (Trust::read(&files.ca)?, certificates(&files.certificate)?);
+        Ok(Self { trust, chain, key: key(&files.key)? })
+    }
+
+    /// Makes the settings.
+    ///
+    /// # Errors
+    /// The key does not belong to the certificate.
+    pub fn tls(&self) -> Result<OwnTls, IdentityError> {
+        let follow = tls::client(&self.trust, Some((self.chain.clone(), self.key.clone_key())))?;
+        Ok(OwnTls { member: tls::member(self)?, api: tls::api_server(self)?, follow })
+    }
+
+    /// The authorities that it trusts.
+    pub const fn trust(&self) -> &Trust {
+        &self.trust
+    }
+
+    /// Which of them signed the certificate.
+    pub fn signer(&self) -> Option<Fingerprint> {
+        self.trust.signer(&self.chain)
+    }
+
+    /// When the certificate expires, if that can be read.
+    pub fn until(&self) -> Option<WallTime> {
+        self.chain.first().and_then(certificate_ends)
+    }
+
+    /// Whether the certificate is for this DNS name or IP address.
+    pub fn is_for(&self, name: &str) -> bool {
+        let leaf = self.chain.first().and_then(|leaf| EndEntityCert::try_from(leaf).ok());
+        let name = ServerName::try_from(name.trim_end_matches('.')).ok();
+        leaf.zip(name)
+            .is_some_and(|(leaf, name)| leaf.verify_is_valid_for_subject_name(&name).is_ok())
+    }
+
+    /// Checks that a peer with the same authorities accepts the certificate now: as a client, and as a server if it `serves`.
+    ///
+    /// # Errors
+    /// Why not, and what to do.
+    pub fn check(&self, files: &TlsFiles, serves: bool, now: WallTime) -> Result<(), String> {
+        let mut uses =
+            [KeyUsage::client_auth()].into_iter().chain(serves.then(KeyUsage::server_auth));
+        let checked =
+            uses.try_for_each(|usage| self.trust.verify(&self.chain, now, usage).map(drop));
+        let (certificate, ca) = (files.certificate.display(), files.ca.display());
+        checked.map_err(|error| match error {
+            Error::CertExpired { .. } => {
+                format!("{certificate} has expired: replace it with `biplane certificate renew`")
+            }
+            Error::CertNotValidYet { .. } => {
+                format!("{certificate} is not valid yet: check the clock of this host")
+            }
+            Error::UnknownIssuer | Error::InvalidSignatureForPublicKey => format!(
+                "no authority in {ca} signed {certificate}: copy both from the same directory of the authority"
+            ),
+            error => format!(
+                "{certificate} is not valid for this process ({error}): replace it with `biplane certificate renew`"
+            ),
+        })
+    }
+}

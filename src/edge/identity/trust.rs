@@ -1,0 +1,106 @@
+//! The authorities that a process trusts: the certificates in its `ca.crt`.
+
+use std::fmt;
+use std::path::Path;
+use std::sync::Arc;
+use std::time::Duration;
+
+use rustls::RootCertStore;
+use rustls::pki_types::{CertificateDer, TrustAnchor, UnixTime};
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+use sha2::{Digest as _, Sha256};
+use webpki::{EndEntityCert, KeyUsage};
+
+use super::IdentityError;
+use super::pem::{certificate_ends, certificates_in, file, read};
+use crate::kernel::domain::WallTime;
+
+/// Most authorities that a process names when it says what it trusts.
+pub const AUTHORITIES_MAX: usize = 8;
+
+/// Names an authority: the first 16 hex digits of the SHA-256 fingerprint of its certificate.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, JsonSchema)]
+#[serde(try_from = "String")]
+pub struct Fingerprint(String);
+
+impl Fingerprint {
+    pub(super) fn of(certificate: &CertificateDer<'_>) -> Self {
+        Self(Sha256::digest(certificate)[..8].iter().map(|byte| format!("{byte:02x}")).collect())
+    }
+}
+
+impl TryFrom<String> for Fingerprint {
+    type Error = &'static str;
+
+    fn try_from(text: String) -> Result<Self, Self::Error> {
+        let is_hex = text.bytes().all(|byte| matches!(byte, b'0'..=b'9' | b'a'..=b'f'));
+        (is_hex && text.len() == 16).then_some(Self(text)).ok_or("a fingerprint has 16 hex digits")
+    }
+}
+
+impl fmt::Display for Fingerprint {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(&self.0)
+    }
+}
+
+/// A bundle of authorities. The default trusts nobody. Cheap to clone.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Trust(Arc<[(Fingerprint, TrustAnchor<'static>)]>);
+
+impl Trust {
+    /// Reads a bundle.
+    ///
+    /// # Errors
+    /// The file cannot be read, is cut short, or holds no certificate.
+    pub fn read(path: &Path) -> Result<Self, IdentityError> {
+        Self::parse(path, &read(path)?)
+    }
+
+    /// The same from the bytes of the file at `path`.
+    pub fn parse(path: &Path, pem: &[u8]) -> Result<Self, IdentityError> {
+        let one = |der: &CertificateDer<'_>| {
+            let anchor = webpki::anchor_from_trusted_cert(der).map_err(|why| file(path, why))?;
+            Ok((Fingerprint::of(der), anchor.to_owned()))
+        };
+        certificates_in(path, pem)?.iter().map(one).collect::<Result<_, _>>().map(Self)
+    }
+
+    /// Its authorities, in the order of the file; at most [`AUTHORITIES_MAX`].
+    pub fn fingerprints(&self) -> Vec<Fingerprint> {
+        self.0.iter().take(AUTHORITIES_MAX).map(|(name, _)| name.clone()).collect()
+    }
+
+    /// Whether it has every authority of `other`.
+    pub fn includes(&self, other: &Self) -> bool {
+        other.0.iter().all(|authority| self.0.contains(authority))
+    }
+
+    /// Which of its authorities signed this chain, whether or not the chain has expired.
+    pub fn signer(&self, chain: &[CertificateDer<'_>]) -> Option<Fingerprint> {
+        let ends = chain.iter().filter_map(certificate_ends).min()?;
+        self.verify(chain, ends, KeyUsage::client_auth()).ok()
+    }
+
+    /// The authority under which this chain is valid at this time and for this use.
+    pub(super) fn verify(
+        &self,
+        chain: &[CertificateDer<'_>],
+        at: WallTime,
+        usage: KeyUsage,
+    ) -> Result<Fingerprint, webpki::Error> {
+        let (leaf, rest) = chain.split_first().ok_or(webpki::Error::BadDer)?;
+        let leaf = EndEntityCert::try_from(leaf)?;
+        let anchors = self.roots().roots;
+        let at = UnixTime::since_unix_epoch(Duration::from_millis(at.0));
+        let algorithms = webpki::ALL_VERIFICATION_ALGS;
+        let path = leaf.verify_for_usage(algorithms, &anchors, rest, at, usage, None, None)?;
+        let found = self.0.iter().find(|(_, anchor)| anchor == path.anchor());
+        found.map(|(name, _)| name.clone()).ok_or(webpki::Error::UnknownIssuer)
+    }
+
+    pub(super) fn roots(&self) -> RootCertStore {
+        self.0.iter().map(|(_, anchor)| anchor.clone()).collect()
+    }
+}

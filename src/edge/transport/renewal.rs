@@ -1,0 +1,63 @@
+//! Moves an open link to reloaded certificates.
+
+use std::time::Duration;
+
+use rustls::pki_types::CertificateDer;
+
+use super::Shared;
+use super::dial::{self, Connection, DialError};
+use super::frame::FrameError;
+use super::limits::RENEW_AGAIN;
+use super::link::Link;
+use crate::edge::identity::{Changes, MemberTls};
+
+/// Decides when the connection of a link is replaced.
+pub(super) struct Renewal {
+    changes: Changes<MemberTls>,
+    /// What the peer presented on the open connection.
+    chain: Vec<CertificateDer<'static>>,
+    /// When to try again after an attempt that failed.
+    again: Option<tokio::time::Instant>,
+}
+
+impl Renewal {
+    /// Call it before the connection is opened, so that no reload is missed.
+    pub(super) fn new(shared: &Shared) -> Self {
+        Self { changes: shared.settings.tls.changes(), chain: Vec::new(), again: None }
+    }
+
+    /// This connection carries the link from now on.
+    pub(super) fn carries(&mut self, connection: &Connection) {
+        self.chain = connection.get_ref().1.peer_certificates().unwrap_or_default().to_vec();
+        self.again = None;
+    }
+
+    /// Waits until an attempt is due. Cancel-safe.
+    pub(super) async fn due(&mut self) {
+        let pause = self
+            .again
+            .map_or(Duration::MAX, |at| at.saturating_duration_since(tokio::time::Instant::now()));
+        let _ = tokio::time::timeout(pause, self.changes.next()).await;
+    }
+
+    /// Opens the next connection, while frames wait in the link's queue. If that fails, the open one stays in use, unless the
+    /// peer's authority is no longer trusted.
+    pub(super) async fn attempt(
+        &mut self,
+        link: &Link,
+        shared: &Shared,
+    ) -> Option<Result<Connection, FrameError>> {
+        match dial::reconnect(link, shared).await {
+            Ok(connection) => return Some(Ok(connection)),
+            Err(DialError::Refused(why)) => {
+                shared.refusals.refused(&format!("member {}", link.id), &why);
+            }
+            Err(DialError::Away(why)) => {
+                tracing::debug!(member = %link.id, "no connection with the new certificates: {why}");
+            }
+        }
+        self.again = Some(tokio::time::Instant::now() + RENEW_AGAIN);
+        let trusted = shared.settings.tls.get().trust.signer(&self.chain).is_some();
+        (!trusted).then_some(Err(FrameError::Closed))
+    }
+}

@@ -1,0 +1,61 @@
+//! How an agent reaches the controllers: its authorities and its token, kept equal to its files.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use super::AgentError;
+use crate::config::AgentSettings;
+use crate::edge::api::client::{ApiClient, ClientTimes};
+use crate::edge::identity::{Trust, trusting_client_tls};
+use crate::runtime::holder_client::credential;
+use crate::runtime::limits::{REPORT_CONNECT, WATCH_SILENCE};
+use crate::runtime::reload::{Reload, off_thread};
+
+/// Reads the files, and makes a client that waits this long for an answer.
+pub(super) fn client(settings: &AgentSettings, answer: Duration) -> Result<ApiClient, AgentError> {
+    let no_token = |why: String| {
+        let (file, name) = (settings.token.display().to_string(), settings.name.clone());
+        AgentError::Token { file, why, name }
+    };
+    let text =
+        std::fs::read_to_string(&settings.token).map_err(|error| no_token(error.to_string()))?;
+    let token = text.trim_start_matches('\u{feff}').trim();
+    if token.is_empty() {
+        return Err(no_token("it is empty".to_owned()));
+    }
+    let told = credential(&settings.token, "agent.toml", settings.name.as_str());
+    let trust = Trust::read(&settings.ca)?;
+    let tls = trusting_client_tls(&trust)?;
+    let (connect, silence) = (REPORT_CONNECT, WATCH_SILENCE);
+    let times = ClientTimes { connect, answer, silence, ..ClientTimes::default() };
+    let client = ApiClient::new(settings.controllers.clone(), Some(tls), token.to_owned());
+    Ok(client.with_times(times).with_credential(told).trusting(trust))
+}
+
+/// Gives changed files to the clients. Runs until it is dropped.
+pub(super) async fn keep_current(settings: Arc<AgentSettings>, clients: [Arc<ApiClient>; 2]) {
+    let mut reload = Reload::new();
+    loop {
+        reload.due().await;
+        reload.looked(load(&settings, &clients).await);
+    }
+}
+
+/// Wrong files would cost the lease and stop the service, so they are tried first.
+async fn load(settings: &Arc<AgentSettings>, clients: &[Arc<ApiClient>; 2]) -> Result<(), String> {
+    let named = Arc::clone(settings);
+    let read = move || client(&named, Duration::ZERO).map_err(|error| error.to_string());
+    let new = off_thread(read).await?;
+    if clients.iter().all(|client| client.has_access_of(&new)) {
+        return Ok(());
+    }
+    clients[0].may_adopt(&new).await.map_err(|error| {
+        let (ca, token) = (settings.ca.display(), settings.token.display());
+        format!("{ca} and {token} give no access to a controller: {error}")
+    })?;
+    for client in clients {
+        client.adopt(&new);
+    }
+    tracing::info!("authorities and token reloaded");
+    Ok(())
+}

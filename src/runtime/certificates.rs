@@ -1,0 +1,105 @@
+//! The certificates of a controller or an observer, kept equal to its files.
+
+use std::sync::Arc;
+
+use super::clock::Clock;
+use super::reload::{Reload, off_thread};
+use crate::edge::identity::{
+    ApiTls, Current, IdentityError, MemberTls, OwnCertificate, TlsFiles, key_is_exposed,
+};
+
+/// The TLS settings in force. Clones share them.
+#[derive(Clone, Debug)]
+pub struct Certificates {
+    files: TlsFiles,
+    /// The DNS names and IP addresses that a new certificate must have.
+    names: Vec<String>,
+    /// Whether others connect to this process.
+    serves: bool,
+    pub(super) own: Current<Arc<OwnCertificate>>,
+    pub(super) member: Current<MemberTls>,
+    pub(super) api: Current<ApiTls>,
+    pub(super) follow: Current<Arc<rustls::ClientConfig>>,
+    /// Why changed files are not in use.
+    pub(super) fault: Current<Option<String>>,
+}
+
+impl Certificates {
+    /// Reads the files at the start. Of `names`, a later certificate must keep those that this one has. An expired certificate
+    /// is accepted here: the process runs, and waits for a new one.
+    pub(super) fn read(
+        files: TlsFiles,
+        mut names: Vec<String>,
+        serves: bool,
+    ) -> Result<Self, IdentityError> {
+        let own = OwnCertificate::read(&files)?;
+        let tls = own.tls()?;
+        warn_if_exposed(&files);
+        if let Err(why) = own.check(&files, serves, Clock.wall()) {
+            tracing::error!("{why}");
+        }
+        names.retain(|name| own.is_for(name));
+        Ok(Self {
+            files,
+            names,
+            serves,
+            own: Current::new(Arc::new(own)),
+            member: Current::new(tls.member),
+            api: Current::new(tls.api),
+            follow: Current::new(tls.follow),
+            fault: Current::new(None),
+        })
+    }
+
+    /// Loads the files whenever they change. Runs until it is dropped.
+    pub(super) async fn keep_current(self) {
+        let mut reload = Reload::new();
+        loop {
+            reload.due().await;
+            let this = self.clone();
+            reload.looked(off_thread(move || this.load()).await);
+            self.fault.set(reload.fault());
+        }
+    }
+
+    /// Replaces all settings, or none.
+    fn load(&self) -> Result<(), String> {
+        let own = OwnCertificate::read(&self.files).map_err(|error| error.to_string())?;
+        if own == *self.own.get() {
+            return Ok(());
+        }
+        let (certificate, key) = (self.files.certificate.display(), self.files.key.display());
+        if let Some(name) = self.names.iter().find(|name| !own.is_for(name)) {
+            return Err(format!(
+                "{certificate} is not a certificate for {name}: copy the one that `biplane certificate renew` made for this process"
+            ));
+        }
+        own.check(&self.files, self.serves, Clock.wall())?;
+        let tls = own.tls().map_err(|_| {
+            format!("{key} is not the key of {certificate}: copy both from the same directory")
+        })?;
+        warn_if_exposed(&self.files);
+        self.member.set(tls.member);
+        self.api.set(tls.api);
+        self.follow.set(tls.follow);
+        let (until, authorities) = (own.until(), own.trust().fingerprints().len());
+        let signer = own.signer();
+        self.own.set(Arc::new(own));
+        tracing::info!(
+            until = until.map(tracing::field::display),
+            signer = signer.map(tracing::field::display),
+            authorities,
+            "certificates reloaded"
+        );
+        Ok(())
+    }
+}
+
+fn warn_if_exposed(files: &TlsFiles) {
+    if key_is_exposed(&files.key) {
+        let key = files.key.display();
+        tracing::warn!(
+            "every user of this machine can read {key}: run `chmod 600` on it, and treat it as compromised"
+        );
+    }
+}
