@@ -138,6 +138,14 @@ fn write_token(writer: &Writer<'_>, file: &str, entropy: &[u8]) -> Result<String
     Ok(hash)
 }
 
+/// The hosts that the certificate of a controller with these addresses names.
+pub(super) fn hosts_of(api: Option<&Address>, member: &Address) -> Vec<String> {
+    let mut hosts: Vec<String> =
+        api.into_iter().chain([member]).map(|at| at.endpoint().host).collect();
+    hosts.dedup();
+    hosts
+}
+
 fn write_member(
     writer: &Writer<'_>,
     authority: &Authority,
@@ -147,9 +155,7 @@ fn write_member(
     birth: &str,
 ) -> Result<(), InitError> {
     let (name, cluster) = (&member.name, options.cluster.as_str());
-    let mut hosts: Vec<String> =
-        member.api.iter().chain([&member.member]).map(|at| at.endpoint().host).collect();
-    hosts.dedup();
+    let hosts = hosts_of(member.api.as_ref(), &member.member);
     let issued =
         authority.issue_member(cluster, name.as_str(), &hosts, options.certificates_until)?;
     writer.dir(name.as_str())?;

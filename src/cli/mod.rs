@@ -10,6 +10,7 @@
 mod agent;
 mod approvals;
 mod audit;
+mod certificate;
 mod check_files;
 mod client_dir;
 mod config;
@@ -123,8 +124,8 @@ pub enum Command {
     /// Create, list and revoke API tokens
     #[command(subcommand)]
     Token(token::TokenCommand),
-    /// Issue a certificate for a client or an observer
-    Certificate(token::CertificateArgs),
+    /// Issue a certificate for a client or an observer. Or renew certificates
+    Certificate(certificate::CertificateArgs),
     /// List pending approval requests
     Pending(approvals::PendingArgs),
     /// Approve a pending request. A failover then starts if fresh health checks still support it
@@ -246,8 +247,13 @@ fn without_dir(command: clap::Command, path: &[String]) -> clap::Command {
 }
 
 fn parse(args: impl IntoIterator<Item = OsString>) -> Result<Cli, clap::Error> {
-    let command = command_line().after_help(exit::exit_help());
-    Cli::from_arg_matches(&command.try_get_matches_from(args)?)
+    let command = || command_line().after_help(exit::exit_help());
+    let args: Vec<OsString> = args.into_iter().collect();
+    let matches = command().try_get_matches_from(&args).or_else(|error| {
+        let args = certificate::with_name_last(&args);
+        args.and_then(|args| command().try_get_matches_from(args).ok()).ok_or(error)
+    });
+    Cli::from_arg_matches(&matches?)
 }
 
 fn run(command: Command, context: &Context) -> Result<Exit, Failure> {
@@ -266,7 +272,7 @@ fn run(command: Command, context: &Context) -> Result<Exit, Failure> {
         Command::Drill(command) => drill::run(command, context),
         Command::Shift(command) => shift::run(command, context),
         Command::Token(command) => token::run(command, context),
-        Command::Certificate(args) => token::certificate(&args, context),
+        Command::Certificate(args) => certificate::run(&args, context),
         Command::Pending(args) => approvals::pending(&args, context),
         Command::Approve(args) => approvals::approve(&args, context),
         Command::Deny(args) => approvals::deny(&args, context),

@@ -1,11 +1,15 @@
 //! The cluster's authority: made once by `init`; its key signs the members' certificates.
 
+use std::path::Path;
+
 use rcgen::{
     BasicConstraints, CertificateParams, DnType, ExtendedKeyUsagePurpose, IsCa, Issuer, KeyPair,
     KeyUsagePurpose, date_time_ymd,
 };
+use rustls::pki_types::CertificateDer;
 
 use super::IdentityError;
+use super::pem::{certificates_in, without_marks};
 use crate::kernel::domain::{AccessRole, PrincipalName};
 
 /// A certificate and its key, as PEM.
@@ -68,11 +72,22 @@ impl Authority {
         Ok(Self { issuer: Issuer::new(params, key), issued })
     }
 
-    /// An authority that was made before, from its files.
+    /// An authority that was made before, from its files. Of a bundle, it is the one that the key belongs to.
     pub fn open(certificate: &str, key: &str) -> Result<Self, IdentityError> {
         let issued = Issued { certificate: certificate.to_owned(), key: key.to_owned() };
-        let key = KeyPair::from_pem(key).map_err(issue)?;
-        let issuer = Issuer::from_ca_cert_pem(certificate, key).map_err(issue)?;
+        let key = KeyPair::from_pem(&without_marks(key.as_bytes())).map_err(issue)?;
+        let has_key = |der: &&CertificateDer<'_>| {
+            x509_parser::parse_x509_certificate(der).is_ok_and(|(_, parsed)| {
+                *parsed.public_key().subject_public_key.data == *key.public_key_raw()
+            })
+        };
+        let bundle = certificates_in(Path::new("ca.crt"), certificate.as_bytes())?;
+        let own = bundle.iter().find(has_key).ok_or_else(|| {
+            let why =
+                "ca.key belongs to no certificate in ca.crt: take both from the same directory";
+            IdentityError::Issue(why.to_owned())
+        })?;
+        let issuer = Issuer::from_ca_cert_der(own, key).map_err(issue)?;
         Ok(Self { issuer, issued })
     }
 

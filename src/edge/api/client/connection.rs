@@ -58,7 +58,7 @@ fn tls_fault(error: &std::io::Error) -> String {
             | Certificate::ExpiredContext { .. }
             | Certificate::NotValidYet
             | Certificate::NotValidYetContext { .. } => {
-                "its certificate is not valid today: check the clocks and the certificate's dates"
+                "its certificate is not valid today: check the clocks and the certificate's dates; `biplane certificate renew` replaces an expired one"
             }
             _ => "its certificate cannot be trusted",
         },

@@ -1,6 +1,7 @@
 //! Certificates change while real processes run.
 
 mod reload;
+mod renew;
 
 use std::fs;
 use std::net::{SocketAddr, TcpStream};
@@ -135,4 +136,11 @@ fn days_are(world: &World, count: usize, days: std::ops::RangeInclusive<i64>) {
         let found = left.filter(|left| days.contains(left)).count();
         if found == count { Ok(()) } else { Err(status["members"].to_string()) }
     });
+}
+
+/// Runs a command that must succeed.
+fn done(world: &World, args: &[&str]) -> String {
+    let (code, said) = world.biplane(args);
+    assert_eq!(code, Some(0), "{args:?}: {said}");
+    said
 }

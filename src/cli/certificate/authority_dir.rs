@@ -1,0 +1,81 @@
+//! The directory of the cluster's authority, and how files in it are replaced.
+
+use std::fs::{self, DirBuilder, File, OpenOptions};
+use std::io::{self, Write as _};
+use std::os::unix::fs::{DirBuilderExt as _, MetadataExt as _, OpenOptionsExt as _};
+use std::path::{Path, PathBuf};
+
+use crate::cli::exit::Failure;
+use crate::cli::reach;
+use crate::config::parse_cluster;
+use crate::edge::identity::{Authority, IdentityError};
+use crate::kernel::ledger::Cluster;
+
+/// The authorities that everybody is to trust.
+pub(super) const BUNDLE: &str = "ca.crt";
+/// The key that signs.
+pub(super) const KEY: &str = "ca.key";
+/// Mode of a new certificate file.
+pub(super) const PUBLIC: u32 = 0o644;
+/// Mode of a new key file.
+pub(super) const SECRET: u32 = 0o600;
+
+impl From<IdentityError> for Failure {
+    fn from(error: IdentityError) -> Self {
+        Self::failed(error.to_string(), "")
+    }
+}
+
+/// The authority that signs.
+pub(super) fn open(dir: &Path) -> Result<Authority, Failure> {
+    let (bundle, key) = (reach::read(&dir.join(BUNDLE))?, reach::read(&dir.join(KEY))?);
+    Ok(Authority::open(&bundle, &key)?)
+}
+
+/// Reads a cluster file.
+pub(super) fn cluster(file: &Path) -> Result<Cluster, Failure> {
+    Ok(parse_cluster(&file.display().to_string(), &reach::read(file)?)?.cluster)
+}
+
+/// The failure of a change to this file.
+pub(super) fn unwritten(path: &Path, error: &io::Error) -> Failure {
+    Failure::failed(
+        format!("cannot write {}: {error}", path.display()),
+        "check the permissions and the free space, then run the command again",
+    )
+}
+
+/// Writes files (name, text, mode) into `dir`. All are complete on disk before the first one replaces its predecessor, whose
+/// owner and mode it keeps.
+pub(super) fn replace(dir: &Path, files: &[(&str, &str, u32)]) -> Result<(), Failure> {
+    let made = DirBuilder::new().mode(0o700).recursive(true).create(dir);
+    made.map_err(|error| unwritten(dir, &error))?;
+    let mut staged = Vec::new();
+    let mut written = files.iter().try_for_each(|(name, text, mode)| {
+        let path = dir.join(name);
+        let path = fs::canonicalize(&path).unwrap_or(path);
+        let next = PathBuf::from(format!("{}.new-{}", path.display(), std::process::id()));
+        let result = stage(&next, &path, text, *mode).map_err(|error| unwritten(&path, &error));
+        staged.push((next, path));
+        result
+    });
+    for (next, path) in &staged {
+        written =
+            written.and_then(|()| fs::rename(next, path).map_err(|why| unwritten(path, &why)));
+        if written.is_err() {
+            let _ = fs::remove_file(next);
+        }
+    }
+    written?;
+    File::open(dir).and_then(|dir| dir.sync_all()).map_err(|error| unwritten(dir, &error))
+}
+
+fn stage(next: &Path, path: &Path, text: &str, mode: u32) -> io::Result<()> {
+    let mut file = OpenOptions::new().write(true).create_new(true).mode(mode).open(next)?;
+    if let Ok(before) = fs::metadata(path) {
+        std::os::unix::fs::fchown(&file, Some(before.uid()), Some(before.gid()))?;
+        file.set_permissions(before.permissions())?;
+    }
+    file.write_all(text.as_bytes())?;
+    file.sync_all()
+}

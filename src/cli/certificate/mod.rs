@@ -1,0 +1,46 @@
+//! `biplane certificate`: issues and renews certificates.
+
+mod authority_dir;
+mod client;
+mod renew;
+
+use std::ffi::OsString;
+
+use super::Context;
+use super::exit::{Exit, Failure};
+
+/// Arguments of `biplane certificate`.
+#[derive(Debug, clap::Args)]
+#[command(args_conflicts_with_subcommands = true, subcommand_negates_reqs = true)]
+pub struct CertificateArgs {
+    #[command(flatten)]
+    client: client::ClientArgs,
+    #[command(subcommand)]
+    command: Option<CertificateCommand>,
+}
+
+#[derive(Debug, clap::Subcommand)]
+enum CertificateCommand {
+    /// Make new keys and certificates for controllers and observers. Needs no running controller
+    Renew(renew::RenewArgs),
+}
+
+pub(super) fn run(args: &CertificateArgs, context: &Context) -> Result<Exit, Failure> {
+    match &args.command {
+        None => client::run(&args.client, context),
+        Some(CertificateCommand::Renew(args)) => renew::run(args, context),
+    }
+}
+
+/// A client may have the name of a subcommand, as in `certificate renew --role viewer`. For such a command line, this returns
+/// one that the parser reads that way.
+pub(super) fn with_name_last(args: &[OsString]) -> Option<Vec<OsString>> {
+    let at = args.iter().position(|word| word == "certificate")? + 1;
+    let name = args.get(at)?.to_str()?;
+    let issues = |word: &OsString| {
+        word == "--observer" || word == "--role" || word.as_encoded_bytes().starts_with(b"--role=")
+    };
+    let taken = ["help", "list", "renew", "rotate-ca"].contains(&name);
+    (taken && args.iter().any(issues))
+        .then(|| [&args[..at], &args[at + 1..], &["--".into(), name.into()]].concat())
+}

@@ -1,0 +1,75 @@
+//! `biplane certificate renew`.
+
+use std::os::unix::fs::PermissionsExt as _;
+use std::process::Command;
+
+use super::super::super::process::BIPLANE;
+use super::super::super::world::{EAST, LIMIT, NODES, World};
+use super::super::alone;
+use super::{PAST, authority, days_are, done, install, of_member, read, with_observer};
+
+#[test]
+fn after_all_certificates_have_expired_renew_brings_the_running_cluster_back() {
+    let _turn = alone();
+    let mut world = World::steady_of(with_observer);
+    let ours = authority(&world);
+    (0..3).for_each(|node| world.kill_node(node));
+    for (node, name) in NODES.iter().enumerate() {
+        install(&world, &format!("{name}/member"), &of_member(&ours, name, PAST));
+        world.start_node(node);
+        world.node_mut(node).says("member.crt has expired", LIMIT);
+        world.node_mut(node).says("node started", LIMIT);
+    }
+    install(&world, "probe/observer", &ours.issue_observer("world", "probe", PAST).unwrap());
+    world.start_observer("probe");
+    world.observer("probe").says("observer started", LIMIT);
+    let (code, said) = world.biplane(&["status"]);
+    assert!(code == Some(3) && said.contains("`biplane certificate renew`"), "{said}");
+
+    // Two are a majority; the others follow later.
+    let dir = world.cluster_dir();
+    let renew = ["certificate", "renew", "--days", "400", "--authority", dir.to_str().unwrap()];
+    let expired = read(&world, "c/member.crt");
+    done(&world, &[&renew[..], &["a", "b"]].concat());
+    assert_eq!(read(&world, "c/member.crt"), expired);
+    world.leader();
+    done(&world, &[&renew[..], &["c", "probe"]].concat());
+    days_are(&world, 4, 398..=400);
+    world.is_well(EAST);
+    assert_eq!(world.switchovers(), Vec::<serde_json::Value>::new());
+}
+
+#[test]
+fn renew_keeps_modes_and_refuses_unknown_names_and_a_foreign_key() {
+    let home = tempfile::tempdir().unwrap();
+    let run = |line: &str| {
+        let ended =
+            Command::new(BIPLANE).args(line.split(' ')).current_dir(&home).output().unwrap();
+        (ended.status.code(), String::from_utf8([ended.stdout, ended.stderr].concat()).unwrap())
+    };
+    let file = |name: &str| home.path().join(name);
+    let mode = |name: &str| std::fs::metadata(file(name)).unwrap().permissions().mode() & 0o777;
+    assert_eq!((run("init prod").0, run("init other").0), (Some(0), Some(0)));
+    let old = std::fs::read(file("prod/a/member.key")).unwrap();
+
+    let (code, said) = run("certificate renew a d --authority prod");
+    assert!(code == Some(1) && said.contains("no controller or observer `d`"), "{said}");
+    let (code, said) = run("certificate renew a --authority prod --out new --json");
+    assert!(code == Some(0) && said.contains("\"key\": \"new/a/member.key\""), "{said}");
+    assert_eq!(mode("new/a/member.key"), 0o600);
+    assert_eq!(std::fs::read(file("prod/a/member.key")).unwrap(), old);
+
+    std::fs::set_permissions(file("prod/a/member.key"), std::fs::Permissions::from_mode(0o640))
+        .unwrap();
+    assert_eq!(run("certificate renew --authority prod").0, Some(0));
+    assert_ne!(std::fs::read(file("prod/a/member.key")).unwrap(), old);
+    assert_eq!(mode("prod/a/member.key"), 0o640);
+
+    // A client may be called like the subcommand.
+    let (code, said) = run("certificate renew --role viewer --cluster biplane --authority prod");
+    assert!(code == Some(0) && file("renew.crt").exists(), "{said}");
+
+    std::fs::copy(file("other/ca.key"), file("prod/ca.key")).unwrap();
+    let (code, said) = run("certificate renew --authority prod");
+    assert!(code == Some(1) && said.contains("ca.key belongs to no certificate"), "{said}");
+}
