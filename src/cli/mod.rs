@@ -124,7 +124,7 @@ pub enum Command {
     /// Create, list and revoke API tokens
     #[command(subcommand)]
     Token(token::TokenCommand),
-    /// Issue a certificate for a client or an observer. Or renew certificates
+    /// Issue a certificate for a client or an observer. Or list and renew certificates, and replace the CA
     Certificate(certificate::CertificateArgs),
     /// List pending approval requests
     Pending(approvals::PendingArgs),
@@ -219,7 +219,7 @@ const WITHOUT_A_CLUSTER: &[&[&str]] = &[
     &["observer"],
     &["agent"],
     &["config", "check"],
-    &["certificate"],
+    &["certificate", "renew"],
     &["notify", "test"],
     &["audit", "verify"],
     &["simulate"],

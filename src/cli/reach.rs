@@ -13,7 +13,7 @@ use super::exit::{Exit, Failure};
 use crate::config::limits::FILE;
 use crate::config::{Credential, Faults, parse_client, text_of};
 use crate::edge::api::client::{ApiClient, ApiError};
-use crate::edge::identity::{api_client_tls, certified_client_tls};
+use crate::edge::identity::{Trust, api_client_tls, certified_client_tls};
 use crate::kernel::domain::Address;
 
 /// The controllers of one cluster, as a client reaches them.
@@ -51,6 +51,7 @@ impl Reach {
             )
         })?;
         let client = ApiClient::new(settings.controllers.clone(), Some(tls), token);
+        let client = client.trusting(Trust::read(&settings.ca)?);
         let client = client.with_credential(credential(&settings.credential, &file));
         Ok(Self { client, controllers: settings.controllers, old: OnceLock::new() })
     }

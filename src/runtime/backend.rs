@@ -12,8 +12,9 @@ use super::clock::Clock;
 use super::following::Desk;
 use super::inbox::Inbox;
 use super::limits::AUDIT_READS;
+use super::parties::Parties;
 use super::replies::Replies;
-use crate::edge::api::Backend;
+use crate::edge::api::{Backend, Party, Visit};
 use crate::edge::audit::page;
 use crate::edge::telemetry::Metrics;
 use crate::kernel::controller::{
@@ -51,6 +52,8 @@ pub struct NodeBackend {
     pub caught_up: Arc<CaughtUp>,
     /// What its DNS server answers from, if it has one.
     pub desk: Option<Arc<Desk>>,
+    /// Who uses which certificate or token, if it serves the API.
+    pub parties: Option<Arc<Parties>>,
 }
 
 /// Whether a process has known once what the cluster had agreed, and the question about it while that is under way. Whoever
@@ -148,6 +151,16 @@ impl Backend for NodeBackend {
         self.inbox.login_failed(from);
     }
 
+    fn visited(&self, visit: Visit) {
+        if let Some(parties) = &self.parties {
+            parties.visited(visit);
+        }
+    }
+
+    fn parties(&self, view: &View) -> Vec<Party> {
+        self.parties.as_ref().map(|parties| parties.list(view)).unwrap_or_default()
+    }
+
     fn metrics(&self) -> String {
         self.metrics.as_ref().map(Metrics::render).unwrap_or_default()
     }
@@ -198,6 +211,7 @@ mod tests {
             patience: Duration::from_millis(20),
             caught_up: Arc::default(),
             desk: None,
+            parties: None,
             data_dir: None,
             audit_reads: audit_reads(),
             metrics: None,

@@ -1,19 +1,28 @@
 //! Tells the kernel what this controller knows about certificates and tokens.
 
+use std::sync::Arc;
+
+use super::backend::NodeBackend;
 use super::certificates::Certificates;
-use super::inbox::Inbox;
 use super::limits::CERTIFICATE_FILES_EVERY;
+use super::parties::Parties;
 use crate::kernel::controller::CredentialReport;
 
 /// Tells of every change. Runs until it is dropped.
-pub(super) async fn tell_kernel(certificates: Certificates, inbox: Inbox) {
+pub(super) async fn tell_kernel(
+    certificates: Certificates,
+    parties: Arc<Parties>,
+    kernel: NodeBackend,
+) {
     let mut told = (certificates.own.get().until(), CredentialReport::default());
     loop {
         tokio::time::sleep(CERTIFICATE_FILES_EVERY).await;
-        let report = CredentialReport { fault: certificates.fault.get(), logins: Vec::new() };
+        let view = kernel.view.borrow().clone();
+        let logins = view.map(|view| parties.logins(&view)).unwrap_or_default();
+        let report = CredentialReport { fault: certificates.fault.get(), logins };
         let now = (certificates.own.get().until(), report);
         if now != told {
-            inbox.credentials(now.0, now.1.clone());
+            kernel.inbox.credentials(now.0, now.1.clone());
             told = now;
         }
     }

@@ -22,7 +22,7 @@ use super::relay::{Known, Relay, tell};
 use super::{gateway_stored, kernel_gate, service};
 use crate::edge::agent::KeptError;
 use crate::edge::api::client::{ApiClient, ClientTimes};
-use crate::edge::gateway::{Gateway, GatewayError, GatewaySettings, Sockets, Successor};
+use crate::edge::gateway::{Gateway, GatewayError, Sockets, Successor};
 use crate::edge::kernel_gate::{GateError, KernelGate};
 use crate::kernel::controller::RouteTable;
 use crate::kernel::domain::{GroupName, Incarnation};
@@ -205,16 +205,16 @@ impl RunningGateway {
     ///
     /// # Errors
     /// When a port cannot be taken: then nothing has changed.
-    pub(super) async fn change(&mut self, parts: GatewayParts) -> Result<(), GatewayError> {
+    pub(super) async fn change(&mut self, mut parts: GatewayParts) -> Result<(), GatewayError> {
         self.gateway.change(parts.settings.clone())?;
+        parts.settings.name = self.parts.settings.name.clone();
         let client = parts.client();
         self.clients.iter().for_each(|own| own.adopt(&client));
-        let GatewayParts { kernel_gate, host, data_dir, settings, .. } = self.parts.clone();
-        let settings = GatewaySettings { name: settings.name, ..parts.settings.clone() };
+        let GatewayParts { kernel_gate, host, data_dir, .. } = self.parts.clone();
         let other = parts.authority != self.parts.authority;
         let telling = tell_each(&self.clients[0], &parts, &self.names);
         std::mem::replace(&mut self.telling, telling).end().await;
-        self.parts = GatewayParts { kernel_gate, host, data_dir, settings, ..parts };
+        self.parts = GatewayParts { kernel_gate, host, data_dir, ..parts };
         // What is stored is that of the authority's cluster.
         if other && let Some(before) = self.stored.take() {
             before.end().await;

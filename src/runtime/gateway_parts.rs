@@ -8,6 +8,7 @@ use std::time::Duration;
 use super::holder_client::credential;
 use crate::config;
 use crate::edge::agent::KeptError;
+use crate::edge::api::PartyKind;
 use crate::edge::api::client::ApiClient;
 use crate::edge::gateway::{GatewayError, GatewaySettings, StoredRoutes, TakeoverFault};
 use crate::edge::identity::{IdentityError, Trust, trusting_client_tls};
@@ -95,7 +96,10 @@ impl GatewayParts {
     /// A client of the controllers, let in by these.
     pub(super) fn client(&self) -> ApiClient {
         let Self { controllers, tls, trust, token, credential, .. } = self.clone();
-        ApiClient::new(controllers, tls, token).with_credential(credential).trusting(trust)
+        ApiClient::new(controllers, tls, token)
+            .with_credential(credential)
+            .trusting(trust)
+            .acting_as(PartyKind::Gateway, self.settings.name.as_str())
     }
 
     /// The file with its last routes, where it has a directory.

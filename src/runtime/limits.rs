@@ -97,6 +97,10 @@ pub const JOURNAL_LAST_WORDS: Duration = Duration::from_secs(2);
 pub const KNOWN_NAMES_EVERY: Duration = Duration::from_secs(30);
 /// Interval between two checks of the certificate files, and of an agent's token.
 pub const CERTIFICATE_FILES_EVERY: Duration = Duration::from_secs(1);
+/// A controller remembers the last login of a client for this long.
+pub const VISITOR_LIFE: Duration = Duration::from_secs(7 * 86_400);
+/// A gateway or agent that the cluster does not know counts as gone after this silence.
+pub const PROCESS_SILENCE: Duration = Duration::from_secs(60);
 /// Interval between two checks of the cluster file.
 pub const CLUSTER_FILE_EVERY: Duration = Duration::from_secs(2);
 /// Entries that wait to be written to the audit log.

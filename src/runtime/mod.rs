@@ -42,6 +42,7 @@ pub mod node;
 pub mod node_parts;
 pub mod observer;
 pub mod outputs;
+pub mod parties;
 pub mod persist_thread;
 mod previous_runs;
 mod relay;
@@ -50,6 +51,7 @@ pub mod replies;
 mod service;
 pub mod shell;
 pub mod shutdown;
+mod visitors;
 
 /// The whole life of a server process. Boxed, because Rust compiles an `async fn` in the crate that polls it: the servers
 /// would be compiled with the command line, again after each change there, and with its lower optimisation.

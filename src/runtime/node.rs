@@ -21,6 +21,7 @@ use super::journal_thread::JournalSettings;
 use super::limits::{DESCRIPTORS, FULL_PAUSE, INCOMING, PROBED, WATCH_KEEP_ALIVE};
 use super::node_parts::NodeParts;
 use super::outputs::Publish;
+use super::parties::Parties;
 use super::service;
 use super::shell::{Parts, Shell, ShellError};
 use super::{cluster_file, credentials, descriptors, disk_room, dns_gauges, known_names};
@@ -128,6 +129,8 @@ pub struct Node {
     _follower: Option<AbortOnDropHandle<()>>,
     /// Keep the last known addresses of names, and ask for those that only a leader needs.
     _keeps: [AbortOnDropHandle<()>; 2],
+    /// Who uses which certificate or token.
+    parties: Arc<Parties>,
     /// Whether its disk is full.
     full: watch::Receiver<bool>,
 }
@@ -164,7 +167,11 @@ async fn run_until_stopped(
     let views = node.shell.backend().view();
     let file = cluster_file::watch(settings.cluster.clone(), node.shell.inbox(), views);
     let _file = AbortOnDropHandle::new(tokio::spawn(file));
-    let told = credentials::tell_kernel(certificates.clone(), node.shell.inbox());
+    let told = credentials::tell_kernel(
+        certificates.clone(),
+        Arc::clone(&node.parties),
+        node.shell.backend(),
+    );
     let _certificates =
         [tokio::spawn(certificates.keep_current()), tokio::spawn(told)].map(AbortOnDropHandle::new);
     service::ready();
@@ -232,7 +239,9 @@ impl Node {
             names,
         };
         let follower = dns.is_some().then(|| AbortOnDropHandle::new(tokio::spawn(follower.run())));
-        let api = match start_api(&parts, &shell, desk, stop.clone()).await {
+        let parties = Arc::new(Parties::new(&parts, shell.transport().guests()));
+        let api = match start_api(&parts, &shell, (desk, Arc::clone(&parties)), stop.clone()).await
+        {
             Ok(started) => started,
             Err(error) => {
                 shell.stop().await;
@@ -243,7 +252,8 @@ impl Node {
         if let Some(dns) = &dns {
             tokio::spawn(dns_gauges::write(Arc::downgrade(dns)));
         }
-        let node = Self { shell, dns, api, stop, full, _follower: follower, _keeps: keeps };
+        let node =
+            Self { shell, dns, api, stop, parties, full, _follower: follower, _keeps: keeps };
         node.tell_started(&member, &parts.cluster, incarnation);
         Ok(node)
     }
@@ -380,14 +390,15 @@ async fn start_transport(
 async fn start_api(
     parts: &NodeParts,
     shell: &Shell,
-    desk: Arc<Desk>,
+    (desk, parties): (Arc<Desk>, Arc<Parties>),
     stop: CancellationToken,
 ) -> Result<Option<Api>, NodeError> {
     let Some(address) = parts.api_listen else { return Ok(None) };
+    let tokens = Arc::clone(&parts.tokens);
     let settings = ApiSettings {
         listen: address,
         tls: Some(parts.certificates.api.clone()),
-        check_token: Arc::clone(&parts.check_token),
+        check_token: Arc::new(move |token, now| tokens.check(token, now)),
         hash_token: token_hash,
         check_certificate: Arc::clone(&parts.check_certificate),
         read_config: Arc::new(read_config),
@@ -398,7 +409,7 @@ async fn start_api(
     };
     let failed = |error| NodeError::Listen { listener: Listener::API, address, error };
     let threads = ApiThreads::start().map_err(failed)?;
-    let backend = NodeBackend { desk: Some(desk), ..shell.backend() };
+    let backend = NodeBackend { desk: Some(desk), parties: Some(parties), ..shell.backend() };
     let served = threads.handle().spawn(api::serve(settings, Arc::new(backend), stop));
     let served = served.await.unwrap_or_else(|panic| Err(io::Error::other(panic)));
     let (address, task) = served.map_err(failed)?;

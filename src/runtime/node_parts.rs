@@ -10,7 +10,7 @@ use super::certificates::Certificates;
 use super::limits::PROBES;
 use super::node::NodeError;
 use crate::config::NodeSettings;
-use crate::edge::api::{self, CheckCertificate, CheckToken};
+use crate::edge::api::{self, CheckCertificate};
 use crate::edge::device::Devices;
 use crate::edge::identity::{
     IdentityError, TlsFiles, Tokens, certificate_ends, member_server_name, peer_client,
@@ -44,8 +44,8 @@ pub struct NodeParts {
     pub certificates: Certificates,
     /// Which member a certificate belongs to.
     pub identify: Identify,
-    /// Which clients may come in.
-    pub check_token: CheckToken,
+    /// Its own token file.
+    pub tokens: Arc<Tokens>,
     /// Which clients may come in by a certificate.
     pub check_certificate: CheckCertificate,
     /// Tells others of alarms.
@@ -116,7 +116,7 @@ impl NodeParts {
             dns_listen: settings.dns_listen.or_else(|| member.dns_address.as_ref().map(listens_at)),
             certificates: certificates(files, &member, &cluster)?,
             identify: identify(Arc::clone(&cluster)),
-            check_token: Arc::new(move |token, now| tokens.check(token, now)),
+            tokens: Arc::new(tokens),
             check_certificate: check_certificate(&cluster),
             notifier: notifier(settings)?,
             devices: Devices::new(settings.devices.clone()),

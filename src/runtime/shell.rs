@@ -182,6 +182,7 @@ impl Shell {
             metrics: self.metrics.clone(),
             caught_up: Arc::default(),
             desk: None,
+            parties: None,
         }
     }
 

@@ -11,7 +11,7 @@ use crate::config::parse_cluster;
 use crate::edge::identity::{Authority, IdentityError};
 use crate::kernel::ledger::Cluster;
 
-/// The authorities that everybody is to trust.
+/// The authorities that every party is to trust.
 pub(super) const BUNDLE: &str = "ca.crt";
 /// The key that signs.
 pub(super) const KEY: &str = "ca.key";

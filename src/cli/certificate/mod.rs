@@ -1,8 +1,12 @@
-//! `biplane certificate`: issues and renews certificates.
+//! `biplane certificate`: issues, lists and renews certificates, and replaces the authority.
 
 mod authority_dir;
+mod census;
 mod client;
+mod gate;
 mod renew;
+mod rotate;
+mod rotation;
 
 use std::ffi::OsString;
 
@@ -21,14 +25,21 @@ pub struct CertificateArgs {
 
 #[derive(Debug, clap::Subcommand)]
 enum CertificateCommand {
+    /// Show which authorities each process and client trusts, and when its certificate or token expires
+    List,
     /// Make new keys and certificates for controllers and observers. Needs no running controller
     Renew(renew::RenewArgs),
+    /// Replace the authority of a running cluster, in three steps
+    #[command(subcommand)]
+    RotateCa(rotate::RotateCommand),
 }
 
 pub(super) fn run(args: &CertificateArgs, context: &Context) -> Result<Exit, Failure> {
     match &args.command {
         None => client::run(&args.client, context),
         Some(CertificateCommand::Renew(args)) => renew::run(args, context),
+        Some(CertificateCommand::List) => census::list(context),
+        Some(CertificateCommand::RotateCa(command)) => rotate::run(command, context),
     }
 }
 

@@ -14,10 +14,12 @@ use tokio::sync::OwnedSemaphorePermit;
 
 use super::ApiState;
 use super::login_rate::Knock;
+use super::parties::Visit;
 use super::problem::{Problem, ProblemKind};
 use super::reauthorize::Leave;
 use super::roles;
 use super::site::refuse_foreign;
+use crate::edge::identity::Fingerprint;
 use crate::kernel::controller::View;
 use crate::kernel::domain::{Principal, PrincipalName, WallTime};
 
@@ -36,6 +38,8 @@ pub(super) struct Peer {
     pub(super) address: IpAddr,
     /// Who its certificate says it is, and until when that is good.
     pub(super) certified: Option<(Principal, Option<WallTime>)>,
+    /// The authority that signed that certificate.
+    pub(super) signer: Option<Fingerprint>,
 }
 
 /// Wraps every route and the fallbacks.
@@ -122,6 +126,7 @@ fn enter(
     let principal = authenticate(state, request.headers(), peer.as_ref())
         .map_err(|why| turned_away(state, peer.as_ref(), why))?;
     refuse_foreign(request.method(), request.headers())?;
+    state.backend.visited(Visit::of(&principal, request.headers(), peer.as_ref()));
     authorize(&principal, request.method(), route)?;
     let permit = Arc::clone(&state.requests).try_acquire_owned().map_err(|_| {
         let limit = state.limits.requests;

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use futures_util::future::BoxFuture;
 use tokio::sync::watch;
 
+use super::parties::{Party, Visit};
 use crate::kernel::controller::{
     Action, DataPlaneHint, Explanation, GatewayReport, NameTable, Offer, Response, RouteTable,
     Status, SwitchoverRecord, View,
@@ -52,6 +53,14 @@ pub trait Backend: Send + Sync + 'static {
 
     /// Notes that somebody was not let in.
     fn login_failed(&self, _from: std::net::IpAddr) {}
+
+    /// Notes a request that was let in.
+    fn visited(&self, _visit: Visit) {}
+
+    /// What this node knows about the certificates and tokens of all parties.
+    fn parties(&self, _view: &View) -> Vec<Party> {
+        Vec::new()
+    }
 
     /// The metrics in the Prometheus text format.
     fn metrics(&self) -> String;

@@ -24,6 +24,7 @@ mod login_rate;
 mod openapi;
 mod operation;
 mod operations;
+mod parties;
 mod problem;
 mod read;
 mod reauthorize;
@@ -60,6 +61,7 @@ pub use holder::{LeasesBody, RegisterBody, RenewBody, ReturnBody, StartedBody};
 pub use intervene::InterveneBody;
 pub use limits::Limits;
 pub use openapi::text as openapi_text;
+pub use parties::{PartiesBody, Party, PartyKind, Visit};
 pub use problem::{Problem, ProblemKind};
 pub use read::ServiceInGroup;
 pub use relayed::{NamesBody, NamesWanted};
@@ -148,6 +150,14 @@ impl ApiState {
 }
 
 fn router(state: &Arc<ApiState>) -> Router {
+    routes()
+        .fallback(no_such_path)
+        .method_not_allowed_fallback(wrong_method)
+        .layer(middleware::from_fn_with_state(Arc::clone(state), admit::admit))
+        .with_state(Arc::clone(state))
+}
+
+fn routes() -> Router<Arc<ApiState>> {
     Router::new()
         .route("/healthz", get(read::healthz))
         .route("/readyz", get(read::readyz))
@@ -166,6 +176,7 @@ fn router(state: &Arc<ApiState>) -> Router {
         .route("/v1/planes", get(read::planes))
         .route("/v1/planes/{name}/drain", post(command::drain))
         .route("/v1/members", get(read::members))
+        .route("/v1/certificates", get(parties::list))
         .route("/v1/gateways", get(read::gateways))
         .route("/v1/gateways/{name}", put(command::report))
         .route("/v1/gateways/{name}/names", put(relayed::names))
@@ -214,10 +225,6 @@ fn router(state: &Arc<ApiState>) -> Router {
         .route("/v1/tokens", get(token::list).post(token::create))
         .route("/v1/tokens/{name}", delete(token::revoke))
         .route("/v1/watch", get(watch::watch))
-        .fallback(no_such_path)
-        .method_not_allowed_fallback(wrong_method)
-        .layer(middleware::from_fn_with_state(Arc::clone(state), admit::admit))
-        .with_state(Arc::clone(state))
 }
 
 async fn no_such_path(uri: axum::http::Uri) -> Problem {

@@ -128,6 +128,7 @@ pub(super) const OPERATIONS: &[Operation] = &[
         "The controllers of the cluster",
         &[(200, "The members.", Some(of::<Vec<MemberStatus>>))],
     ),
+    super::parties::OPERATION,
     get(
         "/v1/gateways",
         "The gateways that have reported",

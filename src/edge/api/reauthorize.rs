@@ -14,6 +14,7 @@ use hyper::body::Frame;
 
 use super::ApiState;
 use super::admit::{Peer, authenticate};
+use super::parties::{PartyKind, Visit};
 use crate::kernel::domain::Principal;
 
 /// By what somebody was let in.
@@ -22,6 +23,8 @@ pub(super) struct Leave {
     principal: Principal,
     headers: HeaderMap,
     peer: Option<Peer>,
+    /// Of a gateway or an agent, whose watch may be its only request for a long time.
+    visit: Option<Visit>,
 }
 
 impl Leave {
@@ -34,7 +37,9 @@ impl Leave {
         for value in request.headers().get_all(header::AUTHORIZATION) {
             headers.append(header::AUTHORIZATION, value.clone());
         }
-        Some(Self { state: Arc::clone(state), principal, headers, peer })
+        let visit = Some(Visit::of(&principal, request.headers(), peer.as_ref()));
+        let visit = visit.filter(|visit| visit.party.kind != PartyKind::Client);
+        Some(Self { state: Arc::clone(state), principal, headers, peer, visit })
     }
 
     /// Ends this answer soon after its reader would not be let in any more: something is sent at least as often as the
@@ -70,6 +75,9 @@ impl HttpBody for Watched {
         }
         self.looked = Instant::now();
         if self.leave.holds() {
+            if let Some(visit) = self.leave.visit.clone() {
+                self.leave.state.backend.visited(visit);
+            }
             return polled;
         }
         tracing::info!(name = %self.leave.principal.name, "a watch was closed: its token or certificate is no longer valid");

@@ -45,6 +45,7 @@ pub const ROUTES: &[RouteRow] = &[
     row("GET", "/v1/planes", READ),
     row("POST", "/v1/planes/{name}/drain", OPERATE),
     row("GET", "/v1/members", READ),
+    row("GET", "/v1/certificates", READ),
     row("GET", "/v1/gateways", READ),
     row("PUT", "/v1/gateways/{name}", TELL),
     row("PUT", "/v1/gateways/{name}/names", TELL),

@@ -113,7 +113,7 @@ impl Door {
         // Comfort, not need: a socket without these options still works.
         let _ = socket.set_tcp_nodelay(true);
         let _ = socket.set_tcp_user_timeout(Some(PEER_DEAD));
-        let stranger = Peer { address, certified: None };
+        let stranger = Peer { address, certified: None, signer: None };
         let Some(tls) = self.tls.clone() else { return self.http(stream, stranger).await };
         let mut reloads = tls.changes();
         let acceptor = TlsAcceptor::from(tls.get().server);
@@ -128,10 +128,11 @@ impl Door {
                     return self.http(stream, stranger).await;
                 };
                 let certified = (self.check_certificate)(&chain);
+                let signer = tls.get().trust.signer(&chain);
                 let distrusted =
                     async { while reloads.next().await.trust.signer(&chain).is_some() {} };
                 tokio::select! {
-                    () = self.http(stream, Peer { certified, ..stranger }) => {}
+                    () = self.http(stream, Peer { address, certified, signer }) => {}
                     () = distrusted => tracing::info!(
                         %address,
                         "a connection to the API was closed: ca.crt no longer has the authority of its certificate"

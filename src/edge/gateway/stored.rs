@@ -199,6 +199,20 @@ mod tests {
     }
 
     #[test]
+    fn routes_outlast_each_step_of_a_change_of_the_authority() {
+        let dir = tempfile::tempdir().expect("a directory");
+        let create = || crate::edge::identity::Authority::create("shop").expect("a key").issued;
+        let (old, new) = (create().certificate, create().certificate);
+        let under = |bundle: &str| StoredRoutes::new(dir.path(), bundle.as_bytes());
+        let both = under(&format!("{old}{new}"));
+        under(&old).write(table(&["web"])).expect("a disk");
+        assert!(both.read().expect("the same cluster").is_some());
+        assert!(matches!(under(&new).read(), Err(StoredFault::Cluster)));
+        both.write(table(&["web"])).expect("a disk");
+        assert!(under(&new).read().expect("the same cluster").is_some());
+    }
+
+    #[test]
     fn a_file_of_the_limit_is_read_and_a_longer_one_is_not() {
         let dir = tempfile::tempdir().expect("a directory");
         let stored = StoredRoutes::new(dir.path(), b"ours");

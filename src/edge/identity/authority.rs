@@ -62,11 +62,23 @@ fn issue(error: rcgen::Error) -> IdentityError {
 impl Authority {
     /// A new authority for a cluster.
     pub fn create(cluster: &str) -> Result<Self, IdentityError> {
+        Self::named(format!("biplane {cluster}"), KeyPair::generate().map_err(issue)?)
+    }
+
+    /// An authority that replaces another one. Its subject is unique: with equal subjects, a peer that lacks it would report a
+    /// bad signature instead of an unknown issuer.
+    pub fn successor(cluster: &str) -> Result<Self, IdentityError> {
         let key = KeyPair::generate().map_err(issue)?;
+        let end = key.public_key_raw().iter().rev().take(4);
+        let mark: String = end.map(|byte| format!("{byte:02x}")).collect();
+        Self::named(format!("biplane {cluster} {mark}"), key)
+    }
+
+    fn named(subject: String, key: KeyPair) -> Result<Self, IdentityError> {
         let mut params = CertificateParams::new(Vec::new()).map_err(issue)?;
         params.is_ca = IsCa::Ca(BasicConstraints::Constrained(0));
         params.key_usages = vec![KeyUsagePurpose::KeyCertSign, KeyUsagePurpose::CrlSign];
-        params.distinguished_name.push(DnType::CommonName, format!("biplane {cluster}"));
+        params.distinguished_name.push(DnType::CommonName, subject);
         let certificate = params.self_signed(&key).map_err(issue)?.pem();
         let issued = Issued { certificate, key: key.serialize_pem() };
         Ok(Self { issuer: Issuer::new(params, key), issued })

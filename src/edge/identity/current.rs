@@ -17,7 +17,7 @@ impl<T: Clone> Current<T> {
         self.0.borrow().clone()
     }
 
-    /// Replaces the value and wakes everybody who waits for a change.
+    /// Replaces the value and wakes all tasks that wait for a change.
     pub fn set(&self, value: T) {
         self.0.send_replace(value);
     }

@@ -83,6 +83,12 @@ impl Tokens {
         Ok(Self { entries })
     }
 
+    /// When the last token of this name expires; nothing if one never does, or there is none.
+    pub fn expires(&self, name: &PrincipalName) -> Option<WallTime> {
+        let named = self.entries.iter().filter(|entry| entry.principal.name == *name);
+        named.map(|entry| entry.expires).collect::<Option<Vec<_>>>()?.into_iter().max()
+    }
+
     /// Who shows this token at this time, or why that is nobody. Takes the same time wherever it differs.
     pub fn check(&self, presented: &str, now: WallTime) -> Result<Principal, String> {
         let hash = token_hash(presented);

@@ -45,7 +45,7 @@ impl fmt::Display for Fingerprint {
     }
 }
 
-/// A bundle of authorities. The default trusts nobody. Cheap to clone.
+/// A bundle of authorities. The default is empty. Cheap to clone.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Trust(Arc<[(Fingerprint, TrustAnchor<'static>)]>);
 

@@ -16,7 +16,7 @@ use super::door::{Door, Seat, Stranger};
 use super::frame::{FrameError, read_frame, write_frame};
 use super::hello::{Answer, Hello, Lane, Mismatch, Postscript, decode, encode};
 use super::limits::{ACCEPT_PAUSE, HANDSHAKE_TIMEOUT, MAX_BULK_FRAME, MAX_HELLO, MAX_NORMAL_FRAME};
-use super::{Incoming, Shared, outlet};
+use super::{Incoming, Shared, Shown, outlet};
 use crate::kernel::domain::MemberId;
 
 /// More connections are open from somewhere than may be before they say who they are.
@@ -93,7 +93,11 @@ async fn receive(socket: TcpStream, stranger: Stranger, door: Door, shared: &Sha
     if let Some(link) = shared.links.get(&member) {
         link.peer_seen();
     }
-    let distrusted = async { while reloads.next().await.trust.signer(&chain).is_some() {} };
+    let shown = Arc::new(Shown { chain, trusts: postscript.map(|said| said.trusts) });
+    if lane != Lane::Bulk {
+        shared.guests.enter(member, &shown);
+    }
+    let distrusted = async { while reloads.next().await.trust.signer(&shown.chain).is_some() {} };
     let ended = tokio::select! {
         () = distrusted => return shared.refusals.refused(&who, DISTRUSTED),
         () = seat.replaced.cancelled() => {
@@ -133,7 +137,7 @@ impl Turned {
     const QUIETLY: Self = Self { who: None, why: String::new() };
 }
 
-/// Somebody who was let in.
+/// A peer that was let in.
 struct Guest {
     connection: TlsStream<TcpStream>,
     member: MemberId,

@@ -16,6 +16,7 @@ mod door;
 #[cfg(test)]
 pub(crate) mod fixture;
 mod frame;
+mod guests;
 mod hello;
 pub mod limits;
 mod link;
@@ -37,6 +38,7 @@ use tokio::sync::mpsc;
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 
+pub use guests::{Guests, Shown};
 pub use link::PeerState;
 
 use crate::edge::identity::{Current, MemberTls};
@@ -125,6 +127,7 @@ struct Shared {
     /// What the connections that it opens are for.
     lane: Lane,
     outlets: Outlets,
+    guests: Guests,
 }
 
 impl Shared {
@@ -145,6 +148,7 @@ impl Shared {
             links,
             lane,
             outlets: Outlets::default(),
+            guests: Guests::default(),
         }
     }
 }
@@ -251,6 +255,11 @@ impl Transport {
             }
             Traffic::Bulk => link.send_bulk(frame),
         }
+    }
+
+    /// What the connected members and observers present and trust.
+    pub fn guests(&self) -> Guests {
+        self.shared.guests.clone()
     }
 
     /// The state of the link to each peer, for metrics and status.

@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use super::AgentError;
 use crate::config::AgentSettings;
+use crate::edge::api::PartyKind;
 use crate::edge::api::client::{ApiClient, ClientTimes};
 use crate::edge::identity::{Trust, trusting_client_tls};
 use crate::runtime::holder_client::credential;
@@ -29,6 +30,7 @@ pub(super) fn client(settings: &AgentSettings, answer: Duration) -> Result<ApiCl
     let (connect, silence) = (REPORT_CONNECT, WATCH_SILENCE);
     let times = ClientTimes { connect, answer, silence, ..ClientTimes::default() };
     let client = ApiClient::new(settings.controllers.clone(), Some(tls), token.to_owned());
+    let client = client.acting_as(PartyKind::Agent, settings.name.as_str());
     Ok(client.with_times(times).with_credential(told).trusting(trust))
 }
 

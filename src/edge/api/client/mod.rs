@@ -34,6 +34,7 @@ pub use error::ApiError;
 pub use events::{EventNews, EventWatch};
 pub use watch::{Watch, WatchEvent};
 
+use super::parties::{PARTY, TRUSTS};
 use super::problem::Problem;
 use crate::edge::identity::{Current, Trust};
 use crate::edge::names::Names;
@@ -78,6 +79,8 @@ struct Access {
     tls: Option<Arc<rustls::ClientConfig>>,
     /// The authorities of `tls`, if the owner has named them.
     trust: Trust,
+    /// Which gateway or agent asks, as in [`PARTY`].
+    party: Option<String>,
     token: String,
     /// What whoever is not let in does about it.
     credential: Option<String>,
@@ -135,6 +138,7 @@ impl ApiClient {
             controllers,
             tls,
             trust: Trust::default(),
+            party: None,
             token,
             credential: None,
         })
@@ -372,6 +376,13 @@ impl ApiClient {
         let access = self.access.load();
         if !access.token.is_empty() {
             request = request.header(header::AUTHORIZATION, format!("Bearer {}", access.token));
+        }
+        let trusts: Vec<_> = access.trust.fingerprints().iter().map(ToString::to_string).collect();
+        if !trusts.is_empty() {
+            request = request.header(TRUSTS, trusts.join(","));
+        }
+        if let Some(party) = &access.party {
+            request = request.header(PARTY, party);
         }
         if !order.body.is_empty() {
             request = request.header(header::CONTENT_TYPE, "application/json");

@@ -5,6 +5,7 @@ use std::sync::{Arc, PoisonError};
 use serde::de::IgnoredAny;
 
 use super::{Access, ApiClient, ApiError};
+use crate::edge::api::PartyKind;
 use crate::edge::identity::Trust;
 
 impl Access {
@@ -14,10 +15,18 @@ impl Access {
 }
 
 impl ApiClient {
-    /// The same client; `trust` holds the authorities of its TLS settings.
+    /// The same client; `trust` holds the authorities of its TLS settings. It names them in every request.
     #[must_use]
     pub fn trusting(self, trust: Trust) -> Self {
         self.access.store(Arc::new(Access { trust, ..Access::clone(&self.access.load()) }));
+        self
+    }
+
+    /// The same client, which tells the controllers that it is this gateway or agent.
+    #[must_use]
+    pub fn acting_as(self, kind: PartyKind, name: &str) -> Self {
+        let party = Some(format!("{kind} {name}"));
+        self.access.store(Arc::new(Access { party, ..Access::clone(&self.access.load()) }));
         self
     }
 

@@ -1,7 +1,9 @@
 //! Certificates change while real processes run.
 
+mod alarms;
 mod reload;
 mod renew;
+mod rotate;
 
 use std::fs;
 use std::net::{SocketAddr, TcpStream};

@@ -1,0 +1,111 @@
+//! What all controllers together know of the parties, and `biplane certificate list`.
+
+use std::collections::BTreeMap;
+
+use futures_util::future::join_all;
+
+use crate::cli::exit::{Exit, Failure};
+use crate::cli::reach::Reach;
+use crate::cli::render::Table;
+use crate::cli::{Context, block_on, print, print_json, say};
+use crate::edge::api::client::ApiError;
+use crate::edge::api::{PartiesBody, Party, PartyKind};
+use crate::edge::identity::Fingerprint;
+
+/// The newest reports about each party. Several controllers can see a member at once, so it may have several.
+#[derive(Debug, Default)]
+pub(super) struct Census {
+    newest: BTreeMap<(PartyKind, String), Vec<Party>>,
+    /// Why some controllers gave no report.
+    silent: Vec<String>,
+}
+
+impl Census {
+    /// Asks each controller. Fails if none answers.
+    pub(super) async fn take(reach: &Reach) -> Result<Self, Failure> {
+        let clients: Vec<_> = reach.each().collect();
+        let asked =
+            clients.iter().map(|one| one.get_json::<PartiesBody>("/v1/certificates?stale=true"));
+        let (mut census, mut last) = (Self::default(), None::<ApiError>);
+        for answer in join_all(asked).await {
+            match answer {
+                Ok(body) => body.parties.into_iter().for_each(|party| census.add(party)),
+                Err(error) => {
+                    census.silent.push(error.to_string());
+                    last = Some(error);
+                }
+            }
+        }
+        match last.filter(|_| census.silent.len() == clients.len()) {
+            Some(error) if error.status() == Some(404) => Err(Failure::failed(
+                "the controllers run a version that does not report certificates",
+                "upgrade them first",
+            )),
+            Some(error) => Err(error.into()),
+            None => Ok(census),
+        }
+    }
+
+    pub(super) fn add(&mut self, party: Party) {
+        let age = |party: &Party| party.age_ms.unwrap_or(u64::MAX);
+        let known = self.newest.entry((party.kind, party.name.clone())).or_default();
+        known.retain(|other| age(other) <= age(&party));
+        if known.iter().all(|other| age(other) == age(&party)) {
+            // A controller's word about itself has the fault, so it comes first.
+            known.insert(if party.fault.is_some() { 0 } else { known.len() }, party);
+        }
+    }
+
+    /// The reports about each party; none of the lists is empty.
+    pub(super) fn reports(&self) -> impl Iterator<Item = &[Party]> {
+        self.newest.values().map(Vec::as_slice)
+    }
+
+    /// Says on standard error which controllers gave no report.
+    pub(super) fn warn(&self) {
+        for why in &self.silent {
+            say(&format!(
+                "warning: a controller gave no report, so clients that use only this one are missing: {why}"
+            ));
+        }
+    }
+}
+
+pub(super) fn list(context: &Context) -> Result<Exit, Failure> {
+    let reach = Reach::open(&context.shared)?;
+    let census = block_on(Census::take(&reach))??;
+    let parties: Vec<Party> = census.reports().filter_map(|all| all.first().cloned()).collect();
+    if context.shared.json {
+        print_json(&PartiesBody { parties })?;
+    } else {
+        print(&described(&parties));
+    }
+    census.warn();
+    Ok(Exit::Done)
+}
+
+fn described(parties: &[Party]) -> String {
+    let mut table = Table::new(&["KIND", "NAME", "SIGNED BY", "TRUSTS", "EXPIRES"]);
+    let mut faults = String::new();
+    for Party { kind, name, age_ms, trusts, signer, expires, fault } in parties {
+        let or_if_heard = |word: &str| if age_ms.is_some() { word } else { "unknown" }.to_owned();
+        table.row([
+            kind.to_string(),
+            name.clone(),
+            signer.as_ref().map_or_else(|| or_if_heard("(token)"), ToString::to_string),
+            trusts.as_deref().map_or_else(|| "unknown".to_owned(), listed),
+            expires.map_or_else(
+                || or_if_heard("never"),
+                |at| at.to_string().chars().take(10).collect(),
+            ),
+        ]);
+        if let Some(why) = fault {
+            faults.push_str(&format!("{kind} {name} does not use its changed files: {why}\n"));
+        }
+    }
+    table.render() + &faults
+}
+
+fn listed(authorities: &[Fingerprint]) -> String {
+    authorities.iter().map(ToString::to_string).collect::<Vec<_>>().join(", ")
+}

@@ -1,0 +1,142 @@
+//! What this controller knows about the certificates and tokens of all parties, itself included.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use super::certificates::Certificates;
+use super::clock::Clock;
+use super::limits::PROCESS_SILENCE;
+use super::node_parts::NodeParts;
+use super::visitors::Visitors;
+use crate::edge::api::{Party, PartyKind, Visit};
+use crate::edge::identity::{Tokens, certificate_ends};
+use crate::edge::transport::Guests;
+use crate::kernel::controller::limits::CERTIFICATE_DAYS;
+use crate::kernel::controller::{Login, View};
+use crate::kernel::domain::{MemberId, WallTime};
+use crate::kernel::lease::Standing;
+use crate::kernel::ledger::Ledger;
+
+/// How long before an expiry its alarm begins, in milliseconds.
+const NOTICE_MS: u64 = CERTIFICATE_DAYS.unsigned_abs() * 86_400_000;
+
+/// The sources: its own files, its links and its API.
+#[derive(Debug)]
+pub struct Parties {
+    certificates: Certificates,
+    guests: Guests,
+    /// Its own token file.
+    tokens: Arc<Tokens>,
+    visitors: Visitors,
+}
+
+impl Parties {
+    pub(super) fn new(parts: &NodeParts, guests: Guests) -> Self {
+        let (certificates, tokens) = (parts.certificates.clone(), Arc::clone(&parts.tokens));
+        Self { certificates, guests, tokens, visitors: Visitors::default() }
+    }
+
+    pub(super) fn visited(&self, visit: Visit) {
+        self.visitors.note(Clock.now(), visit);
+    }
+
+    /// Every party that the cluster knows or this controller has heard lately.
+    pub(super) fn list(&self, view: &View) -> Vec<Party> {
+        let mut all = BTreeMap::new();
+        for party in registered(view) {
+            all.insert((party.kind, party.name.clone()), party);
+        }
+        for (age, visit) in self.visits(view) {
+            let expires = self.expiry(&visit, &view.ledger);
+            let key = (visit.party.kind, visit.party.name.clone());
+            if key.0 == PartyKind::Client || age <= PROCESS_SILENCE || all.contains_key(&key) {
+                let age_ms = Some(u64::try_from(age.as_millis()).unwrap_or(u64::MAX));
+                all.insert(key, Party { age_ms, expires, ..visit.party });
+            }
+        }
+        let members = view.cluster.iter().flat_map(|cluster| {
+            cluster.all_observers().map(|(id, name, _)| {
+                let votes = cluster.members.contains_key(&id);
+                let kind = if votes { PartyKind::Controller } else { PartyKind::Observer };
+                self.member(id, view.member, Party::unheard(kind, name.as_str()))
+            })
+        });
+        members.chain(all.into_values()).collect()
+    }
+
+    fn member(&self, id: MemberId, me: MemberId, party: Party) -> Party {
+        let own = self.certificates.own.get();
+        if id == me {
+            let (trusts, fault) = (Some(own.trust().fingerprints()), self.certificates.fault.get());
+            let (signer, expires) = (own.signer(), own.until());
+            return Party { age_ms: Some(0), trusts, signer, expires, fault, ..party };
+        }
+        let Some(shown) = self.guests.shown_by(id) else { return party };
+        Party {
+            age_ms: Some(0),
+            trusts: shown.trusts.clone(),
+            signer: own.trust().signer(&shown.chain),
+            expires: shown.chain.first().and_then(certificate_ends),
+            ..party
+        }
+    }
+
+    /// Without revoked names, and without other controllers, which follow the routes as `member-NAME`.
+    fn visits(&self, view: &View) -> Vec<(Duration, Visit)> {
+        let members = || view.cluster.iter().flat_map(|cluster| cluster.members.values());
+        let mut visits = self.visitors.recent(Clock.now());
+        visits.retain(|(_, Visit { login, .. })| {
+            let member = login.as_str().strip_prefix("member-");
+            let token = view.ledger.tokens().get(login);
+            !members().any(|known| member == Some(known.name.as_str()))
+                && token.is_none_or(|token| token.revoked.is_none())
+        });
+        visits
+    }
+
+    fn expiry(&self, visit: &Visit, ledger: &Ledger) -> Option<WallTime> {
+        if visit.party.signer.is_some() {
+            return visit.party.expires;
+        }
+        let stored = ledger.tokens().get(&visit.login);
+        stored.map_or_else(|| self.tokens.expires(&visit.login), |token| token.expires)
+    }
+
+    /// The last login of each party, for expiry alarms.
+    pub(super) fn logins(&self, view: &View) -> Vec<Login> {
+        let login = |(_, visit): (Duration, Visit)| {
+            let expiry = self.expiry(&visit, &view.ledger).and_then(|until| {
+                let notice = notice_ms(&visit, until, &view.ledger)?;
+                Some((WallTime(until.0.saturating_sub(notice)), until))
+            });
+            let Visit { party: Party { kind, name, signer, .. }, login } = visit;
+            Login {
+                party: format!("{kind} {name}"),
+                name: login,
+                certificate: signer.is_some(),
+                expiry,
+            }
+        };
+        self.visits(view).into_iter().map(login).collect()
+    }
+}
+
+/// How long before `until` the alarm begins. The stored tokens of clients have an alarm of their own.
+fn notice_ms(visit: &Visit, until: WallTime, ledger: &Ledger) -> Option<u64> {
+    let stored = ledger.tokens().get(&visit.login).filter(|_| visit.party.signer.is_none());
+    let Some(token) = stored else { return Some(NOTICE_MS) };
+    let life = until.0.saturating_sub(token.made.at.0);
+    let notice = if life > 2 * NOTICE_MS { NOTICE_MS } else { life / 2 };
+    (visit.party.kind != PartyKind::Client).then_some(notice)
+}
+
+/// The gateways and agents that the cluster knows.
+fn registered(view: &View) -> impl Iterator<Item = Party> + '_ {
+    let gateways =
+        view.gateways.keys().map(|name| Party::unheard(PartyKind::Gateway, name.as_str()));
+    let seats = view.ledger.tenures().values().flat_map(|tenure| tenure.seats());
+    let agents = seats.filter(|(_, seat)| !seat.gateway && seat.standing == Standing::Live {});
+    gateways
+        .chain(agents.map(|(seat, _)| Party::unheard(PartyKind::Agent, seat.holder.name.as_str())))
+}

@@ -1,0 +1,61 @@
+//! Who has used this controller's API lately, and with which certificate or token.
+
+use std::collections::BTreeMap;
+use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
+
+use super::limits::VISITOR_LIFE;
+use crate::edge::api::{PartyKind, Visit};
+use crate::kernel::controller::limits::LOGINS_REPORTED;
+use crate::kernel::domain::Moment;
+
+type Last = BTreeMap<(PartyKind, String), (Moment, Visit)>;
+
+/// The last visit of each party. It is kept in memory only.
+#[derive(Debug, Default)]
+pub(super) struct Visitors(Mutex<Last>);
+
+impl Visitors {
+    /// Notes a visit. If there is no room, the party that was silent for longest is forgotten.
+    pub(super) fn note(&self, now: Moment, visit: Visit) {
+        let mut last = self.lock();
+        last.insert((visit.party.kind, visit.party.name.clone()), (now, visit));
+        if last.len() > LOGINS_REPORTED
+            && let Some(oldest) = last.iter().min_by_key(|(_, (at, _))| *at).map(|it| it.0.clone())
+        {
+            last.remove(&oldest);
+        }
+    }
+
+    /// Each visit with its age.
+    pub(super) fn recent(&self, now: Moment) -> Vec<(Duration, Visit)> {
+        let mut last = self.lock();
+        last.retain(|_, (at, _)| now.since(*at) <= VISITOR_LIFE);
+        last.values().map(|(at, visit)| (now.since(*at), visit.clone())).collect()
+    }
+
+    fn lock(&self) -> MutexGuard<'_, Last> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::edge::api::Party;
+    use crate::kernel::domain::PrincipalName;
+
+    #[test]
+    fn the_oldest_visitor_makes_room_and_all_are_forgotten_in_time() {
+        let (visitors, mut now) = (Visitors::default(), Moment::default());
+        for number in 0..=LOGINS_REPORTED {
+            now = now + Duration::from_secs(1);
+            let party = Party::unheard(PartyKind::Client, &format!("c{number}"));
+            visitors.note(now, Visit { party, login: PrincipalName::new("ann").unwrap() });
+        }
+        let recent = visitors.recent(now);
+        assert_eq!(recent.len(), LOGINS_REPORTED);
+        assert!(recent.iter().all(|(_, visit)| visit.party.name != "c0"));
+        assert_eq!(visitors.recent(now + VISITOR_LIFE).len(), 1);
+    }
+}

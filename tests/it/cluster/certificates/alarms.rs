@@ -1,0 +1,95 @@
+//! Alarms about what expires, and about files that a controller rejects.
+
+use std::collections::BTreeSet;
+use std::time::{SystemTime, UNIX_EPOCH};
+
+use biplane::edge::api::client::ApiClient;
+use biplane::edge::identity::{certified_client_tls, token_hash};
+use biplane::kernel::domain::{AccessRole, PrincipalName, WallTime};
+use serde_json::Value;
+
+use super::super::super::process::until;
+use super::super::super::world::{LIMIT, NODES, World};
+use super::super::access::admin;
+use super::super::alone;
+use super::{FAR, authority, install, patient, read, start_agent, write};
+
+/// `YYYY-MM-DD` in ten days.
+fn soon() -> String {
+    let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap().as_secs();
+    WallTime((now + 10 * 86_400) * 1000).to_string()[..10].to_owned()
+}
+
+/// The gateway's token expires soon, and so does a second one, `host`.
+fn tokens_expire(world: &World) {
+    for node in NODES {
+        let file = format!("{node}/tokens");
+        let (until, host) = (soon(), token_hash("bp_host"));
+        let text = read(world, &file);
+        write(
+            world,
+            &file,
+            &format!("{} until={until}\nhost gateway {host} until={until}\n", text.trim_end()),
+        );
+    }
+}
+
+fn ann_logs_in(world: &World, node: usize, until_day: (i32, u8, u8)) {
+    let ann = PrincipalName::new("ann").unwrap();
+    let issued = authority(world).issue_client("world", &ann, AccessRole::Viewer, until_day);
+    install(world, "ann", &issued.unwrap());
+    let [ca, certificate, key] = ["ca.crt", "ann.crt", "ann.key"].map(|it| world.file(it));
+    let tls = certified_client_tls(&ca, &certificate, &key).unwrap();
+    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
+    let client = ApiClient::new(vec![world.api_address(node)], Some(tls), String::new());
+    until(LIMIT, || {
+        runtime.block_on(client.get_json::<Value>("/v1/status")).map_err(|error| error.to_string())
+    });
+}
+
+/// Waits until the open alarms of the kind `certificate` have exactly these subjects, and returns all of them as text.
+fn alarms_are(world: &World, subjects: &[&str]) -> String {
+    until(3 * LIMIT, || {
+        let alarms = world.api().get("/v1/alarms")?;
+        let open = alarms.as_array().ok_or("no list")?.iter();
+        let open =
+            open.filter(|alarm| alarm["kind"] == "certificate" && alarm["cleared"].is_null());
+        let found: BTreeSet<&str> = open.filter_map(|alarm| alarm["subject"].as_str()).collect();
+        let text = alarms.to_string();
+        if found == subjects.iter().copied().collect() { Ok(text) } else { Err(text) }
+    })
+}
+
+#[test]
+fn alarms_name_gateways_agents_clients_and_rejected_files_until_they_are_replaced() {
+    let _turn = alone();
+    let world = World::steady_of_prepared(patient, tokens_expire);
+    // The leader must learn it from another controller.
+    let follower = (world.leader() + 1) % NODES.len();
+    write(&world, "east.token", "bp_host");
+    let _agent = start_agent(&world, "east");
+    let day = soon();
+    let day = (day[..4].parse().unwrap(), day[5..7].parse().unwrap(), day[8..].parse().unwrap());
+    ann_logs_in(&world, follower, day);
+    let file = format!("{}/member.crt", NODES[follower]);
+    let whole = read(&world, &file);
+    write(&world, &file, &whole[..200]);
+
+    let files = format!("files of {}", NODES[follower]);
+    let wanted = ["client ann", "token gateway", "token host", &files];
+    let texts = [
+        "the certificate of client ann expires in",
+        "token gateway of gateway gateway-1 expires in",
+        "token host of agent agent-east expires in",
+        "ends in the middle of a certificate",
+    ];
+    let said = alarms_are(&world, &wanted);
+    assert!(texts.iter().all(|text| said.contains(text)), "{said}");
+
+    write(&world, &file, &whole);
+    ann_logs_in(&world, (follower + 1) % NODES.len(), FAR);
+    let token = admin(&world, &["token", "create", "fresh", "--role", "gateway"]);
+    write(&world, "gateway.token", &token);
+    write(&world, "east.token", &token);
+    alarms_are(&world, &[]);
+}

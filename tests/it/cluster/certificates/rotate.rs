@@ -1,0 +1,297 @@
+//! `biplane certificate rotate-ca`, with the authority in a directory of its own, `safe`.
+
+use std::io::{Read as _, Write as _};
+use std::net::{SocketAddr, TcpStream};
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Duration;
+
+use biplane::edge::identity::{
+    Authority, OwnCertificate, TlsFiles, Trust, api_client_tls, certified_client_tls,
+};
+use biplane::kernel::domain::{AccessRole, PrincipalName};
+use serde_json::Value;
+
+use super::super::super::process::{BIPLANE, Running, until};
+use super::super::super::world::{EAST, LIMIT, NODES, World};
+use super::super::alone;
+use super::{
+    FAR, authority, connect, done, east_is_active, install, own_ca_for_gateway, patient, presents,
+    read, start_agent, with_observer, write,
+};
+
+/// Every copy of `ca.crt`, and whose it is.
+const BUNDLES: [(&str, &str); 8] = [
+    ("a/ca.crt", "controller a"),
+    ("b/ca.crt", "controller b"),
+    ("c/ca.crt", "controller c"),
+    ("probe/ca.crt", "observer probe"),
+    ("gateway-ca.crt", "gateway gateway-1"),
+    ("east-ca.crt", "agent agent-east"),
+    ("west-ca.crt", "agent agent-west"),
+    ("ca.crt", "client admin"),
+];
+/// Every certificate of a process.
+const STEMS: [&str; 4] = ["a/member", "b/member", "c/member", "probe/observer"];
+
+/// Every kind of process; `c` is a witness.
+fn full_cluster() -> (World, [Running; 2]) {
+    let with_witness = |text: String| {
+        let (before, after) = text.split_once("[members.c]\n").unwrap();
+        let (member, rest) = after.split_once("api = ").unwrap();
+        let rest = &rest[rest.find('[').unwrap()..];
+        format!("{before}[members.c]\n{member}role = \"witness\"\n{rest}")
+    };
+    let edit = |text| with_observer(patient(with_witness(text)));
+    let mut world = World::steady_of_prepared(edit, own_ca_for_gateway);
+    world.start_observer("probe");
+    let agents = ["east", "west"].map(|plane| start_agent(&world, plane));
+    std::fs::create_dir(world.file("safe")).unwrap();
+    for file in ["ca.crt", "ca.key"] {
+        write(&world, &format!("safe/{file}"), &read(&world, file));
+    }
+    east_is_active(&world);
+    all_trust_only_the_bundle(&world);
+    (world, agents)
+}
+
+fn step(world: &World, name: &str, more: &[&str]) -> (Option<i32>, String) {
+    let safe = world.file("safe");
+    let args = ["certificate", "rotate-ca", name, "--authority", safe.to_str().unwrap()];
+    world.biplane(&[&args, more].concat())
+}
+
+fn passes(world: &World, name: &str) {
+    passes_with(world, name, &[]);
+}
+
+fn passes_with(world: &World, name: &str, more: &[&str]) {
+    until(2 * LIMIT, || match step(world, name, more) {
+        (Some(0), _) => Ok(()),
+        (_, said) => Err(format!("{name}: {said}")),
+    });
+}
+
+/// Waits until the step refuses because of exactly these parties.
+fn waits_for(world: &World, name: &str, parties: &[&str], why: &str) {
+    let before = (read(world, "safe/ca.crt"), read(world, "safe/ca.key"));
+    until(LIMIT, || {
+        let (code, said) = step(world, name, &["--wait", "0"]);
+        assert_ne!(code, Some(0), "{said}");
+        let named = said.lines().filter(|line| line.starts_with("  ") && !line.contains("next:"));
+        let all = parties.iter().all(|party| said.contains(&format!("  {party} {why}")));
+        if code == Some(1) && all && named.count() == parties.len() { Ok(()) } else { Err(said) }
+    });
+    assert_eq!(before, (read(world, "safe/ca.crt"), read(world, "safe/ca.key")));
+}
+
+/// Processes get it as `cp` writes it. The client's copy is replaced at once, because the load reads it all the time.
+fn hand_out_bundle(world: &World, file: &str) {
+    if file != "ca.crt" {
+        return write(world, file, &read(world, "safe/ca.crt"));
+    }
+    write(world, "ca.next", &read(world, "safe/ca.crt"));
+    std::fs::rename(world.file("ca.next"), world.file(file)).unwrap();
+}
+
+fn hand_out_certificate(world: &World, stem: &str) {
+    for file in [format!("{stem}.crt"), format!("{stem}.key")] {
+        write(world, &file, &read(world, &format!("safe/{file}")));
+    }
+}
+
+fn all_trust_only_the_bundle(world: &World) {
+    let bundle = Trust::read(&world.file("safe/ca.crt")).unwrap();
+    let wanted = serde_json::to_value(bundle.fingerprints()).unwrap();
+    until(LIMIT, || {
+        let (_, said) = world.biplane(&["certificate", "list", "--json"]);
+        let list: Value = serde_json::from_str(&said).map_err(|_| said.clone())?;
+        let parties = list["parties"].as_array().ok_or("no parties")?;
+        let ready = parties.iter().filter(|party| party["trusts"] == wanted);
+        if ready.count() == BUNDLES.len() { Ok(()) } else { Err(said) }
+    });
+}
+
+#[test]
+fn each_step_names_who_lags_and_in_the_end_the_old_authority_opens_nothing() {
+    let _turn = alone();
+    let (mut world, _agents) = full_cluster();
+    let ann = PrincipalName::new("ann").unwrap();
+    let issued = authority(&world).issue_client("world", &ann, AccessRole::Viewer, FAR).unwrap();
+    install(&world, "ann", &issued);
+    let as_ann = |world: &World| {
+        let [ca, certificate, key] = ["ca.crt", "ann.crt", "ann.key"].map(|it| world.file(it));
+        let tls = certified_client_tls(&ca, &certificate, &key).unwrap();
+        let mut stream = connect(tls, world.api_address(0))?;
+        let mut status = [0; 12];
+        let asked = stream.write_all(b"GET /v1/events/watch HTTP/1.1\r\nhost: a\r\n\r\n");
+        asked.and_then(|()| stream.read_exact(&mut status)).map_err(|error| error.to_string())?;
+        if status == *b"HTTP/1.1 200" { Ok(stream) } else { Err(format!("{status:?}")) }
+    };
+    let mut watch = until(LIMIT, || as_ann(&world));
+
+    let (code, said) = step(&world, "issue", &[]);
+    assert!(code == Some(1) && said.contains("is `prepare`"), "{said}");
+    world.kill_observer("probe");
+    until(LIMIT, || match done(&world, &["certificate", "list"]) {
+        said if said.lines().any(|line| line.contains("probe") && line.contains("unknown")) => {
+            Ok(())
+        }
+        said => Err(said),
+    });
+    waits_for(&world, "prepare", &["observer probe"], "has not reported");
+    world.start_observer("probe");
+    passes(&world, "prepare");
+    let prepared = read(&world, "safe/ca.crt");
+    passes(&world, "prepare");
+    assert_eq!(read(&world, "safe/ca.crt"), prepared, "a repeated step makes no third authority");
+    let (code, said) = step(&world, "finish", &[]);
+    assert!(code == Some(1) && said.contains("is `issue`"), "{said}");
+
+    waits_for(&world, "issue", &BUNDLES.map(|(_, party)| party), "does not trust the new");
+    let late = ["c/ca.crt", "west-ca.crt"];
+    for (file, _) in BUNDLES.iter().filter(|(file, _)| !late.contains(file)) {
+        hand_out_bundle(&world, file);
+    }
+    waits_for(&world, "issue", &["controller c", "agent agent-west"], "does not trust the new");
+    late.iter().for_each(|file| hand_out_bundle(&world, file));
+    passes(&world, "issue");
+
+    STEMS[..2].iter().for_each(|stem| hand_out_certificate(&world, stem));
+    let old = "presents a certificate of the old";
+    waits_for(&world, "finish", &["controller c", "observer probe", "client ann"], old);
+    STEMS[2..].iter().for_each(|stem| hand_out_certificate(&world, stem));
+    passes_with(&world, "finish", &["--ignore", "ann"]);
+    let keys = std::fs::read_dir(world.file("safe")).unwrap().flatten();
+    assert_eq!(keys.filter(|file| file.path().is_file()).count(), 2, "only ca.crt and ca.key");
+    waits_for(&world, "prepare", &BUNDLES.map(|(_, party)| party)[..7], "trusts");
+
+    BUNDLES.iter().for_each(|(file, _)| hand_out_bundle(&world, file));
+    until(LIMIT, || match watch.read(&mut [0; 4096]) {
+        Ok(0) => Ok(()),
+        Err(error) if error.kind() != std::io::ErrorKind::WouldBlock => Ok(()),
+        _ => Err("the watch of ann is still open".to_owned()),
+    });
+    assert!(as_ann(&world).is_err());
+    world.is_well(EAST);
+}
+
+#[test]
+fn an_authority_whose_key_is_lost_is_replaced_offline() {
+    let home = tempfile::tempdir().unwrap();
+    let run = |line: &str| {
+        let mut command = std::process::Command::new(BIPLANE);
+        let ended = command.args(line.split(' ')).current_dir(&home).output().unwrap();
+        assert!(ended.status.success(), "{line}: {ended:?}");
+    };
+    let text = |name: &str| std::fs::read_to_string(home.path().join("prod").join(name)).unwrap();
+    run("init prod");
+    let old = text("ca.crt");
+    std::fs::remove_file(home.path().join("prod/ca.key")).unwrap();
+    for step in ["prepare", "issue", "issue", "finish"] {
+        run(&format!("certificate rotate-ca {step} --offline --authority prod"));
+    }
+    assert!(!text("ca.crt").contains(&old) && text("b/ca.crt") == text("ca.crt"));
+    Authority::open(&text("ca.crt"), &text("ca.key")).unwrap();
+    let [ca, certificate, key] =
+        ["ca.crt", "member.crt", "member.key"].map(|it| home.path().join("prod/b").join(it));
+    let files = TlsFiles { ca, certificate, key };
+    assert!(OwnCertificate::read(&files).unwrap().signer().is_some());
+}
+
+/// Sends a request on a fresh stream. It waits long, so a busy machine is no failure.
+fn answered(mut stream: impl std::io::Read + std::io::Write, path: &str) -> Result<(), String> {
+    let request = format!("GET {path} HTTP/1.1\r\nhost: shop\r\nconnection: close\r\n\r\n");
+    let mut text = String::new();
+    let sent = stream.write_all(request.as_bytes());
+    sent.and_then(|()| stream.read_to_string(&mut text)).map_err(|error| error.to_string())?;
+    if text.starts_with("HTTP/1.1 200") { Ok(()) } else { Err(text) }
+}
+
+fn as_user(gateway: SocketAddr) -> Result<(), String> {
+    let stream = TcpStream::connect(gateway).map_err(|error| error.to_string())?;
+    stream.set_read_timeout(Some(LIMIT)).unwrap();
+    answered(stream, "/")
+}
+
+/// Repeats a request at this interval until `stop`, and returns how many there were and the failures.
+fn load(
+    stop: &AtomicBool,
+    every: Duration,
+    request: impl Fn(usize) -> Result<(), String>,
+) -> (usize, Vec<String>) {
+    let (mut sent, mut failures, mut due) = (0, Vec::new(), std::time::Instant::now());
+    while !stop.load(Ordering::Relaxed) {
+        failures.extend(request(sent).err());
+        (sent, due) = (sent + 1, due + every);
+        std::thread::sleep(due.saturating_duration_since(std::time::Instant::now()));
+    }
+    (sent, failures)
+}
+
+/// Ends the load, also when the test panics.
+struct Stop<'a>(&'a AtomicBool);
+
+impl Drop for Stop<'_> {
+    fn drop(&mut self) {
+        self.0.store(true, Ordering::Relaxed);
+    }
+}
+
+fn rotate(world: &World) {
+    passes(world, "prepare");
+    BUNDLES.iter().for_each(|(file, _)| hand_out_bundle(world, file));
+    passes(world, "issue");
+    STEMS.iter().for_each(|stem| hand_out_certificate(world, stem));
+    passes(world, "finish");
+    BUNDLES.iter().for_each(|(file, _)| hand_out_bundle(world, file));
+    all_trust_only_the_bundle(world);
+    for (node, name) in NODES[..2].iter().enumerate() {
+        presents(world, node, &read(world, &format!("safe/{name}/member.crt")));
+    }
+}
+
+/// `tests/campaign certificates` runs more rounds.
+#[test]
+fn all_certificates_and_the_authority_change_under_load_and_no_request_fails() {
+    let _turn = alone();
+    let rounds = std::env::var("BIPLANE_ROUNDS").map_or(1, |rounds| rounds.parse().unwrap());
+    let (mut world, _agents) = full_cluster();
+    let hooks = east_is_active(&world);
+    let term = |world: &World| until(LIMIT, || world.api().get("/v1/status"))["term"].clone();
+    let (first_term, began) = (term(&world), std::time::Instant::now());
+    let (gateway, ca) = (world.gateway(), world.file("ca.crt"));
+    let apis = [world.api_address(0), world.api_address(1)];
+    let stop = AtomicBool::new(false);
+    let handshake =
+        |n: usize| answered(connect(api_client_tls(&ca).unwrap(), apis[n % 2])?, "/healthz");
+    let results = std::thread::scope(|scope| {
+        let stops = Stop(&stop);
+        let user = || load(&stop, Duration::from_millis(8), |_| as_user(gateway));
+        let [one, two, three, four] = [(); 4].map(|()| scope.spawn(user));
+        let clients = scope.spawn(|| load(&stop, Duration::from_millis(50), handshake));
+        (0..rounds).for_each(|_| rotate(&world));
+        drop(stops);
+        [clients, one, two, three, four].map(|thread| thread.join().unwrap())
+    });
+    println!(
+        "{rounds} rounds in {:.1?}: {} requests through the gateway, {} to the API; term {first_term} to {}",
+        began.elapsed(),
+        results[1..].iter().map(|(sent, _)| sent).sum::<usize>(),
+        results[0].0,
+        term(&world)
+    );
+    for (sent, failures) in results {
+        assert!(
+            sent > 0 && failures.is_empty(),
+            "{} of {sent}: {:?}",
+            failures.len(),
+            failures.first()
+        );
+    }
+    assert_eq!(world.switchovers(), Vec::<Value>::new());
+    assert_eq!(read(&world, "east.hooks"), hooks, "the service never stopped");
+    for node in 0..NODES.len() {
+        let wrong = |line: &&String| line.contains("two processes") || line.contains("TLS");
+        assert_eq!(world.node_mut(node).heard().iter().find(wrong), None);
+    }
+}
