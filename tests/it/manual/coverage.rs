@@ -2,7 +2,9 @@
 
 use super::pages::{Excerpt, Manual};
 use super::tour::{Step, resolve};
-use super::{dns, guides, hosts, incident, integrations, offline, proxies, settings, tutorial};
+use super::{
+    certificates, dns, guides, hosts, incident, integrations, offline, proxies, settings, tutorial,
+};
 
 const EXAMPLE: &str = "run by tests/it/cluster/agents/guide.rs";
 const BY_HAND: &str = "run by hand, with tests/it/manual/readme.sh";
@@ -36,6 +38,7 @@ fn named(manual: &Manual) -> Vec<(&Excerpt, &'static str)> {
         proxies::NGINX,
         hosts::SSH,
         hosts::SYSTEMD,
+        certificates::TOUR,
     ]
     .concat();
     let mut named = Vec::new();

@@ -3,6 +3,7 @@
 //! `commands` and `settings` pass commands and snippets to the real parsers. The modules with a `tour` run blocks in a room,
 //! with real programs. `coverage` fails for a block that none of them checks. Links are checked in `tidy`.
 
+mod certificates;
 mod commands;
 mod coverage;
 mod dns;
