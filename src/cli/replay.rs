@@ -160,7 +160,8 @@ fn sentence(report: &Report) -> String {
     };
     if differ == 0 && unreadable == 0 {
         return format!(
-            "{inputs} inputs in {segments} segments gave the same outputs again.{gaps}"
+            "{inputs} inputs in {segments} segment{} gave the same outputs again.{gaps}",
+            if segments == 1 { "" } else { "s" }
         );
     }
     let mut said = Vec::new();

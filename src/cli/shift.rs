@@ -332,12 +332,11 @@ fn words(shift: &Shift, so_far: Option<&SoFar>) -> String {
         }
     };
     line("reason", &shift.reason);
-    line("why", &why.to_string());
+    let why = why.to_string();
+    line("why", &why);
     line("waits for a person", &shift.paused.clone().unwrap_or_default().to_string());
-    line(
-        "returns because",
-        &shift.turned.as_ref().map_or_else(String::new, |(_, why)| why.to_string()),
-    );
+    let turned = shift.turned.as_ref().map(|(_, why)| why.to_string());
+    line("returns because", &turned.filter(|it| *it != why).unwrap_or_default());
     let mut steps =
         Table::new(&["SHARE", "SINCE", "PLANE", "ANSWERED", "FAILED", "MEDIAN", "P99", "RESULT"]);
     for (number, Rung { share, since, compared, .. }) in (1..).zip(&shift.rungs) {

@@ -179,3 +179,19 @@ impl Trace {
         self.last.iter().map(line).collect()
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_finding_ends_the_last_events_but_not_a_whole_trace() {
+        for (everything, kept) in [(false, 1), (true, 2)] {
+            let mut trace = Trace::new(everything);
+            trace.note(1, Note::Node(0, "starts"));
+            trace.mark_finding();
+            trace.note(2, Note::Node(0, "stops"));
+            assert_eq!(trace.lines().len(), kept);
+        }
+    }
+}

@@ -150,15 +150,17 @@ impl Incident {
             said.push(format!("Skipped by {by}: {}.", record.skipped.join(", ")));
         }
         said.extend(record.impact.connections_lost.map(connections_lost));
-        if state == "done" && !by_force {
-            let next = if record.converging.is_empty() {
-                "No action is needed."
-            } else {
-                "If they still use the old plane, `biplane alarms` shows it."
-            };
-            said.push(next.to_owned());
-        }
+        said.extend((state == "done" && !by_force).then(|| next_step(record).to_owned()));
         said
+    }
+}
+
+/// What is left to do after a switchover that succeeded.
+const fn next_step(record: &SwitchoverRecord) -> &'static str {
+    if record.converging.is_empty() {
+        "No action is needed."
+    } else {
+        "If they still use the old plane, `biplane alarms` shows it."
     }
 }
 

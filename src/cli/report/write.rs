@@ -228,6 +228,15 @@ mod tests {
     }
 
     #[test]
+    fn a_report_names_what_had_not_followed() {
+        let late = serde_json::json!({ "converging": ["member a", "gateway edge"] });
+        let said = Incident::of(&record(4, &late), &GOALS).summary.join(" ");
+        let named = "had not followed yet: the DNS server of controller a, gateway edge.";
+        assert!(said.contains(named), "{said}");
+        assert!(!said.contains("All users") && !said.contains("No action is needed"), "{said}");
+    }
+
+    #[test]
     fn an_outage_is_told_from_its_fault_to_its_end_and_judged() {
         let incident = Incident::of(&record(4, &serde_json::json!({})), &GOALS);
         assert!(

@@ -94,7 +94,8 @@ impl HookHands {
         // Of what is well and looked at again and again nothing is to be read.
         let often = hook == HookKind::Check;
         if !often {
-            tracing::info!(%group, hook = hook.as_str(), ?left, "{reason}");
+            let left = (by != Moment::NEVER).then_some(tracing::field::debug(left));
+            tracing::info!(%group, hook = hook.as_str(), left, "{reason}");
         }
         let environment = vec![
             ("BIPLANE_GROUP", group.to_string()),

@@ -205,6 +205,11 @@ fn a_freeze_for_a_time_ends_by_itself_and_says_whose_it_is() {
         let group = world.api().get("/v1/groups/shop")?;
         if group["frozen"].is_null() { Ok(()) } else { Err(group.to_string()) }
     });
+    let (_, said) = world.biplane(&["freeze", "shop", "--for", "1h"]);
+    assert!(said.contains("no automatic switchovers for 1 h"), "{said}");
+    let (_, said) = world.biplane(&["freeze", "shop", "--for", "5m"]);
+    assert!(said.contains("already frozen by admin") && !said.contains("5 min"), "{said}");
+    assert_eq!(world.biplane(&["thaw", "shop"]).0, Some(0));
     let (code, said) = world.biplane(&["freeze", "shop", "--for", "soon"]);
     assert!(code == Some(2) && said.contains("write for example 90s"), "{said}");
     let body = serde_json::json!({ "on": true, "for_ms": 0 });

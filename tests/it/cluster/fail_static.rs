@@ -74,7 +74,11 @@ fn says_what_is_so_without_a_quorum(world: &World) {
         let why =
             said.contains("the output is the state that one controller knows, and may be old");
         assert!(code == Some(1) && why, "{words:?}: {said}");
+        assert!(!said.contains("stale=true"), "no command has this parameter: {said}");
     }
+    // A new cluster is made from this output.
+    let (code, said) = world.biplane(&["config", "show"]);
+    assert!(code == Some(1) && said.contains("[groups.shop]"), "{said}");
 }
 
 #[test]
