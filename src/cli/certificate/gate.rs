@@ -42,7 +42,7 @@ impl Gate {
             Self::TrustOnly(bundle) => {
                 let other = party.trusts.iter().flatten().find(|one| !bundle.contains(one))?;
                 return (!is_client)
-                    .then(|| format!("trusts {other}, which is not in ca.crt: copy ca.crt to it"));
+                    .then(|| format!("trusts {other}, which is not in ca.crt: if --authority is the current directory of this cluster, copy ca.crt to it"));
             }
             Self::Trust(new) | Self::Present(new) => new,
         };

@@ -64,6 +64,15 @@ pub(super) fn run(command: &RotateCommand, context: &Context) -> Result<Exit, Fa
         (RotateCommand::Issue { .. } | RotateCommand::Finish(_), Stage::Idle) => {
             return Err(out_of_order(step, "prepare"));
         }
+        (RotateCommand::Prepare(_), Stage::Idle) if !rotation.is_at_authority() => {
+            return Err(Failure::failed(
+                format!(
+                    "{} has neither ca.key nor cluster.toml; nothing was changed",
+                    step.authority.display()
+                ),
+                "name the directory of the authority with --authority DIR; if ca.key is lost, put cluster.toml there",
+            ));
+        }
         (RotateCommand::Prepare(_), _) => {
             rotation.prepare(&pass(&Gate::TrustOnly(bundle.fingerprints()), step, context)?)?;
             let new = rotation.next()?;
@@ -101,9 +110,11 @@ pub(super) fn run(command: &RotateCommand, context: &Context) -> Result<Exit, Fa
 }
 
 fn out_of_order(step: &StepArgs, due: &str) -> Failure {
+    let dir = step.authority.display();
+    let when = if due == "prepare" { "no rotation is in progress; to start one, " } else { "" };
     Failure::failed(
-        format!("the next step in {} is `{due}`; nothing was changed", step.authority.display()),
-        format!("run `biplane certificate rotate-ca {due}`"),
+        format!("the next step in {dir} is `{due}`; nothing was changed"),
+        format!("{when}run `biplane certificate rotate-ca {due} --authority {dir}`"),
     )
 }
 

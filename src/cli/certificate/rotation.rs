@@ -41,6 +41,11 @@ impl Rotation<'_> {
         }
     }
 
+    /// Whether this is the authority's directory. Those of clients and controllers have a `ca.crt`, too.
+    pub(super) fn is_at_authority(self) -> bool {
+        [KEY, "cluster.toml"].iter().any(|file| self.0.join(file).exists())
+    }
+
     /// The authorities in `ca.crt`.
     pub(super) fn bundle(self) -> Result<Trust, Failure> {
         Ok(Trust::read(&self.0.join(BUNDLE))?)

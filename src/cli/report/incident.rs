@@ -133,9 +133,7 @@ impl Incident {
                     format!("{who}. All users were served there{after}.")
                 });
             }
-            "undone" => said.push(format!(
-                "The switchover failed, and users were sent back to {from}: {outcome}."
-            )),
+            "undone" => said.push(rolled_back(record)),
             "overtaken" => said.push(format!("Another switchover replaced this one: {outcome}.")),
             "stuck" => {
                 said.push(format!("The switchover is stuck, and an operator must act: {outcome}."))
@@ -153,6 +151,12 @@ impl Incident {
         said.extend((state == "done" && !by_force).then(|| next_step(record).to_owned()));
         said
     }
+}
+
+fn rolled_back(SwitchoverRecord { steps, from, outcome, .. }: &SwitchoverRecord) -> String {
+    let moved = steps.iter().any(|step| step.step == "routed");
+    let users = if moved { "were sent back to" } else { "stayed on" };
+    format!("The switchover failed, and users {users} {from}: {outcome}.")
 }
 
 /// What is left to do after a switchover that succeeded.

@@ -228,6 +228,15 @@ mod tests {
     }
 
     #[test]
+    fn users_are_sent_back_only_if_they_had_moved() {
+        let mut undone = record(4, &serde_json::json!({ "state": "undone" }));
+        let said = |record: &_| Incident::of(record, &GOALS).summary.join(" ");
+        assert!(said(&undone).contains("users were sent back to east"));
+        undone.steps.retain(|step| step.step != "routed");
+        assert!(said(&undone).contains("users stayed on east"));
+    }
+
+    #[test]
     fn a_report_names_what_had_not_followed() {
         let late = serde_json::json!({ "converging": ["member a", "gateway edge"] });
         let said = Incident::of(&record(4, &late), &GOALS).summary.join(" ");

@@ -86,6 +86,9 @@ pub(super) fn no_quorum(status: &Status) -> Vec<String> {
         "              4. if a majority has lost its disks, this cluster cannot recover: leave the rest running, and"
             .to_owned(),
     );
-    lines.push("                 create a new one with `biplane init`".to_owned());
+    lines.push(
+        "                 follow \"Create a new cluster\" in docs/guides/troubleshooting.md"
+            .to_owned(),
+    );
     lines
 }

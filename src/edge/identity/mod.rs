@@ -50,7 +50,9 @@ pub enum IdentityError {
         why: String,
     },
     /// Certificates or keys do not fit together.
-    #[error("TLS: {0}: the certificate, its key and ca.crt must come from one `biplane init`")]
+    #[error(
+        "TLS: {0}: the certificate, its key and ca.crt must belong together: copy them again, or run `biplane certificate renew`"
+    )]
     Tls(String),
     /// The certificate is another member's, or another cluster's.
     #[error(

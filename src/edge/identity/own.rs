@@ -90,7 +90,7 @@ impl OwnCertificate {
                 format!("{certificate} is not valid yet: check the clock of this host")
             }
             Error::UnknownIssuer | Error::InvalidSignatureForPublicKey => format!(
-                "no authority in {ca} signed {certificate}: copy both from the same directory of the authority"
+                "no authority in {ca} signed {certificate}: renew it in the directory with the current authority, and replace ca.crt only as `rotate-ca` says"
             ),
             error => format!(
                 "{certificate} is not valid for this process ({error}): replace it with `biplane certificate renew`"

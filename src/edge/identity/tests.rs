@@ -67,7 +67,7 @@ fn files_that_do_not_fit_together_are_refused_with_what_to_do() {
     api_client_tls(&files.ca).unwrap();
     let mixed = TlsFiles { key: path("b.key"), ..files.clone() };
     let refused = member_tls(&mixed).unwrap_err().to_string();
-    assert!(refused.contains("one `biplane init`"), "{refused}");
+    assert!(refused.contains("must belong together"), "{refused}");
     let missing = TlsFiles { ca: path("none"), ..files };
     assert!(member_tls(&missing).unwrap_err().to_string().contains("none"));
 }

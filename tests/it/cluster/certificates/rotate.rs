@@ -186,6 +186,10 @@ fn an_authority_whose_key_is_lost_is_replaced_offline() {
     let text = |name: &str| std::fs::read_to_string(home.path().join("prod").join(name)).unwrap();
     run("init prod");
     let old = text("ca.crt");
+    let mut astray = std::process::Command::new(BIPLANE);
+    astray.args(["certificate", "rotate-ca", "prepare"]).current_dir(home.path().join("prod/a"));
+    let said = String::from_utf8(astray.output().unwrap().stderr).unwrap();
+    assert!(said.contains("has neither ca.key nor cluster.toml"), "{said}");
     std::fs::remove_file(home.path().join("prod/ca.key")).unwrap();
     for step in ["prepare", "issue", "issue", "finish"] {
         run(&format!("certificate rotate-ca {step} --offline --authority prod"));
