@@ -25,7 +25,9 @@ async fn listeners_come_and_go_and_open_connections_stay() {
     let world = World::start([plane("east").await, plane("west").await]).await;
     let (mut open, _) = world.arrive().await;
     let (old, _) = world.gateway().listening()[0].clone();
-    let new = nobody().await;
+    // Free at all addresses: a closed connection of another test may still hold a port at one of them.
+    let free = TcpListener::bind("0.0.0.0:0").await.and_then(|listener| listener.local_addr());
+    let new = SocketAddr::from(([127, 0, 0, 1], free.expect("a port").port()));
     let beside = SocketAddr::from(([127, 0, 0, 2], new.port()));
     let change = |listeners: &[SocketAddr]| {
         let listeners = listeners.iter().map(|at| Listen::new(*at, web())).collect();
