@@ -123,7 +123,7 @@ pub(super) fn freeze(args: FreezeArgs, context: &Context) -> Result<Exit, Failur
     Ok(Exit::Done)
 }
 
-/// What to say if an earlier freeze lasts longer than the new one, and so stays in force.
+/// The message if an earlier freeze lasts longer than the new one, and so stays in force.
 fn longer_freezes(whose: &Whose, span: Duration, context: &Context) -> Option<String> {
     let reach = Reach::open(&context.shared).ok()?;
     let status: Status = block_on(reach.client.get_json("/v1/status")).ok()?.ok()?;

@@ -159,7 +159,7 @@ fn rolled_back(SwitchoverRecord { steps, from, outcome, .. }: &SwitchoverRecord)
     format!("The switchover failed, and users {users} {from}: {outcome}.")
 }
 
-/// What is left to do after a switchover that succeeded.
+/// The next step after a switchover that succeeded.
 const fn next_step(record: &SwitchoverRecord) -> &'static str {
     if record.converging.is_empty() {
         "No action is needed."
