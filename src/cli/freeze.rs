@@ -149,7 +149,7 @@ fn longer_freezes(whose: &Whose, span: Duration, context: &Context) -> Option<St
     ))
 }
 
-/// Whether a freeze has no end, or was set for longer than `span` and ends after it.
+/// Whether a freeze or an exclusion has no end, or was set for longer than `span` and ends after it.
 fn lasts_longer(by: &PlacedBy, span: Duration) -> bool {
     let ms = in_ms(Some(span)).unwrap_or(u64::MAX);
     let end = Clock.wall().0.saturating_add(ms);
@@ -199,9 +199,7 @@ fn longer_drain(
     let reach = Reach::open(&context.shared)?;
     let status: Status = block_on(reach.client.get_json("/v1/status"))??;
     let drained = status.planes.into_iter().find(|each| each.name == *plane);
-    let end = Clock.wall().0.saturating_add(in_ms(Some(span)).unwrap_or(u64::MAX));
-    let lasts = |placed: &PlacedBy| placed.until.is_none_or(|until| until.0 > end);
-    Ok(drained.and_then(|plane| plane.drained_by).filter(lasts))
+    Ok(drained.and_then(|plane| plane.drained_by).filter(|by| lasts_longer(by, span)))
 }
 
 pub(super) fn undrain(args: UndrainArgs, context: &Context) -> Result<Exit, Failure> {

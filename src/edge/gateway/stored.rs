@@ -13,6 +13,7 @@ use sha2::{Digest as _, Sha256};
 use super::limits::STORED_BYTES;
 use crate::edge::identity::{Fingerprint, Trust};
 use crate::kernel::controller::RouteTable;
+use crate::kernel::domain::bits::hex;
 
 /// Its name in the gateway's directory.
 const NAME: &str = "routes.json";
@@ -68,7 +69,7 @@ pub enum StoredFault {
 impl StoredRoutes {
     /// The file in this directory, for the cluster whose authority has this certificate.
     pub fn new(dir: &Path, authority: &[u8]) -> Self {
-        let cluster = Sha256::digest(authority).iter().map(|byte| format!("{byte:02x}")).collect();
+        let cluster = hex(&Sha256::digest(authority));
         let authorities = Trust::parse(dir, authority).unwrap_or_default().fingerprints();
         Self { dir: dir.to_owned(), cluster, authorities }
     }

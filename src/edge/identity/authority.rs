@@ -10,6 +10,7 @@ use rustls::pki_types::CertificateDer;
 
 use super::IdentityError;
 use super::pem::{certificates_in, without_marks};
+use crate::kernel::domain::bits::hex;
 use crate::kernel::domain::{AccessRole, PrincipalName};
 
 /// A certificate and its key, as PEM.
@@ -69,8 +70,8 @@ impl Authority {
     /// bad signature instead of an unknown issuer.
     pub fn successor(cluster: &str) -> Result<Self, IdentityError> {
         let key = KeyPair::generate().map_err(issue)?;
-        let end = key.public_key_raw().iter().rev().take(4);
-        let mark: String = end.map(|byte| format!("{byte:02x}")).collect();
+        let public = key.public_key_raw();
+        let mark = hex(&public[public.len().saturating_sub(4)..]);
         Self::named(format!("biplane {cluster} {mark}"), key)
     }
 

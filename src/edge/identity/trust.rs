@@ -15,6 +15,7 @@ use webpki::{EndEntityCert, KeyUsage};
 use super::IdentityError;
 use super::pem::{certificate_ends, certificates_in, file, read};
 use crate::kernel::domain::WallTime;
+use crate::kernel::domain::bits::hex;
 
 /// Most authorities that a process names when it says what it trusts.
 pub const AUTHORITIES_MAX: usize = 8;
@@ -26,7 +27,7 @@ pub struct Fingerprint(String);
 
 impl Fingerprint {
     pub(super) fn of(certificate: &CertificateDer<'_>) -> Self {
-        Self(Sha256::digest(certificate)[..8].iter().map(|byte| format!("{byte:02x}")).collect())
+        Self(hex(&Sha256::digest(certificate)[..8]))
     }
 }
 
