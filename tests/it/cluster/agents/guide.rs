@@ -5,6 +5,7 @@ use std::path::Path;
 use std::process::Command;
 
 use rustix::process::{Pid, Signal, kill_process_group};
+use serde_json::Value;
 use tempfile::TempDir;
 
 use super::super::super::process::{BIPLANE, until};
@@ -83,6 +84,13 @@ fn the_example_of_a_service_that_runs_on_one_plane_only_does_what_the_guide_says
         "the active plane is healthy [cooperative: east is active at epoch 1.1; 1 of job-east running]",
     );
     example.says("kill -0 $(cat east.pid) && echo runs", "runs");
+    // West's agent may start much later than east's. Until it is ready, a switch to west is abandoned.
+    until(LIMIT, || {
+        let (_, said) = example.then("biplane status --json");
+        let status: Value = serde_json::from_str(&said).map_err(|_| said.clone())?;
+        let west = &status["groups"][0]["services"][0]["planes"]["west"];
+        if west["verdict"] == "up" { Ok(()) } else { Err(said) }
+    });
     let rest = commands("Some seconds later", "Of real hosts");
     let steps: Vec<&str> = rest.lines().collect();
     let [switch, kill, pending] = steps[..] else { panic!("{steps:?}") };
