@@ -22,7 +22,7 @@ use std::sync::Arc;
 use super::limits::{IN_TOUCH_WINS, RELAYED, ZONES_ASKED};
 use crate::kernel::controller::view::names::NameTable;
 use crate::kernel::controller::view::published::View;
-use crate::kernel::domain::{Address, GroupName, MemberId, Moment, Route};
+use crate::kernel::domain::{Address, GroupName, MemberId, Moment, Route, is_before_restore};
 use crate::kernel::ledger::{Cluster, Member, WATCHED_SINCE};
 use crate::kernel::zone::{Zone, is_newer, render};
 
@@ -256,6 +256,9 @@ impl Following {
 
     /// Another controller, which is in touch, tells what its names follow.
     pub fn told(&mut self, member: MemberId, names: &NameTable) {
+        if is_before_restore(names.revision, self.own.revision) {
+            return;
+        }
         self.followees.insert(member);
         self.learn(names);
     }
@@ -268,7 +271,10 @@ impl Following {
     /// A gateway has a table of this revision from a controller that is in touch.
     pub fn offered(&mut self, now: Moment, revision: u64) -> Offer {
         let known = self.learned.as_ref().map_or(0, |learned| learned.revision);
-        if revision <= known.max(self.own.revision) {
+        if is_before_restore(revision, self.own.revision) {
+            // It follows an old controller, which proves nothing about this cluster's routes.
+            Offer::Known
+        } else if revision <= known.max(self.own.revision) {
             self.relayed = self.doubts.then_some(now);
             Offer::Known
         } else if self.doubts {
@@ -280,7 +286,7 @@ impl Following {
 
     /// A gateway tells the whole of what it follows.
     pub fn relayed(&mut self, now: Moment, names: &NameTable) {
-        if self.doubts && !names.change {
+        if self.doubts && !names.change && !is_before_restore(names.revision, self.own.revision) {
             self.relayed = Some(now);
             self.learn(names);
         }

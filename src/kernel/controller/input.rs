@@ -9,6 +9,7 @@ use serde::{Deserialize, Serialize};
 
 use super::credential_report::CredentialReport;
 use super::ids::RequestId;
+use super::upkeep_report::UpkeepReport;
 use crate::kernel::domain::{
     AlarmId, AskId, DrillId, Epoch, GatewayName, GroupName, HolderName, HostName, Incarnation,
     MemberId, PlaneName, PrincipalName, ProbeResult, RuleName, ServiceName, ShiftId, SwitchoverId,
@@ -79,6 +80,8 @@ pub enum Input {
         /// The rest.
         report: CredentialReport,
     },
+    /// What this node knows about its backups and about old controllers has changed.
+    Upkeep(UpkeepReport),
 }
 
 impl Input {
@@ -101,6 +104,7 @@ impl Input {
             Self::Stopping => "stopping",
             Self::ClusterFile(_) => "cluster-file",
             Self::Credentials { .. } => "credentials",
+            Self::Upkeep(_) => "upkeep",
         }
     }
 }

@@ -203,3 +203,7 @@ pub const UNMADE_CARDS: u32 = 3;
 pub const UNREACHED: Duration = Duration::from_secs(15);
 /// Time between two heartbeats of an observer.
 pub const HEARTBEAT: Duration = Duration::from_millis(500);
+/// A controller's report about its backups and about old controllers counts for this time.
+pub const UPKEEP_REPORT_LIFE: Duration = Duration::from_secs(20);
+/// Most addresses of old controllers in the report of one controller. Further ones are left out.
+pub const OLD_CONTROLLERS: usize = 9;

@@ -43,6 +43,7 @@ mod shift;
 mod sink;
 mod soft_state;
 mod switchover;
+mod upkeep_report;
 mod view;
 
 #[cfg(test)]
@@ -69,6 +70,7 @@ pub use output::{
 };
 pub use shift::shown::{ShiftPlan, ShiftReport, SoFar};
 pub(crate) use sink::Sink;
+pub use upkeep_report::{BackupTrouble, UpkeepReport};
 pub use view::leases::{FenceStatus, FencingRecord, HolderStatus, LeaseStatus, UnreturnedStatus};
 pub use view::names::NameTable;
 pub use view::published::{GatewaysShown, MemberCard, RouteEntry, RouteTable, View};

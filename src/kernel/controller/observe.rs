@@ -11,6 +11,9 @@ impl Controller {
         let suspects = self.soft.local.probe(&self.cx, &mut self.out);
         self.tell_suspects(suspects);
         self.say_alive();
+        if self.soft.upkeep.hears_old_controller(&self.cx) {
+            self.soft.waits.on_old_controller(&self.cx);
+        }
         let leader_at = self.leader_at();
         if self.cx.ledger.config().is_some() {
             let commands = self.soft.local.own_words(&self.cx, self.participation.stands_apart());
@@ -49,6 +52,7 @@ impl Controller {
                 self.soft.holders.tell(&self.cx, &mut self.out, &self.soft.peers);
                 self.soft.unmade.tell(&self.cx, &mut self.out, &self.soft.peers, &self.soft.local);
                 self.soft.credentials.tell(&self.cx, &mut self.out, &self.soft.peers);
+                self.soft.upkeep.tell(&self.cx, &mut self.out, &self.soft.peers);
                 self.soft.cards.tell(&self.cx, &mut self.out, &self.soft.peers);
             }
         }

@@ -58,6 +58,9 @@ impl Controller {
                 self.soft.cards.on_own_certificate(&mut self.out, until);
                 self.soft.credentials.on_own(&self.cx, &mut self.out, &self.soft.peers, report);
             }
+            Input::Upkeep(report) => {
+                self.soft.upkeep.on_own(&self.cx, &mut self.out, &self.soft.peers, report);
+            }
             Input::WallClock(wall) => self.cx.wall = (wall, self.cx.now),
             Input::Stopping => {
                 if self.consensus.transfer_leadership() {
@@ -128,6 +131,7 @@ impl Controller {
                 self.soft.shifting.on_traffic(&self.cx, gateway, traffic)
             }
             PeerMessage::Credentials(told) => self.soft.credentials.on_report(&self.cx, from, told),
+            PeerMessage::Upkeep(told) => self.soft.upkeep.on_report(&self.cx, from, told),
             PeerMessage::Hint(hint) => self.on_hint(&hint),
             // Members tell each other neither.
             PeerMessage::Present(_) | PeerMessage::Brief(_) => {}

@@ -8,6 +8,7 @@ use serde::{Deserialize, Serialize};
 
 use super::credential_report::CredentialReport;
 use super::input::{DataPlaneHint, GatewayReport};
+use super::upkeep_report::UpkeepReport;
 use crate::kernel::domain::{Epoch, GatewayName, GroupName, Incarnation, QuestionId, ServiceName};
 use crate::kernel::lease::Holder;
 use crate::kernel::ledger::{Ballot, Command, ObserverState};
@@ -58,6 +59,8 @@ pub(super) enum PeerMessage {
     Traffic(GatewayName, BTreeMap<GroupName, Traffic>),
     /// What this member knows about certificates and tokens: to everybody who knows ruleset 9.
     Credentials(CredentialReport),
+    /// What this member knows about its backups and about old controllers: to everybody who knows ruleset 9.
+    Upkeep(UpkeepReport),
 }
 
 /// What members pass on of a [`GatewayReport`]: what it counted travels by itself, for older members.

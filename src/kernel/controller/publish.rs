@@ -49,6 +49,7 @@ impl Controller {
             format!("two processes use the gateway name `{name}`: give each its own name")
         }));
         warnings.extend(self.soft.unmade.warnings(&self.cx, &self.soft.local));
+        warnings.extend(self.soft.upkeep.warnings(&self.cx));
         if let Some(why) = self.participation.why_apart() {
             warnings.push(format!("{why}; it shows what it last knew"));
         } else if self.participation.waits_for_disk(&self.cx) {

@@ -12,6 +12,7 @@ use super::member::cluster_file::ClusterFile;
 use super::member::credentials::Credentials;
 use super::member::health::Cards;
 use super::member::peers::Peers;
+use super::member::upkeep::Upkeep;
 use super::observer::turn::LocalObserver;
 use super::observer::unmade::Unmade;
 use super::shift::compare::Shifting;
@@ -35,6 +36,8 @@ pub(crate) struct SoftState {
     pub(crate) gateways: Gateways,
     pub(crate) losses: Losses,
     pub(crate) shifting: Shifting,
+    #[serde(default)]
+    pub(crate) upkeep: Upkeep,
 }
 
 impl SoftState {
@@ -52,6 +55,7 @@ impl SoftState {
             gateways: Gateways::default(),
             losses: Losses::default(),
             shifting: Shifting::default(),
+            upkeep: Upkeep::default(),
         }
     }
 }

@@ -9,6 +9,7 @@ mod decimal;
 mod epoch;
 mod json;
 pub mod legible;
+mod lineage;
 mod lot;
 mod member;
 pub mod millis;
@@ -32,6 +33,7 @@ pub use base64::base64;
 pub use decimal::Decimal;
 pub use epoch::Epoch;
 pub use json::read_json;
+pub use lineage::{Lineage, RESTORE_GAP, first_index_of, is_before_restore};
 pub use lot::{LOTS, lot};
 pub use member::{Incarnation, MemberId, Quorum};
 pub use name::{

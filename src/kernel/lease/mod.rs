@@ -35,6 +35,6 @@ pub use notes::Notes;
 pub use renewal::Unwell;
 pub use renewal::{Answer, Holder, NoRun, Refusal, Renewal, Run};
 pub use settings::{Enforcement, Exclusive};
-pub use tenure::{Fence, Proof, Registration, Seat, Standing, Tenure};
+pub use tenure::{Fence, Proof, Registration, RestoredFence, Seat, Standing, Tenure};
 pub use tenure_error::TenureError;
 pub use terms::{Pace, Terms, TermsError};

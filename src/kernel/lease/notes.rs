@@ -26,6 +26,11 @@ impl Notes {
         self.0.entry((group.clone(), index)).or_insert(since);
     }
 
+    /// The wait for the entry at an index begins again.
+    pub fn begin_again(&mut self, group: &GroupName, index: u64, now: Moment) {
+        self.0.insert((group.clone(), index), now);
+    }
+
     /// This process, as the leader, has just appended an entry that fences the group. That is nothing to count from: until it
     /// is committed, leases are granted.
     pub fn appended(&mut self, group: &GroupName, now: Moment) {

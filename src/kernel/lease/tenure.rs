@@ -16,6 +16,9 @@ use crate::kernel::mutants::{self, Mutant};
 
 mod fenced;
 mod judge;
+mod restored;
+
+pub use restored::RestoredFence;
 
 /// Whether a registered process may still be granted anything.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
@@ -83,6 +86,9 @@ pub struct Fence {
     pub anybody: bool,
     /// How it was ended; while it is under way, nothing.
     pub done: Option<Proof>,
+    /// Whether it was set by a restore, which knows nothing of the grants since the backup. Since ruleset 9.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub restored: Option<RestoredFence>,
 }
 
 /// Why nobody acts on a fenced plane any more.
@@ -169,7 +175,7 @@ impl Tenure {
             .fence
             .as_ref()
             .is_some_and(|fence| !fence.anybody && self.wait_set(&fence.plane).next().is_none());
-        self.longest.keep && !nobody
+        (self.longest.keep && !nobody) || self.awaits_certificate()
     }
 
     /// W: how long the end of every lease is waited for, under the longest terms that anybody may still go by.
@@ -379,7 +385,7 @@ impl Tenure {
             );
         };
         let anybody = self.resigned || self.wait_set(&plane).next().is_some();
-        self.fence = Some(Fence { index, plane, epoch, anybody, done: None });
+        self.fence = Some(Fence { index, plane, epoch, anybody, done: None, restored: None });
         self.asked.clear();
         Ok(())
     }

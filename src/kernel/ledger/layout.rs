@@ -109,12 +109,13 @@ layout! {
     required drained = ledger.freezes.drained();
     required flaps = ledger.votes.flaps();
     required serials = ledger.routing.serials();
+    optional restores = ledger.routing.restores(), unless restores.is_empty();
     required settled = &ledger.settled;
     required audit = &ledger.audit;
     => Ledger {
         index, term, time, wall, ruleset, settled, audit,
         settings: SettingsStore::restore(config, config_version, configs, Arc::default(), false),
-        routing: RouteStore::restore(generation, revision, routes, serials),
+        routing: RouteStore::restore(generation, revision, routes, serials, restores),
         access: AccessStore::restore(tokens, logins),
         events: EventStore::restore(events),
         approvals: ApprovalStore::restore(asks),

@@ -32,6 +32,7 @@ mod planted_faults;
 mod question;
 mod reads;
 mod request_outcomes;
+mod restore;
 mod routing;
 mod settings;
 mod shift;
@@ -82,6 +83,10 @@ pub use outcome::{Applied, Outcome, RefusalReason, Refused};
 pub use question::apply::time_for_many;
 pub use question::state::{Ballot, ObserverState, Question};
 pub use question::verdicts::Evidence;
+pub use restore::apply::{Restore, RestoreError, first_member_id};
+pub use restore::backup::{Backup, BackupError, BackupHeader};
+pub use restore::record::{Restored, TOKENS_RESTORED};
+pub use restore::replay::replay_store;
 pub use settings::apply::{is_repeated_config, may_configure, with_addresses_of};
 pub use settings::cluster::{
     Cluster, Device, DoorCheck, FreezeWindow, GatewayRoute, Goals, Group, Member, Notify,
@@ -95,7 +100,7 @@ pub use shift::command::{ShiftCommand, Steer, SteerCommand};
 pub use shift::state::Shifts;
 pub use since::{
     ALARMS_SINCE, DRILLS_SINCE, GUARDS_SINCE, KINDS_SINCE, LEASES_SINCE, MONTHS_SINCE,
-    REASONS_SINCE, RECONFIGURE_SINCE, TOKENS_SINCE, WATCHED_SINCE,
+    REASONS_SINCE, RECONFIGURE_SINCE, RESTORE_SINCE, TOKENS_SINCE, WATCHED_SINCE,
 };
 pub use snapshot::SnapshotError;
 pub use state::Ledger;
@@ -196,6 +201,10 @@ pub mod limits {
     pub const TOKENS: usize = 1_000;
     /// Shortest time between the expiry of a token and its removal. The leader's clock may be ahead.
     pub const EXPIRED_FOR: Duration = Duration::from_secs(3600);
+    /// Most restores that the state records. The oldest are removed first.
+    pub const RESTORES_KEPT: usize = 8;
+    /// Most generations that one restore may advance. More would make the new DNS serials look older than the old ones.
+    pub const GENERATIONS_SKIPPED: u32 = 1_000;
     /// Most characters of a reason that a person gives. The rest is cut off.
     pub const REASON_MAX: usize = 1_000;
 }

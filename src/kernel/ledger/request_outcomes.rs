@@ -86,6 +86,12 @@ impl Settled {
         self.keys_by_age.insert((at, given));
     }
 
+    /// Forgets the requests of members. The idempotency keys of clients stay.
+    pub(super) fn forget_requests(&mut self) {
+        self.requests.clear();
+        self.requests_by_age.clear();
+    }
+
     /// Whether [`Self::forget`] has something to do.
     pub(super) fn is_due(&self, oldest: LedgerTime) -> bool {
         self.requests.len() > limits::OUTCOMES_KEPT

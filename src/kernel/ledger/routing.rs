@@ -3,8 +3,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use super::Cluster;
 use super::store::store;
+use super::{Cluster, Restored, limits};
 use crate::kernel::domain::{Epoch, GroupName, Route};
 use crate::kernel::mutants::{self, Mutant};
 use crate::kernel::zone::next_serial;
@@ -16,6 +16,8 @@ store! {
         revision: u64,
         routes: Arc<BTreeMap<GroupName, Route>>,
         serials: BTreeMap<String, u32>,
+        /// The restores that began the latest generations, oldest first.
+        restores: Vec<Arc<Restored>>,
     }
 }
 
@@ -25,6 +27,21 @@ impl RouteStore {
         self.generation = 1;
         self.configure_groups(cluster, 1);
         self.serials = cluster.zones.keys().map(|origin| (origin.clone(), 1)).collect();
+    }
+
+    /// Begins a generation with the entry at `index`. Every serial advances by `serials`. The caller gives each route a new epoch.
+    pub(super) fn begin_generation(&mut self, generation: u32, index: u64, serials: u32) {
+        (self.generation, self.revision) = (generation, index);
+        for serial in self.serials.values_mut() {
+            *serial = next_serial(serial.wrapping_add(serials));
+        }
+    }
+
+    pub(super) fn note_restore(&mut self, restored: Restored) {
+        self.restores.push(Arc::new(restored));
+        if self.restores.len() > limits::RESTORES_KEPT {
+            self.restores.remove(0);
+        }
     }
 
     /// Notes that the entry at `index` changed something that gateways or agents follow.

@@ -47,3 +47,6 @@ pub(super) const EXPIRED_GO_SINCE: u32 = 3;
 
 /// The ruleset from which on the state and the log hold structured reasons instead of sentences.
 pub const REASONS_SINCE: u32 = 9;
+
+/// The ruleset from which on the state records restores, and has alarms about them, about backups and about upgrades.
+pub const RESTORE_SINCE: u32 = 9;

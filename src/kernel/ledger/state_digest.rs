@@ -22,7 +22,7 @@ impl Ledger {
         let Self { index, term, time, wall, ruleset, settled, audit, .. } = self;
         // A field that is added to a store is a compile error here.
         let (config, config_version, configs, _group_of, _sends_home) = self.settings.parts();
-        let (generation, revision, routes, serials) = self.routing.parts();
+        let (generation, revision, routes, serials, restores) = self.routing.parts();
         let (tokens, logins) = self.access.parts();
         let (events,) = self.events.parts();
         let (asks,) = self.approvals.parts();
@@ -39,6 +39,7 @@ impl Ledger {
 
         at.own(&(index, term, time, wall, generation, ruleset, config_version, revision));
         at.own(&(freeze_windows, drains, logins, observers, drained, serials, audit));
+        restores.iter().for_each(|restored| at.own(restored));
         at.own(&config.is_some());
         if let Some(config) = config {
             at.shared(0, config);

@@ -186,5 +186,6 @@ const fn name_of(input: &Input) -> &'static str {
         Input::Stopping => "stopping",
         Input::ClusterFile(_) => "cluster file",
         Input::Credentials { .. } => "credentials",
+        Input::Upkeep(_) => "upkeep",
     }
 }

@@ -54,6 +54,15 @@ impl LeaseWaits {
         }
     }
 
+    /// A controller from before a restore runs, and may grant leases: the fences of the restore are waited out from now.
+    pub(crate) fn on_old_controller(&mut self, cx: &Context) {
+        for (group, tenure) in cx.ledger.tenures() {
+            if let Some(fence) = tenure.fence_standing().filter(|fence| fence.restored.is_some()) {
+                self.0.begin_again(group, fence.index, cx.now);
+            }
+        }
+    }
+
     /// The lease of a group changed: what nobody waits for is forgotten.
     pub(crate) fn on_lease(&mut self, ledger: &Ledger, group: &GroupName) {
         let waited_for = |index: u64| {
@@ -105,7 +114,11 @@ impl LeaseWaits {
             }
 
             let (plane, hosts) = (&fence.plane, tenure.hosts_waited_for());
-            let text = reasons::group_name_not_free(&group, &hosts, &plane);
+            let text = if tenure.awaits_certificate() {
+                reasons::closed_by_restore(&group, &plane)
+            } else {
+                reasons::group_name_not_free(&group, &hosts, &plane)
+            };
             Some((group, text))
         })
     }

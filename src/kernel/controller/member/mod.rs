@@ -9,3 +9,4 @@ pub(super) mod peers;
 pub(super) mod proposals;
 pub(super) mod reach;
 pub(super) mod sizes;
+pub(super) mod upkeep;

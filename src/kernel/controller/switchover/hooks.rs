@@ -95,6 +95,10 @@ impl RunningHooks {
         why: &Reason,
     ) -> Reason {
         let Switchover { id, group, from, to, .. } = switchover;
+        let closed = cx.ledger.tenure(group).filter(|tenure| tenure.awaits_certificate());
+        if let Some(fence) = closed.and_then(|tenure| tenure.fence_standing()) {
+            return reasons::closed_by_restore(&group, &fence.plane);
+        }
         let behind = ledger::caught_up(&cx.ledger, switchover).is_err()
             && self.by_switchover.get(id).is_some_and(|it| it.hook == Hook::Replication);
         let unsaid = cx.ledger.tenure(group).is_some_and(|tenure| tenure.keeps())

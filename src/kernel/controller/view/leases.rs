@@ -172,6 +172,9 @@ impl From<&Fencing> for FencingRecord {
 pub(crate) fn who_is_missing(group: &GroupName, tenure: &Tenure) -> Option<String> {
     let Some((plane, epoch)) = tenure.active() else {
         let plane = &tenure.fence_standing()?.plane;
+        if tenure.awaits_certificate() {
+            return Some(reasons::closed_by_restore(&group, &plane).to_string());
+        }
         return Some(format!(
             "{group} has no active plane: {plane} is fenced; `biplane explain {group}` shows which hosts have not confirmed \
              that they stopped"

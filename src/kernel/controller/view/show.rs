@@ -111,8 +111,9 @@ impl View {
     }
 
     fn member_name(&self, id: MemberId) -> MemberName {
-        let known = self.cluster.as_ref().and_then(|config| config.name_of(id)).cloned();
-        known.unwrap_or_else(|| {
+        let known = self.cluster.as_ref().and_then(|config| config.name_of(id));
+        let former = || self.ledger.restores().iter().find_map(|it| it.members.get(&id));
+        known.or_else(former).cloned().unwrap_or_else(|| {
             MemberName::new(&format!("member-{id}")).expect("`member-` and digits are a name")
         })
     }

@@ -82,6 +82,7 @@ impl Tenure {
         let index = stands.ok_or(TenureError::NotFenced {})?.index;
         self.under_way(named.unwrap_or(index))?;
         let hosts: BTreeSet<HostName> = self.hosts_waited_for().into_iter().cloned().collect();
-        if hosts.is_empty() { Err(TenureError::NobodyWaitedFor {}) } else { Ok((index, hosts)) }
+        let nobody = hosts.is_empty() && !self.awaits_certificate();
+        if nobody { Err(TenureError::NobodyWaitedFor {}) } else { Ok((index, hosts)) }
     }
 }

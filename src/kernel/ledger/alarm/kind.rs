@@ -3,8 +3,8 @@
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use crate::kernel::ledger::WATCHED_SINCE;
 use crate::kernel::ledger::named::named;
+use crate::kernel::ledger::{RESTORE_SINCE, WATCHED_SINCE};
 
 named! {
     /// What an alarm is about.
@@ -56,6 +56,12 @@ named! {
         DnsBehind = "dns-behind",
         /// Somebody follows a route that is newer than the cluster's own: data directories were put back from copies.
         Ahead = "ahead",
+        /// A controller's scheduled backups fail, or the last one is too old.
+        Backup = "backup",
+        /// The cluster was restored, and nobody has confirmed yet that its tokens are the right ones.
+        Restore = "restore",
+        /// A controller from before a restore runs.
+        OldController = "old-controller",
         /// More of a kind stands against the cluster than alarms of it are kept.
         More = "more",
     }
@@ -75,18 +81,21 @@ impl AlarmKind {
                 | Self::Standby
                 | Self::Failover
                 | Self::Check
+                | Self::Backup
+                | Self::Restore
         )
     }
 
     /// Whether its text is kept true while it stands: how many there are, or who is concerned, may change.
     pub const fn is_reworded(self) -> bool {
-        matches!(self, Self::More | Self::Check | Self::DnsBehind)
+        matches!(self, Self::More | Self::Check | Self::DnsBehind | Self::Backup)
     }
 
     /// The lowest ruleset whose members can read it in the log.
     pub const fn needs_ruleset(self) -> u32 {
         match self {
             Self::Failover | Self::Check | Self::DnsBehind | Self::Ahead => WATCHED_SINCE,
+            Self::Backup | Self::Restore | Self::OldController => RESTORE_SINCE,
             _ => crate::kernel::ledger::since::ALARMS_SINCE,
         }
     }

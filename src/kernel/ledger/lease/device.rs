@@ -122,7 +122,11 @@ pub(crate) fn certify(
     let base = ledger.routes().get(group).map_or_else(|| tenure.last(), |route| route.epoch);
 
     let reason = shortened(reason);
-    let cause = reasons::fence_certified(&by, &hosts, &reason);
+    let cause = if tenure.awaits_certificate() {
+        reasons::restore_certified(&by, &reason)
+    } else {
+        reasons::fence_certified(&by, &hosts, &reason)
+    };
     let id = AskId { index: entry.index, nth: entry.asked };
     entry.asked += 1;
     let certifies = Certifies { by: by.to_owned(), plane: plane.clone(), fence };
@@ -158,8 +162,13 @@ pub(crate) fn approve_certificate(
         return Outcome::Refused(RefusalReason::SamePerson(ask.id));
     }
     let mut hosts = std::collections::BTreeSet::new();
+    let index = entry.index;
+    let restored = ledger.last_tenure(&ask.group).is_some_and(Tenure::awaits_certificate);
     let certified = |tenure: &mut Tenure| {
         hosts = tenure.certified(plane, *fence)?;
+        if restored {
+            tenure.certify_restore(index);
+        }
         Ok(())
     };
     if let Err(why) = change_lease(ledger, entry, &ask.group, certified) {
@@ -167,6 +176,9 @@ pub(crate) fn approve_certificate(
         return Outcome::Refused(why);
     }
     ledger.routing.revise(entry.index);
+    if restored {
+        entry.applied.push(Applied::Waits(ask.group.clone(), index));
+    }
     let by = FencedBy::People { certified: by.clone(), approved: done.by.clone() };
     for host in hosts {
         note_fencing(ledger, &ask.group, host, by.clone(), true, &reason.into());

@@ -44,6 +44,12 @@ impl SettingsStore {
         self.index_services();
     }
 
+    /// Puts a configuration in force that differs only in its members and its name. Nothing else follows from that.
+    pub(crate) fn replace_members(&mut self, cluster: Cluster, kept: KeptConfig) {
+        self.replace(Arc::new(cluster));
+        self.keep(kept);
+    }
+
     pub(crate) fn group(&self, name: &GroupName) -> Option<&Group> {
         self.config.as_ref()?.groups.get(name)
     }

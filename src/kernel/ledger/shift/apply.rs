@@ -356,7 +356,13 @@ pub(crate) fn follow_shifts(ledger: &mut Ledger, entry: &mut Entry) {
 }
 
 /// Nobody is left on two planes.
-fn end_shift(ledger: &mut Ledger, entry: &mut Entry, id: ShiftId, verdict: Verdict, why: Reason) {
+pub(crate) fn end_shift(
+    ledger: &mut Ledger,
+    entry: &mut Entry,
+    id: ShiftId,
+    verdict: Verdict,
+    why: Reason,
+) {
     let why = ledger.form().of(why);
     ledger.shifts.advance(id, Event::End);
     let stamp = ledger.stamp();

@@ -14,5 +14,6 @@ pub(super) mod operator;
 pub(super) mod passed_over;
 pub(super) mod propose;
 pub(super) mod ratify;
+pub(super) mod restore;
 pub(super) mod state;
 pub(super) mod step;

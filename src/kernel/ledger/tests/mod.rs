@@ -26,6 +26,7 @@ mod questions;
 mod random;
 mod ratify;
 mod requests;
+mod restores;
 mod rules;
 mod ruleset_9;
 mod schedules;

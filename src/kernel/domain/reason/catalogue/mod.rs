@@ -17,6 +17,7 @@ mod lease;
 mod member;
 mod question;
 mod refusal;
+mod restore;
 mod settings;
 mod shift;
 mod step;
@@ -37,6 +38,7 @@ pub use lease::*;
 pub use member::*;
 pub use question::*;
 pub use refusal::*;
+pub use restore::*;
 pub use settings::*;
 pub use shift::*;
 pub use step::*;
@@ -59,6 +61,7 @@ pub(super) const FILES: &[&[Entry]] = &[
     member::ENTRIES,
     question::ENTRIES,
     refusal::ENTRIES,
+    restore::ENTRIES,
     settings::ENTRIES,
     shift::ENTRIES,
     step::ENTRIES,

@@ -1,0 +1,125 @@
+//! Alarms about backups and restores. Only the leader raises alarms, so each controller sends its report to the others.
+
+use std::collections::BTreeMap;
+
+use serde::{Deserialize, Serialize};
+
+use super::peers::Peers;
+use crate::kernel::controller::alarm::conditions::Conditions;
+use crate::kernel::controller::peer::PeerMessage;
+use crate::kernel::controller::upkeep_report::{BackupTrouble, UpkeepReport};
+use crate::kernel::controller::{Context, Sink, limits};
+use crate::kernel::domain::{MemberId, Moment, Reason, reasons};
+use crate::kernel::ledger::{AlarmKind, RESTORE_SINCE, TOKENS_RESTORED};
+
+/// The reports of all controllers.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+pub(crate) struct Upkeep {
+    own: UpkeepReport,
+    /// The report of each other controller, and when it arrived.
+    others: BTreeMap<MemberId, (Moment, UpkeepReport)>,
+}
+
+impl Upkeep {
+    /// Tells the others at once. If that frame is lost, the next one follows with the card, or the old report lapses.
+    pub(crate) fn on_own(
+        &mut self,
+        cx: &Context,
+        out: &mut Sink,
+        peers: &Peers,
+        own: UpkeepReport,
+    ) {
+        self.own = own;
+        self.own.old_controllers.truncate(limits::OLD_CONTROLLERS);
+        out.view_changed();
+        self.send(cx, out, peers);
+    }
+
+    pub(crate) fn on_report(&mut self, cx: &Context, from: MemberId, mut report: UpkeepReport) {
+        report.old_controllers.truncate(limits::OLD_CONTROLLERS);
+        self.others.retain(|_, (at, _)| cx.now.since(*at) <= limits::UPKEEP_REPORT_LIFE);
+        self.others.insert(from, (cx.now, report));
+    }
+
+    /// Repeats this controller's report, unless it is empty.
+    pub(crate) fn tell(&self, cx: &Context, out: &mut Sink, peers: &Peers) {
+        if self.own != UpkeepReport::default() {
+            self.send(cx, out, peers);
+        }
+    }
+
+    fn send(&self, cx: &Context, out: &mut Sink, peers: &Peers) {
+        let frame = PeerMessage::Upkeep(self.own.clone()).encode();
+        peers.broadcast_since(cx, out, RESTORE_SINCE, &frame);
+    }
+
+    fn reports(&self, cx: &Context) -> impl Iterator<Item = (MemberId, &UpkeepReport)> {
+        let fresh = |at: Moment| cx.now.since(at) <= limits::UPKEEP_REPORT_LIFE;
+        let others = self.others.iter().filter(move |(_, (at, _))| fresh(*at));
+        others.map(|(id, (_, report))| (*id, report)).chain([(cx.me, &self.own)])
+    }
+
+    /// Whether any controller has heard one from before a restore lately.
+    pub(crate) fn hears_old_controller(&self, cx: &Context) -> bool {
+        self.reports(cx).any(|(_, report)| !report.old_controllers.is_empty())
+    }
+
+    /// Each trouble with the kind and the subject of its alarm.
+    fn troubles(&self, cx: &Context) -> Vec<(AlarmKind, String, Reason)> {
+        let mut all = Vec::new();
+        for (id, report) in self.reports(cx) {
+            let Some(name) = cx.ledger.config().and_then(|config| config.name_of(id)) else {
+                continue;
+            };
+            let backup = report.backup.as_ref().map(|trouble| match trouble {
+                BackupTrouble::Failed(why) => reasons::backup_failed(&name, why),
+                BackupTrouble::Overdue(ms) => reasons::backup_overdue(&name, ms),
+            });
+            all.extend(backup.map(|text| (AlarmKind::Backup, name.to_string(), text)));
+            for address in &report.old_controllers {
+                let text = reasons::old_controller_runs(&name, address);
+                all.push((AlarmKind::OldController, address.clone(), text));
+            }
+        }
+        all
+    }
+
+    /// What `status` says under a ruleset that has no such alarms.
+    pub(crate) fn warnings(&self, cx: &Context) -> Vec<String> {
+        if cx.ledger.ruleset() >= RESTORE_SINCE {
+            return Vec::new();
+        }
+        self.troubles(cx).into_iter().map(|(_, _, text)| text.to_string()).collect()
+    }
+
+    pub(crate) fn conditions(&self, cx: &Context, all: &mut Conditions) {
+        for (kind, subject, text) in self.troubles(cx) {
+            all.add(kind, &subject, text);
+        }
+        // The restore raised it. It stands until a person has acknowledged it.
+        let tokens = cx.ledger.alarms_kept().about(AlarmKind::Restore, TOKENS_RESTORED);
+        if tokens.is_some_and(|alarm| alarm.acknowledged.is_none()) {
+            all.add(AlarmKind::Restore, TOKENS_RESTORED, reasons::tokens_restored());
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::kernel::controller::tests::fixture::*;
+
+    #[test]
+    fn the_report_of_another_controller_makes_alarms_until_it_lapses() {
+        let (mut f, mut upkeep) = (Fixture::new(shared()), Upkeep::default());
+        let old_controllers = (0..=limits::OLD_CONTROLLERS).map(|it| it.to_string()).collect();
+        let backup = Some(BackupTrouble::Overdue(60_000));
+        upkeep.on_report(&f.cx, MemberId(2), UpkeepReport { backup, old_controllers });
+        for alarms in [1 + limits::OLD_CONTROLLERS, 0] {
+            let mut all = Conditions::default();
+            upkeep.conditions(&f.cx, &mut all);
+            assert_eq!((all.0.len(), upkeep.hears_old_controller(&f.cx)), (alarms, alarms > 0));
+            f.pass(limits::UPKEEP_REPORT_LIFE + MS);
+        }
+    }
+}

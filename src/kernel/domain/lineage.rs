@@ -1,0 +1,90 @@
+//! What tells a restored cluster from the one that it was restored from.
+
+use std::fmt;
+use std::str::FromStr;
+
+use serde::{Deserialize, Serialize};
+
+/// Names one history of the log: 32 bits of its generation, then 96 random bits. So a later restore has the greater lineage.
+/// The default, 0, is that of a cluster that was never restored.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(try_from = "String", into = "String")]
+pub struct Lineage(pub u128);
+
+impl Lineage {
+    /// Of a restore that begins this generation.
+    pub fn new(generation: u32, random: [u8; 12]) -> Self {
+        Self(random.into_iter().fold(generation.into(), |high, low| high << 8 | u128::from(low)))
+    }
+
+    /// The generation of its epochs.
+    pub fn generation(self) -> u32 {
+        u32::try_from(self.0 >> 96).unwrap_or(u32::MAX).max(1)
+    }
+}
+
+impl fmt::Display for Lineage {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{:032x}", self.0)
+    }
+}
+
+impl FromStr for Lineage {
+    type Err = String;
+
+    fn from_str(text: &str) -> Result<Self, String> {
+        let digits = text.len() == 32 && text.bytes().all(|byte| byte.is_ascii_hexdigit());
+        let number = u128::from_str_radix(text, 16).ok().filter(|_| digits);
+        number.map(Self).ok_or_else(|| "a lineage has 32 hexadecimal digits".to_owned())
+    }
+}
+
+impl TryFrom<String> for Lineage {
+    type Error = String;
+
+    fn try_from(text: String) -> Result<Self, String> {
+        text.parse()
+    }
+}
+
+impl From<Lineage> for String {
+    fn from(lineage: Lineage) -> Self {
+        lineage.to_string()
+    }
+}
+
+/// A restore advances the log index by this number for each generation. No log that was lost has come so far.
+pub const RESTORE_GAP: u64 = (1 << 32) + (1 << 24);
+
+/// A log index that every state of this generation has reached.
+pub fn first_index_of(generation: u32) -> u64 {
+    u64::from(generation.saturating_sub(1)).saturating_mul(RESTORE_GAP)
+}
+
+/// Whether a restore lies between two log indices or revisions: `index` is too far behind `newest` for any lag.
+pub const fn is_before_restore(index: u64, newest: u64) -> bool {
+    newest.saturating_sub(index) > RESTORE_GAP / 2
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_later_generation_has_the_greater_lineage_and_its_text_reads_back() {
+        let (second, third) = (Lineage::new(2, [255; 12]), Lineage::new(3, [0; 12]));
+        assert!(Lineage::default() < second && second < third);
+        assert_eq!([Lineage::default(), second, third].map(Lineage::generation), [1, 2, 3]);
+        assert_eq!(second.to_string().parse(), Ok(second));
+        for wrong in ["", "2", &format!("+{}", "0".repeat(31)), &"g".repeat(32)] {
+            assert!(wrong.parse::<Lineage>().is_err(), "{wrong}");
+        }
+    }
+
+    #[test]
+    fn lag_is_no_restore() {
+        assert!(!is_before_restore(0, 1_000_000_000));
+        assert!(is_before_restore(1_000_000_000, first_index_of(2)));
+        assert!(!is_before_restore(first_index_of(3), first_index_of(2)));
+    }
+}

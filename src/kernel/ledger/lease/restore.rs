@@ -1,0 +1,40 @@
+//! Exclusive groups in a restore: each is fenced, and a switchover waits to open the plane that has its users.
+
+use std::sync::Arc;
+
+use crate::kernel::domain::{Epoch, GroupName, reasons};
+use crate::kernel::lease::RestoredFence;
+use crate::kernel::ledger::state::{Entry, Ledger};
+use crate::kernel::ledger::switchover::apply::{begin_switchover, new_switchover};
+use crate::kernel::ledger::{Move, RESTORE_SINCE};
+use crate::kernel::switchover::{AcceptedLoss, Kind, forced_skips};
+
+/// An older ruleset cannot wait for two people. There no switchover begins: the group stays fenced until a person starts one.
+pub(crate) fn close_leases(ledger: &mut Ledger, entry: &mut Entry, by: &str) {
+    let restored = (ledger.ruleset() >= RESTORE_SINCE).then_some(RestoredFence::Uncertified);
+    let groups: Vec<GroupName> = ledger.tenures().keys().cloned().collect();
+    for group in groups {
+        let route = ledger.routes().get(&group).cloned();
+        let other = route.as_ref().and_then(|route| ledger.settings.other_plane(&route.plane));
+        let (other, generation) = (other.cloned(), ledger.generation());
+        let tenures = Arc::make_mut(&mut ledger.leases.tenures);
+        let Some(tenure) = tenures.get_mut(&group).map(Arc::make_mut) else { continue };
+        // A group that was removed has no route, and is fenced already.
+        let fenced = tenure.fence_standing().map(|fence| fence.plane.clone());
+        let Some(standby) = other.or(fenced) else { continue };
+        let routed = route.as_ref().map_or(0, |route| route.epoch.counter);
+        let epoch = Epoch { generation, counter: tenure.last().counter.max(routed) };
+        tenure.restore(standby.clone(), epoch, entry.index, restored);
+
+        let opens = restored.is_some() && ledger.is_exclusive(&group);
+        let Some(route) = route.filter(|_| opens) else { continue };
+        let moved = Move { group, to: route.plane.clone(), base: route.epoch };
+        let cause = reasons::reopened_after_restore();
+        let mut opening = new_switchover(ledger, &moved, &route, Kind::Forced, by, cause);
+        opening.from = standby;
+        opening.skipped = forced_skips();
+        // The data is where the users are: there is nothing to catch up with.
+        opening.handover.accepted_loss = Some(AcceptedLoss::Any);
+        begin_switchover(ledger, entry, opening);
+    }
+}

@@ -1,0 +1,236 @@
+//! The restore itself: the state of a backup becomes the first state of a new cluster.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use super::record::{Restored, TOKENS_RESTORED};
+use crate::kernel::domain::{
+    Epoch, GroupName, Incarnation, Lineage, MemberId, MemberName, PlaneName, RESTORE_GAP, Route,
+    Verdict, WallTime, reasons,
+};
+use crate::kernel::ledger::access::token::AccessStore;
+use crate::kernel::ledger::alarm::apply::update_alarms;
+use crate::kernel::ledger::approval::apply::{end_ask, let_go_of_ask};
+use crate::kernel::ledger::author::{OperatorChange, shortened};
+use crate::kernel::ledger::drill::apply::end_drill;
+use crate::kernel::ledger::evacuation::apply::{abort_evacuation, follow_evacuation};
+use crate::kernel::ledger::freeze::apply::freeze;
+use crate::kernel::ledger::lease::restore::close_leases;
+use crate::kernel::ledger::question::apply::close_questions;
+use crate::kernel::ledger::question::state::VoteStore;
+use crate::kernel::ledger::shift::apply::end_shift;
+use crate::kernel::ledger::state::{Entry, Ledger};
+use crate::kernel::ledger::switchover::restore::end_switchovers;
+use crate::kernel::ledger::{
+    AbortEvacuationCommand, AlarmKind, AskState, AuditRecord, Cluster, Condition, EventKind,
+    GroupState, KeptConfig, Member, RESTORE_SINCE, RULESET, RequestKey, limits,
+};
+
+/// A restore advances DNS serials by this number for each generation.
+const SERIAL_GAP: u32 = 1 << 20;
+/// Member ids that each generation has for itself.
+const IDS_OF_GENERATION: u64 = 1_000;
+/// The author of the freeze, and of what else a restore does to groups.
+const RESTORE: &str = "restore";
+
+/// What a restore needs beside the backup.
+#[derive(Clone, Debug)]
+pub struct Restore {
+    /// The new lineage. Its generation must be above that of the backup, and of every earlier restore of this cluster.
+    pub lineage: Lineage,
+    /// The cluster's name. Only a rehearsal changes it.
+    pub name: MemberName,
+    /// The new members, with ids from [`first_member_id`] on.
+    pub members: BTreeMap<MemberId, Member>,
+    /// The text of the cluster file with this name and these members.
+    pub text: String,
+    /// Where the users of these groups are. Other groups keep the plane of the backup.
+    pub routes: BTreeMap<GroupName, PlaneName>,
+    /// Whether the backup's ruleset stays, even if it is one that cannot record a restore: for a downgrade.
+    pub keep_ruleset: bool,
+    /// The wall clock.
+    pub at: WallTime,
+    /// Who.
+    pub by: String,
+    /// Why.
+    pub reason: String,
+}
+
+/// Why a state cannot be restored.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+pub enum RestoreError {
+    /// There is nothing in it.
+    #[error("the backup has no configuration")]
+    NotConfigured,
+    /// Its ruleset is newer than this version's.
+    #[error("the backup has ruleset {0}, and this version knows up to {RULESET}")]
+    Ruleset(u32),
+    /// The new generation is not above the backup's, or too far.
+    #[error("generation {0} cannot follow generation {1} of the backup")]
+    Generation(u32, u32),
+    /// A member has an id that the old cluster may have used.
+    #[error("the member id {0} is not new")]
+    OldId(MemberId),
+    /// A route names an unknown group.
+    #[error("the backup has no group `{0}`")]
+    NoSuchGroup(GroupName),
+    /// A route names an unknown plane.
+    #[error("the backup has no plane `{0}`")]
+    NoSuchPlane(PlaneName),
+}
+
+/// The lowest member id of a restore as `generation`: 2001 for generation 2. The old cluster cannot have come so far.
+pub fn first_member_id(backup: &Ledger, generation: u32) -> MemberId {
+    let ids = backup.config().into_iter().flat_map(|config| config.all_observers());
+    let highest = ids.map(|(id, ..)| id.0).max().unwrap_or_default();
+    let steps = u64::from(generation.saturating_sub(backup.generation()));
+    let block = (highest / IDS_OF_GENERATION + steps).max(generation.into());
+    MemberId(block * IDS_OF_GENERATION + 1)
+}
+
+impl Restore {
+    /// Returns the first state of the new cluster, and the record that continues the audit chain. Every group is frozen, nothing
+    /// is under way, and nobody may act for an exclusive group.
+    ///
+    /// # Errors
+    /// This restore does not fit the backup.
+    pub fn apply(&self, backup: &Ledger) -> Result<(Ledger, AuditRecord), RestoreError> {
+        let (config, steps) = self.check(backup)?;
+        let mut ledger = backup.clone();
+        ledger.index += u64::from(steps) * RESTORE_GAP;
+        ledger.term += u64::from(steps);
+        ledger.wall = ledger.wall.max(self.at);
+        if !self.keep_ruleset {
+            ledger.ruleset = ledger.ruleset.max(RESTORE_SINCE);
+        }
+        let (index, term, generation) = (ledger.index, ledger.term, self.lineage.generation());
+        let entry = &mut Entry { index, term, ..Entry::default() };
+        let restored = self.record(backup, config, index);
+        let data = restored.audit_entry(ledger.time);
+        ledger.audit.chain(index, term, &data);
+        let text =
+            reasons::cluster_restored(&generation, &backup.index, &self.by, &restored.reason);
+        ledger.emit(entry, EventKind::Configured, None, text.clone());
+
+        let (name, members) = (self.name.clone(), self.members.clone());
+        let (by, reason) = (self.by.as_str().into(), ledger.bounded(text));
+        let kept = KeptConfig { text: self.text.clone(), by, reason, at: ledger.wall };
+        ledger.settings.replace_members(Cluster { name, members, ..config.clone() }, kept);
+        ledger.routing.begin_generation(generation, index, steps * SERIAL_GAP);
+        self.route(&mut ledger, backup);
+        end_operations(&mut ledger, entry);
+        forget_members(&mut ledger, entry);
+        freeze_all(&mut ledger, entry);
+        close_leases(&mut ledger, entry, RESTORE);
+        if ledger.ruleset() >= RESTORE_SINCE {
+            ledger.routing.note_restore(restored);
+            let (kind, subject) = (AlarmKind::Restore, TOKENS_RESTORED.to_owned());
+            let text = reasons::tokens_restored();
+            let tokens = Condition { kind, subject, group: None, plane: None, text };
+            update_alarms(&mut ledger, entry, vec![tokens], Vec::new());
+        }
+        ledger.set_timers();
+        let (before, head) = (Arc::clone(&backup.audit.head), Arc::clone(&ledger.audit.head));
+        Ok((ledger, AuditRecord { index, term, before, head, data: data.into() }))
+    }
+
+    /// The configuration of the backup, and the number of generations to advance.
+    fn check<'a>(&self, backup: &'a Ledger) -> Result<(&'a Cluster, u32), RestoreError> {
+        let config = backup.config().ok_or(RestoreError::NotConfigured)?;
+        if backup.ruleset() > RULESET {
+            return Err(RestoreError::Ruleset(backup.ruleset()));
+        }
+        let (new, old) = (self.lineage.generation(), backup.generation());
+        let steps = new.saturating_sub(old);
+        if !(1..=limits::GENERATIONS_SKIPPED).contains(&steps) {
+            return Err(RestoreError::Generation(new, old));
+        }
+        let first = first_member_id(backup, new);
+        if let Some(id) = self.members.keys().find(|id| **id < first) {
+            return Err(RestoreError::OldId(*id));
+        }
+        for (group, plane) in &self.routes {
+            if !backup.routes().contains_key(group) {
+                return Err(RestoreError::NoSuchGroup(group.clone()));
+            }
+            config.plane_index(plane).ok_or_else(|| RestoreError::NoSuchPlane(plane.clone()))?;
+        }
+        Ok((config, steps))
+    }
+
+    fn record(&self, backup: &Ledger, config: &Cluster, index: u64) -> Restored {
+        let mut routes = self.routes.clone();
+        routes.retain(|group, plane| backup.routes()[group].plane != *plane);
+        Restored {
+            lineage: self.lineage,
+            index,
+            from_index: backup.index,
+            from_head: backup.audit.head.to_string(),
+            at: self.at,
+            by: self.by.clone(),
+            reason: shortened(self.reason.clone()),
+            routes,
+            members: config.members.iter().map(|(id, it)| (*id, it.name.clone())).collect(),
+        }
+    }
+
+    /// Every route gets an epoch of the new generation. Gateways keep their connections.
+    fn route(&self, ledger: &mut Ledger, backup: &Ledger) {
+        let generation = self.lineage.generation();
+        for (group, old) in backup.routes().iter() {
+            let plane = self.routes.get(group).unwrap_or(&old.plane).clone();
+            let epoch = Epoch { generation, ..old.epoch };
+            ledger.routing.set(group.clone(), Route::whole(plane, epoch));
+            ledger.groups.set_cut(group, false);
+        }
+    }
+}
+
+/// Ends every switchover, drill, shift, evacuation and approval request.
+fn end_operations(ledger: &mut Ledger, entry: &mut Entry) {
+    let why = reasons::ended_by_restore;
+    end_switchovers(ledger);
+    for id in ledger.drills().live.clone().into_values() {
+        end_drill(ledger, entry, id, Verdict::Interrupted, why());
+    }
+    for id in ledger.shifts().live.clone().into_values() {
+        end_shift(ledger, entry, id, Verdict::Interrupted, why());
+    }
+    let request = RequestKey { member: MemberId(0), incarnation: Incarnation(0), counter: 0 };
+    let (by, reason) = (RESTORE.to_owned(), String::new());
+    // It is refused where there is no evacuation.
+    abort_evacuation(ledger, AbortEvacuationCommand { request, by, reason });
+    follow_evacuation(ledger, entry);
+    for (id, ask) in Arc::clone(ledger.asks()).iter() {
+        if ask.state.live() {
+            end_ask(ledger, entry, *id, AskState::Over { why: why() });
+        }
+        let_go_of_ask(ledger, *id);
+    }
+}
+
+/// Drops what the old members reported, asked and requested. Observers count from the start again. Alarms are cleared, so that
+/// their receivers hear of it; the new leader raises those that still apply.
+fn forget_members(ledger: &mut Ledger, entry: &mut Entry) {
+    close_questions(ledger, entry, |_, _| true);
+    ledger.votes = VoteStore::default();
+    ledger.access = AccessStore::restore(Arc::clone(ledger.tokens()), BTreeMap::new());
+    Arc::make_mut(&mut ledger.settled).forget_requests();
+    let open = ledger.alarms_kept().open.keys().copied().collect();
+    update_alarms(ledger, entry, Vec::new(), open);
+}
+
+/// A freeze without an end keeps its author and its reason.
+fn freeze_all(ledger: &mut Ledger, entry: &mut Entry) {
+    let thaws = |state: &GroupState| {
+        state.frozen.is_none() || state.frozen_by.as_ref().is_some_and(|by| by.until.is_some())
+    };
+    let groups = ledger.groups.select(thaws);
+    if groups.is_empty() {
+        return;
+    }
+    // No name stands for all groups, and makes one event.
+    let named = if groups.len() == ledger.groups().len() { BTreeSet::new() } else { groups };
+    let wish = OperatorChange { on: true, reason: reasons::frozen_by_restore(), for_ms: None };
+    freeze(ledger, entry, RESTORE.to_owned(), named, wish, false);
+}

@@ -1,0 +1,37 @@
+//! The state that the store of a stopped member leads to.
+
+use std::sync::Arc;
+
+use crate::kernel::consensus::Recovered;
+use crate::kernel::ledger::{AuditRecord, Envelope, FORMAT, Ledger, RULESET};
+
+/// Applies the whole log to the snapshot, also its uncommitted end: a majority may have acknowledged that. Returns the state,
+/// and the audit records of the entries.
+///
+/// # Errors
+/// The store contradicts itself, or was written by a newer version.
+pub fn replay_store(store: &Recovered) -> Result<(Ledger, Vec<AuditRecord>), String> {
+    store.check()?;
+    let mut ledger = match &store.snapshot {
+        Some(snapshot) => Ledger::from_bytes(&snapshot.data).map_err(|error| error.to_string())?,
+        None => Ledger::default(),
+    };
+    let (floor, mut records) = (ledger.index(), Vec::new());
+    if (floor, ledger.term()) != store.floor() {
+        return Err("its snapshot holds the state of another entry".to_owned());
+    }
+    let newer = || "it was written by a newer version: use that version".to_owned();
+    for entry in store.entries.iter().filter(|entry| entry.index > floor) {
+        let unreadable = Envelope::format_of(&entry.data).is_some_and(|format| format > FORMAT);
+        if unreadable || ledger.ruleset() > RULESET {
+            return Err(newer());
+        }
+        let (index, term, before) = (entry.index, entry.term, Arc::clone(&ledger.audit().head));
+        ledger.apply(index, term, &entry.data);
+        let head = Arc::clone(&ledger.audit().head);
+        if head != before {
+            records.push(AuditRecord { index, term, before, head, data: entry.data.clone() });
+        }
+    }
+    if ledger.ruleset() > RULESET { Err(newer()) } else { Ok((ledger, records)) }
+}

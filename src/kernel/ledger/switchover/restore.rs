@@ -1,0 +1,30 @@
+//! Switchovers in a restore. Nobody knows what became of them after the backup, so none goes on.
+
+use super::kept::SwitchoverKey;
+use crate::kernel::domain::{GroupName, SwitchoverId, reasons};
+use crate::kernel::ledger::Ledger;
+use crate::kernel::switchover::{State, Switchover};
+
+/// Ends those under way and those that are stuck, drops `after` hooks that are still owed, and starts every dwell.
+pub(crate) fn end_switchovers(ledger: &mut Ledger) {
+    let (now, wall, term) = (ledger.time, ledger.wall, ledger.term);
+    let open = |it: &Switchover| !it.state.ended() || it.state == State::Stuck;
+    let all = ledger.switchovers().values().filter(|it| open(it) || it.handover.owes_after);
+    let ids: Vec<SwitchoverId> = all.map(|it| it.id).collect();
+    let outcome = ledger.form().of(reasons::ended_by_restore());
+    for id in ids {
+        ledger.switchovers.change(id, |it| {
+            it.handover.owes_after = false;
+            if open(it) {
+                (it.state, it.stuck_in, it.outcome) = (State::Overtaken, None, outcome.clone());
+                it.note("overtaken", now, wall, term);
+            }
+        });
+    }
+    let groups: Vec<GroupName> = ledger.groups().keys().cloned().collect();
+    for group in groups {
+        if let Some(state) = ledger.groups.switchover_mut(&group, SwitchoverKey(())) {
+            (*state.changed_at, *state.lag, *state.home_well) = (Some(now), None, None);
+        }
+    }
+}
