@@ -282,6 +282,38 @@ groups:
           summary: 'A gateway follows a newer route than the controllers know.'
           description: 'Data directories of controllers were probably restored from copies. The users of this gateway may be on another plane than the others.'
           action: 'Run `biplane alarms`; it names the gateway and the next step: docs/guides/alerting.md.'
+      - alert: BiplaneBackup
+        expr: max by (cluster, kind) (biplane_alarms{kind="backup"} and on (instance, job) biplane_quorum == 1) > 0
+        for: 0s
+        labels: { severity: ticket }
+        annotations:
+          summary: 'Scheduled backups of a controller fail or are overdue.'
+          description: 'A restore would lose more than you planned for.'
+          action: 'Run `biplane alarms`; it names the controller and the cause: docs/guides/backup-and-recovery.md.'
+      - alert: BiplaneRestore
+        expr: max by (cluster, kind) (biplane_alarms{kind="restore"} and on (instance, job) biplane_quorum == 1) > 0
+        for: 0s
+        labels: { severity: ticket }
+        annotations:
+          summary: 'The cluster was restored, and nobody has checked its tokens.'
+          description: 'Tokens that were revoked after the backup are valid again.'
+          action: 'Run `biplane token list`, revoke them again, then acknowledge the alarm: docs/guides/backup-and-recovery.md.'
+      - alert: BiplaneOldController
+        expr: max by (cluster, kind) (biplane_alarms{kind="old-controller"} and on (instance, job) biplane_quorum == 1) > 0
+        for: 0s
+        labels: { severity: page }
+        annotations:
+          summary: 'A controller from before a restore runs.'
+          description: 'It may answer DNS with old routes.'
+          action: 'Run `biplane alarms`; it names the address. Stop that controller: docs/guides/backup-and-recovery.md.'
+      - alert: BiplaneUpgrade
+        expr: max by (cluster, kind) (biplane_alarms{kind="upgrade"} and on (instance, job) biplane_quorum == 1) > 0
+        for: 0s
+        labels: { severity: ticket }
+        annotations:
+          summary: 'The controllers have run different versions for 7 days.'
+          description: 'The cluster still uses the old ruleset.'
+          action: 'Run `biplane upgrade check`, and finish the upgrade or go back: docs/guides/upgrades.md.'
       - alert: BiplaneAgent
         expr: max by (cluster, kind) (biplane_alarms{kind="agent"} and on (instance, job) biplane_quorum == 1) > 0
         for: 0s

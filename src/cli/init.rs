@@ -87,7 +87,7 @@ pub enum InitError {
 pub(super) const GATEWAY_ADMIN: &str = "127.0.0.1:7460";
 
 /// The tokens file of a witness.
-const NO_TOKENS: &str = "# A witness serves no API, so it needs no tokens.\n";
+pub(super) const NO_TOKENS: &str = "# A witness serves no API, so it needs no tokens.\n";
 
 /// Bytes of entropy for this number of controllers.
 pub const fn entropy_needed(members: usize) -> usize {
@@ -130,7 +130,11 @@ pub fn init(options: &InitOptions) -> Result<InitReport, InitError> {
 }
 
 /// Creates a token; returns its hash.
-fn write_token(writer: &Writer<'_>, file: &str, entropy: &[u8]) -> Result<String, InitError> {
+pub(super) fn write_token(
+    writer: &Writer<'_>,
+    file: &str,
+    entropy: &[u8],
+) -> Result<String, InitError> {
     let mut bytes = [0; 32];
     bytes.copy_from_slice(entropy);
     let (token, hash) = new_token(bytes);
@@ -146,7 +150,7 @@ pub(super) fn hosts_of(api: Option<&Address>, member: &Address) -> Vec<String> {
     hosts
 }
 
-fn write_member(
+pub(super) fn write_member(
     writer: &Writer<'_>,
     authority: &Authority,
     options: &InitOptions,
@@ -173,7 +177,7 @@ fn write_member(
     writer.public(&format!("{name}/node.toml"), &node)
 }
 
-fn write_observer(
+pub(super) fn write_observer(
     writer: &Writer<'_>,
     authority: &Authority,
     options: &InitOptions,
@@ -193,7 +197,7 @@ fn write_observer(
     writer.public(&format!("{name}/observer.toml"), &text)
 }
 
-fn write_clients(
+pub(super) fn write_clients(
     writer: &Writer<'_>,
     options: &InitOptions,
     cluster: &Cluster,
@@ -309,8 +313,8 @@ fn template(options: &InitOptions) -> String {
 }
 
 /// Writes files in one directory; only the owner can read secrets.
-struct Writer<'a> {
-    dir: &'a Path,
+pub(super) struct Writer<'a> {
+    pub(super) dir: &'a Path,
 }
 
 impl Writer<'_> {
@@ -318,7 +322,7 @@ impl Writer<'_> {
         InitError::Write { path, error, dir: self.dir.to_owned() }
     }
 
-    fn claim(&self) -> Result<(), InitError> {
+    pub(super) fn claim(&self) -> Result<(), InitError> {
         match fs::read_dir(self.dir) {
             Ok(mut entries) => {
                 if entries.next().is_some() {
@@ -339,11 +343,11 @@ impl Writer<'_> {
         DirBuilder::new().mode(0o700).create(&path).map_err(|error| self.fault(path, error))
     }
 
-    fn public(&self, name: &str, text: &str) -> Result<(), InitError> {
+    pub(super) fn public(&self, name: &str, text: &str) -> Result<(), InitError> {
         self.write(name, text, 0o644)
     }
 
-    fn secret(&self, name: &str, text: &str) -> Result<(), InitError> {
+    pub(super) fn secret(&self, name: &str, text: &str) -> Result<(), InitError> {
         self.write(name, text, 0o600)
     }
 

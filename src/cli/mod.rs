@@ -10,6 +10,7 @@
 mod agent;
 mod approvals;
 mod audit;
+mod backup;
 mod certificate;
 mod check_files;
 mod client_dir;
@@ -27,6 +28,7 @@ mod gateway;
 mod holder;
 pub mod init;
 mod man_pages;
+mod member_text;
 mod new_cluster;
 mod node;
 mod notify;
@@ -39,6 +41,7 @@ mod remove_gateway;
 mod render;
 mod replay;
 mod report;
+mod restore;
 mod shift;
 mod show;
 pub mod simulate;
@@ -49,6 +52,7 @@ mod token;
 mod toml_values;
 mod trouble;
 mod typed;
+mod upgrade;
 
 use std::ffi::OsString;
 use std::io::{IsTerminal as _, Write as _};
@@ -158,6 +162,15 @@ pub enum Command {
     /// Export and verify the audit log
     #[command(subcommand)]
     Audit(audit::AuditCommand),
+    /// Save the state of the cluster to a file, or check such a file
+    Backup(backup::BackupArgs),
+    /// Create the files of a new cluster from a backup, without moving traffic
+    Restore(restore::RestoreArgs),
+    /// Create the files of a new cluster from the controllers that are left, when a majority has lost its data
+    Recover(restore::RecoverArgs),
+    /// Check a cluster before each step of an upgrade, and finish the upgrade
+    #[command(subcommand)]
+    Upgrade(upgrade::UpgradeCommand),
     /// Run failure scenarios in the simulator
     Simulate(simulate::SimulateArgs),
     /// Replay a controller's journal, and check that it gives the same outputs
@@ -222,6 +235,8 @@ const WITHOUT_A_CLUSTER: &[&[&str]] = &[
     &["certificate", "renew"],
     &["notify", "test"],
     &["audit", "verify"],
+    &["restore"],
+    &["recover"],
     &["simulate"],
     &["replay"],
     &["completions"],
@@ -288,6 +303,10 @@ fn run(command: Command, context: &Context) -> Result<Exit, Failure> {
         Command::Report(args) => report::run(args, context),
         Command::Events(args) => events::run(&args, context),
         Command::Audit(command) => audit::run(command, context),
+        Command::Backup(args) => backup::run(&args, context),
+        Command::Restore(args) => restore::run(&args, context),
+        Command::Recover(args) => restore::recover(&args, context),
+        Command::Upgrade(command) => upgrade::run(command, context),
         Command::Simulate(args) => simulate::run(&args, context),
         Command::Replay(args) => replay::run(&args, context),
         Command::Completions(args) => man_pages::completions(&args),

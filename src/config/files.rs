@@ -7,12 +7,14 @@ use std::time::Duration;
 
 use super::fault::Faults;
 use super::kernel_gate::read_kernel_gate;
+use super::lifecycle::{BackupSettings, read_backup, read_raise};
 use super::limits;
 use super::listen::read_listen;
 use super::reader::{Reader, Section};
 use super::taken::Taken;
 use crate::edge::gateway::Listen;
 use crate::edge::kernel_gate::GateSettings;
+use crate::kernel::controller::Raise;
 use crate::kernel::domain::{Address, DeviceName, GatewayName, HostName, MemberName, NotifyName};
 
 /// How a process logs.
@@ -61,6 +63,10 @@ pub struct NodeSettings {
     pub exec: Vec<PathBuf>,
     /// Directories from which checks may send what a file holds.
     pub secrets: Vec<PathBuf>,
+    /// Its scheduled backups, if it makes any.
+    pub backup: Option<BackupSettings>,
+    /// When it raises the ruleset after an upgrade.
+    pub raise: Raise,
     /// How it logs.
     pub log: LogSettings,
 }
@@ -194,6 +200,7 @@ pub fn parse_node(file: &Path, text: &str) -> Result<NodeSettings, Faults> {
         let exec = read_exec(top);
         let secrets = read_secrets(top);
         let log = read_log(top);
+        let (backup, raise) = (read_backup(file, top), read_raise(top));
         Some(NodeSettings {
             member: member?,
             cluster: cluster?,
@@ -212,6 +219,8 @@ pub fn parse_node(file: &Path, text: &str) -> Result<NodeSettings, Faults> {
             journal_mib: journal_mib?,
             exec,
             secrets,
+            backup,
+            raise,
             log,
         })
     })

@@ -96,6 +96,8 @@ times! {
     REPLICATION_EVERY = "groups.replication.every", Some(ms(10_000)), ms(1000), ms(86_400_000);
     NOTIFY_TIMEOUT = "notify.timeout", Some(ms(10_000)), ms(100), ms(60_000);
     NOTIFY_ALIVE = "notify.alive", None, ms(1000), ms(86_400_000);
+    BACKUP_INTERVAL = "node.backup.interval", Some(ms(3_600_000)), ms(1000), ms(604_800_000);
+    RAISE_DELAY = "node.upgrade.delay", Some(ms(86_400_000)), ms(1000), ms(7_776_000_000);
     DEVICE_TIMEOUT = "devices.timeout", Some(ms(30_000)), ms(100), ms(600_000);
     DEVICE_AFTER = "devices.after", Some(ms(500)), ms(0), ms(600_000);
     GOAL_DETECT = "goals.detect", Some(ms(60_000)), ms(1), ms(86_400_000);
@@ -139,6 +141,7 @@ numbers! {
     DNS_THREADS = "node.dns_threads", Some(1), 1, 64;
     AUDIT_MIB = "node.audit_mib", Some(1024), 0, 1_048_576;
     JOURNAL_MIB = "node.journal_mib", Some(64), 0, 65_536;
+    BACKUPS_KEPT = "node.backup.keep", Some(24), 1, 10_000;
     GATEWAY_CONNECTIONS = "gateway.connections", Some(10_000), 1, 1_000_000;
     PROXIES = "gateway.listen.proxies", None, 1, 100;
     PROBE_RATE = "probes a second", None, 0, 20_000;

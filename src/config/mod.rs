@@ -10,6 +10,7 @@ mod fault;
 mod files;
 mod host;
 mod kernel_gate;
+mod lifecycle;
 pub mod limits;
 mod listen;
 mod place;
@@ -29,5 +30,6 @@ pub use files::{
     ClientSettings, Credential, GatewaySettings, LocalNotify, LogSettings, NodeSettings,
     ObserverSettings, parse_client, parse_gateway, parse_node, parse_observer,
 };
+pub use lifecycle::BackupSettings;
 pub use place::line_of;
 pub use text::text_of;

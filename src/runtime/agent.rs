@@ -22,7 +22,7 @@ use super::previous_runs::Earlier;
 use super::service;
 use crate::config::AgentSettings;
 use crate::edge::agent::{Kept, KeptError, NoCgroup, WatchdogError};
-use crate::edge::api::client::{Watch, WatchEvent};
+use crate::edge::api::client::{NewestLog, Watch, WatchEvent};
 use crate::edge::identity::IdentityError;
 use crate::edge::kernel_gate::{GateError, KernelGate};
 use crate::edge::telemetry::Metrics;
@@ -143,8 +143,10 @@ impl RunningAgent {
         metrics: Option<Metrics>,
     ) -> Result<Self, AgentError> {
         let guard = Arc::new(Guard::new(settings.watchdog.clone())?);
-        let follows = Arc::new(access::client(&settings, AGENT_ANSWER)?);
-        let speaks = Arc::new(access::client(&settings, LEASE_ANSWER)?);
+        let newest = NewestLog::default();
+        newest.remember(settings.groups.keys().filter_map(|group| kept.fenced(group)));
+        let follows = Arc::new(access::client(&settings, AGENT_ANSWER)?.sharing(&newest));
+        let speaks = Arc::new(access::client(&settings, LEASE_ANSWER)?.sharing(&newest));
         let run = new_run();
         let holder = Holder { name: settings.name.clone(), run };
         // Nothing passes from here on that the file names, whatever a process before left open.

@@ -18,6 +18,7 @@ use crate::kernel::zone::{CutOff, Fixed, NameServer, Soa, ZoneName, ZoneSettings
 /// What member 1 shows in a fresh cluster.
 pub(super) fn view(leader: Option<u64>) -> View {
     View {
+        upgrade: crate::kernel::controller::UpgradeShown::default(),
         member: MemberId(1),
         applied: 0,
         term: 1,

@@ -21,7 +21,7 @@ use super::limits::{
 use super::relay::{Known, Relay, tell};
 use super::{gateway_stored, kernel_gate, service};
 use crate::edge::agent::KeptError;
-use crate::edge::api::client::{ApiClient, ClientTimes};
+use crate::edge::api::client::{ApiClient, ClientTimes, NewestLog};
 use crate::edge::gateway::{Gateway, GatewayError, Sockets, Successor};
 use crate::edge::kernel_gate::{GateError, KernelGate};
 use crate::kernel::controller::RouteTable;
@@ -69,6 +69,7 @@ impl RunningGateway {
         parts: GatewayParts,
         given: &mut Sockets,
     ) -> Result<Self, GatewayStartError> {
+        let newest = NewestLog::default();
         let client = |answer| {
             let times = ClientTimes {
                 connect: REPORT_CONNECT,
@@ -76,7 +77,7 @@ impl RunningGateway {
                 silence: WATCH_SILENCE,
                 ..ClientTimes::default()
             };
-            Arc::new(parts.client().with_times(times))
+            Arc::new(parts.client().with_times(times).sharing(&newest))
         };
         let (reports, watching) = (client(REPORT_ANSWER), client(REPORT_ANSWER));
         let (hints, leases) = (client(HINT_ANSWER), client(LEASE_ANSWER));
@@ -85,6 +86,7 @@ impl RunningGateway {
         // Greater at every start, as far as its wall clock goes forward: reports are only shown, never counted.
         settings.incarnation = Incarnation(Clock.wall().0);
         let (first, source) = gateway_stored::begin(parts.stored().as_ref());
+        newest.remember(first.routes.values().map(|route| route.epoch));
         let (table, followed) = watch::channel(Arc::new(first));
         let (hint_sender, hint_queue) = mpsc::channel(HINTS);
         let path = format!("/v1/gateways/{}", settings.name);

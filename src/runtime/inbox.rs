@@ -13,7 +13,7 @@ use super::limits::{
 };
 use crate::edge::telemetry::names::{QUEUE_DEPTH, QUEUE_DROPPED};
 use crate::kernel::controller::{
-    ClientRequest, CredentialReport, DataPlaneHint, GatewayReport, Input, Receipt,
+    ClientRequest, CredentialReport, DataPlaneHint, GatewayReport, Input, Receipt, UpkeepReport,
 };
 use crate::kernel::domain::{GatewayName, ProbeResult, WallTime};
 use crate::kernel::ledger::Cluster;
@@ -69,6 +69,8 @@ struct Waiting {
     cluster_file: Option<Arc<Cluster>>,
     /// The newest [`Input::Credentials`].
     credentials: Option<Input>,
+    /// The newest [`Input::Upkeep`].
+    upkeep: Option<Input>,
     /// Failed logins: how many, and from where the last.
     logins: Option<(u64, IpAddr)>,
     peers: VecDeque<Input>,
@@ -123,6 +125,11 @@ impl Inbox {
     /// The node's certificate has changed, or what it knows of others. The newest counts.
     pub fn credentials(&self, until: Option<WallTime>, report: CredentialReport) {
         self.put(|waiting| waiting.credentials = Some(Input::Credentials { until, report }));
+    }
+
+    /// What the node knows of its backups and of old controllers has changed. The newest counts.
+    pub fn upkeep(&self, report: UpkeepReport) {
+        self.put(|waiting| waiting.upkeep = Some(Input::Upkeep(report)));
     }
 
     /// Somebody was not let in at the API. Counted until the kernel takes it.
@@ -305,6 +312,7 @@ impl Waiting {
             && self.logins.is_none()
             && self.cluster_file.is_none()
             && self.credentials.is_none()
+            && self.upkeep.is_none()
             && LANES.iter().all(|lane| self.depth(*lane) == 0)
     }
 
@@ -345,8 +353,8 @@ impl Waiting {
         if let Some(cluster) = self.cluster_file.take() {
             return Some(Input::ClusterFile(cluster));
         }
-        if let Some(credentials) = self.credentials.take() {
-            return Some(credentials);
+        if let Some(report) = self.credentials.take().or_else(|| self.upkeep.take()) {
+            return Some(report);
         }
         if let Some((count, from)) = self.logins.take() {
             return Some(Input::LoginsFailed { count, from: from.to_string() });

@@ -185,3 +185,9 @@ pub const TAKEOVER_ROUTES: Duration = Duration::from_secs(10);
 pub const TAKEOVER_DIRECTORY: Duration = Duration::from_secs(10);
 /// File descriptors that a gateway needs in addition to two for each connection.
 pub const GATEWAY_DESCRIPTORS: u64 = 1_024;
+/// Longest pause after a scheduled backup has failed, or found no quorum.
+pub const BACKUP_AGAIN: Duration = Duration::from_secs(10);
+/// Scheduled backups are overdue after two intervals and this time.
+pub const BACKUP_GRACE: Duration = Duration::from_secs(30);
+/// Interval at which a node looks at its backups and at connections of old controllers.
+pub const UPKEEP_EVERY: Duration = Duration::from_millis(500);

@@ -11,6 +11,7 @@ pub mod agent;
 mod api_threads;
 pub mod audit_thread;
 pub mod backend;
+mod backups;
 pub mod certificates;
 pub mod clock;
 mod cluster_file;
@@ -45,12 +46,14 @@ pub mod outputs;
 pub mod parties;
 pub mod persist_thread;
 mod previous_runs;
+mod raise_backup;
 mod relay;
 mod reload;
 pub mod replies;
 mod service;
 pub mod shell;
 pub mod shutdown;
+mod upkeep;
 mod visitors;
 
 /// The whole life of a server process. Boxed, because Rust compiles an `async fn` in the crate that polls it: the servers

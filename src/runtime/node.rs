@@ -24,7 +24,7 @@ use super::outputs::Publish;
 use super::parties::Parties;
 use super::service;
 use super::shell::{Parts, Shell, ShellError};
-use super::{cluster_file, credentials, descriptors, disk_room, dns_gauges, known_names};
+use super::{cluster_file, credentials, descriptors, disk_room, dns_gauges, known_names, upkeep};
 use crate::config::{NodeSettings, parse_cluster};
 use crate::edge::api::{self, ApiSettings, Backend as _};
 use crate::edge::dns::{DnsServer, Identity as DnsIdentity, Published, ask_epoch};
@@ -38,8 +38,8 @@ use crate::edge::transport::{Peer, Transport, TransportSettings};
 use crate::kernel::consensus::Recovered;
 use crate::kernel::controller::limits::LOG_ENTRIES;
 use crate::kernel::controller::{Boot, View};
-use crate::kernel::domain::{Incarnation, MemberId, MemberName};
-use crate::kernel::ledger::{Cluster, Member};
+use crate::kernel::domain::{Incarnation, Lineage, MemberId, MemberName};
+use crate::kernel::ledger::{Cluster, Member, RULESET};
 
 /// Why a node does not start.
 #[derive(Debug, thiserror::Error)]
@@ -127,8 +127,8 @@ pub struct Node {
     stop: CancellationToken,
     /// Keeps what DNS answers up to date while the kernel cannot.
     _follower: Option<AbortOnDropHandle<()>>,
-    /// Keep the last known addresses of names, and ask for those that only a leader needs.
-    _keeps: [AbortOnDropHandle<()>; 2],
+    /// Keep the last known addresses of names, and ask for those that only a leader needs. Make backups.
+    _keeps: Vec<AbortOnDropHandle<()>>,
     /// Who uses which certificate or token.
     parties: Arc<Parties>,
     /// Whether its disk is full.
@@ -199,7 +199,8 @@ impl Node {
         let dns = start_dns(&parts, Arc::clone(&published))?;
         let desk = Arc::new(Desk::new(me, Arc::clone(&published)));
         let in_force: InForce = Arc::default();
-        let (transport, incoming) = start_transport(&parts, Arc::clone(&in_force)).await?;
+        let (transport, incoming) =
+            start_transport(&parts, store.lineage()?, Arc::clone(&in_force)).await?;
         let (results, probed) = mpsc::channel(PROBED);
         let (names, settings) = (Names::of_system(), parts.probes.clone());
         let keeps = tokio::spawn(names.clone().keep_in(parts.data_dir.clone()));
@@ -208,15 +209,7 @@ impl Node {
         let incarnation = recovered.incarnation;
         let (told_full, full) = watch::channel(false);
         let shell = Shell::start(Parts {
-            boot: Boot {
-                me,
-                cluster: Arc::clone(&parts.cluster),
-                text: Arc::clone(&parts.text),
-                certificate_until: parts.certificates.own.get().until(),
-                recovered,
-                seed: clock.seed(),
-                log_entries: LOG_ENTRIES,
-            },
+            boot: boot(&parts, recovered),
             clock,
             write: writer(store, told_full),
             transport,
@@ -230,7 +223,8 @@ impl Node {
             journal: JournalSettings::new(&parts.data_dir, parts.journal_mib),
         })?;
         let asks = tokio::spawn(known_names::keep(names.clone(), shell.backend().view()));
-        let keeps = [keeps, asks].map(AbortOnDropHandle::new);
+        let keeps = [keeps, asks].map(AbortOnDropHandle::new).into_iter();
+        let keeps = keeps.chain(upkeep::start(&parts, &shell)).collect();
         let stop = CancellationToken::new();
         let follower = Follower {
             desk: Arc::clone(&desk),
@@ -307,6 +301,20 @@ impl Node {
     }
 }
 
+fn boot(parts: &NodeParts, recovered: Recovered) -> Boot {
+    Boot {
+        me: parts.member.id,
+        cluster: Arc::clone(&parts.cluster),
+        text: Arc::clone(&parts.text),
+        certificate_until: parts.certificates.own.get().until(),
+        recovered,
+        seed: Clock.seed(),
+        log_entries: LOG_ENTRIES,
+        ruleset: RULESET,
+        raise: parts.raise,
+    }
+}
+
 async fn open_store(parts: &NodeParts) -> Result<(RedbStore, Recovered), NodeError> {
     let identity = Identity {
         cluster: parts.cluster.name.to_string(),
@@ -356,6 +364,7 @@ type InForce = Arc<ArcSwapOption<Cluster>>;
 
 async fn start_transport(
     parts: &NodeParts,
+    lineage: Lineage,
     in_force: InForce,
 ) -> Result<(Transport, mpsc::Receiver<crate::edge::transport::Incoming>), NodeError> {
     let address = parts.member_listen;
@@ -373,6 +382,7 @@ async fn start_transport(
         peers,
         tls: parts.certificates.member.clone(),
         identify: Arc::clone(&parts.identify),
+        lineage,
         observers: Arc::new(move |chain| {
             let cluster = in_force.load_full()?;
             let observers = cluster.observers.values().map(|other| (other.id, &other.name));

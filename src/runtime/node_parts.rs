@@ -9,7 +9,7 @@ use std::sync::Arc;
 use super::certificates::Certificates;
 use super::limits::PROBES;
 use super::node::NodeError;
-use crate::config::NodeSettings;
+use crate::config::{BackupSettings, NodeSettings};
 use crate::edge::api::{self, CheckCertificate};
 use crate::edge::device::Devices;
 use crate::edge::identity::{
@@ -20,6 +20,7 @@ use crate::edge::notify::{self, Notifier};
 use crate::edge::probe::ProbeSettings;
 use crate::edge::telemetry::Metrics;
 use crate::edge::transport::Identify;
+use crate::kernel::controller::Raise;
 use crate::kernel::domain::{AccessRole, Address, Principal, PrincipalName};
 use crate::kernel::ledger::{Cluster, Member};
 
@@ -64,6 +65,10 @@ pub struct NodeParts {
     pub probes: ProbeSettings,
     /// The process's metrics, if it has any.
     pub metrics: Option<Metrics>,
+    /// Its scheduled backups, if it makes any.
+    pub backup: Option<BackupSettings>,
+    /// When it raises the ruleset after an upgrade.
+    pub raise: Raise,
 }
 
 impl fmt::Debug for NodeParts {
@@ -133,6 +138,8 @@ impl NodeParts {
             member,
             cluster,
             text: Arc::from(""),
+            backup: settings.backup.clone(),
+            raise: settings.raise,
             metrics,
         })
     }

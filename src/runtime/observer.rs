@@ -26,7 +26,7 @@ use crate::edge::transport::{Incoming, Peer, TransportSettings, Visits};
 use crate::kernel::controller::{
     Event, Level, Observer, ObserverBoot, ObserverInput, ObserverOutput,
 };
-use crate::kernel::domain::{MemberId, MemberName, Moment};
+use crate::kernel::domain::{Lineage, MemberId, MemberName, Moment};
 use crate::kernel::ledger::{Cluster, Observer as Configured};
 
 /// Why an observer does not start, or ends.
@@ -152,6 +152,7 @@ fn visiting(
             peer_member(chain, members, known.name.as_str())
         }),
         observers: Arc::new(|_| None),
+        lineage: Lineage::default(),
     }
 }
 

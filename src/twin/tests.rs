@@ -48,6 +48,8 @@ impl Life {
             recovered,
             seed: 7,
             log_entries: LOG_ENTRIES,
+            ruleset: crate::kernel::ledger::RULESET,
+            raise: crate::kernel::controller::Raise::AtOnce,
         };
         let now = Moment::from_micros(1_000_000);
         let retry = Duration::from_millis(1);

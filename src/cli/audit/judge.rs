@@ -6,7 +6,7 @@ use serde::Serialize;
 use sha2::{Digest as _, Sha256};
 
 use super::file::{FORMAT, Footer, Header, Sum, digits};
-use crate::kernel::ledger::AuditLine;
+use crate::kernel::ledger::{AuditLine, Restored};
 
 /// The errors of a file, and the range of its entries.
 #[derive(Debug, Default, Serialize)]
@@ -32,6 +32,8 @@ struct Judge<'a> {
     /// The checksum of the bytes so far, and the one in the file.
     sum: Sha256,
     said: Option<(String, Sum)>,
+    /// The last restore that the file records.
+    restored: Option<Restored>,
     done: Verified,
 }
 
@@ -112,6 +114,11 @@ impl Judge<'_> {
         // Only a head within the file proves that the noted entry is in it.
         let here = |head: &&String| **head == line.head;
         self.seen.extend(self.noted.iter().filter(here));
+        if let Some(restored) = line.entry.as_deref().and_then(Restored::in_audit_entry) {
+            // The restored log continues the chain of its backup, whose entries it may lack.
+            self.seen.extend(self.noted.iter().filter(|head| **head == line.before));
+            self.restored = Some(restored);
+        }
         self.done.entries += 1;
         self.done.first.get_or_insert(index);
         self.done.last = Some(index);
@@ -136,6 +143,12 @@ impl Judge<'_> {
         let missing = self.noted.iter().filter(|head| !self.seen.contains(head));
         let missing: Vec<String> = missing.cloned().collect();
         for head in missing {
+            if let Some(Restored { at, from_index, .. }) = &self.restored {
+                self.fault(format!(
+                    "the noted head {head} matches no entry: if it was noted after entry {from_index}, it was lost by the restore at {at}"
+                ));
+                continue;
+            }
             self.fault(format!(
                 "the noted head {head} matches no entry: the end was removed, or this is another log"
             ));

@@ -27,7 +27,7 @@ impl From<IdentityError> for Failure {
 }
 
 /// The authority that signs.
-pub(super) fn open(dir: &Path) -> Result<Authority, Failure> {
+pub(in crate::cli) fn open(dir: &Path) -> Result<Authority, Failure> {
     let (bundle, key) = (reach::read(&dir.join(BUNDLE))?, reach::read(&dir.join(KEY))?);
     Ok(Authority::open(&bundle, &key)?)
 }

@@ -8,6 +8,8 @@ mod renew;
 mod rotate;
 mod rotation;
 
+pub(super) use authority_dir::open as open_authority;
+
 use std::ffi::OsString;
 
 use super::Context;

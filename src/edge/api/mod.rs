@@ -19,6 +19,7 @@ mod events;
 mod extract;
 mod holder;
 mod intervene;
+mod lifecycle;
 pub mod limits;
 mod login_rate;
 mod openapi;
@@ -59,6 +60,7 @@ pub use evacuation::{EvacuateBody, EvacuationBegun, EvacuationPlan};
 pub use events::EventsBody;
 pub use holder::{LeasesBody, RegisterBody, RenewBody, ReturnBody, StartedBody};
 pub use intervene::InterveneBody;
+pub use lifecycle::FinishBody;
 pub use limits::Limits;
 pub use openapi::text as openapi_text;
 pub use parties::{PartiesBody, Party, PartyKind, Visit};
@@ -225,6 +227,9 @@ fn routes() -> Router<Arc<ApiState>> {
         .route("/v1/tokens", get(token::list).post(token::create))
         .route("/v1/tokens/{name}", delete(token::revoke))
         .route("/v1/watch", get(watch::watch))
+        .route("/v1/backup", get(lifecycle::backup))
+        .route("/v1/upgrade", get(lifecycle::upgrade))
+        .route("/v1/upgrade/finish", post(lifecycle::finish))
 }
 
 async fn no_such_path(uri: axum::http::Uri) -> Problem {

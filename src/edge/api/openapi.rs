@@ -21,7 +21,7 @@ pub(super) fn document() -> Value {
     let mut generator = settings.into_generator();
     let mut paths = Map::new();
     for row in ROUTES {
-        let told = OPERATIONS.iter().find(|o| (o.method, o.path) == (row.method, row.path));
+        let told = operations().find(|o| (o.method, o.path) == (row.method, row.path));
         let told = told.expect("a test compares the two tables");
         let entry = paths.entry(row.path).or_insert_with(|| json!({}));
         entry[row.method.to_lowercase()] = operation(row, told, &mut generator);
@@ -215,6 +215,11 @@ pub fn text() -> String {
     text
 }
 
+/// What is said of each route, in the order of [`ROUTES`].
+fn operations() -> impl Iterator<Item = &'static Operation> {
+    OPERATIONS.iter().chain(super::lifecycle::OPERATIONS)
+}
+
 /// `GET /v1/openapi.json`.
 pub(super) async fn serve() -> Response {
     static TEXT: LazyLock<String> = LazyLock::new(text);
@@ -227,7 +232,7 @@ mod tests {
 
     #[test]
     fn every_route_is_told_once() {
-        let told: Vec<_> = OPERATIONS.iter().map(|o| (o.method, o.path)).collect();
+        let told: Vec<_> = operations().map(|o| (o.method, o.path)).collect();
         let routes: Vec<_> = ROUTES.iter().map(|row| (row.method, row.path)).collect();
         assert_eq!(told, routes);
     }

@@ -98,6 +98,9 @@ pub const ROUTES: &[RouteRow] = &[
     row("GET", "/v1/tokens", ADMIN),
     row("POST", "/v1/tokens", ADMIN),
     row("DELETE", "/v1/tokens/{name}", ADMIN),
+    row("GET", "/v1/backup", ADMIN),
+    row("GET", "/v1/upgrade", READ),
+    row("POST", "/v1/upgrade/finish", ADMIN),
 ];
 
 /// The row for a request that the router has matched.

@@ -40,6 +40,11 @@ pub enum StoreError {
         "{0} holds a store and the birth token of another cluster: `biplane init` ran again over an existing member. To keep the old store, remove the file birth-token; to start over, create all members again in empty directories"
     )]
     OtherBirth(PathBuf),
+    /// A recovery has replaced its cluster by this generation.
+    #[error(
+        "the store is sealed: `biplane recover` replaced its cluster by generation {0}. Put the new data directory of this controller in its place"
+    )]
+    Sealed(u32),
     /// Written by a newer version.
     #[error("the store has format {0}; this version reads up to {max}: start a newer biplane", max = super::limits::FORMAT)]
     Newer(u64),

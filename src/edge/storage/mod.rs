@@ -3,22 +3,27 @@
 //! [`Store`] is the trait behind which the simulator puts its own disks; [`RedbStore`] is the one of production,
 //! and runs in the simulator too, over a [`redb::StorageBackend`] that loses, tears and fails.
 
+mod backup_file;
 mod birth;
 mod error;
 mod incarnation;
 mod model;
 mod record;
 mod redb_store;
+mod restored;
 mod sim_disk;
 
 #[cfg(test)]
 mod tests;
 
+pub use backup_file::{read_backup, write_whole};
 pub use birth::{BIRTH_TOKEN_FILE, STORE_FILE, birth_token, open_dir};
 pub use error::StoreError;
 pub use incarnation::{Incarnations, raise_incarnation};
 pub use model::ModelStore;
+pub use redb_store::survivor::Survivor;
 pub use redb_store::{Identity, RedbStore};
+pub use restored::{restore_dir, with_lineage};
 pub use sim_disk::{DiskCounts, DiskFaults, SimDisk};
 
 use crate::kernel::consensus::{PersistBatch, Recovered};

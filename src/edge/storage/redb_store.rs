@@ -1,5 +1,7 @@
 //! The store over redb: one file, one transaction per batch.
 
+pub(super) mod survivor;
+
 use std::io;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::path::Path;
@@ -12,7 +14,7 @@ use redb::{
 use super::error::StoreError;
 use super::{Store, limits, record};
 use crate::kernel::consensus::{HardState, LogEntry, PersistBatch, Recovered};
-use crate::kernel::domain::{Incarnation, MemberId};
+use crate::kernel::domain::{Incarnation, Lineage, MemberId};
 
 const META: TableDefinition<'_, &str, &[u8]> = TableDefinition::new("meta");
 const LOG: TableDefinition<'_, u64, &[u8]> = TableDefinition::new("log");
@@ -171,6 +173,9 @@ impl RedbStore {
             let read = database.begin_read().map_err(failed)?;
             match read.open_table(META) {
                 Ok(meta) => {
+                    if let Some(by) = get::<Lineage>(&meta, survivor::SEALED)? {
+                        return Err(StoreError::Sealed(by.generation()));
+                    }
                     let format: u64 = must(get(&meta, FORMAT)?, FORMAT)?;
                     if format > limits::FORMAT {
                         return Err(StoreError::Newer(format));

@@ -75,6 +75,10 @@ metrics_table! {
         "Raft index of the last applied entry.";
     APPLY_SECONDS = "biplane_apply_seconds", Histogram, "seconds", "",
         "Time from when a node learns that an entry is committed until it has applied it, including its own write.";
+    BACKUP_AGE = "biplane_backup_age_seconds", Gauge, "seconds", "",
+        "Age of this node's newest scheduled backup; absent while it has none.";
+    BACKUP_FAILURES = "biplane_backup_failures_total", Counter, "backups", "",
+        "Scheduled backups that could not be written.";
     BUILD_INFO = "biplane_build_info", Gauge, "bool", "version",
         "Always 1; the label says which version runs.";
     COMMIT_SECONDS = "biplane_commit_seconds", Histogram, "seconds", "",
@@ -111,6 +115,10 @@ metrics_table! {
         "Share of groups with a successful drill within `[goals] drill`, or within 90 days if that is not set.";
     DRILL_OVERDUE = "biplane_drill_overdue", Gauge, "bool", "group",
         "1 while the group has no successful drill within that time.";
+    RULESET = "biplane_ruleset", Gauge, "ruleset", "",
+        "The ruleset in force.";
+    RULESET_KNOWN = "biplane_ruleset_known", Gauge, "ruleset", "",
+        "The newest ruleset of this node's version; above the one in force during an upgrade.";
     TRIED = "biplane_trial_timestamp_seconds", Gauge, "seconds", "group, well",
         "When a trial last sent real users to the other plane of a group, in seconds since 1970; `well` says whether that plane served them as well as the active one.";
     REPLICATION_LAG = "biplane_replication_lag_seconds", Gauge, "seconds", "group, plane",

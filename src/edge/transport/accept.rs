@@ -151,6 +151,7 @@ async fn greet(socket: TcpStream, shared: &Shared) -> Result<Guest, Turned> {
     // What a stranger made fail is told by its kind only: its bytes do not choose what the log says.
     let nobody = |why: &str| Turned { who: None, why: why.to_owned() };
     tune(&socket).map_err(|_| Turned::QUIETLY)?;
+    let from = socket.peer_addr().map_err(|_| Turned::QUIETLY)?.ip();
     // Who knocks and goes says nothing wrong: observers look that way whether this member can be reached.
     if !matches!(socket.peek(&mut [0]).await, Ok(1)) {
         return Err(Turned::QUIETLY);
@@ -165,7 +166,8 @@ async fn greet(socket: TcpStream, shared: &Shared) -> Result<Guest, Turned> {
         who: shown,
         why: "it closed before its hello was complete".to_owned(),
     })?;
-    let (member, lane) = match admit(&hello, shown, &chain, shared) {
+    let lineage = shared.lineages.of_hello(&hello, from, settings);
+    let (member, lane) = match lineage.and_then(|()| admit(&hello, shown, &chain, shared)) {
         Ok(admitted) => admitted,
         Err(mismatch) => {
             let why = mismatch.to_string();
@@ -177,7 +179,7 @@ async fn greet(socket: TcpStream, shared: &Shared) -> Result<Guest, Turned> {
         }
     };
     let welcome = Answer::Welcome(Hello::new(settings.cluster.clone(), settings.me, lane));
-    write_frame(&mut connection, &encode(&welcome))
+    write_frame(&mut connection, &encode(&(welcome, settings.lineage.0)))
         .await
         .map_err(|_| Turned { who: shown, why: "it closed during the hello".to_owned() })?;
     let postscript = decode::<(Hello, Postscript)>(&hello).ok().map(|(_, postscript)| postscript);

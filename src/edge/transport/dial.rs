@@ -84,10 +84,15 @@ async fn greet(
     }
     let hello = Hello::new(settings.cluster.clone(), settings.me, lane);
     let postscript = Postscript { trusts: tls.trust.fingerprints(), renews };
-    write_frame(&mut connection, &encode(&(hello, postscript))).await.map_err(of_frame)?;
+    write_frame(&mut connection, &encode(&(hello, postscript, settings.lineage.0)))
+        .await
+        .map_err(of_frame)?;
     let answer = read_frame(&mut connection, MAX_HELLO).await.map_err(of_frame)?;
     match decode(&answer)? {
-        Answer::Welcome(theirs) => theirs.accept(&settings.cluster, shown)?,
+        Answer::Welcome(theirs) => {
+            shared.lineages.of_answer(&answer, lane, settings.lineage)?;
+            theirs.accept(&settings.cluster, shown)?
+        }
         Answer::Refused(why) => {
             let why: String = why.chars().filter(|c| !c.is_control()).collect();
             return Err(DialError::Refused(format!("it refuses this member: {why}")));

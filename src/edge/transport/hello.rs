@@ -97,6 +97,15 @@ pub(super) enum Mismatch {
     Other { shown: MemberId, wanted: MemberId },
     #[error("it claims to be this member itself ({0}): was a data directory or node file copied?")]
     Myself(MemberId),
+    #[error(
+        "it belongs to generation {0}, which a restore has replaced by generation {1}: stop it, and remove its data directory"
+    )]
+    Replaced(u32, u32),
+    #[error(
+        "it belongs to generation {0}, which a restore has made of this member's generation {1}: stop this member, and \
+         remove its data directory"
+    )]
+    Restored(u32, u32),
 }
 
 impl Hello {

@@ -40,6 +40,8 @@ pub const BULK_IDLE: Duration = Duration::from_secs(30);
 pub const BACKOFF_MIN: Duration = Duration::from_millis(100);
 /// Longest wait before a connection is tried again.
 pub const BACKOFF_MAX: Duration = Duration::from_secs(2);
+/// A controller from before a restore counts as running for this time after it has connected: several times [`BACKOFF_MAX`].
+pub const OLD_CONTROLLER_HEARD: Duration = Duration::from_secs(6);
 /// After a connection that lasted this long, the wait starts again from [`BACKOFF_MIN`].
 pub const STEADY: Duration = Duration::from_secs(5);
 /// Time without traffic after which TCP sends a keepalive probe.

@@ -19,6 +19,7 @@ mod frame;
 mod guests;
 mod hello;
 pub mod limits;
+mod lineage;
 mod link;
 mod outlet;
 mod queue;
@@ -39,12 +40,13 @@ use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 
 pub use guests::{Guests, Shown};
+pub use lineage::Lineages;
 pub use link::PeerState;
 
 use crate::edge::identity::{Current, MemberTls};
 use crate::edge::names::Names;
 use crate::kernel::controller::Traffic;
-use crate::kernel::domain::{Address, MemberId};
+use crate::kernel::domain::{Address, Lineage, MemberId};
 use hello::Lane;
 use link::Link;
 use outlet::Outlets;
@@ -79,6 +81,8 @@ pub struct TransportSettings {
     pub identify: Identify,
     /// Certificate → observer beside the members, of the configuration in force.
     pub observers: Identify,
+    /// The history that this member belongs to; members of another are refused. An observer has none.
+    pub lineage: Lineage,
 }
 
 impl fmt::Debug for TransportSettings {
@@ -128,6 +132,7 @@ struct Shared {
     lane: Lane,
     outlets: Outlets,
     guests: Guests,
+    lineages: Lineages,
 }
 
 impl Shared {
@@ -149,6 +154,7 @@ impl Shared {
             lane,
             outlets: Outlets::default(),
             guests: Guests::default(),
+            lineages: Lineages::default(),
         }
     }
 }
@@ -260,6 +266,11 @@ impl Transport {
     /// What the connected members and observers present and trust.
     pub fn guests(&self) -> Guests {
         self.shared.guests.clone()
+    }
+
+    /// Which other lineages have tried to connect.
+    pub fn lineages(&self) -> Lineages {
+        self.shared.lineages.clone()
     }
 
     /// The state of the link to each peer, for metrics and status.

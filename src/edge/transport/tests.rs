@@ -42,6 +42,7 @@ fn settings(
         tls,
         observers: Arc::new(|_| None),
         identify: identify(),
+        lineage: Lineage::default(),
     }
 }
 
@@ -166,6 +167,12 @@ async fn another_ca_is_refused() {
         wrong.tls = Ca::new().tls(&name_of(2));
     })
     .await;
+}
+
+#[tokio::test]
+async fn another_lineage_is_refused_in_both_directions() {
+    let wanted = ["a restore has replaced by generation 2", "stop this member"];
+    refused(&wanted, |_, restored| restored.lineage = Lineage::new(2, [1; 12])).await;
 }
 
 #[tokio::test]

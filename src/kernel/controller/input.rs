@@ -12,8 +12,8 @@ use super::ids::RequestId;
 use super::upkeep_report::UpkeepReport;
 use crate::kernel::domain::{
     AlarmId, AskId, DrillId, Epoch, GatewayName, GroupName, HolderName, HostName, Incarnation,
-    MemberId, PlaneName, PrincipalName, ProbeResult, RuleName, ServiceName, ShiftId, SwitchoverId,
-    WallTime, as_text,
+    MemberId, MemberName, PlaneName, PrincipalName, ProbeResult, RuleName, ServiceName, ShiftId,
+    SwitchoverId, WallTime, as_text,
 };
 use crate::kernel::drill::DrillKind;
 use crate::kernel::lease::{Holder, Renewal, Run, Unwell};
@@ -279,6 +279,13 @@ pub enum Action {
         name: GatewayName,
         /// Why.
         reason: String,
+    },
+    /// Put a newer ruleset in force now.
+    FinishUpgrade {
+        /// Which.
+        ruleset: u32,
+        /// The members that cannot say whether they know it.
+        lost: BTreeSet<MemberName>,
     },
     /// Whoever is called so is granted nothing any more.
     RemoveHolder {

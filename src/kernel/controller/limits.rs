@@ -207,3 +207,5 @@ pub const HEARTBEAT: Duration = Duration::from_millis(500);
 pub const UPKEEP_REPORT_LIFE: Duration = Duration::from_secs(20);
 /// Most addresses of old controllers in the report of one controller. Further ones are left out.
 pub const OLD_CONTROLLERS: usize = 9;
+/// Controllers that have run different versions for this time raise an alarm.
+pub const VERSIONS_MIXED: Duration = Duration::from_secs(7 * 24 * 3600);

@@ -44,6 +44,7 @@ mod sink;
 mod soft_state;
 mod switchover;
 mod upkeep_report;
+mod versions;
 mod view;
 
 #[cfg(test)]
@@ -71,6 +72,7 @@ pub use output::{
 pub use shift::shown::{ShiftPlan, ShiftReport, SoFar};
 pub(crate) use sink::Sink;
 pub use upkeep_report::{BackupTrouble, UpkeepReport};
+pub use versions::{Raise, UpgradeShown};
 pub use view::leases::{FenceStatus, FencingRecord, HolderStatus, LeaseStatus, UnreturnedStatus};
 pub use view::names::NameTable;
 pub use view::published::{GatewaysShown, MemberCard, RouteEntry, RouteTable, View};
@@ -79,6 +81,7 @@ pub use view::status::{
     HookRecord, ImpactRecord, LagStatus, MemberStatus, ObserverExplained, PlaneStatus,
     QuestionStatus, ServiceOnPlane, ServiceStatus, Status, StepRecord, SwitchoverRecord,
 };
+pub use view::upgrade::UpgradeStatus;
 pub use view::waiting::{AlarmStatus, AskStatus, CertifiesStatus};
 
 use std::collections::VecDeque;
@@ -86,8 +89,10 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use leader::Leader;
+use member::agreement::Agreement;
 use member::participation::Participation;
 use member::proposals::Committed;
+use member::raising::{Raising, newest_ruleset};
 use observer::collect::Explaining;
 use observer::remote::Briefs;
 use publish_state::Publishing;
@@ -119,6 +124,12 @@ pub struct Boot {
     pub seed: u64,
     /// Entries above which the log is compacted: [`limits::LOG_ENTRIES`], or fewer in a simulation.
     pub log_entries: usize,
+    /// The newest ruleset that it says it knows: [`crate::kernel::ledger::RULESET`], or less to stand for an older version.
+    #[serde(default = "newest_ruleset")]
+    pub ruleset: u32,
+    /// When it raises the ruleset, as the leader.
+    #[serde(default)]
+    pub raise: Raise,
 }
 
 /// One member of a cluster. It owns the parts, and passes each input to those that it concerns.
@@ -163,7 +174,7 @@ fn consensus_settings(id: MemberId, cluster: &Cluster, seed: u64) -> ConsensusSe
 impl Controller {
     /// Starts from what the disk held. Fails only when that contradicts itself.
     pub fn start(now: Moment, boot: Boot) -> Result<Self, String> {
-        let Boot { me, cluster, text, certificate_until, recovered, seed, log_entries } = boot;
+        let Boot { me, cluster, text, certificate_until, recovered, seed, log_entries, .. } = boot;
         let settings = consensus_settings(me, &cluster, seed);
         let ledger = match &recovered.snapshot {
             Some(snapshot) => Ledger::from_bytes(&snapshot.data).map_err(|e| e.to_string())?,
@@ -190,6 +201,8 @@ impl Controller {
             history: recovered.hard_state.commit,
             log_entries,
         };
+        controller.soft.agreement = Agreement::knowing(boot.ruleset);
+        controller.soft.raising = Raising::new(boot.raise);
         controller.take_over_ledger();
         Ok(controller)
     }

@@ -48,6 +48,8 @@ impl Controller {
                 apart: self.participation.stands_apart(),
             };
             self.out.broadcast(&self.cx, &heartbeat);
+            let own = self.soft.agreement.ruleset();
+            self.soft.raising.watch(&self.cx, &mut self.out, &self.soft.peers, own);
             if self.soft.cards.is_due(&self.cx) {
                 self.soft.holders.tell(&self.cx, &mut self.out, &self.soft.peers);
                 self.soft.unmade.tell(&self.cx, &mut self.out, &self.soft.peers, &self.soft.local);

@@ -255,6 +255,7 @@ fn take_forwarded(out: &mut Sink, from: MemberId, commands: Vec<Vec<u8>>) {
             Command::Evacuate(it) => it.request.member == from,
             Command::AbortEvacuation(it) => it.request.member == from,
             Command::Steer(steer) => steer.request.member == from,
+            Command::Upgrade(it) => it.request.member == from,
             Command::Freeze { request, .. }
             | Command::Drain { request, .. }
             | Command::AbortDrill { request, .. }

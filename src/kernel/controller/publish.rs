@@ -91,6 +91,11 @@ impl Controller {
                 .collect(),
             applied_by: self.soft.peers.applied().clone(),
             warnings,
+            upgrade: self.soft.raising.shown(
+                &self.cx,
+                &self.soft.peers,
+                self.soft.agreement.ruleset(),
+            ),
         }
     }
 

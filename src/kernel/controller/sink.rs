@@ -100,6 +100,10 @@ impl Sink {
         let weight = self.foreign_weight + weight_of(&command);
         if self.outbox.len() < limits::OUTBOX && weight <= limits::OUTBOX_WEIGHT {
             self.foreign_weight = weight;
+            if let Command::Upgrade(upgrade) = &command {
+                // An older member must halt at the raise, and not pass over a command that it does not know.
+                self.outbox.push(Command::Raise { ruleset: upgrade.ruleset });
+            }
             self.outbox.push(command);
         }
     }
@@ -189,6 +193,7 @@ fn weight_of(command: &Command) -> usize {
         | Command::Notified { .. }
         | Command::LoginsFailed { .. }
         | Command::Raise { .. }
+        | Command::Upgrade(_)
         | Command::RemoveHolder { .. }
         | Command::RemoveGateway { .. }
         | Command::Outrank { .. }

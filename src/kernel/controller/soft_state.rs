@@ -12,6 +12,7 @@ use super::member::cluster_file::ClusterFile;
 use super::member::credentials::Credentials;
 use super::member::health::Cards;
 use super::member::peers::Peers;
+use super::member::raising::Raising;
 use super::member::upkeep::Upkeep;
 use super::observer::turn::LocalObserver;
 use super::observer::unmade::Unmade;
@@ -38,6 +39,8 @@ pub(crate) struct SoftState {
     pub(crate) shifting: Shifting,
     #[serde(default)]
     pub(crate) upkeep: Upkeep,
+    #[serde(default)]
+    pub(crate) raising: Raising,
 }
 
 impl SoftState {
@@ -56,6 +59,7 @@ impl SoftState {
             losses: Losses::default(),
             shifting: Shifting::default(),
             upkeep: Upkeep::default(),
+            raising: Raising::default(),
         }
     }
 }

@@ -463,6 +463,8 @@ pub enum Command {
         /// The ruleset.
         ruleset: u32,
     },
+    /// A person has finished an upgrade. Since ruleset 9.
+    Upgrade(super::UpgradeCommand),
     /// A plane is not to be chosen.
     Drain {
         /// Which request.

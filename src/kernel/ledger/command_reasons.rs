@@ -41,6 +41,7 @@ impl Command {
             | Self::Return { .. }
             | Self::RemoveHolder { .. }
             | Self::RemoveGateway { .. }
+            | Self::Upgrade(_)
             | Self::Outrank { .. }
             | Self::ForgetSeats { .. }
             | Self::Dissolve { .. }

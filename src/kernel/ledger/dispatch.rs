@@ -28,9 +28,10 @@ use super::switchover::operator::{intervene, switch};
 use super::switchover::propose::propose;
 use super::switchover::ratify::decide;
 use super::switchover::step::Step;
+use super::upgrade::apply::finish_upgrade;
 use super::{
-    ALARMS_SINCE, Applied, Command, LEASES_SINCE, Outcome, RECONFIGURE_SINCE, RefusalReason,
-    Refused, TOKENS_SINCE, WATCHED_SINCE,
+    ALARMS_SINCE, Applied, Command, LEASES_SINCE, Outcome, RECONFIGURE_SINCE, RESTORE_SINCE,
+    RefusalReason, Refused, TOKENS_SINCE, WATCHED_SINCE,
 };
 
 /// Carries out one command. The match is a table with one line for each command.
@@ -42,6 +43,7 @@ pub(super) fn apply_command(l: &mut Ledger, e: &mut Entry, command: Command) {
     match command {
         Command::Tick {} => {}
         Command::Raise { ruleset } => l.ruleset = l.ruleset.max(ruleset),
+        Command::Upgrade(it) => once(l, e, it.request, |l, e| finish_upgrade(l, e, it)),
         Command::Configure(cluster) => configure(l, e, *cluster),
         Command::Reconfigure(it) => once(l, e, it.request, |l, e| reconfigure(l, e, it)),
         Command::ConfigText { version, text } => keep_text(l, e, version, text),
@@ -128,6 +130,7 @@ fn once<T: Into<Outcome>>(
 fn unknown_in(ruleset: u32, command: &Command) -> Option<RefusalReason> {
     let (since, why) = match command {
         Command::Reconfigure(_) => (RECONFIGURE_SINCE, "unknown variant `reconfigure`"),
+        Command::Upgrade(_) => (RESTORE_SINCE, "unknown variant `upgrade`"),
         Command::Token { .. } => (TOKENS_SINCE, "unknown variant `token`"),
         Command::Ask { .. } => (ALARMS_SINCE, "unknown variant `ask`"),
         Command::AskOver { .. } => (ALARMS_SINCE, "unknown variant `ask-over`"),

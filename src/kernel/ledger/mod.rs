@@ -43,6 +43,7 @@ mod state_digest;
 mod store;
 mod switchover;
 mod timers;
+mod upgrade;
 
 #[cfg(test)]
 mod tests;
@@ -112,6 +113,7 @@ pub use switchover::failback::goes_home;
 pub use switchover::hooks::{caught_up, hooks_of, known_lag, prepared};
 pub use switchover::kept::{FAILBACK, GoesHome};
 pub use switchover::passed_over::passed_over;
+pub use upgrade::command::UpgradeCommand;
 
 /// Limits of the replicated state; nothing in it grows without one of these.
 pub mod limits {

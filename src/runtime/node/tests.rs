@@ -191,6 +191,8 @@ impl World {
             devices: BTreeMap::new(),
             audit_mib: 8,
             journal_mib: 1,
+            backup: None,
+            raise: crate::kernel::controller::Raise::AtOnce,
             log: log(),
         }
     }

@@ -116,6 +116,7 @@ impl World {
             tls,
             observers: Arc::new(|_| None),
             identify: identify(),
+            lineage: crate::kernel::domain::Lineage::default(),
         };
         let (sender, incoming) = mpsc::channel(64);
         let disk = self.disks[index].clone();
@@ -129,6 +130,8 @@ impl World {
                 recovered: disk.recover(),
                 seed: id,
                 log_entries: crate::kernel::controller::limits::LOG_ENTRIES,
+                ruleset: crate::kernel::ledger::RULESET,
+                raise: crate::kernel::controller::Raise::AtOnce,
             },
             clock: Clock,
             write: Box::new(move |batch| {
@@ -313,6 +316,8 @@ fn a_fresh_node_that_nobody_answers_sleeps_between_its_timers() {
         recovered: Disk::default().recover(),
         seed: 7,
         log_entries: crate::kernel::controller::limits::LOG_ENTRIES,
+        ruleset: crate::kernel::ledger::RULESET,
+        raise: crate::kernel::controller::Raise::AtOnce,
     };
     let mut controller = Controller::start(now, boot).unwrap();
     let mut in_vain = 0;

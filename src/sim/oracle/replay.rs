@@ -170,6 +170,7 @@ fn digest_view(into: &mut Digest, states: &mut States, view: &View) {
         apart,
         applied_by,
         warnings,
+        upgrade: _,
     } = view;
     into.value_of(&(member, applied, term, leader, in_quorum));
     states.digest_shared(into, States::OTHERS, routes);

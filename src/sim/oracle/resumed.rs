@@ -137,6 +137,8 @@ mod tests {
             recovered: Recovered::default(),
             seed: 1,
             log_entries: 100,
+            ruleset: crate::kernel::ledger::RULESET,
+            raise: crate::kernel::controller::Raise::AtOnce,
         };
         let mut now = Moment::ZERO;
         let mut first = Controller::start(now, boot)?;

@@ -178,6 +178,8 @@ impl Processes {
             recovered,
             seed: env.params.seed,
             log_entries: env.params.log_entries,
+            ruleset: crate::kernel::ledger::RULESET,
+            raise: crate::kernel::controller::Raise::AtOnce,
         };
         let moment = node.clock.read(now);
         let recorded = usize::try_from(env.params.seed % count).unwrap_or(0);

@@ -122,6 +122,8 @@ impl Node {
             recovered,
             seed: 7,
             log_entries: LOG_ENTRIES,
+            ruleset: biplane::kernel::ledger::RULESET,
+            raise: biplane::kernel::controller::Raise::AtOnce,
         };
         let controller = Controller::start(now, boot.clone()).unwrap();
         let settings = JournalSettings::new(&self.dir, JOURNAL_MIB).expect("it may take room");

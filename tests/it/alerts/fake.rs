@@ -1,6 +1,7 @@
 //! The named exception of this test: what real processes on one machine cannot be brought to in a minute is said by an
 //! exporter that is no node: a clock that is wrong, a disk that is slow, a panic of the DNS server, a flood of queries (DNS
-//! does not limit loopback), a packet filter that refuses, a member cut off from other sites, another version, a thousand alarms.
+//! does not limit loopback), a packet filter that refuses, a member cut off from other sites, another version, a thousand alarms,
+//! and the alarms of backups and restores, which the tests of their guides raise.
 //! Its text is made by the product's own recorder with the names of the product's own table.
 
 use std::collections::BTreeMap;
@@ -18,6 +19,7 @@ use biplane::edge::telemetry::{Metrics, record_alarms};
 /// What it makes fire.
 pub(super) const FAKED: &[&str] = &[
     "BiplaneAhead",
+    "BiplaneBackup",
     "BiplaneCheckNotMade",
     "BiplaneClock",
     "BiplaneClockDiffers",
@@ -33,9 +35,12 @@ pub(super) const FAKED: &[&str] = &[
     "BiplaneMemberIsolated",
     "BiplaneMemberLags",
     "BiplaneMoreAlarms",
+    "BiplaneOldController",
     "BiplaneQuestionStaysOpen",
     "BiplaneQueueDrops",
+    "BiplaneRestore",
     "BiplaneStandby",
+    "BiplaneUpgrade",
     "BiplaneVersionsDiffer",
 ];
 
@@ -89,6 +94,7 @@ fn say(bad: bool) {
     let count = usize::from(bad);
     let kinds = [
         "ahead",
+        "backup",
         "check",
         "clock",
         "dns-behind",
@@ -96,7 +102,10 @@ fn say(bad: bool) {
         "gateway-behind",
         "member-isolated",
         "more",
+        "old-controller",
+        "restore",
         "standby",
+        "upgrade",
     ];
     record_alarms(
         &kinds.map(|kind| (kind.to_owned(), count)).into_iter().collect::<BTreeMap<_, _>>(),

@@ -7,6 +7,7 @@ mod answer;
 mod connection;
 mod error;
 mod events;
+mod newest;
 mod reload;
 mod round;
 mod settle;
@@ -32,6 +33,7 @@ use serde::de::DeserializeOwned;
 pub use answer::Answer;
 pub use error::ApiError;
 pub use events::{EventNews, EventWatch};
+pub use newest::NewestLog;
 pub use watch::{Watch, WatchEvent};
 
 use super::parties::{PARTY, TRUSTS};
@@ -97,6 +99,8 @@ pub struct ApiClient {
     idle: Mutex<Option<(Address, Connection)>>,
     /// Changes when it gets other authorities or another token.
     adopted: Current<()>,
+    /// What it knows of restores.
+    newest: NewestLog,
 }
 
 impl fmt::Debug for ApiClient {
@@ -152,6 +156,7 @@ impl ApiClient {
             preferred: AtomicUsize::new(0),
             idle: Mutex::new(None),
             adopted: Current::new(()),
+            newest: NewestLog::default(),
         }
     }
 
@@ -161,7 +166,7 @@ impl ApiClient {
         let controllers = vec![controller.into()];
         let access = Access { controllers, ..Access::clone(&self.access.load()) };
         let names = self.names.clone();
-        Self { names, ..Self::with_access(access).with_times(self.times) }
+        Self { names, ..Self::with_access(access).with_times(self.times).sharing(&self.newest) }
     }
 
     /// How many controllers it knows.
@@ -359,6 +364,9 @@ impl ApiClient {
         let response =
             connection.send(request, self.times.answer).await.map_err(AttemptFault::Failed)?;
         let (head, body) = response.into_parts();
+        // Whatever an old controller did with the request, this cluster has not seen it.
+        let old = |why| AttemptFault::Failed(SendFault::NotSent(why));
+        self.newest.judge(&head.headers).map_err(old)?;
         let body = read_all(body, self.times.answer).await?;
         if connection.usable() {
             self.keep_idle(controller.clone(), connection);

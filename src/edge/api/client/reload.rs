@@ -55,6 +55,9 @@ impl ApiClient {
         let old = self.access.swap(Arc::clone(&new));
         // A kept connection was opened with the former certificates.
         drop(self.idle.lock().unwrap_or_else(PoisonError::into_inner).take());
+        if !new.trust.includes(&old.trust) {
+            self.newest.forget();
+        }
         if !old.is_like(&new) {
             self.adopted.set(());
         }

@@ -103,3 +103,25 @@ async fn who_is_silent_for_too_long_is_still_heard_and_the_next_one_is_asked_too
     assert_eq!(ask(vec![slow(silent, 1).await, slow(quick, 2).await]).await, 2);
     assert_eq!(ask(vec![slow(late, 1).await, slow(silent, 2).await]).await, 1);
 }
+
+#[tokio::test]
+async fn a_controller_from_before_a_restore_is_passed_over_and_not_watched() {
+    use super::{NewestLog, WatchEvent};
+    use crate::kernel::domain::{Epoch, first_index_of};
+
+    let at = |index: u64, length: usize| {
+        let head = format!(
+            "HTTP/1.1 200 OK\r\nbiplane-applied: {index}\r\ncontent-length: {length}\r\n\r\n"
+        );
+        answering(head, length)
+    };
+    let newest = NewestLog::default();
+    let client = |all: Vec<SocketAddr>| ApiClient::new(all, None, String::new()).sharing(&newest);
+    assert_eq!(client(vec![at(900, 1).await]).get_bytes("/").await.unwrap().len(), 1);
+    newest.remember([Epoch { generation: 2, counter: 1 }]);
+    let both = client(vec![at(900, 1).await, at(first_index_of(2), 2).await]);
+    assert_eq!(both.get_bytes("/").await.unwrap().len(), 2);
+    let mut watch = std::sync::Arc::new(client(vec![at(900, 0).await])).watch();
+    let Some(WatchEvent::Lost { why, .. }) = watch.next().await else { panic!("it is followed") };
+    assert!(why.contains("from before a restore"), "{why}");
+}

@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Instant;
 
-use axum::http::Method;
+use axum::http::{HeaderMap, Method};
 use bytes::Bytes;
 use http_body_util::BodyExt as _;
 use hyper::body::Incoming;
@@ -150,7 +150,7 @@ impl Follower {
     /// The same on one connection. It ends without a reason when the client gets other authorities or another token.
     async fn follow_once(&mut self, controller: &Address) -> Result<Option<String>, Gone> {
         let mut adopted = self.client.adopted.changes();
-        let (_connection, mut body) = match self.open(controller).await {
+        let (_connection, head, mut body) = match self.open(controller).await {
             Ok(open) => open,
             Err(why) => return Ok(Some(why)),
         };
@@ -160,7 +160,8 @@ impl Follower {
                 () = adopted.next() => return Ok(None),
                 piece = self.piece(&mut body) => piece,
             };
-            let bytes = match piece {
+            // Another client of this process may have met a restored cluster meanwhile.
+            let bytes = match self.client.newest.judge(&head).and(piece) {
                 Ok(bytes) => bytes,
                 Err(why) => return Ok(Some(why)),
             };
@@ -177,7 +178,10 @@ impl Follower {
         }
     }
 
-    async fn open(&self, controller: &Address) -> Result<(Connection, Incoming), String> {
+    async fn open(
+        &self,
+        controller: &Address,
+    ) -> Result<(Connection, HeaderMap, Incoming), String> {
         let client = &self.client;
         let order =
             order(Method::GET, "/v1/watch", Bytes::new(), None).map_err(|e| e.to_string())?;
@@ -189,11 +193,13 @@ impl Follower {
                 return Err(why);
             }
         };
+        client.newest.judge(response.headers())?;
         let kind = response.headers().get(axum::http::header::CONTENT_TYPE);
         if response.status() != 200 || kind.is_none_or(|kind| kind != MEDIA_TYPE) {
             return Err(client.refusal(response).await);
         }
-        Ok((connection, response.into_body()))
+        let (head, body) = response.into_parts();
+        Ok((connection, head.headers, body))
     }
 
     async fn piece(&self, body: &mut Incoming) -> Result<Bytes, String> {

@@ -376,6 +376,7 @@ pub(super) fn view(applied: u64, in_quorum: bool) -> Arc<View> {
         },
     };
     Arc::new(View {
+        upgrade: UpgradeShown::default(),
         member: MemberId(1),
         applied,
         term: 3,

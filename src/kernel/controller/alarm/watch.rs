@@ -58,6 +58,7 @@ impl Survey<'_> {
         self.soft.unmade.conditions(self.cx, &self.soft.local, &mut all);
         self.conditions_of_others(&mut all);
         self.soft.upkeep.conditions(self.cx, &mut all);
+        self.soft.raising.conditions(self.cx, &mut all);
         // An older member would refuse the whole entry.
         let ruleset = self.cx.ledger.ruleset();
         all.0.retain(|(kind, _), _| kind.needs_ruleset() <= ruleset);

@@ -121,7 +121,9 @@ impl Leader {
         self.drive_switchovers(cx, out, soft);
         self.devices.ask(cx, out, &soft.waits);
         self.verifying.verify(cx, out, &soft.peers, &soft.gateways, &mut self.steps);
-        soft.agreement.raise_ruleset(cx, out, &soft.peers);
+        if soft.raising.is_due(cx, &soft.peers) {
+            soft.agreement.raise_ruleset(cx, out, &soft.peers);
+        }
         self.bootstrap.configure_first(cx, out);
         self.watch_conditions(cx, out, soft);
         self.notifying.send(cx, out);

@@ -7,6 +7,7 @@ pub(super) mod health;
 pub(super) mod participation;
 pub(super) mod peers;
 pub(super) mod proposals;
+pub(super) mod raising;
 pub(super) mod reach;
 pub(super) mod sizes;
 pub(super) mod upkeep;

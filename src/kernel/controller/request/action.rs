@@ -38,6 +38,19 @@ pub(crate) fn needs(action: &Action) -> u32 {
 }
 
 impl Action {
+    /// Whether the state is read before it is answered or becomes a command.
+    pub(crate) const fn reads_first(&self) -> bool {
+        matches!(
+            self,
+            Self::Look
+                | Self::Read
+                | Self::Renew(_)
+                | Self::Explain(_)
+                | Self::Switch(_)
+                | Self::Configure(_)
+        )
+    }
+
     /// The path that tells what became of this request.
     pub fn settled_by(&self) -> String {
         match self {
@@ -54,6 +67,7 @@ impl Action {
             Self::Steer { shift, .. } => format!("/v1/shifts/{shift}"),
             Self::AbortDrill { drill, .. } => format!("/v1/drills/{drill}"),
             Self::Certify { .. } => "/v1/asks".to_owned(),
+            Self::FinishUpgrade { .. } => "/v1/upgrade".to_owned(),
             Self::Look
             | Self::Read
             | Self::Explain(_)

@@ -20,7 +20,7 @@ use crate::kernel::domain::bits::hex;
 use crate::kernel::domain::{Moment, pairs};
 use crate::kernel::ledger::{
     AbortEvacuationCommand, By, Command, EvacuateCommand, InterveneCommand, Ledger, Move, Outcome,
-    RefusalReason, RequestKey, SteerCommand, SwitchCommand,
+    RefusalReason, RequestKey, SteerCommand, SwitchCommand, UpgradeCommand,
 };
 use crate::kernel::switchover::Kind;
 
@@ -96,15 +96,7 @@ impl Requests {
         action: &Action,
     ) -> Option<(RequestKey, Command)> {
         let by = principal.to_owned();
-        let request = match action {
-            Action::Look
-            | Action::Read
-            | Action::Renew(_)
-            | Action::Explain(_)
-            | Action::Switch(_)
-            | Action::Configure(_) => return None,
-            _ => self.next_key(cx),
-        };
+        let request = (!action.reads_first()).then(|| self.next_key(cx))?;
         let command = match action.clone() {
             Action::Token { name, change } => Command::Token { request, by, name, change },
             Action::Freeze { groups, on, reason, for_ms, abort } => {
@@ -153,6 +145,9 @@ impl Requests {
             }
             Action::RemoveGateway { name, reason } => {
                 Command::RemoveGateway { request, by, name, reason }
+            }
+            Action::FinishUpgrade { ruleset, lost } => {
+                Command::Upgrade(UpgradeCommand { request, by, ruleset, lost })
             }
             Action::Certify { group, plane, fence, reason } => {
                 Command::Certify { request, by, group, plane, fence, reason }

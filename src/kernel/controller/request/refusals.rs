@@ -38,11 +38,10 @@ pub(crate) fn all_know(ledger: &Ledger, needed: u32) -> Result<(), Refusal> {
         return Ok(());
     }
     let why = format!(
-        "the cluster uses ruleset {rules}, and this command needs ruleset {needed}: a controller runs an older version, \
-         or has not reported yet"
+        "the cluster uses ruleset {rules}, and this command needs ruleset {needed}: a controller runs an older version \
+         or has not reported yet, or the upgrade is not finished"
     );
-    let next =
-        "see `biplane status`: upgrade every controller to this version, and check that it runs";
+    let next = "upgrade every controller to this version, check that it runs, then run `biplane upgrade finish`";
     Err(Refusal { kind: RefusalKind::Unavailable, why: why.into(), next: next.to_owned() })
 }
 
@@ -118,7 +117,7 @@ const fn advice_on_conflict(reason: &RefusalReason) -> &'static str {
             "apply again when that is over: `biplane explain GROUP` shows it"
         }
         RefusalReason::NeedsRuleset(_) => {
-            "upgrade every controller to this version, and check that it runs"
+            "upgrade every controller to this version, check that it runs, then run `biplane upgrade finish`"
         }
         RefusalReason::Behind(_) | RefusalReason::NoLossNamed => {
             "wait until the target has caught up, or skip the wait with --accept-loss TIME (or any): the missing data is \

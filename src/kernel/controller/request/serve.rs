@@ -7,6 +7,7 @@ use super::action::needs;
 use super::refusals::all_know;
 use crate::kernel::controller::gateway::silent::gateway_lives;
 use crate::kernel::controller::lease::holders::{answer_renewals, too_many_groups};
+use crate::kernel::controller::member::raising::against_finish;
 use crate::kernel::controller::{
     Action, ClientRequest, Controller, Refusal, RefusalKind, RequestId, Response, View, limits,
 };
@@ -40,6 +41,9 @@ impl Controller {
         all_know(&self.cx.ledger, needs(action))
             .err()
             .or_else(|| too_many_groups(action))
+            .or_else(|| {
+                against_finish(&self.cx, &self.soft.peers, self.soft.agreement.ruleset(), action)
+            })
             .or_else(|| self.soft.holders.name_lives(&self.cx, action))
             .or_else(|| gateway_lives(&self.cx, &self.soft.gateways, action))
     }
@@ -111,6 +115,7 @@ impl Controller {
                 | Action::Return { .. }
                 | Action::RemoveHolder { .. }
                 | Action::RemoveGateway { .. }
+                | Action::FinishUpgrade { .. }
                 | Action::Certify { .. }
                 | Action::Drain { .. } => {}
             }

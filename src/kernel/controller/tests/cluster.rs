@@ -174,6 +174,8 @@ impl Trio {
             recovered: disk.clone(),
             seed: 7,
             log_entries: limits::LOG_ENTRIES,
+            ruleset: crate::kernel::ledger::RULESET,
+            raise: Raise::AtOnce,
         };
         let controller = Controller::start(self.now, boot).expect("a sound disk");
         self.nodes.insert(id, Node { controller, wake: self.now, view: None });

@@ -72,6 +72,22 @@ fn a_server_that_is_out_of_touch_follows_defers_to_who_knows_better_and_else_ans
 }
 
 #[test]
+fn a_restored_server_follows_no_controller_and_no_gateway_from_before_the_restore() {
+    let (trio, leader, other, mut following) = behind();
+    let (mut restored, old) = (trio.view(other.0), trio.view(leader.0).names());
+    let mut ledger: serde_json::Value =
+        serde_json::from_slice(&restored.ledger.to_bytes()).unwrap();
+    ledger["ledger"]["revision"] = crate::kernel::domain::first_index_of(2).into();
+    restored.ledger = Arc::new(Ledger::from_bytes(ledger.to_string().as_bytes()).unwrap());
+    following.shown(trio.now, &restored);
+    following.told(leader, &old);
+    following.relayed(trio.now, &old);
+    assert_eq!(following.offered(trio.now, old.revision), Offer::Known);
+    assert_eq!(following.served().zones, restored.zones);
+    assert!(!following.is_current(trio.now));
+}
+
+#[test]
 fn what_a_gateway_tells_is_followed_where_no_controller_is_reached() {
     let (trio, leader, _, mut following) = behind();
     let names = trio.view(leader.0).names();

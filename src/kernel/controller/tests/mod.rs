@@ -21,6 +21,7 @@ mod settings;
 mod shifting;
 mod shown;
 mod telling;
+mod upgrades;
 mod verify;
 mod visitors;
 mod watching;

@@ -35,6 +35,8 @@ impl Alone {
             recovered,
             seed: 7,
             log_entries: limits::LOG_ENTRIES,
+            ruleset: crate::kernel::ledger::RULESET,
+            raise: Raise::AtOnce,
         };
         let controller = Controller::start(now, boot).expect("an empty disk is sound");
         let mut alone = Self { controller, now, index: 0, orders: Vec::new() };

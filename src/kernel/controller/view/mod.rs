@@ -8,4 +8,5 @@ pub(super) mod names;
 pub(super) mod published;
 pub(super) mod show;
 pub(super) mod status;
+pub(super) mod upgrade;
 pub(super) mod waiting;

@@ -8,6 +8,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::kernel::controller::lease::heard::HoldersHeard;
 use crate::kernel::controller::shift::shown::SoFar;
+use crate::kernel::controller::versions::UpgradeShown;
 use crate::kernel::domain::{
     Endpoint, Epoch, GatewayName, GroupName, MemberId, Moment, PlaneName, Route, ServiceName,
     ShiftId, WallTime,
@@ -68,6 +69,8 @@ pub struct View {
     pub applied_by: BTreeMap<MemberId, u64>,
     /// What people should know of this node.
     pub warnings: Vec<String>,
+    /// What it knows about the versions of the members.
+    pub upgrade: UpgradeShown,
 }
 
 /// What a member told of itself.

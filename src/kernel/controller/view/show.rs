@@ -87,6 +87,7 @@ impl View {
         status.warnings.extend(self.drilling());
         status.warnings.extend(self.shifting());
         status.warnings.extend(self.evacuating());
+        status.warnings.extend(self.upgrading(now));
         if self.ledger.drained().len() > 1 {
             let text = "both planes are excluded as targets, so there is no automatic failover (`biplane undrain`)";
             status.warnings.push(text.to_owned());

@@ -62,6 +62,8 @@ named! {
         Restore = "restore",
         /// A controller from before a restore runs.
         OldController = "old-controller",
+        /// The controllers have run different versions for a week.
+        Upgrade = "upgrade",
         /// More of a kind stands against the cluster than alarms of it are kept.
         More = "more",
     }
@@ -83,6 +85,7 @@ impl AlarmKind {
                 | Self::Check
                 | Self::Backup
                 | Self::Restore
+                | Self::Upgrade
         )
     }
 
@@ -95,7 +98,7 @@ impl AlarmKind {
     pub const fn needs_ruleset(self) -> u32 {
         match self {
             Self::Failover | Self::Check | Self::DnsBehind | Self::Ahead => WATCHED_SINCE,
-            Self::Backup | Self::Restore | Self::OldController => RESTORE_SINCE,
+            Self::Backup | Self::Restore | Self::OldController | Self::Upgrade => RESTORE_SINCE,
             _ => crate::kernel::ledger::since::ALARMS_SINCE,
         }
     }

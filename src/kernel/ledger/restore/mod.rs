@@ -2,6 +2,8 @@
 //! or member id with it.
 
 pub(super) mod apply;
+mod audit_entry;
 pub(super) mod backup;
+mod reads;
 pub(super) mod record;
 pub(super) mod replay;

@@ -28,25 +28,23 @@ fn restore_of(backup: &Ledger, generation: u32) -> Restore {
     }
 }
 
-impl Book {
-    /// Goes on with the restored state, as its members read it from their stores.
-    fn restore(&mut self, restore: &Restore) -> AuditRecord {
-        let (ledger, record) = restore.apply(&self.ledger).expect("it fits");
-        self.ledger = Ledger::from_bytes(&ledger.pack()).expect("a snapshot");
-        assert_eq!(self.ledger, ledger);
-        self.term = ledger.term();
-        self.forms.stop();
-        record
-    }
+/// Goes on with the restored state, as its members read it from their stores.
+fn go_on_restored(book: &mut Book, restore: &Restore) -> AuditRecord {
+    let (ledger, record) = restore.apply(&book.ledger).expect("it fits");
+    book.ledger = Ledger::from_bytes(&ledger.pack()).expect("a snapshot");
+    assert_eq!(book.ledger, ledger);
+    book.term = ledger.term();
+    book.forms.stop();
+    record
+}
 
-    fn certify_restore(&mut self, by: &str) -> AskId {
-        self.counter += 1;
-        let (request, by, reason) = (key(1, self.counter), by.to_owned(), String::new());
-        let (group, plane) = (group("shop"), plane("west"));
-        match self.settle(Command::Certify { request, by, group, plane, fence: None, reason }) {
-            Outcome::Asked(ask) => ask,
-            other => panic!("{other:?}"),
-        }
+fn certify_restore(book: &mut Book, by: &str) -> AskId {
+    book.counter += 1;
+    let (request, by, reason) = (key(1, book.counter), by.to_owned(), String::new());
+    let (group, plane) = (group("shop"), plane("west"));
+    match book.settle(Command::Certify { request, by, group, plane, fence: None, reason }) {
+        Outcome::Asked(ask) => ask,
+        other => panic!("{other:?}"),
     }
 }
 
@@ -76,7 +74,7 @@ fn busy() -> Book {
 fn a_restore_keeps_what_people_decided_and_ends_what_was_under_way() {
     let mut book = busy();
     let old = book.ledger.clone();
-    let record = book.restore(&restore_of(&old, 2));
+    let record = go_on_restored(&mut book, &restore_of(&old, 2));
     let new = &book.ledger;
     assert_eq!((new.tokens(), new.drained()), (old.tokens(), old.drained()));
     assert_eq!((book.on("shop"), book.on("mail")), ("east".to_owned(), "west".to_owned()));
@@ -101,6 +99,31 @@ fn a_restore_keeps_what_people_decided_and_ends_what_was_under_way() {
     let told = Restored::in_audit_entry(&line.entry.expect("text")).expect("a restore");
     assert_eq!((&told, told.from_index), (&*new.restores()[0], old.index()));
     assert!(matches!(book.switch(Kind::Forced, "shop", "west"), Outcome::Switchover(..)));
+}
+
+#[test]
+fn no_drill_shift_evacuation_or_approval_request_goes_on_after_a_restore() {
+    let mut arranged = Book::practising();
+    arranged.start(crate::kernel::drill::DrillKind::Switch, "mail");
+    let shift = arranged.shift_command("shop");
+    arranged.settle(Command::Shift(shift));
+    assert_eq!((arranged.ledger.drills().live.len(), arranged.ledger.shifts().live.len()), (1, 1));
+    let mut evacuating = Book::practising();
+    let (request, by, reason) = (key(1, 99), "ann".to_owned(), String::new());
+    let evacuate = EvacuateCommand { request, by, plane: plane("east"), at_once: 1, reason };
+    evacuating.settle(Command::Evacuate(evacuate));
+    assert!(evacuating.ledger.evacuating().is_some());
+    for mut book in [arranged, evacuating, Book::asked().0] {
+        let restore = restore_of(&book.ledger, 2);
+        go_on_restored(&mut book, &restore);
+        book.all_report("web=uu imap=uu");
+        book.pass(secs(3600));
+        let ledger = &book.ledger;
+        assert!(ledger.drills().live.is_empty() && ledger.shifts().live.is_empty());
+        assert!(ledger.evacuating().is_none() && ledger.asks().values().all(|it| !it.state.live()));
+        assert!(ledger.switchovers().values().all(|it| it.state == State::Overtaken));
+        assert!(ledger.routes().values().all(|it| (&it.plane, it.share) == (&plane("east"), 0)));
+    }
 }
 
 #[test]
@@ -151,7 +174,8 @@ fn a_restore_that_does_not_fit_is_refused() {
 #[test]
 fn a_restored_exclusive_group_opens_only_after_two_people_and_a_wait_from_then() {
     let mut book = Book::exclusive();
-    book.restore(&restore_of(&book.ledger, 2));
+    let restore = restore_of(&book.ledger, 2);
+    go_on_restored(&mut book, &restore);
     let (id, fence) = (book.last("shop").expect("it waits to open"), book.ledger.index());
     assert!(refused(&book.step(id, Event::Fence, None)).is_empty());
     let open = |book: &mut Book, fence, proof| {
@@ -165,7 +189,7 @@ fn a_restored_exclusive_group_opens_only_after_two_people_and_a_wait_from_then()
     let lease = |error| Some(RefusalReason::Lease(error));
     let unaccounted = lease(TenureError::Unaccounted { left: 0 });
     assert_eq!(open(&mut book, fence, Proof::Accounted), unaccounted);
-    let ask = book.certify_restore("carl");
+    let ask = certify_restore(&mut book, "carl");
     assert_eq!(open(&mut book, fence, Proof::Waited), lease(TenureError::Keeps {}));
 
     let approval = book.answer(ask, true);
@@ -183,7 +207,8 @@ fn a_restored_exclusive_group_opens_only_after_two_people_and_a_wait_from_then()
 #[test]
 fn a_restore_for_a_downgrade_writes_nothing_of_a_newer_ruleset_and_opens_no_plane() {
     let mut book = Book::exclusive();
-    book.restore(&Restore { keep_ruleset: true, ..restore_of(&book.ledger, 2) });
+    let restore = Restore { keep_ruleset: true, ..restore_of(&book.ledger, 2) };
+    go_on_restored(&mut book, &restore);
     let ledger = &book.ledger;
     assert_eq!((ledger.ruleset(), ledger.lineage()), (LEASES_SINCE, Lineage::default()));
     let text = String::from_utf8(ledger.to_bytes()).expect("JSON");

@@ -22,6 +22,7 @@ mod settings;
 mod shift;
 mod step;
 mod switchover;
+mod upgrade;
 
 pub use access::*;
 pub use alarm::*;
@@ -43,6 +44,7 @@ pub use settings::*;
 pub use shift::*;
 pub use step::*;
 pub use switchover::*;
+pub use upgrade::*;
 
 /// The entries of each file, sorted by kind.
 #[allow(unused_qualifications, reason = "every file has its own `ENTRIES`")]
@@ -66,6 +68,7 @@ pub(super) const FILES: &[&[Entry]] = &[
     shift::ENTRIES,
     step::ENTRIES,
     switchover::ENTRIES,
+    upgrade::ENTRIES,
 ];
 
 /// The entry of `kind`, if this version knows it.

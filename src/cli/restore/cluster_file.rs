@@ -1,0 +1,97 @@
+//! The cluster file of a restored cluster: the old one, with new member ids.
+
+use std::net::{TcpStream, ToSocketAddrs as _};
+use std::path::Path;
+use std::time::Duration;
+
+use crate::cli::backup::config_text;
+use crate::cli::exit::Failure;
+use crate::cli::member_text::{set_member_value, set_value};
+use crate::cli::reach;
+use crate::config::parse_cluster;
+use crate::kernel::domain::Address;
+use crate::kernel::ledger::{Backup, Cluster, Member, first_member_id};
+
+/// A controller that accepts no connection in this time counts as stopped.
+const ANSWER_MAX: Duration = Duration::from_secs(2);
+/// What faults call the text in the backup.
+const IN_BACKUP: &str = "the cluster file in the backup";
+
+/// The text, and what it says.
+pub(super) struct NewFile {
+    pub(super) text: String,
+    pub(super) cluster: Cluster,
+}
+
+/// The configuration of the backup: as it was logged, and as this version reads its text.
+fn old_configs(backup: &Backup) -> Vec<Cluster> {
+    let read = config_text(backup).and_then(|text| parse_cluster(IN_BACKUP, text).ok());
+    let logged = backup.ledger.config().map(|config| Cluster::clone(config));
+    read.map(|checked| checked.cluster).into_iter().chain(logged).collect()
+}
+
+impl NewFile {
+    /// From the `given` file, or else from the text in the backup.
+    pub(super) fn new(
+        backup: &Backup,
+        given: Option<&Path>,
+        generation: u32,
+        isolated: bool,
+    ) -> Result<Self, Failure> {
+        let (name, mut text) = match (given, config_text(backup)) {
+            (Some(file), _) => (file.display().to_string(), reach::read(file)?),
+            (None, Some(text)) => (IN_BACKUP.to_owned(), text.to_owned()),
+            (None, None) => {
+                let what = "the backup has no text of its cluster file";
+                return Err(Failure::failed(what, "pass your own copy with --cluster-file"));
+            }
+        };
+        let read = parse_cluster(&name, &text)?.cluster;
+        let same = |old: Cluster| Cluster { members: read.members.clone(), ..old } == read;
+        if !old_configs(backup).into_iter().any(same) {
+            return Err(Failure::failed(
+                format!("{name} differs from the backup in more than [members]"),
+                "edit the output of `biplane backup --check FILE --show-config`; make other changes after the restore, with \
+                 `biplane config apply`",
+            ));
+        }
+        let unchanged =
+            || Failure::failed(format!("{name} cannot be edited"), "write [members.NAME] tables");
+        let ids = first_member_id(&backup.ledger, generation).0..;
+        for (id, member) in ids.zip(read.members.values()) {
+            let changed = set_member_value(&text, member.name.as_str(), "id", &id.to_string());
+            text = changed.ok_or_else(unchanged)?;
+        }
+        if isolated {
+            let short: String = read.name.as_str().chars().take(50).collect();
+            let renamed = set_value(&text, &[], "cluster", &format!("\"{short}-rehearsal\""));
+            text = renamed.ok_or_else(unchanged)?;
+        }
+        Ok(Self { cluster: parse_cluster(&name, &text)?.cluster, text })
+    }
+
+    /// Fails if anything listens at the member address of an old or a new controller.
+    pub(super) fn check_nobody_answers(&self, backup: &Backup) -> Result<(), Failure> {
+        let old = old_configs(backup);
+        let members = old.iter().take(1).chain([&self.cluster]).flat_map(|it| it.members.values());
+        let running = std::thread::scope(|scope| {
+            let ask = |member| {
+                scope.spawn(move || Some(member).filter(|it: &&Member| answers(&it.member_address)))
+            };
+            let asked: Vec<_> = members.map(ask).collect();
+            asked.into_iter().find_map(|asked| asked.join().ok()?)
+        });
+        running.map_or(Ok(()), |member| {
+            Err(Failure::failed(
+                format!("controller {} answers at {}", member.name, member.member_address),
+                "stop every old controller first: two clusters must never run at once. To rehearse, use `biplane restore \
+                 --isolated`",
+            ))
+        })
+    }
+}
+
+fn answers(address: &Address) -> bool {
+    let mut sockets = address.to_string().to_socket_addrs().into_iter().flatten();
+    sockets.any(|socket| TcpStream::connect_timeout(&socket, ANSWER_MAX).is_ok())
+}

@@ -1,0 +1,158 @@
+//! Writes the files of a restored cluster, laid out as `biplane init` does. The directory appears complete or not at all.
+
+use std::fs::{self, File};
+use std::io;
+use std::path::{Path, PathBuf};
+
+use super::Plan;
+use crate::cli::exit::Failure;
+use crate::cli::init::{
+    InitError, InitOptions, NO_TOKENS, NewMember, Writer, write_clients, write_member,
+    write_observer, write_token,
+};
+use crate::cli::new_cluster::entropy;
+use crate::cli::reach;
+use crate::cli::token::{day_of, in_days};
+use crate::edge::audit::{AUDIT_DIR, Archive};
+use crate::edge::storage::{Identity, birth_token, restore_dir, with_lineage};
+use crate::kernel::ledger::{AuditRecord, Member};
+
+/// The lifetime of the new certificates in days, as with `biplane init`.
+const CERTIFICATE_DAYS: u16 = 3650;
+
+/// The audit log of a survivor: its data directory, and the records of the entries in its store.
+pub(super) type History<'a> = (&'a Path, &'a [AuditRecord]);
+
+impl From<InitError> for Failure {
+    fn from(error: InitError) -> Self {
+        Self::failed(error.to_string(), "")
+    }
+}
+
+pub(super) fn check_empty(out: &Path) -> Result<(), Failure> {
+    let why = match fs::read_dir(out).map(|mut entries| entries.next().is_none()) {
+        Err(error) if error.kind() != io::ErrorKind::NotFound => error.to_string(),
+        Ok(false) => "it is not empty".to_owned(),
+        _ if out.file_name().is_none() => "it has no name of its own".to_owned(),
+        _ => return Ok(()),
+    };
+    Err(Failure::failed(format!("{}: {why}", out.display()), "name a new directory"))
+}
+
+pub(super) fn write(plan: &Plan<'_>, history: Option<History<'_>>) -> Result<(), Failure> {
+    let out = &plan.new.out;
+    let name = out.file_name().unwrap_or_default().display();
+    let partial = out.with_file_name(format!("{name}.incomplete-{}", std::process::id()));
+    let writer = Writer { dir: &partial };
+    writer.claim()?;
+    let written = write_all(plan, &writer, history).and_then(|()| {
+        let moved = fs::rename(&partial, out).and_then(|()| File::open(out.join(".."))?.sync_all());
+        moved.map_err(|error| unwritten(out, &error))
+    });
+    if written.is_err() {
+        let _ = fs::remove_dir_all(&partial);
+    }
+    written
+}
+
+fn unwritten(path: &Path, error: &dyn std::fmt::Display) -> Failure {
+    let next = "check the permissions and the free space, then run the command again";
+    Failure::failed(format!("cannot write {}: {error}", path.display()), next)
+}
+
+fn write_all(
+    plan: &Plan<'_>,
+    writer: &Writer<'_>,
+    history: Option<History<'_>>,
+) -> Result<(), Failure> {
+    let cluster = &plan.file.cluster;
+    let new_member = |member: &Member| NewMember {
+        name: member.name.clone(),
+        id: member.id,
+        site: member.site.clone(),
+        member: member.member_address.clone(),
+        api: member.api_address.clone(),
+        dns: member.dns_address.clone(),
+    };
+    let options = InitOptions {
+        certificates_until: day_of(in_days(CERTIFICATE_DAYS)),
+        dir: writer.dir.to_owned(),
+        cluster: cluster.name.clone(),
+        members: cluster.members.values().map(new_member).collect(),
+        cluster_toml: None,
+        entropy: Vec::new(),
+    };
+    writer.public("cluster.toml", &plan.file.text)?;
+    writer.public("ca.crt", &plan.authority.issued.certificate)?;
+    write_clients(writer, &options, cluster)?;
+    let tokens = shared_tokens(plan, writer)?;
+    let ids: Vec<_> = cluster.members.keys().copied().collect();
+    for member in &options.members {
+        let own =
+            token_file(plan, member.name.as_str()).map(|file| reach::read(&file)).transpose()?;
+        let tokens =
+            if member.api.is_some() { own.as_deref().unwrap_or(&tokens) } else { NO_TOKENS };
+        let birth =
+            with_lineage(&birth_token(&entropy(16)[..16], ids.clone()), plan.ledger.lineage());
+        write_member(writer, &plan.authority, &options, member, tokens, &birth)?;
+        let data = writer.dir.join(member.name.as_str()).join("data");
+        let identity =
+            Identity { cluster: cluster.name.to_string(), member: member.id, members: ids.clone() };
+        restore_dir(&data, &identity, &plan.ledger).map_err(|error| unwritten(&data, &error))?;
+        write_audit(&data, history, &plan.record).map_err(|error| unwritten(&data, &error))?;
+    }
+    for observer in cluster.observers.values() {
+        write_observer(writer, &plan.authority, &options, observer)?;
+    }
+    Ok(())
+}
+
+/// The token file of a controller in the authority's directory, if it has one with a token in it.
+fn token_file(plan: &Plan<'_>, member: &str) -> Option<PathBuf> {
+    let file = plan.new.authority.join(member).join("tokens");
+    let has_token =
+        |text: String| text.lines().any(|line| !line.starts_with('#') && !line.is_empty());
+    (!plan.isolated && reach::read(&file).is_ok_and(has_token)).then_some(file)
+}
+
+/// The token file for controllers that have none yet. The first tokens of a cluster are in these files, not in the backup. If no
+/// such file is left, there are new ones.
+fn shared_tokens(plan: &Plan<'_>, writer: &Writer<'_>) -> Result<String, Failure> {
+    let mut old =
+        plan.backup.ledger.config().into_iter().flat_map(|config| config.members.values());
+    let Some(file) = old.find_map(|member| token_file(plan, member.name.as_str())) else {
+        let admin = write_token(writer, "token", &entropy(32)[..32])?;
+        let gateway = write_token(writer, "gateway.token", &entropy(32)[..32])?;
+        // The old names may have been revoked.
+        let number = plan.lineage.generation();
+        return Ok(format!("admin-{number} admin {admin}\ngateway-{number} gateway {gateway}\n"));
+    };
+    for name in ["token", "gateway.token"] {
+        if let Ok(token) = reach::read(&plan.new.authority.join(name)) {
+            writer.secret(name, &token)?;
+        }
+    }
+    reach::read(&file)
+}
+
+/// The audit log of a new controller: what a survivor has, then the restore.
+fn write_audit(data: &Path, history: Option<History<'_>>, restore: &AuditRecord) -> io::Result<()> {
+    let (dir, mut records) = (data.join(AUDIT_DIR), &[][..]);
+    fs::create_dir(&dir)?;
+    if let Some((survivor, tail)) = history {
+        for segment in fs::read_dir(survivor.join(AUDIT_DIR)).into_iter().flatten() {
+            let segment = segment?;
+            let copy = dir.join(segment.file_name());
+            if segment.file_type()?.is_file() {
+                fs::copy(segment.path(), &copy)?;
+                File::open(&copy)?.sync_all()?;
+            }
+        }
+        records = tail;
+    }
+    // The node applies its own limit later.
+    let mut archive = Archive::open(data, u64::MAX / 2)?;
+    records.iter().chain([restore]).try_for_each(|record| archive.append(record))?;
+    archive.sync()?;
+    File::open(&dir)?.sync_all()
+}

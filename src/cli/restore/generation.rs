@@ -1,0 +1,42 @@
+//! The last generation that a restore has used, in a file beside `ca.key`. Without it, two restores of one backup would give out
+//! the same epochs.
+
+use std::fs::File;
+use std::path::Path;
+
+use crate::cli::exit::Failure;
+use crate::cli::reach;
+use crate::edge::storage::write_whole;
+
+/// Its name.
+const FILE: &str = "restores";
+
+/// The number in the file; 0 if there is none.
+pub(super) fn last(authority: &Path) -> Result<u32, Failure> {
+    let file = authority.join(FILE);
+    if file.try_exists().is_ok_and(|exists| !exists) {
+        return Ok(0);
+    }
+    reach::read(&file)?.trim().parse().map_err(|_| {
+        Failure::failed(
+            format!("{} does not hold a number", file.display()),
+            "write the highest generation that this cluster ever had into it: the first part of an epoch",
+        )
+    })
+}
+
+/// Writes the number durably, unless another restore has taken it meanwhile.
+pub(super) fn claim(authority: &Path, generation: u32) -> Result<(), Failure> {
+    let file = authority.join(FILE);
+    let failed = |error: std::io::Error| {
+        let next = "a restore counts there: make the directory writable";
+        Failure::failed(format!("cannot write {}: {error}", file.display()), next)
+    };
+    let lock = File::open(authority).map_err(failed)?;
+    lock.lock().map_err(failed)?;
+    if last(authority)? >= generation {
+        let what = format!("another restore has just taken generation {generation}");
+        return Err(Failure::failed(what, "use the files of that one, or run the command again"));
+    }
+    write_whole(&file, format!("{generation}\n").as_bytes()).map_err(failed)
+}

@@ -1,0 +1,131 @@
+//! `biplane restore` and `biplane recover`: make the files of a new cluster that remembers the old one. Both work without a
+//! running cluster, and change nothing until every check has passed.
+
+mod cluster_file;
+mod files;
+mod generation;
+mod recover;
+mod report;
+mod routes;
+
+use std::path::PathBuf;
+
+pub(super) use recover::{RecoverArgs, run as recover};
+
+use super::exit::{Exit, Failure};
+use super::new_cluster::entropy;
+use super::{Context, backup, print};
+use crate::edge::identity::Authority;
+use crate::kernel::domain::Lineage;
+use crate::kernel::ledger::{AuditRecord, Backup, Ledger, Restore};
+use crate::runtime::clock::Clock;
+use cluster_file::NewFile;
+use routes::RouteArgs;
+
+/// Arguments of `biplane restore`.
+#[derive(Debug, clap::Args)]
+pub struct RestoreArgs {
+    /// The backup
+    file: PathBuf,
+    #[command(flatten)]
+    new: NewCluster,
+    /// Rehearse: the new cluster gets another name and its own CA, so it cannot disturb the one that runs
+    #[arg(long, conflicts_with = "authority")]
+    isolated: bool,
+    /// Keep the backup's ruleset, so that the version from before an upgrade can run the new cluster
+    #[arg(long)]
+    keep_ruleset: bool,
+}
+
+/// What both commands need to know about the new cluster.
+#[derive(Debug, clap::Args)]
+struct NewCluster {
+    /// Directory for the files of the new cluster. It must be missing or empty
+    out: PathBuf,
+    /// Directory with ca.crt, ca.key and the controllers' token files, as `biplane init` wrote them
+    #[arg(long, value_name = "DIR", default_value = ".")]
+    authority: PathBuf,
+    /// Cluster file with other controllers or addresses [default: the one in the backup]
+    #[arg(long, value_name = "FILE")]
+    cluster_file: Option<PathBuf>,
+    #[command(flatten)]
+    routes: RouteArgs,
+    /// Your name, stored in the audit log [default: $USER]
+    #[arg(long, value_name = "NAME")]
+    by: Option<String>,
+    /// Reason, stored in the audit log
+    #[arg(long, value_name = "TEXT", default_value = "")]
+    reason: String,
+}
+
+/// A restore that has passed every check.
+struct Plan<'a> {
+    new: &'a NewCluster,
+    backup: &'a Backup,
+    isolated: bool,
+    authority: Authority,
+    file: NewFile,
+    lineage: Lineage,
+    /// The first state of the new cluster.
+    ledger: Ledger,
+    record: AuditRecord,
+}
+
+pub(super) fn run(args: &RestoreArgs, context: &Context) -> Result<Exit, Failure> {
+    let backup = backup::read(&args.file)?;
+    if !context.shared.json {
+        print(&format!("{}:\n{}", args.file.display(), backup::described(&backup)));
+    }
+    let plan = Plan::new(&args.new, &backup, (args.isolated, args.keep_ruleset), context)?;
+    plan.claim_generation()?;
+    files::write(&plan, None)?;
+    report::print_done(&plan, context)
+}
+
+impl<'a> Plan<'a> {
+    fn new(
+        new: &'a NewCluster,
+        backup: &'a Backup,
+        (isolated, keep_ruleset): (bool, bool),
+        context: &Context,
+    ) -> Result<Self, Failure> {
+        files::check_empty(&new.out)?;
+        let last = if isolated { 0 } else { generation::last(&new.authority)? };
+        let generation = last.max(backup.header.generation).saturating_add(1);
+        let file = NewFile::new(backup, new.cluster_file.as_deref(), generation, isolated)?;
+        let authority = if isolated {
+            Authority::create(file.cluster.name.as_str())?
+        } else {
+            super::certificate::open_authority(&new.authority)?
+        };
+        if !isolated {
+            file.check_nobody_answers(backup)?;
+        }
+        let mut random = [0; 12];
+        random.copy_from_slice(&entropy(12)[..12]);
+        let lineage = Lineage::new(generation, random);
+        let user = || std::env::var("USER").ok().filter(|user| !user.is_empty());
+        let restore = Restore {
+            lineage,
+            name: file.cluster.name.clone(),
+            members: file.cluster.members.clone(),
+            text: file.text.clone(),
+            routes: new.routes.confirmed(&backup.ledger, context)?,
+            keep_ruleset,
+            at: Clock.wall(),
+            by: new.by.clone().or_else(user).unwrap_or_else(|| "an operator".to_owned()),
+            reason: new.reason.clone(),
+        };
+        let restored = restore.apply(&backup.ledger);
+        let (ledger, record) = restored.map_err(|error| Failure::failed(error.to_string(), ""))?;
+        Ok(Self { new, backup, isolated, authority, file, lineage, ledger, record })
+    }
+
+    /// Before the first new store: no later restore may get this generation again.
+    fn claim_generation(&self) -> Result<(), Failure> {
+        if self.isolated {
+            return Ok(());
+        }
+        generation::claim(&self.new.authority, self.lineage.generation())
+    }
+}

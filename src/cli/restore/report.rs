@@ -1,0 +1,106 @@
+//! What a restore has made, and what a person does next.
+
+use std::time::Duration;
+
+use super::Plan;
+use crate::cli::exit::{Exit, Failure};
+use crate::cli::render::Table;
+use crate::cli::{Context, print, print_json};
+use crate::kernel::domain::spoken_span;
+use crate::kernel::ledger::Ledger;
+use crate::runtime::clock::Clock;
+
+pub(super) fn print_done(plan: &Plan<'_>, context: &Context) -> Result<Exit, Failure> {
+    let (out, generation) = (&plan.new.out, plan.lineage.generation());
+    let (notes, next) = (notes(plan), next_steps(plan));
+    if context.shared.json {
+        let members =
+            plan.file.cluster.members.values().map(|it| (it.name.to_string(), it.id.0.into()));
+        print_json(&serde_json::json!({
+            "dir": out, "generation": generation, "backup": plan.backup.header,
+            "members": members.collect::<serde_json::Map<_, _>>(), "routes": plan.ledger.routes(),
+            "tokens": valid_tokens(&plan.ledger).iter().map(|(_, name, _)| name).collect::<Vec<_>>(),
+            "warnings": notes, "next": next,
+        }))?;
+        return Ok(Exit::Done);
+    }
+    let name = &plan.file.cluster.name;
+    let mut text = format!(
+        "created {}: cluster {name}, generation {generation}, all groups frozen\n",
+        out.display()
+    );
+    let mut tokens = Table::new(&["VALID TOKEN", "ROLE", "AGE"]);
+    for (made, name, role) in valid_tokens(&plan.ledger) {
+        let age = Duration::from_millis(Clock.wall().0.saturating_sub(made));
+        tokens.row([name, role.to_owned(), spoken_span(age)]);
+    }
+    if !tokens.is_empty() {
+        text.push_str(&format!("\n{}", tokens.render()));
+    }
+    for note in notes {
+        text.push_str(&format!("warning: {note}\n"));
+    }
+    text.push_str("\nnext:\n");
+    for (number, step) in (1..).zip(next) {
+        text.push_str(&format!("  {number}. {step}\n"));
+    }
+    print(&text);
+    Ok(Exit::Done)
+}
+
+/// When each was made, its name and its role; oldest first.
+fn valid_tokens(ledger: &Ledger) -> Vec<(u64, String, &'static str)> {
+    let valid = ledger.tokens().iter().filter(|(_, token)| token.revoked.is_none());
+    let mut all: Vec<_> =
+        valid.map(|(name, it)| (it.made.at.0, name.to_string(), it.role.as_str())).collect();
+    all.sort();
+    all
+}
+
+/// What `biplane thaw --all` would end by mistake, and users that do move.
+fn notes(plan: &Plan<'_>) -> Vec<String> {
+    let old = &plan.backup.ledger;
+    let frozen = old.groups().iter().filter_map(|(group, state)| {
+        Some(format!("{group} was frozen before: {}", state.frozen.as_ref()?))
+    });
+    let shifted = old.routes().iter().filter(|(_, route)| route.share > 0).map(|(group, _)| {
+        format!(
+            "the shift of {group} has ended: all users go to {}",
+            plan.ledger.routes()[group].plane
+        )
+    });
+    frozen.chain(shifted).collect()
+}
+
+fn next_steps(plan: &Plan<'_>) -> Vec<String> {
+    let (out, cluster) = (plan.new.out.display(), &plan.file.cluster);
+    let mut next = Vec::new();
+    if plan.isolated {
+        next.push(format!("start each controller: biplane node {out}/NAME/node.toml"));
+    } else {
+        next.push(format!(
+            "give each controller {out}/cluster.toml and {out}/NAME/data, and start it"
+        ));
+    }
+    if !cluster.observers.is_empty() {
+        next.push(format!("give each observer {out}/cluster.toml, and restart it"));
+    }
+    next.push(format!("check the routes: biplane --dir {out} status"));
+    for (group, tenure) in plan.ledger.tenures() {
+        match (tenure.fence_standing(), plan.ledger.routes().get(group)) {
+            (Some(fence), _) if tenure.awaits_certificate() => next.push(format!(
+                "{group} is stopped until two people confirm that the old controllers are off:\n     \
+                 biplane switch {group} --certify-fenced {}",
+                fence.plane
+            )),
+            (_, Some(route)) if plan.ledger.is_exclusive(group) => next.push(format!(
+                "{group} is stopped. When the old controllers are off:\n     biplane switch {group} --to {} --forced",
+                route.plane
+            )),
+            _ => {}
+        }
+    }
+    next.push("revoke again what was revoked after the backup: biplane token list".to_owned());
+    next.push("allow automatic failover again: biplane thaw --all".to_owned());
+    next
+}

@@ -1,0 +1,173 @@
+//! `biplane upgrade check`. It relies only on what every released version answers.
+
+use std::collections::BTreeMap;
+use std::path::PathBuf;
+
+use futures_util::future::join_all;
+use serde::Serialize;
+
+use crate::cli::exit::{Exit, Failure};
+use crate::cli::reach::Reach;
+use crate::cli::render::Table;
+use crate::cli::{Context, config_check, print, print_json};
+use crate::config::parse_cluster;
+use crate::edge::api::ConfigBody;
+use crate::edge::api::client::ApiClient;
+use crate::kernel::controller::{MemberStatus, Status, UpgradeStatus};
+use crate::kernel::domain::{MemberName, Quorum};
+use crate::kernel::ledger::RULESET;
+
+/// The version of this program.
+const VERSION: &str = env!("CARGO_PKG_VERSION");
+/// A controller that is more log entries behind has not caught up after its restart.
+const LAG_MAX: u64 = 1_000;
+
+/// One controller.
+#[derive(Debug, Serialize)]
+struct Controller {
+    name: MemberName,
+    role: String,
+    /// Unknown for a witness, and for one that does not answer.
+    version: Option<String>,
+    /// The newest ruleset that it knows. Controllers of the first release do not tell clients.
+    ruleset: Option<u32>,
+    /// Whether it runs this program.
+    upgraded: bool,
+    /// Whether it counts for the quorum, and has caught up.
+    healthy: bool,
+}
+
+/// What one controller says of itself: its name, its version, and the rulesets of all.
+async fn ask(client: ApiClient) -> Option<(MemberName, Option<String>, Option<UpgradeStatus>)> {
+    let name = client.get_json::<Status>("/v1/status?stale=true").await.ok()?.node;
+    let metrics = client.get_text("/metrics").await.unwrap_or_default();
+    let version = metrics.lines().find_map(|line| {
+        let (version, _) = line.strip_prefix("biplane_build_info{version=\"")?.split_once('"')?;
+        Some(version.to_owned())
+    });
+    Some((name, version, client.get_json("/v1/upgrade?stale=true").await.ok()))
+}
+
+async fn controllers(reach: &Reach, status: &Status) -> Vec<Controller> {
+    let answers: Vec<_> = join_all(reach.each().map(ask)).await.into_iter().flatten().collect();
+    let mut rulesets = BTreeMap::new();
+    for known in answers.iter().filter_map(|(_, _, upgrade)| Some(&upgrade.as_ref()?.known)) {
+        rulesets.extend(known.iter().filter_map(|(name, ruleset)| Some((name, (*ruleset)?))));
+    }
+    let controller = |member: &MemberStatus| {
+        let own = answers.iter().find(|(name, ..)| *name == member.name);
+        let version = own.and_then(|(_, version, _)| version.clone());
+        let ruleset = rulesets.get(&member.name).copied();
+        // What the others heard of it may be from before a downgrade.
+        let is_old = own.is_some_and(|(_, _, upgrade)| upgrade.is_none());
+        Controller {
+            name: member.name.clone(),
+            role: member.role.clone(),
+            upgraded: !is_old
+                && ruleset == Some(RULESET)
+                && version.as_deref().is_none_or(|it| it == VERSION),
+            healthy: ["leader", "follower"].contains(&member.role.as_str())
+                && member.lag.is_none_or(|lag| lag <= LAG_MAX),
+            version,
+            ruleset,
+        }
+    };
+    status.members.iter().filter(|member| member.kind != "observer").map(controller).collect()
+}
+
+/// The controller to restart next: one that is down costs nothing, and the leader comes last.
+fn next_of(all: &[Controller]) -> Option<&Controller> {
+    all.iter().filter(|it| !it.upgraded).min_by_key(|it| (it.healthy, it.role == "leader"))
+}
+
+/// What speaks against restarting the next controller with this program now.
+fn problems_of(status: &Status, all: &[Controller]) -> Vec<String> {
+    let mut problems = Vec::new();
+    if status.ruleset > RULESET {
+        let ruleset = status.ruleset;
+        problems.push(format!(
+            "this program cannot join: it knows ruleset {RULESET}, and the cluster uses {ruleset}"
+        ));
+    }
+    let Some(next) = next_of(all) else { return problems };
+    let others = all.iter().filter(|it| it.healthy && it.name != next.name).count();
+    let unwell = all.iter().filter(|it| !it.healthy && it.name != next.name);
+    let unwell: Vec<&str> = unwell.map(|it| it.name.as_str()).collect();
+    if !unwell.is_empty() && !Quorum::of(all.len()).reached(others) {
+        problems.push(format!(
+            "without {} there is no quorum: first bring back {}",
+            next.name,
+            unwell.join(", ")
+        ));
+    }
+    for group in &status.groups {
+        if let Some(id) = &group.switchover {
+            problems.push(format!("switchover {id} of {} has not ended", group.name));
+        }
+    }
+    problems
+}
+
+pub(super) async fn run(
+    reach: &Reach,
+    files: &[PathBuf],
+    context: &Context,
+) -> Result<Exit, Failure> {
+    let status: Status = reach.client.get_json("/v1/status").await?;
+    let config: ConfigBody = reach.client.get_json("/v1/config").await?;
+    let all = controllers(reach, &status).await;
+    let mut problems = problems_of(&status, &all);
+    let name = format!("configuration {}", config.version);
+    if let Some(Err(faults)) = config.text.map(|text| parse_cluster(&name, &text)) {
+        problems.push(format!("this program rejects the active configuration:\n{faults}"));
+    }
+    problems.extend(files.iter().filter_map(|file| config_check::faults_of(file)));
+    let next = next_of(&all).map(|next| &next.name);
+    if context.shared.json {
+        print_json(&serde_json::json!({
+            "version": VERSION, "knows": RULESET, "ruleset": status.ruleset,
+            "controllers": all, "next": next, "problems": problems,
+        }))?;
+    } else {
+        print(&described(&status, &all, &problems));
+    }
+    if problems.is_empty() {
+        return Ok(Exit::Done);
+    }
+    Err(Failure::failed(
+        "the upgrade should not go on now",
+        "solve the problems above, and check again",
+    ))
+}
+
+fn described(status: &Status, all: &[Controller], problems: &[String]) -> String {
+    let mut table = Table::new(&["CONTROLLER", "ROLE", "VERSION", "KNOWS RULESET", "UPGRADED"]);
+    for it in all {
+        let [version, ruleset] = [it.version.clone(), it.ruleset.map(|it| it.to_string())]
+            .map(|known| known.unwrap_or_else(|| "unknown".to_owned()));
+        let upgraded = crate::cli::render::yes_no(it.upgraded).to_owned();
+        table.row([it.name.to_string(), it.role.clone(), version, ruleset, upgraded]);
+    }
+    let mut text = format!(
+        "this program: version {VERSION}, knows ruleset {RULESET}\ncluster {}: uses ruleset {}\n\n{}\n",
+        status.cluster,
+        status.ruleset,
+        table.render()
+    );
+    for problem in problems {
+        text.push_str(&format!("problem: {problem}\n"));
+    }
+    if problems.is_empty() {
+        text.push_str(&match next_of(all) {
+            Some(next) => {
+                format!("next: restart {} with this program, then check again\n", next.name)
+            }
+            None if status.ruleset < RULESET => {
+                "next: upgrade observers, gateways and agents, then `biplane upgrade finish`\n"
+                    .to_owned()
+            }
+            None => "all controllers run this program, and its ruleset is in force\n".to_owned(),
+        });
+    }
+    text
+}

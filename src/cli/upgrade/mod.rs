@@ -1,0 +1,83 @@
+//! `biplane upgrade`: checks a cluster before each step of an upgrade, and makes the upgrade final.
+
+mod check;
+
+use std::path::PathBuf;
+
+use super::exit::{Exit, Failure};
+use super::reach::Reach;
+use super::{Context, backup, block_on, print, print_json};
+use crate::edge::api::FinishBody;
+use crate::edge::api::client::ApiError;
+use crate::kernel::controller::UpgradeStatus;
+use crate::kernel::domain::MemberName;
+
+/// Commands of an upgrade.
+#[derive(Debug, clap::Subcommand)]
+pub enum UpgradeCommand {
+    /// Run this with the new program: check that it can join the cluster, and show which controller is next
+    Check {
+        /// Local files that the new program must accept, such as node.toml
+        #[arg(value_name = "FILE")]
+        files: Vec<PathBuf>,
+    },
+    /// Write a backup, then put the new ruleset in force. After that, the old version cannot run
+    Finish {
+        /// Controllers that are lost for good, and cannot say which version they run; separated by commas
+        #[arg(long, value_name = "NAME", value_delimiter = ',', value_parser = MemberName::new)]
+        lost: Vec<MemberName>,
+        /// Where to write the backup [default: before-ruleset-N.backup]
+        #[arg(long, value_name = "FILE")]
+        backup: Option<PathBuf>,
+    },
+}
+
+pub(super) fn run(command: UpgradeCommand, context: &Context) -> Result<Exit, Failure> {
+    let reach = Reach::open(&context.shared)?;
+    match command {
+        UpgradeCommand::Check { files } => block_on(check::run(&reach, &files, context))?,
+        UpgradeCommand::Finish { lost, backup } => block_on(finish(&reach, lost, backup, context))?,
+    }
+}
+
+async fn finish(
+    reach: &Reach,
+    lost: Vec<MemberName>,
+    file: Option<PathBuf>,
+    context: &Context,
+) -> Result<Exit, Failure> {
+    let read = reach.client.get_json::<UpgradeStatus>("/v1/upgrade").await;
+    let status = read.map_err(|error| match error.status() {
+        Some(404) => Failure::failed(
+            "the controller that answered runs the old version",
+            "upgrade it first: `biplane upgrade check` shows the order",
+        ),
+        _ => error.into(),
+    })?;
+    let ruleset = status.known.values().flatten().copied().fold(status.ruleset, u32::max);
+    let (json, mut written) = (context.shared.json, None);
+    if ruleset > status.ruleset {
+        let file = file.unwrap_or_else(|| format!("before-ruleset-{ruleset}.backup").into());
+        backup::save(reach, &file, false).await?;
+        if !json {
+            print(&format!("wrote {}: keep it, it is the only way back\n", file.display()));
+        }
+        written = Some(file);
+        let body = FinishBody { ruleset, lost: lost.into_iter().collect() };
+        let sent = reach.client.post_json::<_, ()>("/v1/upgrade/finish", &body, None).await;
+        sent.map_err(|error| match error {
+            ApiError::UnknownOutcome { why, .. } => Failure {
+                exit: Exit::Unknown,
+                what: format!("{why}: the ruleset may or may not have been raised"),
+                next: "it is safe to repeat the command".to_owned(),
+            },
+            error => error.into(),
+        })?;
+    }
+    if json {
+        print_json(&serde_json::json!({ "ruleset": ruleset, "backup": written }))?;
+    } else {
+        print(&format!("the upgrade is finished: the cluster uses ruleset {ruleset}\n"));
+    }
+    Ok(Exit::Done)
+}

@@ -1,0 +1,91 @@
+//! `/v1/backup` and `/v1/upgrade`.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use axum::Extension;
+use axum::body::Body;
+use axum::extract::State;
+use axum::http::{HeaderMap, HeaderValue, header};
+use axum::response::Response;
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+
+use super::ApiState;
+use super::command::command;
+use super::extract::json_body;
+use super::limits::BODY_BYTES;
+use super::operation::{Operation, get, of, put};
+use super::problem::{Problem, ProblemKind};
+use super::read::{Seen, internal};
+use crate::kernel::controller::{Action, UpgradeStatus};
+use crate::kernel::domain::{MemberName, Principal};
+use crate::kernel::ledger::{Backup, Ledger};
+
+/// Body of `POST /v1/upgrade/finish`.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct FinishBody {
+    /// The ruleset to put in force. Every controller must know it.
+    pub ruleset: u32,
+    /// Controllers that are lost, and cannot say which ruleset they know.
+    #[serde(default)]
+    pub lost: BTreeSet<MemberName>,
+}
+
+/// These routes in the OpenAPI document.
+pub(super) const OPERATIONS: &[Operation] = &[
+    get(
+        "/v1/backup",
+        "A backup of the cluster's state, with the hashes of its tokens",
+        &[(200, "The backup file, as application/octet-stream.", None)],
+    ),
+    get(
+        "/v1/upgrade",
+        "The ruleset in force, and the newest one of each controller",
+        &[(200, "Where an upgrade stands.", Some(of::<UpgradeStatus>))],
+    ),
+    put(
+        "POST",
+        "/v1/upgrade/finish",
+        "Put a newer ruleset in force; after that, no older version can run",
+        Some((of::<FinishBody>, true)),
+        &[(204, "It is in force.", None)],
+        &[404, 409, 504],
+    ),
+];
+
+/// `GET /v1/backup`.
+pub(super) async fn backup(
+    State(state): State<Arc<ApiState>>,
+    seen: Seen,
+) -> Result<Response, Problem> {
+    let backup = Backup::of(Ledger::clone(&seen.view().ledger), state.backend.wall());
+    let backup = backup.ok_or_else(|| {
+        let next = "start a majority of the controllers, and try again";
+        Problem::new(ProblemKind::Unavailable, "the cluster has no configuration yet", next)
+    })?;
+    let packed = tokio::task::spawn_blocking(move || backup.to_bytes()).await;
+    let mut response = seen.with(packed.map_err(|error| internal(&error.to_string()))?, None);
+    let binary = HeaderValue::from_static("application/octet-stream");
+    response.headers_mut().insert(header::CONTENT_TYPE, binary);
+    Ok(response)
+}
+
+/// `GET /v1/upgrade`.
+pub(super) async fn upgrade(seen: Seen) -> Result<Response, Problem> {
+    let view = Arc::clone(seen.view());
+    seen.answer(move |_, now| Ok(view.upgrade_status(now))).await
+}
+
+/// `POST /v1/upgrade/finish`.
+pub(super) async fn finish(
+    State(state): State<Arc<ApiState>>,
+    Extension(principal): Extension<Principal>,
+    headers: HeaderMap,
+    body: Body,
+) -> Result<Response, Problem> {
+    let FinishBody { ruleset, lost } =
+        json_body(&headers, body, BODY_BYTES, state.limits.body).await?;
+    command(&state, &principal, Action::FinishUpgrade { ruleset, lost }).await
+}

@@ -1,0 +1,80 @@
+//! The store of a stopped member, opened for a recovery.
+
+use std::path::Path;
+
+use redb::ReadableDatabase as _;
+
+use super::{
+    FORMAT, IDENTITY, INCARNATION, Identity, META, RedbStore, builder, failed, get, guarded, must,
+    opened, put, writing,
+};
+use crate::edge::storage::restored::lineage_of;
+use crate::edge::storage::{STORE_FILE, StoreError, limits};
+use crate::kernel::consensus::Recovered;
+use crate::kernel::domain::Lineage;
+
+/// The record of a store that must never start again: the lineage that replaced it.
+pub(super) const SEALED: &str = "sealed";
+
+/// A store and all that it holds. It is locked, so its member does not run.
+#[derive(Debug)]
+pub struct Survivor {
+    store: RedbStore,
+    /// Whose it is.
+    pub identity: Identity,
+    /// The history that it belongs to.
+    pub lineage: Lineage,
+    /// Whether an earlier recovery has sealed it.
+    pub sealed: bool,
+    /// Its snapshot and its log.
+    pub recovered: Recovered,
+}
+
+impl Survivor {
+    /// Opens the store in a data directory, also a sealed one.
+    ///
+    /// # Errors
+    /// There is none, its member runs, it is damaged, or a newer version wrote it.
+    pub fn open(dir: &Path) -> Result<Self, StoreError> {
+        guarded(|| {
+            let database = opened(builder(limits::CACHE_BYTES).open(dir.join(STORE_FILE)))?;
+            let read = database.begin_read().map_err(failed)?;
+            let meta = read.open_table(META).map_err(|why| StoreError::Corrupt(why.to_string()))?;
+            let sealed = get::<Lineage>(&meta, SEALED)?.is_some();
+            let format: u64 = must(get(&meta, FORMAT)?, FORMAT)?;
+            if format > limits::FORMAT && !sealed {
+                return Err(StoreError::Newer(format));
+            }
+            let (cluster, member, members) = must(get(&meta, IDENTITY)?, IDENTITY)?;
+            let incarnation = must(get(&meta, INCARNATION)?, INCARNATION)?;
+            drop((meta, read));
+            let store = RedbStore { database, broken: None };
+            let (lineage, recovered) = (lineage_of(&store.birth()?)?, store.read(incarnation)?);
+            let identity = Identity { cluster, member, members };
+            Ok(Self { store, identity, lineage, sealed, recovered })
+        })
+    }
+
+    /// Term and index of its last entry. Of two logs, the one with the greater pair is the more complete (Raft, section 5.4.1).
+    pub fn last(&self) -> (u64, u64) {
+        let (index, term) = self.recovered.floor();
+        let last = self.recovered.entries.last().map(|entry| (entry.term, entry.index));
+        last.unwrap_or_default().max((term, index))
+    }
+
+    /// No node starts on it again. A version that knows no seal finds a format that it cannot read.
+    ///
+    /// # Errors
+    /// The disk does not take it.
+    pub fn seal(&self, by: Lineage) -> Result<(), StoreError> {
+        guarded(|| {
+            let write = writing(&self.store.database)?;
+            {
+                let mut meta = write.open_table(META).map_err(failed)?;
+                put(&mut meta, SEALED, &by)?;
+                put(&mut meta, FORMAT, &u64::MAX)?;
+            }
+            write.commit().map_err(failed)
+        })
+    }
+}

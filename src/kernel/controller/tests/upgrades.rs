@@ -1,0 +1,98 @@
+//! A ruleset is raised late: after a time, or by a person.
+
+use super::*;
+use crate::kernel::domain::MemberName;
+use crate::kernel::ledger::{AlarmKind, RULESET};
+
+const NEXT: u32 = RULESET + 1;
+const WAIT: Duration = Duration::from_secs(20);
+
+fn run_version(trio: &mut Trio, ids: &[u64], ruleset: u32, raise: Raise) {
+    for id in ids {
+        let soft = &mut trio.nodes.get_mut(&MemberId(*id)).expect("it lives").controller.soft;
+        (soft.agreement, soft.raising) = (Agreement::knowing(ruleset), Raising::new(raise));
+    }
+    trio.run(Duration::from_secs(2));
+}
+
+fn in_force(trio: &Trio) -> u32 {
+    trio.views().map(|view| view.ledger.ruleset()).max().expect("one lives")
+}
+
+fn warnings(trio: &Trio) -> String {
+    trio.nodes[&MemberId(1)].controller.view().status(trio.now).warnings.join("; ")
+}
+
+/// Why it is refused; empty if it is done.
+fn finish(trio: &mut Trio, lost: &[u64]) -> String {
+    let config = trio.view(1).cluster.expect("configured");
+    let name = |id: &u64| config.name_of(MemberId(*id)).cloned();
+    let stranger = || MemberName::new("stranger").expect("a name");
+    let lost = lost.iter().map(|id| name(id).unwrap_or_else(stranger)).collect();
+    let follower = if trio.leader() == Some(MemberId(1)) { 2 } else { 1 };
+    match trio.ask_action(follower, Action::FinishUpgrade { ruleset: NEXT, lost }) {
+        Response::Done => String::new(),
+        Response::Refused(refusal) => refusal.why.to_string(),
+        other => panic!("{other:?}"),
+    }
+}
+
+#[test]
+fn the_wait_begins_with_the_last_member_and_again_after_a_downgrade() {
+    let mut trio = Trio::steady(Mode::Auto);
+    run_version(&mut trio, &[1, 2], NEXT, Raise::After(WAIT));
+    assert!(warnings(&trio).contains("an upgrade is in progress"), "{}", warnings(&trio));
+    for ruleset in [NEXT, RULESET, NEXT] {
+        run_version(&mut trio, &[3], ruleset, Raise::After(WAIT));
+        trio.run(WAIT / 2);
+        assert_eq!(in_force(&trio), RULESET);
+    }
+    assert!(warnings(&trio).contains(", or it happens in"), "{}", warnings(&trio));
+    trio.kill(MemberId(3));
+    trio.run(WAIT);
+    assert_eq!(in_force(&trio), RULESET, "a member that is down may come back as it was");
+    trio.restart(MemberId(3));
+    run_version(&mut trio, &[3], NEXT, Raise::After(WAIT));
+    trio.run(WAIT);
+    assert_eq!(in_force(&trio), NEXT);
+    assert!(!warnings(&trio).contains("upgrade"), "{}", warnings(&trio));
+}
+
+#[test]
+fn a_person_finishes_an_upgrade_when_every_member_knows_the_ruleset_or_is_lost() {
+    let mut trio = Trio::steady(Mode::Auto);
+    run_version(&mut trio, &[1, 2], NEXT, Raise::ByHand);
+    trio.run(Duration::from_secs(5));
+    for (lost, why) in [(&[][..], "knows only"), (&[3], "is not lost"), (&[9], "no controller")] {
+        assert!(finish(&mut trio, lost).contains(why), "{why}");
+    }
+    trio.kill(MemberId(3));
+    trio.run(Duration::from_secs(10));
+    assert!(finish(&mut trio, &[]).contains("does not respond"));
+    assert_eq!(in_force(&trio), RULESET);
+    assert_eq!((finish(&mut trio, &[3]), in_force(&trio)), (String::new(), NEXT));
+    assert!(finish(&mut trio, &[3]).contains("already"));
+    trio.run(Duration::from_secs(1));
+    let events = Arc::clone(trio.view(1).ledger.events());
+    assert!(events.kept.iter().any(|event| event.text.to_string().contains("without the lost")));
+}
+
+#[test]
+fn a_new_cluster_does_not_wait_and_a_week_of_mixed_versions_is_an_alarm() {
+    use super::fixture::{Fixture, shared};
+    use crate::kernel::controller::alarm::conditions::Conditions;
+    use crate::kernel::controller::member::peers::Peers;
+
+    let (mut raising, mut peers) = (Raising::new(Raise::ByHand), Peers::default());
+    assert!(raising.is_due(&Fixture::unconfigured(shared()).cx, &peers));
+    let mut f = Fixture::new(shared());
+    assert!(!raising.is_due(&f.cx, &peers));
+    peers.on_heartbeat(MemberId(2), 0, RULESET);
+    for alarms in [&[][..], &[AlarmKind::Upgrade]] {
+        raising.watch(&f.cx, &mut f.out, &peers, NEXT);
+        let mut all = Conditions::default();
+        raising.conditions(&f.cx, &mut all);
+        assert_eq!(Vec::from_iter(all.0.keys().map(|(kind, _)| *kind)), alarms);
+        f.pass(limits::VERSIONS_MIXED);
+    }
+}

@@ -1,0 +1,68 @@
+//! Where an upgrade stands.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+
+use super::published::View;
+use crate::kernel::controller::versions::{Raise, UpgradeShown};
+use crate::kernel::domain::{MemberName, Moment, spoken_span};
+
+/// `GET /v1/upgrade`.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub struct UpgradeStatus {
+    /// The ruleset in force.
+    pub ruleset: u32,
+    /// The newest ruleset of each controller; null if the node that answered has not heard it.
+    pub known: BTreeMap<MemberName, Option<u32>>,
+    /// A newer ruleset that every controller knows.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub ready: Option<u32>,
+    /// Milliseconds until the node that answered would raise it as the leader; absent if it waits for a person.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub raise_in_ms: Option<u64>,
+}
+
+impl View {
+    /// `GET /v1/upgrade`, as of `now` on this node's clock.
+    pub fn upgrade_status(&self, now: Moment) -> UpgradeStatus {
+        let UpgradeShown { known, raise, ready } = &self.upgrade;
+        let ruleset = self.ledger.ruleset();
+        let ready = ready.filter(|(ready, _)| *ready > ruleset);
+        let left = ready.and_then(|(_, since)| match raise {
+            Raise::AtOnce => Some(Duration::ZERO),
+            Raise::After(wait) => Some(wait.saturating_sub(now.since(since))),
+            Raise::ByHand => None,
+        });
+        let members = self.cluster.iter().flat_map(|cluster| cluster.members.values());
+        UpgradeStatus {
+            ruleset,
+            known: members.map(|it| (it.name.clone(), known.get(&it.id).copied())).collect(),
+            ready: ready.map(|(ready, _)| ready),
+            raise_in_ms: left.map(|left| u64::try_from(left.as_millis()).unwrap_or(u64::MAX)),
+        }
+    }
+
+    /// What `status` says of an upgrade that is not finished.
+    pub(super) fn upgrading(&self, now: Moment) -> Option<String> {
+        let UpgradeStatus { ruleset, known, ready, raise_in_ms } = self.upgrade_status(now);
+        if let Some(ready) = ready {
+            let by_itself = raise_in_ms.map_or_else(String::new, |ms| {
+                format!(", or it happens in {}", spoken_span(Duration::from_millis(ms)))
+            });
+            return Some(format!(
+                "all controllers are upgraded, and can still go back. `biplane upgrade finish` raises the ruleset from \
+                 {ruleset} to {ready}{by_itself}"
+            ));
+        }
+        let newest = known.values().flatten().copied().max().filter(|_| ruleset > 1)?;
+        let behind = known.iter().filter(|(_, known)| **known != Some(newest));
+        let behind: Vec<&str> = behind.map(|(name, _)| name.as_str()).collect();
+        (newest > ruleset && !behind.is_empty()).then(|| {
+            let behind = behind.join(", ");
+            format!("an upgrade is in progress: ruleset {newest} waits for {behind} (`biplane upgrade check`)")
+        })
+    }
+}

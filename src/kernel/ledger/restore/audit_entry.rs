@@ -1,0 +1,38 @@
+//! A restore in the audit log.
+
+use serde::{Deserialize, Serialize};
+
+use super::record::Restored;
+use crate::kernel::domain::{LedgerTime, MemberId, WallTime, read_json};
+use crate::kernel::ledger::FORMAT;
+
+/// A line of the audit log, in the shape of an entry with one command. No member proposes or applies it.
+#[derive(Serialize, Deserialize)]
+struct AuditEntry {
+    format: u32,
+    at: LedgerTime,
+    wall: WallTime,
+    by: MemberId,
+    commands: [Line; 1],
+}
+
+#[derive(Serialize, Deserialize)]
+struct Line {
+    restored: Restored,
+}
+
+impl Restored {
+    /// The bytes that the audit chain takes.
+    pub(super) fn audit_entry(&self, at: LedgerTime) -> Vec<u8> {
+        let commands = [Line { restored: self.clone() }];
+        let entry = AuditEntry { format: FORMAT, at, wall: self.at, by: MemberId(0), commands };
+        serde_json::to_vec(&entry).expect("the record has only text and number keys: all JSON")
+    }
+
+    /// The restore that an entry of the audit log records, if it does.
+    pub fn in_audit_entry(entry: &str) -> Option<Self> {
+        let entry: AuditEntry = read_json(entry.as_bytes()).ok()?;
+        let [Line { restored }] = entry.commands;
+        Some(restored)
+    }
+}

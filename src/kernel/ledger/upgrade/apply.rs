@@ -1,0 +1,25 @@
+//! The end of an upgrade, at apply: an event that says who wanted it.
+
+use super::command::UpgradeCommand;
+use crate::kernel::domain::reasons;
+use crate::kernel::ledger::state::{Entry, Ledger};
+use crate::kernel::ledger::{EventKind, Outcome, RefusalReason};
+
+pub(crate) fn finish_upgrade(
+    ledger: &mut Ledger,
+    entry: &mut Entry,
+    it: UpgradeCommand,
+) -> Outcome {
+    let UpgradeCommand { by, ruleset, lost, .. } = it;
+    if ledger.ruleset() < ruleset {
+        return Outcome::Refused(RefusalReason::NeedsRuleset(ruleset));
+    }
+    let lost = Some(lost).filter(|lost| !lost.is_empty());
+    ledger.emit(
+        entry,
+        EventKind::Configured,
+        None,
+        reasons::upgrade_finished(&ruleset, &by, &lost),
+    );
+    Outcome::Done {}
+}

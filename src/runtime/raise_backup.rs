@@ -1,0 +1,53 @@
+//! The backup from before a ruleset is raised: after the raise it is the only way back to the older version.
+
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+
+use tokio::sync::watch;
+
+use super::clock::Clock;
+use crate::edge::storage::{read_backup, write_whole};
+use crate::kernel::controller::View;
+use crate::kernel::ledger::{Backup, Ledger};
+
+/// Writes it into the data directory when every member knows a newer ruleset, and again with the last state before the raise.
+/// Runs until the node ends.
+pub(super) async fn keep(data_dir: PathBuf, mut views: watch::Receiver<Option<Arc<View>>>) {
+    let mut before: Option<Arc<View>> = None;
+    while views.changed().await.is_ok() {
+        let Some(view) = views.borrow_and_update().clone() else { continue };
+        let (ruleset, was) = (view.ledger.ruleset(), before.replace(Arc::clone(&view)));
+        let (next, ledger) = match (was, view.upgrade.ready) {
+            // The first raise of a new cluster leaves no older version behind.
+            (Some(was), _) if (2..ruleset).contains(&was.ledger.ruleset()) => {
+                (ruleset, Arc::clone(&was.ledger))
+            }
+            (was, Some((next, _)))
+                if next > ruleset && was.as_ref().is_none_or(|was| was.upgrade.ready.is_none()) =>
+            {
+                (next, Arc::clone(&view.ledger))
+            }
+            _ => continue,
+        };
+        let file = data_dir.join(format!("before-ruleset-{next}.backup"));
+        // It reports its own failure.
+        let _ = tokio::task::spawn_blocking(move || write(&file, Ledger::clone(&ledger))).await;
+    }
+}
+
+fn write(file: &Path, ledger: Ledger) {
+    let Some(backup) = Backup::of(ledger, Clock.wall()) else { return };
+    // A process that starts applies old entries again.
+    if read_backup(file).is_ok_and(|kept| kept.header.index >= backup.header.index) {
+        return;
+    }
+    let (file_name, ruleset) = (file.display(), backup.header.ruleset);
+    match write_whole(file, &backup.to_bytes()) {
+        Ok(()) => {
+            tracing::info!("wrote {file_name}: a backup under ruleset {ruleset}, for a downgrade")
+        }
+        Err(error) => tracing::error!(
+            "cannot write {file_name}: {error}. Run `biplane backup FILE` before the upgrade is finished"
+        ),
+    }
+}

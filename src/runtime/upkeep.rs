@@ -1,0 +1,40 @@
+//! Runs a controller's backups, and tells its kernel of their troubles and of old controllers.
+
+use std::sync::Arc;
+
+use tokio_util::task::AbortOnDropHandle;
+
+use super::backups::Backups;
+use super::limits::UPKEEP_EVERY;
+use super::node_parts::NodeParts;
+use super::raise_backup;
+use super::shell::Shell;
+use crate::edge::telemetry::names::{RULESET as IN_FORCE, RULESET_KNOWN};
+use crate::kernel::controller::UpkeepReport;
+use crate::kernel::ledger::RULESET;
+
+/// Starts the tasks. They end when the handles are dropped.
+pub(super) fn start(parts: &NodeParts, shell: &Shell) -> Vec<AbortOnDropHandle<()>> {
+    let (cluster, member) = (parts.cluster.name.as_str(), parts.member.name.as_str());
+    let backups = parts.backup.clone().map(|it| Arc::new(Backups::new(it, cluster, member)));
+    let schedule = backups.clone().map(|backups| tokio::spawn(backups.run(shell.backend())));
+    let before_raise = tokio::spawn(raise_backup::keep(parts.data_dir.clone(), shell.view()));
+    let (inbox, views, lineages) = (shell.inbox(), shell.view(), shell.transport().lineages());
+    let tell = tokio::spawn(async move {
+        metrics::gauge!(RULESET_KNOWN).set(RULESET);
+        let mut told = UpkeepReport::default();
+        loop {
+            tokio::time::sleep(UPKEEP_EVERY).await;
+            if let Some(view) = views.borrow().as_ref() {
+                metrics::gauge!(IN_FORCE).set(view.ledger.ruleset());
+            }
+            let backup = backups.as_ref().and_then(|backups| backups.trouble());
+            let report = UpkeepReport { backup, old_controllers: lineages.old_controllers() };
+            if report != told {
+                inbox.upkeep(report.clone());
+                told = report;
+            }
+        }
+    });
+    schedule.into_iter().chain([before_raise, tell]).map(AbortOnDropHandle::new).collect()
+}
