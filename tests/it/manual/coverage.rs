@@ -3,7 +3,8 @@
 use super::pages::{Excerpt, Manual};
 use super::tour::{Step, resolve};
 use super::{
-    certificates, dns, guides, hosts, incident, integrations, offline, proxies, settings, tutorial,
+    certificates, dns, guides, hosts, incident, integrations, offline, proxies, recovery, settings,
+    tutorial, upgrades,
 };
 
 const EXAMPLE: &str = "run by tests/it/cluster/agents/guide.rs";
@@ -39,6 +40,8 @@ fn named(manual: &Manual) -> Vec<(&Excerpt, &'static str)> {
         hosts::SSH,
         hosts::SYSTEMD,
         certificates::TOUR,
+        recovery::TOUR,
+        upgrades::TOUR,
     ]
     .concat();
     let mut named = Vec::new();

@@ -14,11 +14,13 @@ mod integrations;
 mod offline;
 mod pages;
 mod proxies;
+mod recovery;
 mod settings;
 mod shell;
 mod tour;
 mod transcript;
 mod tutorial;
+mod upgrades;
 
 fn assert_none(faults: &[String]) {
     assert!(faults.is_empty(), "{}", faults.join("\n"));

@@ -25,6 +25,8 @@ const SNIPPETS: &[(&str, &str, &str)] = &[
     ("health-checks", "kind =", "cluster/services/web/checks/added"),
     ("health-checks", "/secrets/", CHECK),
     ("monitoring", "[log]", "node"),
+    ("backup-and-recovery", "[backup]", "node"),
+    ("upgrades", "[upgrade]", "node"),
 ];
 
 const CHECK: &str = "cluster/services/web/checks/page";

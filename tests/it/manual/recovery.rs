@@ -1,0 +1,119 @@
+//! Runs the guide to backup and recovery: two of three disks are lost, both return, then all disks are lost.
+
+use super::super::cluster::alone;
+use super::super::room::in_a_room;
+use super::tour::Step::{self, Await, Do, Fails, InputOf, Page, Replace, Run, Until};
+use super::tour::take;
+
+pub(super) const TOUR: &[&[Step]] = &[BACK_UP, RECOVER, OLD_CONTROLLER, REOPEN, RESTORE];
+
+const DATA: Step = Replace("/var/lib/biplane", "prod/a/data");
+
+const BACK_UP: &[Step] = &[
+    Page("backup-and-recovery"),
+    Do(". \"$TESTS/recovery.sh\" && create_cluster"),
+    Replace("/var/backups/biplane", "../../backups"),
+    Replace("1h", "1s"),
+    Replace("24", "2"),
+    InputOf("[backup]", "cat >> prod/a/node.toml"),
+    // A file in the place of the directory makes the first backups fail.
+    Do("touch backups && start_nodes prod a b c && start probe observer prod/probe/observer.toml"),
+    Do("start gateway gateway prod/gateway.toml"),
+    Do("for plane in east west; do start $plane agent prod/agent-$plane.toml; done"),
+    Until("test -e runs-east && curl -f 127.0.0.1:7480"),
+    Do("for who in ann bob; do mkdir $who && cp prod/{ca.crt,client.toml} $who; done"),
+    Until("test -s ann/token || biplane token create ann --role operator > ann/token"),
+    Until("test -s bob/token || biplane token create bob --role operator > bob/token"),
+    Await("$ biplane backup shop.backup"),
+    Do("[ $(stat -c %a shop.backup) = 600 ] && ! biplane --dir ann backup ann.backup"),
+    Do("! biplane backup prod/ca.key && grep 'PRIVATE KEY' prod/ca.key"),
+    Do("head -c -1 shop.backup > cut; { biplane backup --check cut || true; } |& grep damaged"),
+    Run("--isolated"),
+    Do(
+        "{ biplane restore shop.backup x --authority prod --routes backup || true; } |& grep answers",
+    ),
+    Until("alarm backup"),
+    Do("rm backups"),
+    Until("biplane switch web --to west --dry-run"),
+    Do("biplane switch web --to west"),
+    Until("[ $(curl 127.0.0.1:7480) = west ]"),
+    Until("biplane backup --check $(ls backups/biplane-a-*Z.backup | tail -1)"),
+    Until("curl --cacert prod/ca.crt https://127.0.0.1:7401/metrics | grep ^biplane_backup_age"),
+    Do("use_gateway & user=$!"),
+    Do("head=$(biplane audit head | grep -oE '[0-9a-f]{64}')"),
+    // A read at `a` makes sure that it has all of this.
+    Until(
+        "curl -f --cacert prod/ca.crt --oauth2-bearer $(cat prod/token) https://127.0.0.1:7401/v1/status",
+    ),
+];
+
+const RECOVER: &[Step] = &[
+    Do("stop KILL b c && mkdir lost && cp -r prod/{b,c,cluster.toml} lost"),
+    Do("refuses() { { biplane \"${@:2}\" && return 1; true; } 2>&1 | grep \"$1\"; }"),
+    Do("refuses 'in use' recover new --authority prod --from prod/a/data --lost b,c"),
+    Do("stop TERM a"),
+    Do("refuses majority recover new --authority prod --from prod/a/data --from prod/c/data"),
+    Do("refuses exactly recover new --authority prod --from prod/a/data --lost b"),
+    DATA,
+    Fails("--lost b,c --look 127.0.0.1:7460\n"),
+    Do("test ! -e new && test ! -e prod/restores"),
+    DATA,
+    Run("--lost b,c --look 127.0.0.1:7460 --routes"),
+    Do("refuses sealed node prod/a/node.toml && grep '^# The cluster file' new/cluster.toml"),
+    DATA,
+    Replace("biplane:biplane", "$(id -u)"),
+    Replace("/etc/biplane", "prod"),
+    Replace("systemctl start biplane-node", "start_nodes prod a"),
+    Run("chown"),
+    Do("start_nodes new b c && stop TERM probe && start probe observer prod/probe/observer.toml"),
+    Await("$ biplane status"),
+    Until("biplane status | grep 'a up, b up, c up, probe up\\|probe up, a up, b up, c up'"),
+    Until("curl 127.0.0.1:7460/routes | grep '\"2.2\"' && test ! -e runs-east"),
+    Do(": > started"),
+];
+
+const OLD_CONTROLLER: &[Step] = &[
+    Do("start_old_controllers"),
+    Until("alarm old-controller && grep 'a restore has replaced' old-c.log"),
+    Until(
+        "curl -f --cacert prod/ca.crt --oauth2-bearer $(cat prod/token) https://127.0.0.1:7409/v1/status",
+    ),
+    // What they know of the restore must come from their disks.
+    Until("grep '\"2[.]' prod/db-west/fenced.json && grep '\"2[.]' prod/gateway-1/routes.json"),
+    Until("ignores_old west agent prod/agent-west.toml"),
+    Do("touch enough && wait $user && [ \"$(sort -u answers)\" = west ]"),
+    Until("ignores_old gateway gateway prod/gateway.toml"),
+];
+
+const REOPEN: &[Step] = &[
+    Replace(
+        "$ biplane approve p4311744580-0",
+        "$ biplane approve $(biplane pending | awk '$2 == \"open\" { print $1 }')",
+    ),
+    Run("--certify-fenced"),
+    // Longer than the wait for leases. A slow machine only makes this check weaker.
+    Do("sleep 5 && test ! -s started && stop KILL old-b old-c"),
+    Until("test -e runs-east"),
+    Do("biplane token list | grep ann && biplane ack $(alarm restore)"),
+    Run("biplane thaw --all"),
+    Until("[ $(curl 127.0.0.1:7480) = west ]"),
+    Do("[ \"$(sort -u started)\" = east ]"),
+    Do("biplane audit export log.jsonl && biplane audit verify log.jsonl --head $head"),
+];
+
+const RESTORE: &[Step] = &[
+    Do("stop KILL a b c"),
+    Do("refuses moved restore shop.backup x --authority prod --look prod/a/data --routes backup"),
+    Run("shop.backup restored"),
+    Do("start_nodes restored a b c"),
+    Until("curl 127.0.0.1:7460/routes | grep '\"3.1\"' && [ $(curl 127.0.0.1:7480) = west ]"),
+    Until("biplane --dir ann status"),
+    Do("biplane audit export later.jsonl && biplane audit verify later.jsonl"),
+    Do("refuses 'lost by the restore' audit verify later.jsonl --head $head"),
+];
+
+#[test]
+fn two_lost_disks_are_recovered_and_a_backup_is_restored_without_moving_traffic() {
+    let _turn = alone();
+    in_a_room(|| take(TOUR, &["python3", "curl"]));
+}

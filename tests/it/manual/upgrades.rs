@@ -1,0 +1,30 @@
+//! Runs the guide to upgrades on data directories of the last release. `tests/campaign upgrade` also runs that release itself.
+
+use super::super::cluster::alone;
+use super::super::room::in_a_room;
+use super::tour::Step::{self, Await, Do, InputOf, Page, Run, Until};
+use super::tour::take;
+
+pub(super) const TOUR: &[&[Step]] = &[&[
+    Page("upgrades"),
+    Do(". \"$TESTS/recovery.sh\" && unpack_released && start_nodes prod a b"),
+    Until("biplane status | grep 'ruleset 9 waits for c'"),
+    Until("{ biplane upgrade finish || true; } |& grep 'add --lost c'"),
+    Do("start_nodes prod c"),
+    Await("$ biplane status"),
+    Await("upgrade check"),
+    Do("echo 'nonsense = 1' > node.toml && ! biplane upgrade check node.toml"),
+    Until("biplane backup --check prod/b/data/before-ruleset-9.backup | grep 'ruleset 7'"),
+    Await("$ biplane upgrade finish"),
+    Do("biplane events | grep 'admin finished the upgrade' && stop KILL a b c"),
+    Run("--keep-ruleset"),
+    InputOf("[upgrade]", "tee -a old/?/node.toml"),
+    Do("start_nodes old a b c"),
+    Until("biplane status | grep 'from 7 to 9$'"),
+]];
+
+#[test]
+fn an_upgrade_waits_is_finished_and_is_undone_by_its_backup() {
+    let _turn = alone();
+    in_a_room(|| take(TOUR, &["xz"]));
+}
