@@ -131,6 +131,8 @@ class Cluster:
 
     def __exit__(self, kind, error, trace):
         self.stop(*self.processes, by=signal.SIGKILL)
+        for service in [*self.web, *self.mail.values()]:
+            service.stop()
         if error:
             say(f"FAILED; logs and data are in {self.dir}")
         else:
@@ -164,9 +166,9 @@ class Cluster:
             code = self.processes.pop(name).wait(30)
             require(code == 0 or by == signal.SIGKILL, f"{name} ended with {code}")
 
-    def cli(self, *args, code=0):
+    def cli(self, *args, code=0, binary=None):
         environment = {**os.environ, "BIPLANE_DIR": str(self.dir)}
-        ran = subprocess.run([self.client, *args], cwd=self.dir, env=environment, capture_output=True, text=True, timeout=90)
+        ran = subprocess.run([binary or self.client, *args], cwd=self.dir, env=environment, capture_output=True, text=True, timeout=90)
         require(ran.returncode == code, f"biplane {args} ended with {ran.returncode}:\n{ran.stdout}{ran.stderr}")
         return ran.stdout
 

@@ -1,20 +1,24 @@
-"""usage: tests/campaign upgrade [OLD_BINARY [NEW_BINARY]]
+"""usage: tests/campaign upgrade [ROUNDS] [OLD_BINARY [NEW_BINARY]]
 
-Replaces the processes of a cluster one at a time, under load. Clients behave as behind a load balancer: they leave a process
+Replaces the processes of a cluster one at a time, under load: half-way, back, and to the end.
+Clients behave as behind a load balancer: they leave a process
 before it stops and return when it serves. They never retry, so every error at any other process fails the run.
 """
 
 import collections
 import contextlib
-import filecmp
 import itertools
+import json
 import re
 import sys
 import threading
+import time
 from pathlib import Path
 
 from cluster import AGENTS, API, GATEWAYS, Cluster, isolate, require, say, through_dns, through_gateway, until
 
+# Requests a second, of all kinds together.
+RATE = 500
 # Members compare digests of their states at each multiple of this index.
 DIGEST_ENTRIES = 64
 ALARMING = re.compile("holds another state|not that of a majority|differs from the majority|no part in consensus|cannot read|panicked")
@@ -30,20 +34,25 @@ class Load:
         self.ended = threading.Event()
         self.threads = []
         freezes = itertools.cycle([{"on": True}, {"on": False}])
-        for kind, names, pause, request in [
-            ("gateway", GATEWAYS, 0.04, through_gateway),
-            ("DNS", API, 0.05, through_dns),
-            ("API read", API, 0.25, lambda member: cluster.api("/v1/routes", member)),
-            ("API write", API, 0.25, lambda member: cluster.api("/v1/groups/spare/freeze", member, next(freezes))),
+        self.began = time.monotonic()
+        # The rates are those of one process. Their sum is above RATE, because a process that is replaced gets no requests.
+        for kind, names, rate, request in [
+            ("gateway", GATEWAYS, 135, through_gateway),
+            ("DNS", API, 90, through_dns),
+            ("API read", API, 4, lambda member: cluster.api("/v1/routes", member)),
+            ("API write", API, 4, lambda member: cluster.api("/v1/groups/spare/freeze", member, next(freezes))),
         ]:
             for name in names:
                 gate = threading.Lock()
                 self.gates[name].append(gate)
-                self.threads.append(threading.Thread(target=self.run, args=[kind, name, pause, request, gate], daemon=True))
+                self.threads.append(threading.Thread(target=self.run, args=[kind, name, rate, request, gate], daemon=True))
                 self.threads[-1].start()
 
-    def run(self, kind, name, pause, request, gate):
-        while not self.ended.wait(pause):
+    def run(self, kind, name, rate, request, gate):
+        due = time.monotonic()
+        while not self.ended.wait(max(0, due - time.monotonic())):
+            # Late requests are made up for, but not those of more than a second.
+            due = max(due + 1 / rate, time.monotonic() - 1)
             with gate:
                 try:
                     request(name)
@@ -60,24 +69,26 @@ class Load:
             yield
 
     def stop(self):
+        """Returns the requests a second that were answered."""
         self.ended.set()
         for thread in self.threads:
             thread.join()
+        return sum(self.answered.values()) / (time.monotonic() - self.began)
 
 
 class Upgrade:
     """The steps of the upgrade, and the switchovers that they ordered."""
 
-    def __init__(self, cluster, load, new):
-        self.cluster, self.load, self.new = cluster, load, new
+    def __init__(self, cluster, load, old, new):
+        self.cluster, self.load, self.old, self.new = cluster, load, old, new
         self.ordered = collections.Counter()
         self.rounds = 0
 
-    def replace(self, name):
-        say(f"replacing {name}")
+    def replace(self, name, binary):
+        say(f"{'upgrading' if binary is self.new else 'taking back'} {name}")
         with self.load.avoiding(name):
             self.cluster.stop(name)
-            self.cluster.start(self.new, name)
+            self.cluster.start(binary, name)
 
     def leader(self):
         return until("a leader", lambda: self.cluster.api("/v1/status")["leader"])
@@ -125,35 +136,79 @@ class Upgrade:
         made = collections.Counter(record["group"] for record in cluster.api("/v1/switchovers"))
         require(made == self.ordered, f"switchovers ordered: {self.ordered}; made: {made}")
 
-    def run(self, raises_ruleset):
-        cluster = self.cluster
-        old_ruleset = cluster.api("/v1/status")["ruleset"]
-        self.replace("edge-2")
+    def checked(self):
+        """What `upgrade check` of the new program says, as soon as it finds no problem."""
+        return json.loads(until("upgrade check to pass", lambda: self.cluster.cli("upgrade", "check", "--json", binary=self.new)))
+
+    def require_old_ruleset(self, ruleset):
+        require(self.cluster.api("/v1/status")["ruleset"] == ruleset, "the ruleset rose before the upgrade was finished")
+
+    def half_way_and_back(self, old_ruleset):
+        self.replace("edge-2", self.new)
         self.switch("shop")
         old, new = set(API), set()
         # Leaders mostly hand over to the lowest id. In this order, a and b run different versions in both mixed states.
         for member in ["a", "c"]:
-            self.replace(member)
+            self.replace(member, self.new)
             old.remove(member)
             new.add(member)
             for version, members in [("new", new), ("old", old)]:
                 self.hand_over_to(members)
                 self.exercise(f"{len(new)} of 3 upgraded, {version} leader")
-            require(cluster.api("/v1/status")["ruleset"] == old_ruleset, "the ruleset rose while an old member ran")
-        self.replace(old.pop())
-        if raises_ruleset:
-            until(f"a ruleset above {old_ruleset}", lambda: cluster.api("/v1/status")["ruleset"] > old_ruleset)
-        else:
-            say("SKIPPED: the ruleset cannot rise, because both binaries are the same")
-        self.exercise("3 of 3 upgraded, old gateway, agents and command line")
+            upgraded = {seen["name"] for seen in self.checked()["controllers"] if seen["upgraded"]}
+            require(upgraded == new, f"upgrade check takes {upgraded} for upgraded, not {new}")
+        self.cluster.cli("upgrade", "finish", binary=self.new, code=1)
+        self.require_old_ruleset(old_ruleset)
+        for name in ["c", "a", "edge-2"]:
+            self.replace(name, self.old)
+        self.exercise("all taken back")
+
+    def run(self):
+        cluster = self.cluster
+        old_ruleset = cluster.api("/v1/status")["ruleset"]
+        require(self.checked()["knows"] > old_ruleset, "the new program knows no newer ruleset")
+        self.half_way_and_back(old_ruleset)
+        for _ in API:
+            self.replace(self.checked()["next"], self.new)
+        until("the raise to be held", lambda: cluster.api("/v1/upgrade").get("raise_in_ms"))
+        self.switch("shop")
+        self.require_old_ruleset(old_ruleset)
+        # Even now there is a way back.
+        self.replace("b", self.old)
+        self.check()
+        self.replace("b", self.new)
+        until("all to know the ruleset", lambda: all(cluster.api("/v1/upgrade", member).get("ready") for member in API))
+        cluster.cli("upgrade", "finish", "--backup", "before.backup", binary=self.new)
+        require(cluster.api("/v1/status")["ruleset"] > old_ruleset, "the ruleset did not rise")
+        self.exercise("finished, with old gateways, agents and command line")
         cluster.client = self.new
-        self.replace("edge-1")
+        for name in GATEWAYS:
+            self.replace(name, self.new)
         for _ in AGENTS:
             active = cluster.group("db")["plane"]
-            self.replace(next(name for name, plane in AGENTS.items() if plane != active))
+            self.replace(next(name for name, plane in AGENTS.items() if plane != active), self.new)
             self.switch("db")
         self.switch("shop")
         self.check()
+
+    def go_back_by_restore(self):
+        """After the raise, the old program runs a restore of the backup from before. No user is moved."""
+        cluster = self.cluster
+        planes = {group["name"]: group["plane"] for group in cluster.api("/v1/status")["groups"]}
+        cluster.stop(*API)
+        cluster.cli("restore", "before.backup", "back", "--keep-ruleset", "--look", "a/data", "--routes", "newest")
+        for member in API:
+            (cluster.dir / member).rename(cluster.dir / f"{member}.upgraded")
+            (cluster.dir / "back" / member).rename(cluster.dir / member)
+        (cluster.dir / "back/cluster.toml").replace(cluster.dir / "cluster.toml")
+        cluster.client = self.old
+        cluster.start(self.old, *API)
+        cluster.cli("switch", "db", "--to", planes["db"], "--forced", "--reason", "the old controllers are off")
+        groups = cluster.api("/v1/status")["groups"]
+        require({group["name"]: group["plane"] for group in groups} == planes, "the restore moved a group")
+        require({*map(through_dns, API), *map(through_gateway, GATEWAYS)} == {planes["shop"]}, "the restore moved users")
+        plane = cluster.switch("shop")
+        until("the gateways to follow the restored cluster", lambda: {*map(through_gateway, GATEWAYS)} == {plane})
 
 
 def alarming_lines(cluster):
@@ -161,28 +216,41 @@ def alarming_lines(cluster):
     return [f"{log.name}: {line}" for log in logs for line in log.read_text().splitlines() if ALARMING.search(line)]
 
 
-def main(old, new):
+def one_round(old, new):
+    """Returns the number of requests."""
     with Cluster(old) as cluster:
         cluster.start(old, *API, *GATEWAYS, *AGENTS)
         noted = cluster.api("/v1/audit/head")["head"]
         load = Load(cluster)
+        upgrade = Upgrade(cluster, load, old, new)
         try:
-            Upgrade(cluster, load, new).run(raises_ruleset=not filecmp.cmp(old, new, shallow=False))
+            upgrade.run()
         finally:
-            load.stop()
+            rate = load.stop()
             for line in alarming_lines(cluster)[:10]:
                 say(line)
         for (kind, name), count in sorted(load.answered.items()):
             say(f"{name} answered {count} {kind} requests")
         require(not load.failures, f"{len(load.failures)} requests failed")
+        require(rate >= RATE, f"the load was only {rate:.0f} requests a second: this machine is too busy")
         cluster.cli("audit", "export", "audit.jsonl")
         cluster.cli("audit", "verify", "audit.jsonl", "--head", noted)
         status = cluster.api("/v1/status")
-        say(f"ok: {sum(load.answered.values())} requests, none failed; {status['applied']} entries; ruleset {status['ruleset']}")
+        say(f"{rate:.0f} requests a second, none failed; {status['applied']} entries; ruleset {status['ruleset']}")
+        upgrade.go_back_by_restore()
+        return sum(load.answered.values())
+
+
+def main(rounds, old, new):
+    requests = 0
+    for number in range(1, rounds + 1):
+        say(f"round {number} of {rounds}")
+        requests += one_round(old, new)
+    say(f"ok: {rounds} rounds, {requests} requests, none failed")
 
 
 if __name__ == "__main__":
-    if len(sys.argv) != 3:
+    if len(sys.argv) != 4 or not sys.argv[1].isdigit():
         sys.exit(__doc__)
     isolate()
-    main(*(Path(binary).resolve() for binary in sys.argv[1:]))
+    main(int(sys.argv[1]), *(Path(binary).resolve() for binary in sys.argv[2:]))
