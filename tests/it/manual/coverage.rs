@@ -10,6 +10,7 @@ use super::{
 const EXAMPLE: &str = "run by tests/it/cluster/agents/guide.rs";
 const BY_HAND: &str = "run by hand, with tests/it/manual/readme.sh";
 const NOTATION: &str = "nothing to run: a diagram or a format";
+const PACKAGE: &str = "run by tests/package/run";
 
 /// Blocks that no tour has: page, part of the text, reason.
 const LISTED: &[(&str, &str, &str)] = &[
@@ -23,6 +24,13 @@ const LISTED: &[(&str, &str, &str)] = &[
     ("exclusive-groups", "biplane agent", EXAMPLE),
     ("exclusive-groups", "biplane switch job", EXAMPLE),
     ("monitoring", "promtool test rules tests/data/alerts-test.yml\n", "run by tests/it/alerts"),
+    ("packages", "config/package/build", PACKAGE),
+    ("packages", "apt install", PACKAGE),
+    ("packages", "systemctl restart", PACKAGE),
+    ("packages", "tar -x", PACKAGE),
+    ("packages", "podman build", PACKAGE),
+    ("packages", "podman run", PACKAGE),
+    ("packages", "podman healthcheck", PACKAGE),
 ];
 
 /// The blocks that a tour or the list names. Panics if one of them is gone.

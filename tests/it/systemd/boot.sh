@@ -1,15 +1,16 @@
 #!/bin/sh
 # Runs systemd as process 1 of namespaces of its own, on a copy of this system whose changes go with it.
-# Usage: boot.sh DIR BIPLANE, in new mount, process, cgroup, UTS and IPC namespaces; DIR/seed is laid over the system, and
-# the program is /usr/bin/biplane there.
+# Usage: boot.sh DIR BIPLANE [SYSTEM], in new mount, process, cgroup, UTS and IPC namespaces; DIR/seed is laid over the system, and
+# the program is /usr/bin/biplane there, unless BIPLANE is empty. SYSTEM is the root directory of another system to copy.
 set -eu
 dir=$1
 biplane=$2
+system=${3:-/}
 mount --make-rprivate /
 mount -t tmpfs none "$dir/over"
 mkdir "$dir/over/upper" "$dir/over/work" "$dir/over/root"
 cp -a "$dir/seed/." "$dir/over/upper/"
-mount -t overlay -o "lowerdir=/,upperdir=$dir/over/upper,workdir=$dir/over/work" overlay "$dir/over/root"
+mount -t overlay -o "lowerdir=$system,upperdir=$dir/over/upper,workdir=$dir/over/work" overlay "$dir/over/root"
 cd "$dir/over/root"
 # Of what a system starts at boot only the journal: no unit of this machine's, nothing that sets up the kernel.
 keep=systemd-journald
@@ -19,8 +20,10 @@ for wants in etc/systemd/system/*.wants usr/lib/systemd/system/*.wants; do
     done
 done
 : >etc/fstab
-: >usr/bin/biplane
-mount --bind "$biplane" usr/bin/biplane
+if [ -n "$biplane" ]; then
+    : >usr/bin/biplane
+    mount --bind "$biplane" usr/bin/biplane
+fi
 mount -t proc none proc
 mount --bind proc/sys proc/sys
 mount -o remount,bind,ro proc/sys
