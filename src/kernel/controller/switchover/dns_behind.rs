@@ -57,7 +57,8 @@ impl DnsBehind {
     pub(crate) fn on_switchover(&mut self, cx: &Context, id: SwitchoverId) {
         let Some(switchover) = cx.ledger.switchovers().get(&id) else { return };
         let Some(config) = cx.ledger.config() else { return };
-        if !switchover.state.ended() {
+        // Under an older ruleset nobody is asked, so nothing may become due.
+        if !switchover.state.ended() || cx.ledger.ruleset() < WATCHED_SINCE {
             return;
         }
         // Whoever followed this one has made up for those before it.
