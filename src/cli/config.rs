@@ -111,7 +111,7 @@ async fn kept(reach: &Reach, version: Option<u64>) -> Result<ConfigBody, ApiErro
 }
 
 /// The text, or the reason why it is missing.
-fn text_of(body: ConfigBody) -> Result<String, Failure> {
+pub(super) fn text_of(body: ConfigBody) -> Result<String, Failure> {
     body.text.ok_or_else(|| {
         Failure::failed(
             format!("the cluster has not stored the text of configuration {} yet", body.version),

@@ -23,12 +23,21 @@ pub enum Exit {
     Unknown,
     /// An internal error.
     Bug,
+    /// This controller was replaced. A supervisor must not start it again.
+    Replaced,
 }
 
 impl Exit {
     /// Every way to end, in the order of their numbers.
-    pub const ALL: [Self; 6] =
-        [Self::Done, Self::Failed, Self::Usage, Self::Unreachable, Self::Unknown, Self::Bug];
+    pub const ALL: [Self; 7] = [
+        Self::Done,
+        Self::Failed,
+        Self::Usage,
+        Self::Unreachable,
+        Self::Unknown,
+        Self::Bug,
+        Self::Replaced,
+    ];
 
     /// The number that the shell sees.
     pub const fn code(self) -> u8 {
@@ -39,6 +48,7 @@ impl Exit {
             Self::Unreachable => 3,
             Self::Unknown => 4,
             Self::Bug => 70,
+            Self::Replaced => 78,
         }
     }
 
@@ -51,6 +61,7 @@ impl Exit {
             Self::Unreachable => "no controller is reachable; nothing was changed",
             Self::Unknown => "the outcome is unknown; the message says how to check it",
             Self::Bug => "internal error of biplane",
+            Self::Replaced => "this controller was replaced; do not start it again",
         }
     }
 }
@@ -178,7 +189,7 @@ mod tests {
     fn every_way_to_end_has_its_own_number() {
         let mut codes = Exit::ALL.map(Exit::code).to_vec();
         codes.dedup();
-        assert_eq!(codes, [0, 1, 2, 3, 4, 70]);
+        assert_eq!(codes, [0, 1, 2, 3, 4, 70, 78]);
     }
 
     #[test]

@@ -169,12 +169,16 @@ pub(super) fn write_member(
     writer.public(&format!("{name}/ca.crt"), &authority.issued.certificate)?;
     writer.secret(&format!("{name}/tokens"), tokens)?;
     writer.secret(&format!("{name}/data/{BIRTH_TOKEN_FILE}"), &format!("{birth}\n"))?;
-    let node = format!(
+    writer.public(&format!("{name}/node.toml"), &node_toml(name, "../cluster.toml"))
+}
+
+/// The node.toml of a controller whose files lie beside it.
+pub(super) fn node_toml(name: &MemberName, cluster_file: &str) -> String {
+    format!(
         "# A controller. docs/reference/configuration.md explains every key.\n\
-         member = \"{name}\"\ncluster = \"../cluster.toml\"\ndata_dir = \"data\"\nca = \"ca.crt\"\n\
+         member = \"{name}\"\ncluster = \"{cluster_file}\"\ndata_dir = \"data\"\nca = \"ca.crt\"\n\
          certificate = \"member.crt\"\nkey = \"member.key\"\ntokens = \"tokens\"\n"
-    );
-    writer.public(&format!("{name}/node.toml"), &node)
+    )
 }
 
 pub(super) fn write_observer(

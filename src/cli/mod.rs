@@ -28,6 +28,7 @@ mod gateway;
 mod holder;
 pub mod init;
 mod man_pages;
+mod member;
 mod member_text;
 mod new_cluster;
 mod node;
@@ -125,6 +126,9 @@ pub enum Command {
     /// Shift traffic to the other plane in steps, and roll back if that plane does worse
     #[command(subcommand)]
     Shift(shift::ShiftCommand),
+    /// List, replace and move controllers
+    #[command(subcommand)]
+    Member(member::MemberCommand),
     /// Create, list and revoke API tokens
     #[command(subcommand)]
     Token(token::TokenCommand),
@@ -286,6 +290,7 @@ fn run(command: Command, context: &Context) -> Result<Exit, Failure> {
         Command::Holder(command) => holder::run(command, context),
         Command::Drill(command) => drill::run(command, context),
         Command::Shift(command) => shift::run(command, context),
+        Command::Member(command) => member::run(command, context),
         Command::Token(command) => token::run(command, context),
         Command::Certificate(args) => certificate::run(&args, context),
         Command::Pending(args) => approvals::pending(&args, context),

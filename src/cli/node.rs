@@ -9,7 +9,7 @@ use crate::config::{LogSettings, parse_cluster, parse_node};
 use crate::edge::orphans;
 use crate::edge::telemetry::{LogFormat, Metrics, init_logging};
 use crate::kernel::ledger::Cluster;
-use crate::runtime::node;
+use crate::runtime::node::{self, NodeError};
 use crate::runtime::shutdown::{outlive_hangups, stop_on_signals};
 
 /// Arguments of `biplane node`.
@@ -34,9 +34,11 @@ pub(super) fn run(args: &NodeArgs) -> Result<Exit, Failure> {
         outlive_hangups("reads its certificates again; node.toml is read only at the start")
             .map_err(|error| Failure::failed(error.to_string(), ""))?;
         tracing::info!(member = %settings.member, "starting");
-        node::run(&settings, cluster, text, Some(metrics), stop)
-            .await
-            .map_err(|error| Failure::failed(error.to_string(), ""))
+        node::run(&settings, cluster, text, Some(metrics), stop).await.map_err(|error| {
+            let exit =
+                if matches!(error, NodeError::Replaced) { Exit::Replaced } else { Exit::Failed };
+            Failure { exit, ..Failure::failed(error.to_string(), "") }
+        })
     })?;
     Ok(Exit::Done)
 }

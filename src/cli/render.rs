@@ -78,6 +78,21 @@ pub(super) fn micros(us: u64) -> String {
     millis(us / 1_000)
 }
 
+/// A sentence in lines that fit a terminal of 80 columns. All but the first begin with `indent`.
+pub(super) fn wrapped(text: &str, indent: &str) -> String {
+    let mut lines = vec![String::new()];
+    for word in text.split(' ') {
+        match lines.last_mut() {
+            Some(line) if line.is_empty() => line.push_str(word),
+            Some(line) if line.chars().count() + word.chars().count() < 79 => {
+                line.extend([" ", word])
+            }
+            _ => lines.push(format!("{indent}{word}")),
+        }
+    }
+    lines.join("\n") + "\n"
+}
+
 /// `yes` or `no`.
 pub(super) const fn yes_no(yes: bool) -> &'static str {
     if yes { "yes" } else { "no" }

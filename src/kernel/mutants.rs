@@ -32,6 +32,10 @@ pub enum Mutant {
     M13ReadBeforeApplied = 13,
     /// A read round that is tried again keeps its context, and so does a process that is started again.
     M14ReadContextReused = 14,
+    /// A snapshot names the members that founded the cluster.
+    M15FoundersInSnapshot = 15,
+    /// A member whose disk was lost comes back empty under its old id.
+    M16WipedKeepsItsId = 16,
     /// A snapshot claims the commit index, though it holds the applied state.
     M17SnapshotAtCommit = 17,
     /// A compaction forgets entries that are committed and not applied.
@@ -176,11 +180,37 @@ pub enum Mutant {
     M87AfterNotQueued = 87,
     /// An evacuation records a group that has left the plane as one that stayed.
     M88MovedMeansStayed = 88,
+    /// A leader that has left the cluster stays leader.
+    M89RemovedLeaderStays = 89,
+    /// A change of members reaches raft although a later snapshot is on its way to the disk.
+    M90ChangeBelowSnapshot = 90,
+    /// A member ignores members that joined while it was away.
+    M91UnknownNotHeard = 91,
+    /// A replaced member is told to stop as soon as the leader knows that it has left.
+    M92ReleasedTooEarly = 92,
+    /// A new member gets its vote before it has the log.
+    M93VotesBeforeCaughtUp = 93,
+    /// The ballots of a learner count.
+    M94LearnerVotesOnHealth = 94,
+    /// A restore leaves the old generation in the epochs of the routes.
+    M95RestoreKeepsGeneration = 95,
+    /// A restore keeps the member ids, and the outcomes of their requests.
+    M96RestoreKeepsIds = 96,
+    /// A restored exclusive group opens after the wait for leases, though nobody has certified anything.
+    M97RestoredOpensUncertified = 97,
+    /// After a restore, a fence ends when the holders in the backup have returned.
+    M98AccountedFromBackup = 98,
+    /// A new member takes the fences in its first snapshot as waited for.
+    M99NewcomerHasWaited = 99,
+    /// An upgrade is finished although a member that responds has the old version.
+    M100OldMemberPassedOver = 100,
+    /// Raft is told that a change of members is applied some ticks before it takes effect.
+    M103AppliedBeforeChange = 103,
 }
 
 impl Mutant {
     /// Every mutant, in order.
-    pub const ALL: [Self; 83] = [
+    pub const ALL: [Self; 98] = [
         Self::M1VoteNotPersisted,
         Self::M2TermNotPersisted,
         Self::M3SentBeforePersisted,
@@ -192,6 +222,8 @@ impl Mutant {
         Self::M12ReadWithoutIndex,
         Self::M13ReadBeforeApplied,
         Self::M14ReadContextReused,
+        Self::M15FoundersInSnapshot,
+        Self::M16WipedKeepsItsId,
         Self::M17SnapshotAtCommit,
         Self::M18CompactedTooFar,
         Self::M19NobodyWaitedFor,
@@ -264,19 +296,24 @@ impl Mutant {
         Self::M86TooFewAreFit,
         Self::M87AfterNotQueued,
         Self::M88MovedMeansStayed,
+        Self::M89RemovedLeaderStays,
+        Self::M90ChangeBelowSnapshot,
+        Self::M91UnknownNotHeard,
+        Self::M92ReleasedTooEarly,
+        Self::M93VotesBeforeCaughtUp,
+        Self::M94LearnerVotesOnHealth,
+        Self::M95RestoreKeepsGeneration,
+        Self::M96RestoreKeepsIds,
+        Self::M97RestoredOpensUncertified,
+        Self::M98AccountedFromBackup,
+        Self::M99NewcomerHasWaited,
+        Self::M100OldMemberPassedOver,
+        Self::M103AppliedBeforeChange,
     ];
 
     /// Whether it breaks no promise, and why is written in `docs/mutants.md`: it must survive, or that is wrong.
     pub const fn is_no_fault(self) -> bool {
-        matches!(self, Self::M25FencesForgotten | Self::M50NobodyHasReturned)
-    }
-
-    /// The scenario in `simulations/` that tells it from the unbroken kernel, if it breaks no promise.
-    pub const fn found_by_scenario(self) -> Option<&'static str> {
-        match self {
-            Self::M50NobodyHasReturned => Some("exclusive-nobody-has-a-seat"),
-            _ => None,
-        }
+        matches!(self, Self::M25FencesForgotten)
     }
 
     /// The mutant called `M26` and so on.

@@ -21,7 +21,7 @@ use crate::kernel::controller::{
     Action, ClientRequest, DataPlaneHint, GatewayReport, NameTable, Offer, Refusal, RefusalKind,
     Response, View,
 };
-use crate::kernel::domain::{Moment, WallTime};
+use crate::kernel::domain::{Lineage, Moment, WallTime};
 use crate::kernel::ledger::AuditPage;
 
 /// So many pages of the audit trail are read at once.
@@ -54,6 +54,8 @@ pub struct NodeBackend {
     pub desk: Option<Arc<Desk>>,
     /// Who uses which certificate or token, if it serves the API.
     pub parties: Option<Arc<Parties>>,
+    /// The history that its store belongs to.
+    pub lineage: Lineage,
 }
 
 /// Whether a process has known once what the cluster had agreed, and the question about it while that is under way. Whoever
@@ -114,6 +116,10 @@ impl Backend for NodeBackend {
         // It ends though whoever asked first has gone: its answer must not wait for the next one to come.
         tokio::spawn(asked.clone());
         Box::pin(under_way.insert(asked).clone())
+    }
+
+    fn lineage(&self) -> Lineage {
+        self.lineage
     }
 
     fn wall(&self) -> WallTime {
@@ -212,6 +218,7 @@ mod tests {
             caught_up: Arc::default(),
             desk: None,
             parties: None,
+            lineage: Lineage::default(),
             data_dir: None,
             audit_reads: audit_reads(),
             metrics: None,

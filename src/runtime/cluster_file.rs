@@ -39,7 +39,10 @@ pub(super) async fn watch(file: PathBuf, inbox: Inbox, views: Views) {
     loop {
         turn.tick().await;
         // What a node has that is out of touch may be old.
-        let in_touch = views.borrow().clone().filter(|view| view.in_quorum);
+        let in_touch = views.borrow().clone().filter(|view| {
+            // A controller that was replaced would not find itself in the new file, and may still be needed.
+            view.in_quorum && !view.ledger.members().retired.contains_key(&view.member)
+        });
         let Some(ledger) = in_touch.map(|view| Arc::clone(&view.ledger)) else { continue };
         let now = (stamp(&file).await, ledger.config_version());
         if now == last {

@@ -191,3 +191,5 @@ pub const BACKUP_AGAIN: Duration = Duration::from_secs(10);
 pub const BACKUP_GRACE: Duration = Duration::from_secs(30);
 /// Interval at which a node looks at its backups and at connections of old controllers.
 pub const UPKEEP_EVERY: Duration = Duration::from_millis(500);
+/// Shortest time between two looks at who the controllers are.
+pub const ROSTER_EVERY: Duration = Duration::from_millis(50);

@@ -1,6 +1,5 @@
 //! A node: the shell around the kernel, and the servers around that.
 
-use std::collections::BTreeMap;
 use std::io;
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -19,27 +18,28 @@ use super::effects::{AskDns, Tools};
 use super::following::{Desk, Follower};
 use super::journal_thread::JournalSettings;
 use super::limits::{DESCRIPTORS, FULL_PAUSE, INCOMING, PROBED, WATCH_KEEP_ALIVE};
-use super::node_parts::NodeParts;
+use super::node_boot::{boot, open_store};
+use super::node_parts::{NodeParts, by_the_log};
 use super::outputs::Publish;
 use super::parties::Parties;
 use super::service;
 use super::shell::{Parts, Shell, ShellError};
-use super::{cluster_file, credentials, descriptors, disk_room, dns_gauges, known_names, upkeep};
+use super::{
+    cluster_file, credentials, descriptors, disk_room, dns_gauges, known_names, roster, upkeep,
+};
 use crate::config::{NodeSettings, parse_cluster};
 use crate::edge::api::{self, ApiSettings, Backend as _};
 use crate::edge::dns::{DnsServer, Identity as DnsIdentity, Published, ask_epoch};
-use crate::edge::identity::{IdentityError, member_server_name, peer_observer, token_hash};
+use crate::edge::identity::{IdentityError, peer_observer, token_hash};
 use crate::edge::names::Names;
 use crate::edge::probe::ProbeRunner;
 use crate::edge::probe::Programs;
-use crate::edge::storage::{Identity, RedbStore, STORE_FILE, Store, StoreError, open_dir};
+use crate::edge::storage::{RedbStore, Store, StoreError};
 use crate::edge::telemetry::Metrics;
-use crate::edge::transport::{Peer, Transport, TransportSettings};
-use crate::kernel::consensus::Recovered;
-use crate::kernel::controller::limits::LOG_ENTRIES;
-use crate::kernel::controller::{Boot, View};
-use crate::kernel::domain::{Incarnation, Lineage, MemberId, MemberName};
-use crate::kernel::ledger::{Cluster, Member, RULESET};
+use crate::edge::transport::{Transport, TransportSettings};
+use crate::kernel::controller::View;
+use crate::kernel::domain::{Incarnation, Lineage, MemberName};
+use crate::kernel::ledger::{Cluster, Member};
 
 /// Why a node does not start.
 #[derive(Debug, thiserror::Error)]
@@ -68,6 +68,11 @@ pub enum NodeError {
         "the disk was full and has free space again: this process exits, so that its supervisor restarts it. Without a supervisor, start the node again"
     )]
     RoomAgain,
+    /// It has left the cluster.
+    #[error(
+        "this controller was replaced, or its admission was cancelled: it never starts again. Disable its service, and remove its data directory"
+    )]
+    Replaced,
     /// An address.
     #[error("cannot listen at {address} for {}: {error}. {}", listener.0, help(error, listener))]
     Listen {
@@ -127,7 +132,7 @@ pub struct Node {
     stop: CancellationToken,
     /// Keeps what DNS answers up to date while the kernel cannot.
     _follower: Option<AbortOnDropHandle<()>>,
-    /// Keep the last known addresses of names, and ask for those that only a leader needs. Make backups.
+    /// Keep the last known addresses of names, ask for those that only a leader needs, follow who the members are, and make backups.
     _keeps: Vec<AbortOnDropHandle<()>>,
     /// Who uses which certificate or token.
     parties: Arc<Parties>,
@@ -154,6 +159,9 @@ async fn run_until_stopped(
     stop: CancellationToken,
 ) -> Result<(), NodeError> {
     descriptors::take("this node", DESCRIPTORS);
+    if roster::was_replaced(&settings.data_dir) {
+        return Err(NodeError::Replaced);
+    }
     let parts = NodeParts { text, ..NodeParts::read(settings, cluster, metrics)? };
     let (data_dir, certificates) = (parts.data_dir.clone(), parts.certificates.clone());
     let node = match Node::start(parts).await {
@@ -178,11 +186,21 @@ async fn run_until_stopped(
     let alive = service::watch(Arc::new(node.shell.backend()));
     let alive = AbortOnDropHandle::new(tokio::spawn(alive));
     let room = disk_room::again(&data_dir, node.full.clone());
-    let room_again = stop.run_until_cancelled(room).await.is_some();
+    let rosters = node.shell.transport().rosters();
+    let ended = tokio::select! {
+        () = stop.cancelled() => Ok(()),
+        _ = room => Err(NodeError::RoomAgain),
+        () = rosters.replaced() => {
+            if let Err(error) = roster::note_replaced(&data_dir) {
+                tracing::warn!("cannot note the replacement in {}: {error}", data_dir.display());
+            }
+            Err(NodeError::Replaced)
+        }
+    };
     service::stopping();
     drop(alive);
     node.leave().await;
-    if room_again { Err(NodeError::RoomAgain) } else { Ok(()) }
+    ended
 }
 
 impl Node {
@@ -190,7 +208,8 @@ impl Node {
     pub async fn start(parts: NodeParts) -> Result<Self, NodeError> {
         let (member, clock) = (parts.member.clone(), Clock);
         let me = member.id;
-        let (store, recovered) = open_store(&parts).await?;
+        let (store, recovered, founders) = open_store(&parts).await?;
+        let joins = founders.is_empty();
         let published = Arc::new(ArcSwap::from_pointee(Published {
             cut_off_since: Some(Instant::now()),
             awaited: parts.cluster.zones.keys().cloned().collect(),
@@ -209,7 +228,7 @@ impl Node {
         let incarnation = recovered.incarnation;
         let (told_full, full) = watch::channel(false);
         let shell = Shell::start(Parts {
-            boot: boot(&parts, recovered),
+            boot: boot(&parts, recovered, founders),
             clock,
             write: writer(store, told_full),
             transport,
@@ -223,7 +242,9 @@ impl Node {
             journal: JournalSettings::new(&parts.data_dir, parts.journal_mib),
         })?;
         let asks = tokio::spawn(known_names::keep(names.clone(), shell.backend().view()));
-        let keeps = [keeps, asks].map(AbortOnDropHandle::new).into_iter();
+        let rosters = shell.transport().rosters();
+        let links = roster::follow(shell.view(), Arc::clone(&parts.cluster), joins, rosters);
+        let keeps = [keeps, asks, tokio::spawn(links)].map(AbortOnDropHandle::new).into_iter();
         let keeps = keeps.chain(upkeep::start(&parts, &shell)).collect();
         let stop = CancellationToken::new();
         let follower = Follower {
@@ -301,38 +322,6 @@ impl Node {
     }
 }
 
-fn boot(parts: &NodeParts, recovered: Recovered) -> Boot {
-    Boot {
-        me: parts.member.id,
-        cluster: Arc::clone(&parts.cluster),
-        text: Arc::clone(&parts.text),
-        certificate_until: parts.certificates.own.get().until(),
-        recovered,
-        seed: Clock.seed(),
-        log_entries: LOG_ENTRIES,
-        ruleset: RULESET,
-        raise: parts.raise,
-    }
-}
-
-async fn open_store(parts: &NodeParts) -> Result<(RedbStore, Recovered), NodeError> {
-    let identity = Identity {
-        cluster: parts.cluster.name.to_string(),
-        member: parts.member.id,
-        members: parts.cluster.members.keys().copied().collect(),
-    };
-    let dir = parts.data_dir.clone();
-    let file = dir.join(STORE_FILE);
-    let open = move || {
-        let mut store = open_dir(&dir, &identity)?;
-        let recovered = store.recover()?;
-        Ok::<_, StoreError>((store, recovered))
-    };
-    let opened = spawn_blocking(open).await;
-    let opened = opened.map_err(|panic| StoreError::Corrupt(format!("reading it failed: {panic}")));
-    Ok(opened.and_then(|opened| opened).map_err(|error| error.at(&file))?)
-}
-
 /// Nothing where the member does not answer DNS.
 fn start_dns(
     parts: &NodeParts,
@@ -368,13 +357,8 @@ async fn start_transport(
     in_force: InForce,
 ) -> Result<(Transport, mpsc::Receiver<crate::edge::transport::Incoming>), NodeError> {
     let address = parts.member_listen;
-    let peer = |member: &Member| Peer {
-        address: member.member_address.clone(),
-        server_name: member_server_name(member.name.as_str(), parts.cluster.name.as_str()),
-    };
-    let members = &parts.cluster.members;
-    let peers: BTreeMap<MemberId, Peer> =
-        members.values().map(|member| (member.id, peer(member))).collect();
+    let peers =
+        parts.cluster.members.values().map(|it| roster::peer(it, &parts.cluster.name)).collect();
     let settings = TransportSettings {
         me: parts.member.id,
         cluster: parts.cluster.name.to_string(),
@@ -410,7 +394,7 @@ async fn start_api(
         tls: Some(parts.certificates.api.clone()),
         check_token: Arc::new(move |token, now| tokens.check(token, now)),
         hash_token: token_hash,
-        check_certificate: Arc::clone(&parts.check_certificate),
+        check_certificate: by_the_log(Arc::clone(&parts.check_certificate), shell.view()),
         read_config: Arc::new(read_config),
         limits: api::Limits {
             keep_alive: parts.api_limits.keep_alive.min(WATCH_KEEP_ALIVE),

@@ -6,6 +6,8 @@ use std::net::{Ipv4Addr, SocketAddr};
 use std::path::PathBuf;
 use std::sync::Arc;
 
+use tokio::sync::watch;
+
 use super::certificates::Certificates;
 use super::limits::PROBES;
 use super::node::NodeError;
@@ -20,7 +22,7 @@ use crate::edge::notify::{self, Notifier};
 use crate::edge::probe::ProbeSettings;
 use crate::edge::telemetry::Metrics;
 use crate::edge::transport::Identify;
-use crate::kernel::controller::Raise;
+use crate::kernel::controller::{Raise, View};
 use crate::kernel::domain::{AccessRole, Address, Principal, PrincipalName};
 use crate::kernel::ledger::{Cluster, Member};
 
@@ -195,6 +197,17 @@ fn check_certificate(cluster: &Arc<Cluster>) -> CheckCertificate {
             Some(Principal { name, role: AccessRole::Viewer, groups: BTreeSet::new() })
         };
         Some((peer_client(shown, of).or_else(member)?, until))
+    })
+}
+
+/// The other controllers are those of the log, once it has a configuration.
+pub(super) fn by_the_log(
+    of_file: CheckCertificate,
+    views: watch::Receiver<Option<Arc<View>>>,
+) -> CheckCertificate {
+    Arc::new(move |shown| {
+        let active = views.borrow().as_ref().and_then(|view| view.cluster.clone());
+        active.map_or_else(|| of_file(shown), |cluster| check_certificate(&cluster)(shown))
     })
 }
 

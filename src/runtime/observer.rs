@@ -1,6 +1,5 @@
 //! `biplane observer`: probes on its own, and tells the members what it sees.
 
-use std::collections::BTreeMap;
 use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
@@ -13,20 +12,20 @@ use tokio_util::task::AbortOnDropHandle;
 use super::certificates::Certificates;
 use super::clock::Clock;
 use super::limits::{INCOMING, LONGEST_SLEEP, PROBED, PROBES, WALL_CLOCK_EVERY};
+use super::roster::peer;
 use super::service;
 use crate::config::ObserverSettings;
 use crate::edge::identity::{
-    Changes, IdentityError, OwnCertificate, TlsFiles, member_server_name, observer_name,
-    peer_member,
+    Changes, IdentityError, OwnCertificate, TlsFiles, observer_name, peer_member,
 };
 use crate::edge::names::Names;
 use crate::edge::probe::{ProbeRunner, ProbeSettings};
 use crate::edge::storage::{Incarnations, StoreError, raise_incarnation};
-use crate::edge::transport::{Incoming, Peer, TransportSettings, Visits};
+use crate::edge::transport::{Incoming, Roster, TransportSettings, Visits};
 use crate::kernel::controller::{
     Event, Level, Observer, ObserverBoot, ObserverInput, ObserverOutput,
 };
-use crate::kernel::domain::{Lineage, MemberId, MemberName, Moment};
+use crate::kernel::domain::{Lineage, MemberName, Moment};
 use crate::kernel::ledger::{Cluster, Observer as Configured};
 
 /// Why an observer does not start, or ends.
@@ -104,7 +103,15 @@ async fn run_until_stopped(
         "observer started"
     );
     service::ready();
-    let running = Running { machine, visits, runner, reloads, wake: Clock.now(), left: None };
+    let running = Running {
+        cluster: cluster.name.clone(),
+        machine,
+        visits,
+        runner,
+        reloads,
+        wake: Clock.now(),
+        left: None,
+    };
     let ended = running.until(stop, incoming, probed).await;
     service::stopping();
     ended.map_or(Ok(()), |why| Err(ObserverError::Left(why)))
@@ -135,11 +142,7 @@ fn visiting(
     cluster: &Arc<Cluster>,
     certificates: &Certificates,
 ) -> TransportSettings {
-    let members = cluster.members.values().map(|member| {
-        let server_name = member_server_name(member.name.as_str(), cluster.name.as_str());
-        (member.id, Peer { address: member.member_address.clone(), server_name })
-    });
-    let peers: BTreeMap<MemberId, Peer> = members.collect();
+    let peers = cluster.members.values().map(|member| peer(member, &cluster.name)).collect();
     let known = Arc::clone(cluster);
     TransportSettings {
         me: mine.id,
@@ -158,6 +161,7 @@ fn visiting(
 
 /// The machine, and what does as it says.
 struct Running {
+    cluster: MemberName,
     machine: Observer,
     visits: Visits,
     runner: ProbeRunner,
@@ -213,6 +217,10 @@ impl Running {
         while let Some(output) = self.machine.poll() {
             match output {
                 ObserverOutput::Send { to, frame } => self.visits.send(to, frame),
+                ObserverOutput::Members(members) => {
+                    let peers = members.iter().map(|member| peer(member, &self.cluster));
+                    self.visits.rosters().set(Roster::of(peers.collect()));
+                }
                 ObserverOutput::Probe(order) => self.runner.start(order),
                 ObserverOutput::Event(event) => tell(&event),
                 ObserverOutput::Leave(why) => self.left = Some(why),

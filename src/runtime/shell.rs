@@ -73,7 +73,7 @@ impl std::fmt::Debug for Parts {
 pub enum ShellError {
     /// What the disk holds contradicts itself.
     #[error(
-        "this node cannot start from its data directory: {0}. Leave it stopped and keep the directory for analysis; the other two continue without it. To have three members again, create a new cluster with `biplane init`"
+        "this node cannot start from its data directory: {0}. Leave it stopped and keep the directory for analysis; the other two continue without it. To have three members again, run `biplane member replace`"
     )]
     Contradiction(String),
     /// The operating system gives no thread.
@@ -183,6 +183,7 @@ impl Shell {
             caught_up: Arc::default(),
             desk: None,
             parties: None,
+            lineage: self.transport().lineage(),
         }
     }
 

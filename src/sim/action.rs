@@ -2,6 +2,7 @@
 
 use super::client::Wish;
 use super::frame::Kind;
+use super::lifecycle::LifecycleAction;
 use super::plane::ServiceState;
 use super::programs::Does;
 use super::queue::Micros;
@@ -206,6 +207,28 @@ pub enum Doom {
     AfterVote,
     /// While its next write is under way.
     InWrite,
+}
+
+/// What befalls the disk of a controller for good, and what a person does about it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum MemberAction {
+    /// The process dies, and its disk is gone.
+    LoseDisk(Who),
+    /// The disk that was lost or replaced last starts on a spare machine.
+    OldDiskReturns,
+    /// A person replaces a controller, whether it runs or not.
+    Replace {
+        /// Which.
+        who: Who,
+        /// Whether the new one stays a learner until it is promoted.
+        hold: bool,
+    },
+    /// A person promotes the learner.
+    Promote,
+    /// A person cancels the replacement.
+    Cancel,
+    /// A person does what is left to do: replaces a lost disk, promotes a learner, or cancels what cannot go on.
+    Mend,
 }
 
 /// One thing to do.
@@ -447,6 +470,10 @@ pub enum Action {
         /// What.
         wish: Wish,
     },
+    /// Controllers come and go.
+    Member(MemberAction),
+    /// The cluster is backed up, restored or upgraded.
+    Lifecycle(LifecycleAction),
     /// Faults end: fair weather, honest disks, clocks as they are.
     Calm,
 }

@@ -11,7 +11,7 @@ use crate::kernel::controller::{
 };
 use crate::kernel::domain::{AskId, DrillId, Epoch, GroupName, PlaneName, ShiftId, SwitchoverId};
 use crate::kernel::drill::DrillKind;
-use crate::kernel::ledger::{Cluster, Steer};
+use crate::kernel::ledger::{Cluster, MemberWish, RULESET, Steer};
 use crate::kernel::switchover::{AcceptedLoss, Intervention};
 
 /// What a client wants.
@@ -82,6 +82,19 @@ pub enum Wish {
     Evacuate(PlaneName),
     /// Do something to the newest shift that goes on, as the node that is asked knows it.
     Steer(Steer),
+    /// Replace a controller, or go on with that.
+    Members(MemberWish),
+    /// Certify that the controllers from before a restore are off.
+    Certify {
+        /// For which group.
+        group: GroupName,
+        /// The plane on which its fence stands.
+        plane: PlaneName,
+        /// The log index of that fence.
+        fence: u64,
+    },
+    /// Put the newest ruleset in force.
+    FinishUpgrade,
     /// Take an agent's seats away.
     Remove(usize),
     /// Drain a plane, or end that.
@@ -162,7 +175,9 @@ impl From<&Response> for Heard {
 
 /// What the node that is asked knows, for those who ask about the newest of something.
 #[derive(Clone, Copy, Debug, Default)]
-pub struct Known {
+pub struct Known<'a> {
+    /// The active configuration.
+    pub config: Option<&'a Cluster>,
     /// The oldest open ask.
     pub open: Option<AskId>,
     /// The newest switchover.
@@ -171,6 +186,16 @@ pub struct Known {
     pub drill: Option<DrillId>,
     /// The newest shift that goes on.
     pub shift: Option<ShiftId>,
+}
+
+impl Known<'_> {
+    /// A person edits the active configuration, so it keeps its members.
+    fn with_members(self, cluster: Cluster) -> Cluster {
+        match self.config {
+            Some(config) => Cluster { members: config.members.clone(), ..cluster },
+            None => cluster,
+        }
+    }
 }
 
 /// One request with its history.
@@ -222,7 +247,7 @@ impl Op {
     }
 
     /// The request for a node of a cluster that began as `first`. Repetitions are the same request: same key, same body.
-    pub fn action(&self, first: &Cluster, known: Known) -> Action {
+    pub fn action(&self, first: &Cluster, known: Known<'_>) -> Action {
         let reason = self.reason();
         match &self.wish {
             Wish::Read => Action::Read,
@@ -240,28 +265,13 @@ impl Op {
             }
             Wish::Configure(which) => Action::Configure(Arc::new(ConfigRequest {
                 text: format!("# {reason}\n"),
-                cluster: Arc::new(another(first, *which)),
+                cluster: Arc::new(known.with_members(another(first, *which))),
                 base: None,
                 dry_run: false,
                 reason,
             })),
-            Wish::Drill { group, kind, stay_ms } => Action::Drill(DrillRequest {
-                group: group.clone(),
-                kind: *kind,
-                goal_ms: None,
-                stay_ms: *stay_ms,
-                overrides: std::collections::BTreeSet::new(),
-                reason,
-            }),
-            Wish::Shift { group, bake_ms } => Action::Shift(ShiftRequest {
-                group: group.clone(),
-                steps: vec![10, 50],
-                bake_ms: *bake_ms,
-                answers: 50,
-                admit_permille: None,
-                trial: false,
-                reason,
-            }),
+            Wish::Drill { group, kind, stay_ms } => drill(group.clone(), *kind, *stay_ms, reason),
+            Wish::Shift { group, bake_ms } => shift(group.clone(), *bake_ms, reason),
             Wish::Evacuate(plane) => Action::Evacuate { plane: plane.clone(), at_once: 1, reason },
             Wish::Steer(what) => match known.shift {
                 Some(shift) => Action::Steer { shift, what: *what, reason },
@@ -282,6 +292,12 @@ impl Op {
                 }
                 None => Action::Read,
             },
+            Wish::Members(wish) => Action::Members { wish: wish.clone(), reason },
+            Wish::Certify { group, plane, fence } => {
+                let (group, plane, fence) = (group.clone(), plane.clone(), Some(*fence));
+                Action::Certify { group, plane, fence, reason }
+            }
+            Wish::FinishUpgrade => Action::FinishUpgrade { ruleset: RULESET, lost: [].into() },
             Wish::Remove(which) => Action::RemoveHolder { name: holder_name(*which), reason },
             Wish::Drain { plane, on } => {
                 Action::Drain { plane: plane.clone(), on: *on, reason, for_ms: None }
@@ -304,4 +320,14 @@ impl Op {
     pub const fn may_repeat(&self) -> bool {
         self.tries < TRIES && self.has_key()
     }
+}
+
+const fn drill(group: GroupName, kind: DrillKind, stay_ms: u64, reason: String) -> Action {
+    let overrides = std::collections::BTreeSet::new();
+    Action::Drill(DrillRequest { group, kind, goal_ms: None, stay_ms, overrides, reason })
+}
+
+fn shift(group: GroupName, bake_ms: u64, reason: String) -> Action {
+    let (steps, answers, admit_permille, trial) = (vec![10, 50], 50, None, false);
+    Action::Shift(ShiftRequest { group, steps, bake_ms, answers, admit_permille, trial, reason })
 }

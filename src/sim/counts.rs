@@ -177,11 +177,25 @@ pub enum Class {
     FollowedAnswer,
     /// One deferred to another that knew better.
     DeferredAnswer,
+    /// The disk of a controller was lost for good.
+    LostDisk,
+    /// A disk that was lost or replaced started again.
+    OldDiskReturned,
+    /// A controller was replaced.
+    Replaced,
+    /// A new controller ran, and its admission was cancelled.
+    ReplacementCancelled,
+    /// A new cluster started from a backup.
+    Restored,
+    /// A controller restarted with another version.
+    VersionChanged,
+    /// The ruleset of the new version came into force after an upgrade.
+    Upgraded,
 }
 
 impl Class {
     /// All of them, in order, with their names.
-    pub const ALL: [(Self, &'static str); 86] = [
+    pub const ALL: [(Self, &'static str); 93] = [
         (Self::AutomaticSwitchover, "automatic-switchover"),
         (Self::LeaderChange, "leader-change"),
         (Self::LeaderChangeInMidSwitch, "leader-change-in-mid-switch"),
@@ -268,6 +282,13 @@ impl Class {
         (Self::ProgramAgain, "program-again"),
         (Self::FollowedAnswer, "followed-answer"),
         (Self::DeferredAnswer, "deferred-answer"),
+        (Self::LostDisk, "lost-disk"),
+        (Self::OldDiskReturned, "old-disk-returned"),
+        (Self::Replaced, "replaced"),
+        (Self::ReplacementCancelled, "replacement-cancelled"),
+        (Self::Restored, "restored"),
+        (Self::VersionChanged, "version-changed"),
+        (Self::Upgraded, "upgraded"),
     ];
 }
 

@@ -140,6 +140,14 @@ impl Disk {
         }
     }
 
+    /// Writes to a new disk before any process runs on it.
+    pub fn prepare(&mut self, batch: PersistBatch, rng: &mut Rng) {
+        self.open().expect("a new disk opens");
+        self.under_way.push_back(batch);
+        self.complete().expect("a new disk takes a write");
+        self.crash(rng);
+    }
+
     /// Takes a write; says when it completes. Writes complete in order.
     pub fn order(&mut self, now: Micros, batch: PersistBatch, rng: &mut Rng) -> Micros {
         let mut takes = self.pace.min + rng.small(self.pace.spread);

@@ -19,6 +19,7 @@ pub mod gateway;
 mod hashed;
 pub mod holders;
 pub mod host;
+pub mod lifecycle;
 pub mod network;
 pub mod oracle;
 pub mod picture;

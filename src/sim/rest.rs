@@ -132,6 +132,23 @@ fn shifts(view: &View, id: ShiftId) -> bool {
     shift.state != shift::State::Paused && !held
 }
 
+/// A replacement must end, unless a person holds it.
+fn replaces(world: &World, reference: &View, core: &[usize]) -> Option<String> {
+    let members = reference.ledger.members();
+    if let Some(change) = members.change.as_ref().filter(|change| !change.hold) {
+        return Some(format!(
+            "the replacement of member {} is {}",
+            change.old,
+            change.step.as_str()
+        ));
+    }
+    let waits = members.retired.iter().find(|(_, retired)| !retired.released);
+    if let Some((id, _)) = waits.filter(|_| core.len() == world.cluster().members.len()) {
+        return Some(format!("member {id} has left, and is not released"));
+    }
+    None
+}
+
 /// What keeps the members of the core from being at rest; nothing when they are.
 fn keeps(world: &World, core: &[usize]) -> Option<String> {
     let mut views = Vec::new();
@@ -207,5 +224,5 @@ fn keeps(world: &World, core: &[usize]) -> Option<String> {
             return Some(format!("a resolver does not follow {group} to {}", route.plane));
         }
     }
-    None
+    replaces(world, reference, core)
 }

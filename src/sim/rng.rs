@@ -33,6 +33,10 @@ pub enum Stream {
     Rules = 13,
     /// What a run is about.
     Themes = 14,
+    /// Which disks are lost, and which controllers are replaced.
+    Members = 15,
+    /// When the cluster is restored or upgraded.
+    Lifecycle = 16,
 }
 
 /// One stream of numbers.

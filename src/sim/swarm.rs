@@ -8,6 +8,8 @@ mod created;
 mod devices;
 mod fault;
 mod lease;
+mod lifecycle;
+mod members;
 mod program;
 mod requests;
 mod strike;
@@ -130,10 +132,20 @@ impl Plan {
             plan.draw_devices(&mut devices);
             plan.draw_carriers(&mut carriers);
         }
-        plan.draw_rest(&mut rng);
+        let replaces = profile == Profile::Swarm && plan.draw_upkeep(seed);
+        plan.draw_rest(&mut rng, replaces);
         let operator = rng.chance(600) && (!calm || themes.chance(200));
         plan.draw_requests(&mut Rng::stream(seed, Stream::Requests), operator);
         plan
+    }
+
+    /// A run may replace controllers, or else restore or upgrade the cluster. Returns whether it replaces controllers.
+    fn draw_upkeep(&mut self, seed: u64) -> bool {
+        let replaces = self.draw_members(&mut Rng::stream(seed, Stream::Members));
+        if !replaces {
+            self.draw_lifecycle(&mut Rng::stream(seed, Stream::Lifecycle));
+        }
+        replaces
     }
 
     /// `calm`: a few of them, beside what the run is about.
@@ -160,11 +172,11 @@ impl Plan {
         self.actions.push((at, action));
     }
 
-    /// The second phase: a quorum is healed, the rest is left broken for good.
-    fn draw_rest(&mut self, rng: &mut Rng) {
+    /// The second phase: a quorum is healed, the rest is left broken for good. A replacement needs all members.
+    fn draw_rest(&mut self, rng: &mut Rng, replaces: bool) {
         let outside = rng.chance(500).then(|| rng.place(self.nodes()));
         // Without its only member nothing would be left to heal.
-        let outside = outside.filter(|_| self.nodes() > 1);
+        let outside = outside.filter(|_| self.nodes() > 1 && !replaces);
         self.core = (0..self.nodes()).filter(|node| Some(*node) != outside).collect();
         self.dead = rng.chance(600).then(|| rng.place(2));
         let at = HEALED_AT;

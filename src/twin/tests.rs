@@ -42,6 +42,7 @@ impl Life {
         let recovered = Recovered { incarnation: Incarnation(incarnation), ..Recovered::default() };
         let boot = Boot {
             me: MemberId(1),
+            founders: None,
             cluster: Arc::new(cluster(&Shape::default())),
             text: Arc::from(""),
             certificate_until: None,

@@ -42,6 +42,12 @@ const SEEDS: u64 = 5_000;
 const NO_FAULT: u64 = 300;
 /// Four of five faults are to be found within so many.
 const SOON: u64 = 200;
+/// Faults whose situation is too rare in random runs, and the scenario that sets it up.
+const BY_SCENARIO: [(Mutant, &str); 3] = [
+    (Mutant::M89RemovedLeaderStays, "replace-the-leader-that-cannot-hand-over"),
+    (Mutant::M91UnknownNotHeard, "replace-while-one-misses-all"),
+    (Mutant::M99NewcomerHasWaited, "exclusive-replace-in-mid-fence"),
+];
 /// After so many seeds of the unbroken kernel it is said how far it is.
 const PROGRESS: u64 = 500;
 const USAGE: &str = "usage: mutants [--shrink DIR] [SEEDS] [--only M1,M11|none [--from SEED]] [--jobs J] [--file SCENARIO]";
@@ -339,8 +345,15 @@ impl Table {
     fn add(&mut self, mutant: Mutant, wanted: &Wanted) {
         let name = format!("M{}", mutant as u8);
         let no_fault = mutant.is_no_fault();
-        if let Some(scenario) = mutant.found_by_scenario() {
+        if let Some((_, scenario)) = BY_SCENARIO.iter().find(|(rare, _)| *rare == mutant) {
             self.wrong |= !told_by(mutant, &name, scenario);
+            return;
+        }
+        if mutant == Mutant::M90ChangeBelowSnapshot {
+            return println!(
+                "{name:<7} {:<7} {:>6} {:>8}   only a unit test finds it",
+                "no", "", ""
+            );
         }
         plant(mutant);
         let began = processor_seconds();

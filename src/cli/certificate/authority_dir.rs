@@ -12,13 +12,13 @@ use crate::edge::identity::{Authority, IdentityError};
 use crate::kernel::ledger::Cluster;
 
 /// The authorities that every party is to trust.
-pub(super) const BUNDLE: &str = "ca.crt";
+pub(crate) const BUNDLE: &str = "ca.crt";
 /// The key that signs.
-pub(super) const KEY: &str = "ca.key";
+pub(crate) const KEY: &str = "ca.key";
 /// Mode of a new certificate file.
-pub(super) const PUBLIC: u32 = 0o644;
+pub(crate) const PUBLIC: u32 = 0o644;
 /// Mode of a new key file.
-pub(super) const SECRET: u32 = 0o600;
+pub(crate) const SECRET: u32 = 0o600;
 
 impl From<IdentityError> for Failure {
     fn from(error: IdentityError) -> Self {
@@ -47,7 +47,7 @@ pub(super) fn unwritten(path: &Path, error: &io::Error) -> Failure {
 
 /// Writes files (name, text, mode) into `dir`. All are complete on disk before the first one replaces its predecessor, whose
 /// owner and mode it keeps.
-pub(super) fn replace(dir: &Path, files: &[(&str, &str, u32)]) -> Result<(), Failure> {
+pub(crate) fn replace(dir: &Path, files: &[(&str, &str, u32)]) -> Result<(), Failure> {
     let made = DirBuilder::new().mode(0o700).recursive(true).create(dir);
     made.map_err(|error| unwritten(dir, &error))?;
     let mut staged = Vec::new();

@@ -1,6 +1,6 @@
 //! `biplane certificate`: issues, lists and renews certificates, and replaces the authority.
 
-mod authority_dir;
+pub(super) mod authority_dir;
 mod census;
 mod client;
 mod gate;

@@ -15,7 +15,7 @@ use crate::cli::reach;
 use crate::cli::token::{day_of, in_days};
 use crate::edge::audit::{AUDIT_DIR, Archive};
 use crate::edge::storage::{Identity, birth_token, restore_dir, with_lineage};
-use crate::kernel::ledger::{AuditRecord, Member};
+use crate::kernel::ledger::{AuditRecord, Member, lineage_of};
 
 /// The lifetime of the new certificates in days, as with `biplane init`.
 const CERTIFICATE_DAYS: u16 = 3650;
@@ -93,7 +93,7 @@ fn write_all(
         let tokens =
             if member.api.is_some() { own.as_deref().unwrap_or(&tokens) } else { NO_TOKENS };
         let birth =
-            with_lineage(&birth_token(&entropy(16)[..16], ids.clone()), plan.ledger.lineage());
+            with_lineage(&birth_token(&entropy(16)[..16], ids.clone()), lineage_of(&plan.ledger));
         write_member(writer, &plan.authority, &options, member, tokens, &birth)?;
         let data = writer.dir.join(member.name.as_str()).join("data");
         let identity =

@@ -82,6 +82,11 @@ fn next_steps(plan: &Plan<'_>) -> Vec<String> {
             "give each controller {out}/cluster.toml and {out}/NAME/data, and start it"
         ));
     }
+    if !plan.isolated {
+        next.push(format!(
+            "copy {out}/cluster.toml to the authority's directory: it has the new ids"
+        ));
+    }
     if !cluster.observers.is_empty() {
         next.push(format!("give each observer {out}/cluster.toml, and restart it"));
     }

@@ -82,13 +82,7 @@ pub(super) fn no_quorum(status: &Status) -> Vec<String> {
          empty directory"
         .to_owned(),
     );
-    lines.push(
-        "              4. if a majority has lost its disks, this cluster cannot recover: leave the rest running, and"
-            .to_owned(),
-    );
-    lines.push(
-        "                 follow \"Create a new cluster\" in docs/guides/troubleshooting.md"
-            .to_owned(),
-    );
+    lines.push("              4. if a majority has lost its disks, follow".to_owned());
+    lines.push("                 docs/guides/backup-and-recovery.md".to_owned());
     lines
 }

@@ -10,7 +10,7 @@ use crate::kernel::controller::{
     Action, DataPlaneHint, Explanation, GatewayReport, NameTable, Offer, Response, RouteTable,
     Status, SwitchoverRecord, View,
 };
-use crate::kernel::domain::{GroupName, Moment, WallTime};
+use crate::kernel::domain::{GroupName, Lineage, Moment, WallTime};
 use crate::kernel::ledger::AuditPage;
 
 /// The node behind the API. The runtime implements it with channels to the kernel's thread.
@@ -26,6 +26,11 @@ pub trait Backend: Send + Sync + 'static {
     /// time.
     fn caught_up(&self) -> BoxFuture<'static, bool> {
         Box::pin(std::future::ready(true))
+    }
+
+    /// The history that this node's store belongs to.
+    fn lineage(&self) -> Lineage {
+        Lineage::default()
     }
 
     /// The wall clock: tokens end by it.

@@ -11,6 +11,7 @@ use axum::response::Response;
 use bytes::Bytes;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
+use tokio::sync::SemaphorePermit;
 
 use super::ApiState;
 use super::command::command;
@@ -174,11 +175,7 @@ pub(super) async fn put(
     body: Body,
 ) -> Result<Response, Problem> {
     let base = entity_tag(&headers, "the number of a configuration", "/v1/config", "\"3\"")?;
-    // Each may hold megabytes, several times over: one after the other.
-    let _turn = state.configuring.try_acquire().map_err(|_| {
-        let why = "this node is already checking another configuration";
-        Problem::new(ProblemKind::Busy, why, "try again in a second")
-    })?;
+    let _turn = one_at_a_time(&state)?;
     let ConfigWish { text, reason: why, dry_run } =
         json_body(&headers, body, CONFIG_BYTES, state.limits.body).await?;
     let base = match base {
@@ -190,18 +187,31 @@ pub(super) async fn put(
         let next = "send back the ETag of GET /v1/config, for example If-Match: \"3\"";
         return Err(Problem::new(ProblemKind::NoCondition, why, next));
     }
+    let (text, cluster) = checked(&state, text).await?;
+    let wish =
+        ConfigRequest { text, cluster: Arc::new(cluster), base, dry_run, reason: reason(why)? };
+    command(&state, &principal, Action::Configure(Arc::new(wish))).await
+}
+
+/// Each cluster file may hold megabytes, several times over.
+pub(super) fn one_at_a_time(state: &ApiState) -> Result<SemaphorePermit<'_>, Problem> {
+    state.configuring.try_acquire().map_err(|_| {
+        let why = "this node is already checking another configuration";
+        Problem::new(ProblemKind::Busy, why, "try again in a second")
+    })
+}
+
+/// The text of a cluster file, and its settings.
+pub(super) async fn checked(state: &ApiState, text: String) -> Result<(String, Cluster), Problem> {
     let read = Arc::clone(&state.read_config);
     let checked = tokio::task::spawn_blocking(move || read(&text).map(|cluster| (text, cluster)));
     let checked = checked.await.map_err(|error| {
         Problem::new(ProblemKind::Internal, error.to_string(), "report this with the log")
     })?;
-    let (text, cluster) = checked.map_err(|faults| {
+    checked.map_err(|faults| {
         let next = "correct each of them; `biplane config check FILE` shows the same errors";
         Problem::new(ProblemKind::Unprocessable, faults, next)
-    })?;
-    let wish =
-        ConfigRequest { text, cluster: Arc::new(cluster), base, dry_run, reason: reason(why)? };
-    command(&state, &principal, Action::Configure(Arc::new(wish))).await
+    })
 }
 
 /// The answer to a configuration that is in force.

@@ -22,6 +22,7 @@ mod intervene;
 mod lifecycle;
 pub mod limits;
 mod login_rate;
+mod member;
 mod openapi;
 mod operation;
 mod operations;
@@ -62,6 +63,7 @@ pub use holder::{LeasesBody, RegisterBody, RenewBody, ReturnBody, StartedBody};
 pub use intervene::InterveneBody;
 pub use lifecycle::FinishBody;
 pub use limits::Limits;
+pub use member::{MoveBody, ReplaceBody};
 pub use openapi::text as openapi_text;
 pub use parties::{PartiesBody, Party, PartyKind, Visit};
 pub use problem::{Problem, ProblemKind};
@@ -160,7 +162,7 @@ fn router(state: &Arc<ApiState>) -> Router {
 }
 
 fn routes() -> Router<Arc<ApiState>> {
-    Router::new()
+    member::routes()
         .route("/healthz", get(read::healthz))
         .route("/readyz", get(read::readyz))
         .route("/metrics", get(read::metrics))

@@ -7,6 +7,7 @@ use axum::response::{IntoResponse as _, Response};
 use schemars::generate::{SchemaGenerator, SchemaSettings};
 use serde_json::{Map, Value, json};
 
+use super::member;
 use super::operation::Operation;
 use super::operations::OPERATIONS;
 use super::problem::Problem;
@@ -215,9 +216,9 @@ pub fn text() -> String {
     text
 }
 
-/// What is said of each route, in the order of [`ROUTES`].
+/// What is said of each route.
 fn operations() -> impl Iterator<Item = &'static Operation> {
-    OPERATIONS.iter().chain(super::lifecycle::OPERATIONS)
+    OPERATIONS.iter().chain(super::lifecycle::OPERATIONS).chain(member::OPERATIONS)
 }
 
 /// `GET /v1/openapi.json`.
@@ -232,8 +233,10 @@ mod tests {
 
     #[test]
     fn every_route_is_told_once() {
-        let told: Vec<_> = operations().map(|o| (o.method, o.path)).collect();
-        let routes: Vec<_> = ROUTES.iter().map(|row| (row.method, row.path)).collect();
+        let mut told: Vec<_> = operations().map(|o| (o.method, o.path)).collect();
+        let mut routes: Vec<_> = ROUTES.iter().map(|row| (row.method, row.path)).collect();
+        told.sort_unstable();
+        routes.sort_unstable();
         assert_eq!(told, routes);
     }
 

@@ -13,6 +13,7 @@ use std::path::Path;
 use super::error::StoreError;
 use super::redb_store::{Identity, RedbStore};
 use crate::kernel::domain::MemberId;
+use crate::kernel::domain::bits::hex;
 
 /// The token's file in a data directory.
 pub const BIRTH_TOKEN_FILE: &str = "birth-token";
@@ -22,6 +23,8 @@ pub const STORE_FILE: &str = "biplane.redb";
 const UNBORN_FILE: &str = "biplane.redb.new";
 /// What stands between a token's random part and the members' ids.
 const MEMBERS: &str = " members=";
+/// What stands there instead in the token of a member that joins later.
+const JOINS: &str = " joins=";
 /// Longest token, in bytes.
 pub(super) const TOKEN_BYTES: u64 = 256;
 
@@ -36,6 +39,17 @@ pub fn birth_token(entropy: &[u8], members: impl IntoIterator<Item = MemberId>) 
         let _ = write!(token, "{}{member}", if place == 0 { "" } else { "," });
     }
     token
+}
+
+/// The birth token of a member that joins a running cluster. It names no founders: the member votes only once the log says so.
+pub fn join_token(entropy: &[u8], member: MemberId) -> String {
+    format!("{}{JOINS}{member}", hex(entropy))
+}
+
+/// The member that joins with this token, if one does.
+fn joiner_of(token: &str) -> Option<MemberId> {
+    let (_, rest) = token.split_once(JOINS)?;
+    rest.split(' ').next()?.parse().ok().map(MemberId)
 }
 
 /// The members that a token names.
@@ -79,10 +93,23 @@ pub fn open_dir(dir: &Path, identity: &Identity) -> Result<RedbStore, StoreError
     Ok(store)
 }
 
+/// Whose store a token makes, if that is this node's.
+fn born_as(dir: &Path, identity: &Identity, token: &str) -> Result<Identity, StoreError> {
+    match joiner_of(token) {
+        Some(member) if member == identity.member => {
+            Ok(Identity { members: Vec::new(), ..identity.clone() })
+        }
+        Some(token) => Err(StoreError::OtherJoiner { token, file: identity.member }),
+        None => {
+            let born = members_of(token).ok_or_else(|| StoreError::NoToken(dir.to_owned()))?;
+            identity.check_members(&born).map(|()| identity.clone())
+        }
+    }
+}
+
 fn give_birth(dir: &Path, path: &Path, identity: &Identity, token: &str) -> Result<(), StoreError> {
     let failed = |error: io::Error| StoreError::Failed(format!("{}: {error}", dir.display()));
-    let born = members_of(token).ok_or_else(|| StoreError::NoToken(dir.to_owned()))?;
-    identity.check_members(&born)?;
+    let identity = &born_as(dir, identity, token)?;
     let unborn = dir.join(UNBORN_FILE);
     match fs::remove_file(&unborn) {
         Ok(()) => {}

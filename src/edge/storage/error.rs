@@ -2,13 +2,14 @@
 
 use std::path::{Path, PathBuf};
 
+use crate::kernel::domain::MemberId;
+
 /// Why a store cannot be used.
 #[derive(Debug, thiserror::Error)]
 pub enum StoreError {
     /// Neither a store nor a birth token: this disk has no right to the member's id.
     #[error(
-        "{0} holds neither a store nor a birth token, so it has no controller data. Check data_dir in node.toml first. If the disk was lost, leave this controller stopped, and do not start it from a copy: it must not vote again under its old id. Two of three controllers keep the cluster running; to have three again, make a new cluster with \
-         `biplane init` in another directory"
+        "{0} holds neither a store nor a birth token, so it has no controller data. Check data_dir in node.toml first. If the disk was lost, leave this controller stopped, and do not start it from a copy: it must not vote again under its old id. Two of three controllers keep the cluster running; to have three again, run `biplane member replace`"
     )]
     NoBirth(PathBuf),
     /// A birth token that does not say who the members are.
@@ -27,8 +28,20 @@ pub enum StoreError {
         /// Those of the cluster file.
         file: String,
     },
+    /// The birth token of a new member, and a cluster file that gives its name another id.
+    #[error(
+        "the birth token is for member {token}, but the cluster file gives this controller id {file}: use the cluster.toml that `biplane member replace` wrote"
+    )]
+    OtherJoiner {
+        /// The id in the token.
+        token: MemberId,
+        /// That in the cluster file.
+        file: MemberId,
+    },
     /// The file belongs to another cluster or member.
-    #[error("the store belongs to {found}, but this node is {wanted}: check data_dir in node.toml")]
+    #[error(
+        "the store belongs to {found}, but this node is {wanted}: check data_dir in node.toml. A controller that replaces another needs the data directory that `biplane member replace` wrote"
+    )]
     Foreign {
         /// Whose it is.
         found: String,
@@ -50,7 +63,7 @@ pub enum StoreError {
     Newer(u64),
     /// What is written contradicts itself.
     #[error(
-        "the store is corrupt: {0}. Leave this member stopped and keep the file for analysis; the other two continue without it. Do not put an older copy in its place: it lacks this member's latest votes, so the member could vote twice. To have three members again, create a new cluster with `biplane init`"
+        "the store is corrupt: {0}. Leave this member stopped and keep the file for analysis; the other two continue without it. Do not put an older copy in its place: it lacks this member's latest votes, so the member could vote twice. To have three members again, run `biplane member replace`"
     )]
     Corrupt(String),
     /// An observer's number cannot be read.

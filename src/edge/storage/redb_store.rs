@@ -39,7 +39,7 @@ pub struct Identity {
 
 impl Identity {
     /// Fails if a store of these members is not this one's.
-    pub(super) fn check_members(&self, born: &[MemberId]) -> Result<(), StoreError> {
+    pub fn check_members(&self, born: &[MemberId]) -> Result<(), StoreError> {
         if self.members == born {
             return Ok(());
         }
@@ -47,6 +47,13 @@ impl Identity {
             members.iter().map(ToString::to_string).collect::<Vec<_>>().join(", ")
         };
         Err(StoreError::OtherMembers { born: list(born), file: list(&self.members) })
+    }
+
+    /// Fails if these members cannot have come from the founders. A replacement keeps their number, and brings a higher id.
+    fn check_heirs(&self, founders: &[MemberId]) -> Result<(), StoreError> {
+        let fits = |id: &MemberId| founders.contains(id) || Some(id) > founders.iter().max();
+        let heirs = self.members.len() == founders.len() && self.members.iter().all(fits);
+        if heirs || founders.is_empty() { Ok(()) } else { self.check_members(founders) }
     }
 
     fn is_of(&self, other: &Self) -> bool {
@@ -188,7 +195,7 @@ impl RedbStore {
             }
         };
         match (found, empty) {
-            (Some(owner), _) if owner.is_of(identity) => identity.check_members(&owner.members)?,
+            (Some(owner), _) if owner.is_of(identity) => identity.check_heirs(&owner.members)?,
             (Some(owner), _) => {
                 let (found, wanted) = (owner.words(), identity.words());
                 return Err(StoreError::Foreign { found, wanted });
@@ -215,6 +222,16 @@ impl RedbStore {
             write.open_table(LOG).map_err(failed)?;
         }
         write.commit().map_err(failed)
+    }
+
+    /// Who voted when it was made; nobody if its member joined a running cluster.
+    pub fn founders(&self) -> Result<Vec<MemberId>, StoreError> {
+        guarded(|| {
+            let read = self.database.begin_read().map_err(failed)?;
+            let meta = read.open_table(META).map_err(failed)?;
+            let (_, _, members): (String, MemberId, _) = must(get(&meta, IDENTITY)?, IDENTITY)?;
+            Ok(members)
+        })
     }
 
     /// The token that it was born of.

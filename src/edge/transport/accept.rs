@@ -14,8 +14,9 @@ use super::bulk::RECEIVED;
 use super::dial::tune;
 use super::door::{Door, Seat, Stranger};
 use super::frame::{FrameError, read_frame, write_frame};
-use super::hello::{Answer, Hello, Lane, Mismatch, Postscript, decode, encode};
+use super::hello::{Answer, Greeting, Hello, Lane, Mismatch, Postscript, decode, encode};
 use super::limits::{ACCEPT_PAUSE, HANDSHAKE_TIMEOUT, MAX_BULK_FRAME, MAX_HELLO, MAX_NORMAL_FRAME};
+use super::roster::{self, Standing};
 use super::{Incoming, Shared, Shown, outlet};
 use crate::kernel::domain::MemberId;
 
@@ -38,7 +39,8 @@ pub(super) async fn run(listener: TcpListener, shared: Arc<Shared>) {
             Ok((socket, from)) => {
                 let from = from.ip();
                 // A member that is reached by a name may come from anywhere.
-                let mut peers = shared.links.values().map(|link| link.peer.address.socket());
+                let links = shared.links.all();
+                let mut peers = links.values().map(|link| link.peer.address.socket());
                 let known = peers.any(|address| address.is_none_or(|address| address.ip() == from));
                 let Some((stranger, shed)) = Stranger::admit(&door, from, known) else {
                     shared.refusals.refused(&from.to_string(), CROWD);
@@ -65,7 +67,7 @@ pub(super) async fn run(listener: TcpListener, shared: Arc<Shared>) {
 }
 
 /// One connection, from its first byte to its last.
-async fn receive(socket: TcpStream, stranger: Stranger, door: Door, shared: &Shared) {
+async fn receive(socket: TcpStream, stranger: Stranger, door: Door, shared: &Arc<Shared>) {
     let address = stranger.from;
     let mut reloads = shared.settings.tls.changes();
     let greeted = tokio::select! {
@@ -90,7 +92,7 @@ async fn receive(socket: TcpStream, stranger: Stranger, door: Door, shared: &Sha
     if contested && !postscript.as_ref().is_some_and(|said| said.renews) {
         shared.refusals.refused(&who, TWO_PROCESSES);
     }
-    if let Some(link) = shared.links.get(&member) {
+    if let Some(link) = shared.links.get(member) {
         link.peer_seen();
     }
     let shown = Arc::new(Shown { chain, trusts: postscript.map(|said| said.trusts) });
@@ -98,7 +100,11 @@ async fn receive(socket: TcpStream, stranger: Stranger, door: Door, shared: &Sha
         shared.guests.enter(member, &shown);
     }
     let distrusted = async { while reloads.next().await.trust.signer(&shown.chain).is_some() {} };
+    // It connects again, and is told then.
+    let mut roster = shared.links.roster();
+    let released = async { drop(roster.wait_for(|roster| roster.is_released(member)).await) };
     let ended = tokio::select! {
+        () = released => return,
         () = distrusted => return shared.refusals.refused(&who, DISTRUSTED),
         () = seat.replaced.cancelled() => {
             tracing::debug!(%member, ?lane, "a newer connection replaced this one");
@@ -146,7 +152,7 @@ struct Guest {
     postscript: Option<Postscript>,
 }
 
-async fn greet(socket: TcpStream, shared: &Shared) -> Result<Guest, Turned> {
+async fn greet(socket: TcpStream, shared: &Arc<Shared>) -> Result<Guest, Turned> {
     let settings = &shared.settings;
     // What a stranger made fail is told by its kind only: its bytes do not choose what the log says.
     let nobody = |why: &str| Turned { who: None, why: why.to_owned() };
@@ -170,8 +176,13 @@ async fn greet(socket: TcpStream, shared: &Shared) -> Result<Guest, Turned> {
     let (member, lane) = match lineage.and_then(|()| admit(&hello, shown, &chain, shared)) {
         Ok(admitted) => admitted,
         Err(mismatch) => {
-            let why = mismatch.to_string();
-            let answer = encode(&Answer::Refused(why.clone()));
+            let (answer, why) = match mismatch {
+                // That is how a replacement at the same address goes.
+                Mismatch::Elsewhere { here, .. } => (Answer::Elsewhere(here), String::new()),
+                Mismatch::Replaced => (Answer::Replaced, String::new()),
+                _ => (Answer::Refused(mismatch.to_string()), mismatch.to_string()),
+            };
+            let answer = encode(&answer);
             // It is told why if it listens; it is turned away either way.
             let _ = write_frame(&mut connection, &answer).await;
             let _ = connection.shutdown().await;
@@ -190,23 +201,36 @@ fn admit(
     hello: &[u8],
     shown: Option<MemberId>,
     chain: &[CertificateDer<'static>],
-    shared: &Shared,
+    shared: &Arc<Shared>,
 ) -> Result<(MemberId, Lane), Mismatch> {
+    let greeting = decode::<(Hello, Postscript, u128, Greeting)>(hello).ok().map(|(.., it)| it);
     let hello: Hello = decode(hello)?;
     if hello.lane == Lane::Observer {
         let shown = (shared.settings.observers)(chain).ok_or(Mismatch::NoObserver)?;
         hello.accept(&shared.settings.cluster, shown)?;
         return Ok((shown, hello.lane));
     }
-    let shown = shown.ok_or(Mismatch::Stranger)?;
-    if shown == shared.settings.me {
-        return Err(Mismatch::Myself(shown));
-    }
-    hello.accept(&shared.settings.cluster, shown)?;
-    if !shared.links.contains_key(&shown) {
+    let (said, here, cluster) = (hello.member, shared.settings.me, &shared.settings.cluster);
+    let standing = shared.links.roster().borrow().standing(said, chain, greeting.as_ref(), cluster);
+    if standing == Standing::Unknown || said == here {
+        let shown = shown.ok_or(Mismatch::Stranger)?;
+        if shown == here {
+            return Err(Mismatch::Myself(shown));
+        }
+        hello.accept(cluster, shown)?;
         return Err(Mismatch::Stranger);
     }
-    Ok((shown, hello.lane))
+    hello.accept(cluster, said)?;
+    match (standing, greeting) {
+        (Standing::Released, Some(_)) => return Err(Mismatch::Replaced),
+        (Standing::Released, None) => return Err(Mismatch::Stranger),
+        (_, Some(Greeting { to: wanted, .. })) if wanted != here => {
+            return Err(Mismatch::Elsewhere { wanted, here });
+        }
+        (Standing::Newer(peer), _) => roster::adjust(shared, Some((said, peer))),
+        (Standing::Known | Standing::Unknown, _) => {}
+    }
+    Ok((said, hello.lane))
 }
 
 /// Hands on every frame; nothing when the receiver of frames is gone.
@@ -225,7 +249,7 @@ async fn listen(
             Ok(frame) => frame,
             Err(error) => return Some(error),
         };
-        if let Some(link) = shared.links.get(&from) {
+        if let Some(link) = shared.links.get(from) {
             link.received(frame.len());
         }
         // Waiting here lets TCP slow the sender down, whose queue then loses its oldest frames.

@@ -20,6 +20,11 @@ pub(super) const RECEIVED: u8 = 6;
 pub(super) async fn run(link: Arc<Link>, shared: Arc<Shared>) {
     tokio::select! {
         () = shared.stop.cancelled() => {}
+        () = link.dropped.cancelled() => {
+            // Raft sends a member nothing while it waits to hear of a snapshot.
+            let lost = shared.incoming.send(Incoming::BulkSent { to: link.id, delivered: false });
+            let _ = shared.stop.run_until_cancelled(lost).await;
+        }
         () = deliver_all(&link, &shared) => {}
     }
 }

@@ -8,14 +8,15 @@ use tokio::net::TcpStream;
 use tokio::time::{Instant, timeout, timeout_at};
 use tokio_rustls::TlsConnector;
 
-use super::Shared;
 use super::frame::{FrameError, read_frame, write_frame};
-use super::hello::{Answer, Hello, Lane, Mismatch, Postscript, decode, encode};
+use super::hello::{Answer, Greeting, Hello, Lane, Mismatch, Postscript, decode, encode};
 use super::limits::{
     ACKNOWLEDGED, CONNECT_TIMEOUT, HANDSHAKE_TIMEOUT, KEEPALIVE, KEEPALIVE_EVERY,
     KEEPALIVE_RETRIES, MAX_HELLO,
 };
 use super::link::Link;
+use super::{Peer, Shared};
+use crate::kernel::domain::MemberId;
 
 /// An open, mutually known connection.
 pub(super) type Connection = tokio_rustls::client::TlsStream<TcpStream>;
@@ -77,21 +78,27 @@ async fn greet(
     let connector = TlsConnector::from(tls.client);
     let mut connection = connector.connect(name, socket).await.map_err(of_tls)?;
 
-    let chain = connection.get_ref().1.peer_certificates().unwrap_or_default();
-    let shown = (settings.identify)(chain).ok_or(Mismatch::Stranger)?;
-    if shown != link.id {
-        return Err(Mismatch::Other { shown, wanted: link.id }.into());
-    }
     let hello = Hello::new(settings.cluster.clone(), settings.me, lane);
     let postscript = Postscript { trusts: tls.trust.fingerprints(), renews };
-    write_frame(&mut connection, &encode(&(hello, postscript, settings.lineage.0)))
-        .await
-        .map_err(of_frame)?;
+    let said = match greeting(link.id, shared) {
+        Some(greeting) => encode(&(hello, postscript, settings.lineage.0, greeting)),
+        None => encode(&(hello, postscript, settings.lineage.0)),
+    };
+    write_frame(&mut connection, &said).await.map_err(of_frame)?;
     let answer = read_frame(&mut connection, MAX_HELLO).await.map_err(of_frame)?;
     match decode(&answer)? {
         Answer::Welcome(theirs) => {
             shared.lineages.of_answer(&answer, lane, settings.lineage)?;
-            theirs.accept(&settings.cluster, shown)?
+            // TLS has checked the name. An observer takes whoever has it now, and learns the new id from the configuration.
+            let wanted = if lane == Lane::Observer { link.id.max(theirs.member) } else { link.id };
+            theirs.accept(&settings.cluster, wanted)?
+        }
+        Answer::Elsewhere(other) => {
+            return Err(DialError::Away(format!("member {other} listens at its address")));
+        }
+        Answer::Replaced => {
+            shared.replaced.cancel();
+            return Err(DialError::Away("it says that this member was replaced".to_owned()));
         }
         Answer::Refused(why) => {
             let why: String = why.chars().filter(|c| !c.is_control()).collect();
@@ -99,6 +106,15 @@ async fn greet(
         }
     };
     Ok(connection)
+}
+
+/// Nothing from an observer.
+fn greeting(to: MemberId, shared: &Shared) -> Option<Greeting> {
+    let me = shared.settings.me;
+    let logged = shared.links.roster().borrow().peers.get(&me).cloned();
+    let Peer { address, server_name } =
+        logged.or_else(|| shared.settings.peers.get(&me).cloned())?;
+    Some(Greeting { to, server_name, address: address.to_string() })
 }
 
 /// Small frames leave at once; a peer that vanished is noticed.

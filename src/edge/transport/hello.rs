@@ -60,6 +60,17 @@ pub(super) struct Postscript {
     pub renews: bool,
 }
 
+/// Follows the postscript and the lineage of a member. Older versions neither send nor read it.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) struct Greeting {
+    /// Whom the speaker wants. A new member may have the name and the address of the one that it replaces.
+    pub to: MemberId,
+    /// The DNS name in the speaker's certificate.
+    pub server_name: String,
+    /// Where the speaker listens, for a member that does not know it yet.
+    pub address: String,
+}
+
 /// What the accepting side says.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) enum Answer {
@@ -67,6 +78,10 @@ pub(super) enum Answer {
     Welcome(Hello),
     /// The connection is closed after this, and why.
     Refused(String),
+    /// This member listens here, and not the one that is wanted. Only in answer to a [`Greeting`].
+    Elsewhere(MemberId),
+    /// The speaker has left the cluster, and is to stop. Only in answer to a [`Greeting`].
+    Replaced,
 }
 
 /// Why a peer is refused.
@@ -81,7 +96,7 @@ pub(super) enum Mismatch {
     #[error("it belongs to cluster `{theirs}`, this member to `{ours}`: check the cluster files")]
     Cluster { theirs: String, ours: String },
     #[error(
-        "it says that it is member {said}, but its certificate is that of member {shown}: check the node files"
+        "it says that it is member {said}, but its certificate is that of member {shown}: check the node files. If it was replaced, stop it"
     )]
     Name { said: MemberId, shown: MemberId },
     #[error("its certificate is not that of a member of this cluster")]
@@ -91,16 +106,16 @@ pub(super) enum Mismatch {
          (`biplane config show`), and which certificate observer.toml names"
     )]
     NoObserver,
-    #[error(
-        "its certificate is that of member {shown}, not of member {wanted}: check the addresses"
-    )]
-    Other { shown: MemberId, wanted: MemberId },
+    #[error("it was replaced, or its admission was cancelled")]
+    Replaced,
+    #[error("it wants member {wanted}, and member {here} listens here")]
+    Elsewhere { wanted: MemberId, here: MemberId },
     #[error("it claims to be this member itself ({0}): was a data directory or node file copied?")]
     Myself(MemberId),
     #[error(
         "it belongs to generation {0}, which a restore has replaced by generation {1}: stop it, and remove its data directory"
     )]
-    Replaced(u32, u32),
+    BeforeRestore(u32, u32),
     #[error(
         "it belongs to generation {0}, which a restore has made of this member's generation {1}: stop this member, and \
          remove its data directory"

@@ -79,3 +79,5 @@ pub const REFUSAL_AGAIN: Duration = Duration::from_secs(600);
 pub const REFUSALS: usize = 256;
 /// A link that could not connect with reloaded certificates keeps its connection, and tries again after this time.
 pub const RENEW_AGAIN: Duration = Duration::from_secs(5);
+/// Most controllers that are answered although they joined while this one was away. The lowest ids are dropped first.
+pub const UNKNOWN_MEMBERS: usize = 8;

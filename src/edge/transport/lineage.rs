@@ -28,7 +28,7 @@ struct Met {
 fn compare(theirs: Lineage, ours: Lineage) -> Result<(), Mismatch> {
     match theirs.cmp(&ours) {
         Ordering::Equal => Ok(()),
-        Ordering::Less => Err(Mismatch::Replaced(theirs.generation(), ours.generation())),
+        Ordering::Less => Err(Mismatch::BeforeRestore(theirs.generation(), ours.generation())),
         Ordering::Greater => Err(Mismatch::Restored(theirs.generation(), ours.generation())),
     }
 }
@@ -98,7 +98,7 @@ mod tests {
         let judge = |answer: &[u8], lane| lineages.of_answer(answer, lane, Lineage::default());
         assert_eq!(judge(&silent, Lane::Observer), Ok(()));
         assert_eq!(judge(&restored, Lane::Observer), Ok(()));
-        assert_eq!(judge(&silent, Lane::Observer), Err(Mismatch::Replaced(1, 2)));
+        assert_eq!(judge(&silent, Lane::Observer), Err(Mismatch::BeforeRestore(1, 2)));
         assert_eq!(judge(&silent, Lane::Normal), Ok(()));
         assert_eq!(judge(&restored, Lane::Normal), Err(Mismatch::Restored(2, 1)));
     }

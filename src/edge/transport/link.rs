@@ -11,6 +11,7 @@ use bytes::{Bytes, BytesMut};
 use tokio::io::{AsyncRead, AsyncReadExt as _, AsyncWrite, ReadBuf};
 use tokio::sync::Notify;
 use tokio::time::timeout;
+use tokio_util::sync::CancellationToken;
 
 use super::backoff::Backoff;
 use super::dial::{self, Connection, DialError};
@@ -92,6 +93,8 @@ struct Bulk {
 pub(super) struct Link {
     pub(super) id: MemberId,
     pub(super) peer: Peer,
+    /// The peer has left, or has another address.
+    pub(super) dropped: CancellationToken,
     /// Bytes of a frame that the peer takes.
     longest: usize,
     normal: Mutex<Normal>,
@@ -110,6 +113,7 @@ impl Link {
         Self {
             id,
             peer,
+            dropped: CancellationToken::new(),
             longest,
             normal: Mutex::default(),
             bulk: Mutex::default(),
@@ -213,6 +217,7 @@ impl Link {
     pub(super) async fn run_normal(self: Arc<Self>, shared: Arc<Shared>) {
         tokio::select! {
             () = shared.stop.cancelled() => {}
+            () = self.dropped.cancelled() => {}
             () = self.keep_connected(&shared) => {}
         }
         self.closed();

@@ -25,6 +25,7 @@ mod outlet;
 mod queue;
 mod refusal;
 mod renewal;
+mod roster;
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -42,15 +43,16 @@ use tokio_util::task::TaskTracker;
 pub use guests::{Guests, Shown};
 pub use lineage::Lineages;
 pub use link::PeerState;
+pub use roster::{Gone, Roster, Rosters};
 
 use crate::edge::identity::{Current, MemberTls};
 use crate::edge::names::Names;
 use crate::kernel::controller::Traffic;
 use crate::kernel::domain::{Address, Lineage, MemberId};
 use hello::Lane;
-use link::Link;
 use outlet::Outlets;
 use refusal::RefusalLog;
+use roster::Links;
 
 /// Says which member a certificate chain (leaf first, already verified against the cluster's CA) belongs to.
 pub type Identify = Arc<dyn Fn(&[CertificateDer<'static>]) -> Option<MemberId> + Send + Sync>;
@@ -73,11 +75,11 @@ pub struct TransportSettings {
     pub cluster: String,
     /// Where to listen for members.
     pub listen: SocketAddr,
-    /// The other members.
+    /// The members at the start, with or without this one. [`Rosters`] changes them.
     pub peers: BTreeMap<MemberId, Peer>,
     /// This member's certificate, and the authorities that it trusts. When they change, every link connects again.
     pub tls: Current<MemberTls>,
-    /// Certificate → member.
+    /// Certificate → member at the start. It names whoever is refused.
     pub identify: Identify,
     /// Certificate → observer beside the members, of the configuration in force.
     pub observers: Identify,
@@ -125,7 +127,9 @@ struct Shared {
     refusals: RefusalLog,
     stop: CancellationToken,
     tasks: TaskTracker,
-    links: BTreeMap<MemberId, Arc<Link>>,
+    links: Links,
+    /// A member has said that this one was replaced.
+    replaced: CancellationToken,
     /// Finds members by their names.
     names: Names,
     /// What the connections that it opens are for.
@@ -137,12 +141,7 @@ struct Shared {
 
 impl Shared {
     fn new(settings: TransportSettings, incoming: mpsc::Sender<Incoming>, lane: Lane) -> Self {
-        let links = settings
-            .peers
-            .iter()
-            .filter(|(id, _)| **id != settings.me)
-            .map(|(id, peer)| (*id, Arc::new(Link::new(*id, peer.clone(), lane))))
-            .collect();
+        let links = Links::new(Roster::of(settings.peers.clone()));
         Self {
             names: Names::of_system(),
             settings,
@@ -151,6 +150,7 @@ impl Shared {
             stop: CancellationToken::new(),
             tasks: TaskTracker::new(),
             links,
+            replaced: CancellationToken::new(),
             lane,
             outlets: Outlets::default(),
             guests: Guests::default(),
@@ -175,18 +175,21 @@ impl Visits {
     /// Connects to every member. Nobody connects to an observer: `listen` is not used.
     pub fn start(settings: TransportSettings, incoming: mpsc::Sender<Incoming>) -> Self {
         let shared = Arc::new(Shared::new(settings, incoming, Lane::Observer));
-        for link in shared.links.values() {
-            shared.tasks.spawn(Arc::clone(link).run_normal(Arc::clone(&shared)));
-        }
+        roster::adjust(&shared, None);
         shared.tasks.close();
         Self { shared }
     }
 
     /// Hands a frame to the connection to a member; never waits. Without a connection it is lost.
     pub fn send(&self, to: MemberId, frame: Bytes) {
-        if let Some(link) = self.shared.links.get(&to) {
+        if let Some(link) = self.shared.links.get(to) {
             link.send_normal(frame);
         }
+    }
+
+    /// Changes who the members are.
+    pub fn rosters(&self) -> Rosters {
+        Rosters(Arc::clone(&self.shared))
     }
 
     /// Closes every connection and waits until all tasks have ended.
@@ -232,10 +235,7 @@ impl Transport {
     ) -> io::Result<Self> {
         let address = listener.local_addr()?;
         let shared = Arc::new(Shared::new(settings, incoming, Lane::Normal));
-        for link in shared.links.values() {
-            shared.tasks.spawn(Arc::clone(link).run_normal(Arc::clone(&shared)));
-            shared.tasks.spawn(bulk::run(Arc::clone(link), Arc::clone(&shared)));
-        }
+        roster::adjust(&shared, None);
         shared.tasks.spawn(accept::run(listener, Arc::clone(&shared)));
         shared.tasks.close();
         Ok(Self { shared, address })
@@ -249,7 +249,7 @@ impl Transport {
     /// Hands a frame to the connection to `to`, a member or an observer that is connected; never waits. A frame for
     /// oneself or a stranger, or longer than its traffic allows, is dropped and counted against nobody.
     pub fn send(&self, to: MemberId, frame: Bytes, traffic: Traffic) {
-        let Some(link) = self.shared.links.get(&to) else {
+        let Some(link) = self.shared.links.get(to) else {
             return self.shared.outlets.send(to, frame);
         };
         match traffic {
@@ -268,6 +268,11 @@ impl Transport {
         self.shared.guests.clone()
     }
 
+    /// The lineage that it speaks for.
+    pub fn lineage(&self) -> Lineage {
+        self.shared.settings.lineage
+    }
+
     /// Which other lineages have tried to connect.
     pub fn lineages(&self) -> Lineages {
         self.shared.lineages.clone()
@@ -275,7 +280,12 @@ impl Transport {
 
     /// The state of the link to each peer, for metrics and status.
     pub fn peers(&self) -> BTreeMap<MemberId, PeerState> {
-        self.shared.links.iter().map(|(id, link)| (*id, link.state())).collect()
+        self.shared.links.all().iter().map(|(id, link)| (*id, link.state())).collect()
+    }
+
+    /// Changes who the members are.
+    pub fn rosters(&self) -> Rosters {
+        Rosters(Arc::clone(&self.shared))
     }
 
     /// Closes every connection and waits until all tasks have ended.

@@ -1,6 +1,7 @@
 //! Real sockets on loopback, certificates made on the spot.
 
 mod bounds;
+mod roster;
 
 use std::net::Ipv4Addr;
 use std::sync::atomic::{AtomicBool, Ordering};

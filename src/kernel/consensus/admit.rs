@@ -7,6 +7,7 @@ use raft::{Raft, StateRole, eraftpb as pb};
 use super::limits;
 use super::log::{MemoryLog, from_conf_state};
 use super::wire_error::WireError;
+use crate::kernel::mutants::{self, Mutant};
 
 /// Whether a correct raft could have sent this message at all.
 pub(super) fn possible(message: &pb::Message) -> Result<(), WireError> {
@@ -48,9 +49,9 @@ pub(super) fn possible(message: &pb::Message) -> Result<(), WireError> {
 fn entries_follow(message: &pb::Message) -> Result<(), WireError> {
     let mut last = (message.index, message.log_term);
     for entry in &message.entries {
-        if entry.entry_type != pb::EntryType::EntryNormal {
+        if entry.entry_type == pb::EntryType::EntryConfChange {
             return Err(WireError::Impossible(
-                "a change of membership, which this version cannot follow",
+                "a kind of membership change that this version cannot follow",
             ));
         }
         if entry.index != last.0 + 1 || entry.term < last.1.max(1) || entry.term > message.term {
@@ -83,8 +84,12 @@ fn whole_snapshot(message: &pb::Message) -> Result<(), WireError> {
 
 /// Whether this message can be true beside what this member knows.
 pub(super) fn consistent(message: &pb::Message, raft: &Raft<MemoryLog>) -> Result<(), WireError> {
-    if raft.prs().get(message.from).is_none() {
-        return Err(WireError::Stranger(message.from));
+    // Whoever has missed a change needs the votes of members that it does not know, and they need its vote.
+    if mutants::active(Mutant::M91UnknownNotHeard)
+        && raft.promotable()
+        && raft.prs().get(message.from).is_none()
+    {
+        return Err(WireError::Impossible("anything, as a stranger"));
     }
     if message.term < raft.term {
         return Ok(());
@@ -114,11 +119,11 @@ pub(super) fn consistent(message: &pb::Message, raft: &Raft<MemoryLog>) -> Resul
         Kind::MsgAppend => agrees(message, raft),
         Kind::MsgSnapshot => {
             let theirs = from_conf_state(message.get_snapshot().get_metadata().get_conf_state());
-            if theirs.same_as(raft.raft_log.store().membership()) {
+            if theirs.is_sound() && theirs.names(raft.id) {
                 Ok(())
             } else {
                 Err(WireError::Impossible(
-                    "a snapshot of another membership, which this version cannot follow",
+                    "a snapshot with an impossible membership, or one without this member",
                 ))
             }
         }

@@ -6,6 +6,7 @@
 //! the receipt of that batch ([`Consensus::persisted`]): the messages that promise durability, the committed
 //! entries (their commit index is durable then), a leader's snapshot. Halves are released in order.
 
+mod members;
 mod saved;
 mod shown;
 
@@ -17,7 +18,7 @@ use raft::eraftpb as pb;
 use raft::{RawNode, Ready, SnapshotStatus};
 
 use super::log::{MemoryLog, from_entry, from_snapshot};
-use super::record::{HardState, PersistBatch, Recovered, SnapshotRecord};
+use super::record::{HardState, LogEntry, PersistBatch, Recovered, SnapshotRecord};
 use super::{
     ConsensusError, ConsensusOutput, ConsensusSettings, NotProposed, ReadContext, WireError, admit,
     codec, election, limits,
@@ -44,6 +45,8 @@ pub struct Consensus {
     batches: u64,
     durable: u64,
     applied: u64,
+    /// Changes of the membership that were handed out, and that the state machine has not judged yet.
+    unjudged: VecDeque<u64>,
     /// Term, leader (0 for none), whether this member leads: as last told.
     role: (u64, u64, bool),
     ticks: u64,
@@ -86,7 +89,8 @@ impl Consensus {
         let from_zero = mutants::active(Mutant::M8AppliedFromZero);
         let config = settings.raft_config(if from_zero { 0 } else { applied })?;
         let log = MemoryLog::recover(recovered, &settings.voters).map_err(ConsensusError::Store)?;
-        if !log.membership().voters.contains(&settings.id.0) {
+        let founds = recovered.snapshot.is_none() && !settings.voters.is_empty();
+        if founds && !settings.voters.contains(&settings.id.0) {
             let why = format!("member {} is not a voter", settings.id);
             return Err(ConsensusError::Settings(why));
         }
@@ -101,6 +105,7 @@ impl Consensus {
             batches: 0,
             durable: 0,
             applied,
+            unjudged: VecDeque::new(),
             role,
             ticks: 0,
             heard: BTreeMap::new(),
@@ -117,6 +122,9 @@ impl Consensus {
         // not got there: raft would panic if it campaigned.
         if self.restoring() {
             return;
+        }
+        if mutants::active(Mutant::M103AppliedBeforeChange) && self.ticks.is_multiple_of(15) {
+            let _ = self.count(&self.raw.store().membership().clone());
         }
         let range = (self.settings.election_min_ticks, self.settings.election_max_ticks);
         let ticks = election::timeout(
@@ -149,8 +157,13 @@ impl Consensus {
         if let Some(snapshot) = message.snapshot.as_ref() {
             readable(&from_snapshot(snapshot)).map_err(WireError::Snapshot)?;
         }
-        self.heard.insert(from.0, self.ticks);
-        if !self.has_room_for(&message) {
+        if self.raw.raft.prs().get(from.0).is_some() || self.leader() == Some(from) {
+            self.heard.insert(from.0, self.ticks);
+        }
+        // A new member cannot know who founded the cluster, so it begins with a snapshot instead of the first entry.
+        let from_the_start =
+            message.get_msg_type() == pb::MessageType::MsgAppend && message.index == 0;
+        if !self.has_room_for(&message) || (from_the_start && self.is_joining()) {
             return Ok(());
         }
         // What raft refuses (a stale or foreign response) is nobody's fault and needs no answer.
@@ -358,7 +371,8 @@ impl Consensus {
             self.send(half.messages);
             if let Some(snapshot) = half.snapshot {
                 self.applied = self.applied.max(snapshot.index);
-                self.raw.advance_apply_to(self.applied);
+                self.unjudged.clear();
+                self.tell_applied();
                 self.outputs.push_back(ConsensusOutput::Restore(snapshot));
             }
             self.hand_out(&half.committed);
@@ -368,9 +382,11 @@ impl Consensus {
     fn hand_out(&mut self, committed: &[pb::Entry]) {
         let Some(last) = committed.last() else { return };
         self.applied = last.index;
-        let entries = committed.iter().map(from_entry).collect();
+        let entries: Vec<LogEntry> = committed.iter().map(from_entry).collect();
+        let changes = entries.iter().filter(|entry| entry.kind == LogEntry::CHANGE);
+        self.unjudged.extend(changes.map(|entry| entry.index));
         self.outputs.push_back(ConsensusOutput::Apply(entries));
-        self.raw.advance_apply_to(last.index);
+        self.tell_applied();
     }
 
     /// Messages in a fixed order of receivers: raft's own order is that of a hash map.

@@ -11,6 +11,7 @@ use raft::{Error, StorageError};
 
 use super::limits;
 use super::record::{HardState, LogEntry, Membership, Recovered, SnapshotRecord};
+use crate::kernel::mutants::{self, Mutant};
 pub(super) use saved::SavedLog;
 
 /// Raft's storage.
@@ -81,6 +82,13 @@ impl MemoryLog {
 
     pub(super) const fn membership(&self) -> &Membership {
         &self.membership
+    }
+
+    /// The members at the applied index, for the next snapshot.
+    pub(super) fn set_membership(&mut self, membership: Membership) {
+        if !mutants::active(Mutant::M15FoundersInSnapshot) {
+            self.membership = membership;
+        }
     }
 
     /// Appends; what stood at or after the first of them is forgotten.
@@ -199,9 +207,12 @@ impl Storage for MemoryLog {
         Ok(self.last().0)
     }
 
-    fn snapshot(&self, request_index: u64, _to: u64) -> raft::Result<pb::Snapshot> {
+    fn snapshot(&self, request_index: u64, to: u64) -> raft::Result<pb::Snapshot> {
         match &self.snapshot {
-            Some(snapshot) if snapshot.index >= request_index => Ok(to_snapshot(snapshot)),
+            // Raft drops a snapshot that does not name its receiver, and would be sent it again without end.
+            Some(snapshot) if snapshot.index >= request_index && snapshot.membership.names(to) => {
+                Ok(to_snapshot(snapshot))
+            }
             _ => Err(Error::Store(StorageError::SnapshotTemporarilyUnavailable)),
         }
     }
@@ -280,18 +291,18 @@ pub(super) const fn kind_of(entry_type: pb::EntryType) -> u8 {
     }
 }
 
+/// In a change, raft keeps its own bytes in `data` and ours in `context`. A [`LogEntry`] always has ours in `data`.
+fn ours_first(kind: u8, first: &Bytes, second: &Bytes) -> (Bytes, Bytes) {
+    let (first, second) = if kind == LogEntry::CHANGE { (second, first) } else { (first, second) };
+    (first.clone(), second.clone())
+}
+
 pub(super) fn to_entry(entry: &LogEntry) -> Result<pb::Entry, String> {
     let LogEntry { index, term, kind, data, context } = entry;
     let entry_type =
         entry_type(*kind).ok_or_else(|| format!("entry {index} is of unknown kind {kind}"))?;
-    Ok(pb::Entry {
-        entry_type,
-        term: *term,
-        index: *index,
-        data: data.clone(),
-        context: context.clone(),
-        ..pb::Entry::default()
-    })
+    let (data, context) = ours_first(*kind, data, context);
+    Ok(pb::Entry { entry_type, term: *term, index: *index, data, context, ..pb::Entry::default() })
 }
 
 pub(super) fn from_entry(entry: &pb::Entry) -> LogEntry {
@@ -305,11 +316,7 @@ pub(super) fn from_entry(entry: &pb::Entry) -> LogEntry {
         unknown_fields: _,
         cached_size: _,
     } = entry;
-    LogEntry {
-        index: *index,
-        term: *term,
-        kind: kind_of(*entry_type),
-        data: Bytes::clone(data),
-        context: Bytes::clone(context),
-    }
+    let kind = kind_of(*entry_type);
+    let (data, context) = ours_first(kind, data, context);
+    LogEntry { index: *index, term: *term, kind, data, context }
 }

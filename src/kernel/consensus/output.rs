@@ -62,7 +62,7 @@ pub enum ConsensusOutput {
     /// A leader's snapshot, durable here: it replaces the applied state.
     Restore(SnapshotRecord),
     /// Committed entries, in order and without gaps; they and their commit index are durable here. A new
-    /// leader's empty entry is among them.
+    /// leader's empty entry is among them. After each change of the membership, call [`super::Consensus::changed`].
     Apply(Vec<LogEntry>),
     /// A read round is confirmed: the state at `applied >= index` is fresh enough.
     Readable {

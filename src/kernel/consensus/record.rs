@@ -1,6 +1,7 @@
 //! What consensus asks of a disk: own records, with no protobuf in them.
 
 use std::collections::BTreeSet;
+use std::fmt;
 
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
@@ -25,12 +26,17 @@ pub struct LogEntry {
     pub index: u64,
     /// Term of the leader that made it.
     pub term: u64,
-    /// 0 for commands; 1 and 2 for Raft's own membership changes.
+    /// 0, or [`Self::CHANGE`].
     pub kind: u8,
     /// The command bytes; empty in a new leader's first entry.
     pub data: Bytes,
-    /// Raft's context field; empty in this version.
+    /// Of a change: what raft wrote into it. Nobody reads that.
     pub context: Bytes,
+}
+
+impl LogEntry {
+    /// The kind of an entry after which the members may be others.
+    pub const CHANGE: u8 = 2;
 }
 
 /// Who votes, as of a snapshot. Compared by meaning, never by bytes.
@@ -60,6 +66,42 @@ impl Membership {
             && same(&self.voters_outgoing, voters_outgoing)
             && same(&self.learners_next, learners_next)
             && self.auto_leave == *auto_leave
+    }
+
+    /// Whether this member votes, in either half of a joint membership.
+    pub fn has_voter(&self, id: u64) -> bool {
+        self.voters.contains(&id) || self.voters_outgoing.contains(&id)
+    }
+
+    /// Whether this member votes or learns.
+    pub fn names(&self, id: u64) -> bool {
+        self.has_voter(id) || self.learners.contains(&id)
+    }
+
+    /// Whether a correct leader could have made it. Raft panics at others.
+    pub(super) fn is_sound(&self) -> bool {
+        let distinct = |ids: &[u64]| {
+            !ids.contains(&0) && ids.iter().collect::<BTreeSet<_>>().len() == ids.len()
+        };
+        [&self.voters, &self.learners, &self.voters_outgoing].into_iter().all(|ids| distinct(ids))
+            && !self.voters.is_empty()
+            && !self.learners.iter().any(|id| self.has_voter(*id))
+            && self.learners_next.is_empty()
+            && !self.auto_leave
+    }
+}
+
+impl fmt::Display for Membership {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let parts = [
+            ("voters", &self.voters),
+            (" and outgoing voters", &self.voters_outgoing),
+            (" and learners", &self.learners),
+        ];
+        for (name, ids) in parts.into_iter().filter(|(_, ids)| !ids.is_empty()) {
+            write!(f, "{name} {:?}", ids.iter().collect::<BTreeSet<_>>())?;
+        }
+        Ok(())
     }
 }
 
@@ -149,9 +191,9 @@ impl Recovered {
             if entry.term < last.1 || entry.term == 0 {
                 return Err(format!("the term falls at entry {}", entry.index));
             }
-            if entry.kind != 0 {
+            if !matches!(entry.kind, 0 | LogEntry::CHANGE) {
                 return Err(format!(
-                    "entry {} changes the membership, which this version cannot follow",
+                    "entry {} changes the membership in a way that this version cannot follow",
                     entry.index
                 ));
             }

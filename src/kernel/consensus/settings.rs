@@ -12,7 +12,7 @@ use crate::kernel::mutants::{self, Mutant};
 pub struct ConsensusSettings {
     /// This member.
     pub id: MemberId,
-    /// Who votes while there is no snapshot that says so.
+    /// Who votes while there is no snapshot that says so. Empty at a member that joins a running cluster.
     pub voters: Vec<u64>,
     /// Spreads election timeouts.
     pub seed: u64,

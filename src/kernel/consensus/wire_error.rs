@@ -29,15 +29,12 @@ pub enum WireError {
     /// No correct peer sends it.
     #[error("no correct member sends it: {0}")]
     Impossible(&'static str),
-    /// From somebody who is not in the log's membership.
-    #[error("member {0} is not a voter")]
-    Stranger(u64),
     /// The leader counts on entries that this member acknowledged and does not hold. Its disk lost what it had
     /// promised to keep, so it must leave consensus: it may have forgotten its votes too.
     #[error(
         "this member acknowledged entries up to {acknowledged}, and its log ends at {last}: its disk has lost \
          what it had promised to keep, or is an old copy. Leave this member stopped and keep its data directory: \
-         it must not vote again"
+         it must not vote again. Replace it with `biplane member replace`"
     )]
     Forgotten {
         /// What the leader counts on.
@@ -78,4 +75,4 @@ pub enum WireError {
 /// What to do when a leader lacks what was committed; the same words wherever it shows.
 pub const FORGOTTEN: &str = "a majority of the members has forgotten what it had acknowledged (old copies of their \
     disks?), or this member's disk has a different history. Compare the switchovers in both logs before you trust either \
-    side; to have three members again, make a new cluster with `biplane init`";
+    side; then replace the wrong controller (`biplane member replace`), or start from the right one (`biplane recover`)";

@@ -5,14 +5,14 @@ use std::sync::Arc;
 use serde::{Deserialize, Serialize};
 
 use crate::kernel::domain::{Incarnation, MemberId, Moment, WallTime};
-use crate::kernel::ledger::{Cluster, Ledger, Timing};
+use crate::kernel::ledger::{Cluster, Ledger, Roster, Timing};
 
 /// Parts receive it by shared reference. Only the controller moves the time and applies entries.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(crate) struct Context {
     pub(crate) me: MemberId,
     pub(crate) incarnation: Incarnation,
-    /// The cluster file that this process started with. Members' addresses come from here.
+    /// The cluster file that this process started with.
     pub(crate) file: Arc<Cluster>,
     pub(crate) started: Moment,
     pub(crate) now: Moment,
@@ -35,6 +35,16 @@ impl Context {
 
     /// The other members, in the order of their ids.
     pub(crate) fn others(&self) -> impl Iterator<Item = MemberId> {
-        self.file.members.keys().copied().filter(|id| *id != self.me)
+        self.roster().ids().filter(|id| *id != self.me)
+    }
+
+    /// Who the controllers are, and where this one reaches them.
+    pub(crate) fn roster(&self) -> Roster<'_> {
+        Roster { ledger: &self.ledger, file: &self.file }
+    }
+
+    /// How many controllers and observers there are, with one that is joining.
+    pub(crate) fn everybody(&self) -> usize {
+        self.roster().ids().count() + self.roster().config().observers.len()
     }
 }

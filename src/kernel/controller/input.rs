@@ -17,7 +17,7 @@ use crate::kernel::domain::{
 };
 use crate::kernel::drill::DrillKind;
 use crate::kernel::lease::{Holder, Renewal, Run, Unwell};
-use crate::kernel::ledger::{Cluster, Steer, TokenChange};
+use crate::kernel::ledger::{Cluster, MemberWish, Steer, TokenChange};
 use crate::kernel::shift::Traffic;
 use crate::kernel::switchover::{AcceptedLoss, Intervention};
 use crate::kernel::zone::EpochRecord;
@@ -271,6 +271,13 @@ pub enum Action {
         /// The entry that fenced, which the person saw; the one that stands when absent.
         fence: Option<u64>,
         /// How it is known.
+        reason: String,
+    },
+    /// Replace or move a controller.
+    Members {
+        /// What.
+        wish: MemberWish,
+        /// Why.
         reason: String,
     },
     /// A gateway is gone for good.

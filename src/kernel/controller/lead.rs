@@ -47,6 +47,7 @@ impl Controller {
             }
         }
         self.leader.flush(&self.cx, &mut self.out, &mut self.soft, &mut self.consensus);
+        self.leader.change_members(&self.cx, &self.soft, &mut self.consensus);
         self.hand_over_for_drills();
     }
 

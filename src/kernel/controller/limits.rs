@@ -209,3 +209,11 @@ pub const UPKEEP_REPORT_LIFE: Duration = Duration::from_secs(20);
 pub const OLD_CONTROLLERS: usize = 9;
 /// Controllers that have run different versions for this time raise an alarm.
 pub const VERSIONS_MIXED: Duration = Duration::from_secs(7 * 24 * 3600);
+/// A controller takes part in a replacement only if it was heard within this time. A learner must also apply each entry within it.
+pub const KEEPS_UP: Duration = Duration::from_secs(2);
+/// Time for which a learner must keep up with the log before it gets its vote.
+pub const LEARNER_STEADY: Duration = Duration::from_secs(5);
+/// Longest time for which switchovers and votes on health keep a learner from its vote.
+pub const LEARNER_PATIENCE: Duration = Duration::from_secs(5 * 60);
+/// A replacement of a controller that has not ended after this time raises an alarm.
+pub const REPLACEMENT_RESTS: Duration = Duration::from_secs(24 * 3600);

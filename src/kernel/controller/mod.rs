@@ -74,6 +74,7 @@ pub(crate) use sink::Sink;
 pub use upkeep_report::{BackupTrouble, UpkeepReport};
 pub use versions::{Raise, UpgradeShown};
 pub use view::leases::{FenceStatus, FencingRecord, HolderStatus, LeaseStatus, UnreturnedStatus};
+pub use view::members::{MemberChanges, ReplacementStatus};
 pub use view::names::NameTable;
 pub use view::published::{GatewaysShown, MemberCard, RouteEntry, RouteTable, View};
 pub use view::status::{
@@ -102,7 +103,7 @@ use request::reads::Reads;
 use serde::{Deserialize, Serialize};
 use soft_state::SoftState;
 
-use crate::kernel::consensus::{Consensus, ConsensusSettings, Recovered};
+use crate::kernel::consensus::{Consensus, ConsensusSettings, Membership, Recovered};
 use crate::kernel::domain::{MemberId, Moment, Timer, WallTime, packed};
 use crate::kernel::ledger::{Cluster, Ledger};
 
@@ -113,6 +114,9 @@ pub struct Boot {
     pub me: MemberId,
     /// Its cluster file. The first leader logs it as configuration 1; afterwards the log's is in force.
     pub cluster: Arc<Cluster>,
+    /// Who voted when its store was made; nobody if it joined a running cluster. Absent means the members of the file.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub founders: Option<Vec<MemberId>>,
     /// The text of that file; empty where there is none. The first leader logs it beside the settings.
     pub text: Arc<str>,
     /// Until when its certificate is good, if that is known.
@@ -175,7 +179,10 @@ impl Controller {
     /// Starts from what the disk held. Fails only when that contradicts itself.
     pub fn start(now: Moment, boot: Boot) -> Result<Self, String> {
         let Boot { me, cluster, text, certificate_until, recovered, seed, log_entries, .. } = boot;
-        let settings = consensus_settings(me, &cluster, seed);
+        let mut settings = consensus_settings(me, &cluster, seed);
+        if let Some(founders) = boot.founders {
+            settings.voters = founders.into_iter().map(|id| id.0).collect();
+        }
         let ledger = match &recovered.snapshot {
             Some(snapshot) => Ledger::from_bytes(&snapshot.data).map_err(|e| e.to_string())?,
             None => Ledger::default(),
@@ -250,6 +257,11 @@ impl Controller {
     /// Whether it leads.
     pub fn is_leader(&self) -> bool {
         self.consensus.is_leader()
+    }
+
+    /// The members that its Raft counts.
+    pub fn membership(&self) -> Membership {
+        self.consensus.membership()
     }
 
     /// Its Raft term.

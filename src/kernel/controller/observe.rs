@@ -5,6 +5,7 @@ use super::peer::PeerMessage;
 use super::sink::LeaderAt;
 use super::{Controller, limits};
 use crate::kernel::domain::reasons;
+use crate::kernel::ledger::votes_on_health;
 
 impl Controller {
     pub(super) fn observe(&mut self) {
@@ -16,7 +17,9 @@ impl Controller {
         }
         let leader_at = self.leader_at();
         if self.cx.ledger.config().is_some() {
-            let commands = self.soft.local.own_words(&self.cx, self.participation.stands_apart());
+            let apart =
+                self.participation.stands_apart() || !votes_on_health(&self.cx.ledger, self.cx.me);
+            let commands = self.soft.local.own_words(&self.cx, apart);
             if !commands.is_empty() {
                 self.out.submit(leader_at, commands);
             }
@@ -38,15 +41,19 @@ impl Controller {
         self.out.send(leader, frame);
     }
 
+    pub(super) fn heartbeat(&self) -> PeerMessage {
+        PeerMessage::Heartbeat {
+            incarnation: self.cx.incarnation,
+            applied: self.cx.ledger.index(),
+            ruleset: self.soft.agreement.ruleset(),
+            apart: self.participation.stands_apart(),
+        }
+    }
+
     fn say_alive(&mut self) {
         if self.cx.now >= self.heartbeat_due {
             self.heartbeat_due = self.cx.now + limits::HEARTBEAT;
-            let heartbeat = PeerMessage::Heartbeat {
-                incarnation: self.cx.incarnation,
-                applied: self.cx.ledger.index(),
-                ruleset: self.soft.agreement.ruleset(),
-                apart: self.participation.stands_apart(),
-            };
+            let heartbeat = self.heartbeat();
             self.out.broadcast(&self.cx, &heartbeat);
             let own = self.soft.agreement.ruleset();
             self.soft.raising.watch(&self.cx, &mut self.out, &self.soft.peers, own);

@@ -74,6 +74,37 @@ impl Controller {
             let record = AuditRecord { index, term, before: head, head: new, data };
             self.out.push(Output::Audit(record));
         }
+        if entry.kind == LogEntry::CHANGE && self.cx.ledger.index() == entry.index {
+            self.change_members(entry.index);
+        }
+    }
+
+    /// The ledger has judged a change of the membership: Raft counts whom it names from here on.
+    fn change_members(&mut self, index: u64) {
+        let ledger = &self.cx.ledger;
+        let members = ledger.config().map(|config| ledger.members().membership(config));
+        let has_learner = members.as_ref().is_some_and(|members| !members.learners.is_empty());
+        if let Err(why) = self.consensus.changed(index, members) {
+            return self.leave_consensus("state", why);
+        }
+        // A learner begins with a snapshot that names it. It is sent one only when the first entry of the log is gone.
+        if has_learner {
+            let tail = self.tail().min(index - 1);
+            self.consensus.compact(index, self.cx.ledger.pack().into(), tail);
+        }
+        self.check_office();
+    }
+
+    /// Entries that stay below a snapshot.
+    fn tail(&self) -> u64 {
+        u64::try_from(self.log_entries / 8).unwrap_or(u64::MAX).min(TAIL)
+    }
+
+    fn forget_the_gone(&mut self) {
+        let (cx, roster) = (&self.cx, self.cx.roster());
+        let stays = |id| roster.get(id).is_some() || roster.config().is_observer(id) || id == cx.me;
+        self.soft.peers.keep(stays);
+        self.soft.cards.keep(stays);
     }
 
     pub(super) fn apply_one(&mut self, index: u64, term: u64, data: &[u8]) {
@@ -116,6 +147,7 @@ impl Controller {
                 self.soft.losses.keep(&self.cx.ledger);
                 tell_config(&self.cx.ledger, &mut self.out);
             }
+            Applied::Members => self.forget_the_gone(),
             Applied::Asked(id) => {
                 self.soft.local.on_asked(&self.cx, *id);
                 self.briefs.brief_all(&self.cx.ledger);
@@ -172,6 +204,7 @@ impl Controller {
     }
 
     fn adopt_config(&mut self) {
+        self.forget_the_gone();
         self.soft.file.compare(&self.cx, &mut self.out, self.publishing.in_quorum());
         self.soft.local.configure(&self.cx);
         self.briefs.brief_anew(&self.cx.ledger);
@@ -182,7 +215,10 @@ impl Controller {
         let ledger = Ledger::from_bytes(&snapshot.data)
             .unwrap_or_else(|error| panic!("a leader's snapshot must be readable here: {error}"));
         assert_eq!(ledger.index(), snapshot.index, "a snapshot holds the state at its index");
-        self.cx.ledger = ledger;
+        let joins = std::mem::replace(&mut self.cx.ledger, ledger).index() == 0;
+        if joins && mutants::active(Mutant::M99NewcomerHasWaited) {
+            self.soft.waits.count_as_waited(&self.cx.ledger);
+        }
         self.take_over_ledger();
         self.out.event(Level::Info, "snapshot", None, format!("took over at {}", snapshot.index));
     }
@@ -213,7 +249,7 @@ impl Controller {
             return;
         }
         // What is not applied stays: a snapshot that frees little would be written again in every turn.
-        let tail = u64::try_from(self.log_entries / 8).unwrap_or(u64::MAX).min(TAIL);
+        let tail = self.tail();
         let (entries, bytes) = self.consensus.reclaimable(self.cx.ledger.index(), tail);
         let enough = limits::COMPACTED_ENTRIES.min(self.log_entries / 4);
         if entries < enough && bytes < limits::COMPACTED_BYTES {

@@ -9,7 +9,7 @@ use super::peer::{PeerMessage, Present};
 use super::{Controller, DataPlaneHint, GatewayReport, Input, Level, Sink};
 use crate::kernel::consensus::{FORGOTTEN, SnapshotRecord, WireError, is_answer};
 use crate::kernel::domain::{MemberId, ServiceName, read_json, reasons};
-use crate::kernel::ledger::{Command, Ledger};
+use crate::kernel::ledger::{Command, Ledger, MemberCommand};
 
 /// Whether a leader's snapshot can take the place of this node's ledger.
 fn readable(snapshot: &SnapshotRecord) -> Result<(), String> {
@@ -72,7 +72,7 @@ impl Controller {
     }
 
     fn on_peer(&mut self, from: MemberId, frame: &Bytes) {
-        if !self.cx.file.members.contains_key(&from) {
+        if self.cx.roster().get(from).is_none() {
             return self.on_visitor(from, frame);
         }
         if let Some(message) = PeerMessage::raft_in(frame) {
@@ -172,10 +172,24 @@ impl Controller {
         }
     }
 
-    /// A frame from somebody who is no member: an observer of the configuration in force, or nobody.
+    /// A frame from a controller that the ledger does not name. One that has left is ignored. One that joined while this one was
+    /// away may lead by now, or need its vote.
+    fn on_stranger(&mut self, from: MemberId, frame: &Bytes) {
+        let is_newer = from > self.cx.roster().highest_id() || self.consensus.is_joining();
+        if let Some(message) = PeerMessage::raft_in(frame).filter(|_| is_newer) {
+            self.on_raft(from, &message);
+        } else if self.consensus.is_joining()
+            && let Some(PeerMessage::Heartbeat { applied: 1.., .. }) = PeerMessage::decode(frame)
+        {
+            // The file of a new controller lacks the one that it replaces. If that one leads, it waits to hear the new one.
+            self.out.send(from, self.heartbeat().encode());
+        }
+    }
+
+    /// A frame from somebody who is no member: an observer of the configuration in force, or a stranger.
     fn on_visitor(&mut self, from: MemberId, frame: &Bytes) {
         if !self.briefs.knows(from) {
-            return;
+            return self.on_stranger(from, frame);
         }
         match PeerMessage::decode(frame) {
             Some(PeerMessage::Present(present)) => {
@@ -249,6 +263,7 @@ fn take_forwarded(out: &mut Sink, from: MemberId, commands: Vec<Vec<u8>>) {
             Command::LoginsFailed { member, .. } => *member == from,
             Command::Switch(switch) | Command::Propose(switch) => switch.request.member == from,
             Command::Reconfigure(config) => config.request.member == from,
+            Command::Members(MemberCommand::Request { request, .. }) => request.member == from,
             Command::Intervene(intervene) => intervene.request.member == from,
             Command::Drill(drill) => drill.request.member == from,
             Command::Shift(shift) => shift.request.member == from,
@@ -270,6 +285,7 @@ fn take_forwarded(out: &mut Sink, from: MemberId, commands: Vec<Vec<u8>>) {
             | Command::Token { request, .. } => request.member == from,
             Command::Configure(_)
             | Command::ConfigText { .. }
+            | Command::Members(MemberCommand::Step { .. } | MemberCommand::Release { .. })
             | Command::Tick {}
             | Command::ObserverLost { .. }
             | Command::Question { .. }

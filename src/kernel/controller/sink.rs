@@ -184,6 +184,11 @@ fn weight_of(command: &Command) -> usize {
         Command::Reconfigure(ConfigCommand { cluster, text, .. }) => {
             cluster.services.len() + cluster.groups.len() + text.len() / TEXT_PER_SERVICE
         }
+        Command::Members(command) => command.file().map_or(4, |file| {
+            file.cluster.services.len()
+                + file.cluster.groups.len()
+                + file.text.len() / TEXT_PER_SERVICE
+        }),
         Command::ConfigText { text, .. } => text.len() / TEXT_PER_SERVICE,
         Command::Tick {}
         | Command::Token { .. }

@@ -175,7 +175,8 @@ impl Tenure {
             .fence
             .as_ref()
             .is_some_and(|fence| !fence.anybody && self.wait_set(&fence.plane).next().is_none());
-        (self.longest.keep && !nobody) || self.awaits_certificate()
+        let opens = mutants::active(Mutant::M97RestoredOpensUncertified);
+        (self.longest.keep && !nobody) || (self.awaits_certificate() && !opens)
     }
 
     /// W: how long the end of every lease is waited for, under the longest terms that anybody may still go by.

@@ -9,6 +9,7 @@ use super::access::token::TokenChange;
 use super::author::RequestKey;
 use super::drill::command::DrillCommand;
 use super::lease::proof::FenceProof;
+use super::member::command::MemberCommand;
 use super::switchover::command::{HookReceipt, InterveneCommand};
 use crate::kernel::domain::{
     AlarmId, AskId, DeviceName, DrillId, Epoch, EventId, FreezeName, GatewayName, GroupName,
@@ -57,6 +58,8 @@ pub enum Command {
         /// The cluster file, as it was written.
         text: String,
     },
+    /// A controller is replaced or moved. Since ruleset 9.
+    Members(MemberCommand),
     /// Time passed.
     Tick {},
     /// What an observer sees now, as far as it is new.

@@ -23,6 +23,7 @@ impl Command {
             Self::Configure(_)
             | Self::Reconfigure(_)
             | Self::ConfigText { .. }
+            | Self::Members(_)
             | Self::Tick { .. }
             | Self::Report { .. }
             | Self::ObserverLost { .. }

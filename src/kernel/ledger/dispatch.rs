@@ -17,6 +17,7 @@ use super::lease::device::{DeviceWord, ask_device, certify, confirm, device_fail
 use super::lease::fence::{
     Process, dissolve, forget_seats, register, remove_holder, returned, started,
 };
+use super::member::apply::{advance_replacement, grant, release};
 use super::question::apply::{open_question, vote};
 use super::question::reports::{observer_lost, report};
 use super::settings::apply::{configure, keep_text, reconfigure};
@@ -30,8 +31,8 @@ use super::switchover::ratify::decide;
 use super::switchover::step::Step;
 use super::upgrade::apply::finish_upgrade;
 use super::{
-    ALARMS_SINCE, Applied, Command, LEASES_SINCE, Outcome, RECONFIGURE_SINCE, RESTORE_SINCE,
-    RefusalReason, Refused, TOKENS_SINCE, WATCHED_SINCE,
+    ALARMS_SINCE, Applied, Command, LEASES_SINCE, MEMBERS_SINCE, MemberCommand, Outcome,
+    RECONFIGURE_SINCE, RESTORE_SINCE, RefusalReason, Refused, TOKENS_SINCE, WATCHED_SINCE,
 };
 
 /// Carries out one command. The match is a table with one line for each command.
@@ -47,6 +48,9 @@ pub(super) fn apply_command(l: &mut Ledger, e: &mut Entry, command: Command) {
         Command::Configure(cluster) => configure(l, e, *cluster),
         Command::Reconfigure(it) => once(l, e, it.request, |l, e| reconfigure(l, e, it)),
         Command::ConfigText { version, text } => keep_text(l, e, version, text),
+        Command::Members(MemberCommand::Request { request, by, reason, wish }) => once(l, e, request, |l, e| grant(l, e, by, reason, wish)),
+        Command::Members(MemberCommand::Step { plan, step }) => advance_replacement(l, e, plan, step),
+        Command::Members(MemberCommand::Release { member }) => release(l, member),
         Command::Token { request, by, name, change } => once(l, e, request, |l, e| change_token(l, e, by, name, change)),
         Command::LoginsFailed { member, incarnation, seq, count, from } => logins_failed(l, e, member, (incarnation, seq), count, &from),
 
@@ -131,6 +135,7 @@ fn unknown_in(ruleset: u32, command: &Command) -> Option<RefusalReason> {
     let (since, why) = match command {
         Command::Reconfigure(_) => (RECONFIGURE_SINCE, "unknown variant `reconfigure`"),
         Command::Upgrade(_) => (RESTORE_SINCE, "unknown variant `upgrade`"),
+        Command::Members(_) => (MEMBERS_SINCE, "unknown variant `members`"),
         Command::Token { .. } => (TOKENS_SINCE, "unknown variant `token`"),
         Command::Ask { .. } => (ALARMS_SINCE, "unknown variant `ask`"),
         Command::AskOver { .. } => (ALARMS_SINCE, "unknown variant `ask-over`"),

@@ -43,6 +43,8 @@ named! {
         Evacuation = "evacuation",
         /// A shift began, waits for a person, turned back, or ended.
         Shift = "shift",
+        /// A controller joins, leaves or moves.
+        Member = "member",
     }
 }
 

@@ -18,6 +18,7 @@ use super::event::EventStore;
 use super::freeze::placed::FreezeStore;
 use super::groups::GroupStore;
 use super::lease::state::LeaseStore;
+use super::member::state::MemberStore;
 use super::outage::month::OutageStore;
 use super::question::state::VoteStore;
 use super::routing::RouteStore;
@@ -87,6 +88,7 @@ layout! {
     optional config = ledger.settings.config();
     required config_version = ledger.settings.config_version();
     optional configs = ledger.settings.configs(), unless configs.is_empty();
+    optional members = ledger.members.members(), unless members.is_empty();
     optional tokens = ledger.access.tokens(), unless tokens.is_empty();
     optional events = ledger.events.events(), unless events.is_empty();
     optional asks = ledger.approvals.asks(), unless asks.is_empty();
@@ -115,6 +117,7 @@ layout! {
     => Ledger {
         index, term, time, wall, ruleset, settled, audit,
         settings: SettingsStore::restore(config, config_version, configs, Arc::default(), false),
+        members: MemberStore::restore(members),
         routing: RouteStore::restore(generation, revision, routes, serials, restores),
         access: AccessStore::restore(tokens, logins),
         events: EventStore::restore(events),

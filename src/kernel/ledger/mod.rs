@@ -24,6 +24,7 @@ mod groups;
 mod guard;
 mod layout;
 mod lease;
+mod member;
 mod named;
 mod outage;
 mod outcome;
@@ -78,14 +79,18 @@ pub use guard::rules::{broken_rules, depend, rules_against, shared_down};
 pub use guard::snapshot::guards_of;
 pub use lease::fence::lease_entries;
 pub use lease::proof::{AllUnreturned, FenceProof, Unreturned};
+pub use member::command::{MemberCommand, MemberWish, NewFile, Transition};
+pub use member::roster::Roster;
+pub use member::state::{Members, Replacement, ReplacementStep, Retired};
 pub use outage::month::{Month, Months};
 pub use outage::months::seen_within_ms;
 pub use outcome::{Applied, Outcome, RefusalReason, Refused};
 pub use question::apply::time_for_many;
 pub use question::state::{Ballot, ObserverState, Question};
-pub use question::verdicts::Evidence;
+pub use question::verdicts::{Evidence, votes_on_health};
 pub use restore::apply::{Restore, RestoreError, first_member_id};
 pub use restore::backup::{Backup, BackupError, BackupHeader};
+pub use restore::reads::lineage_of;
 pub use restore::record::{Restored, TOKENS_RESTORED};
 pub use restore::replay::replay_store;
 pub use settings::apply::{is_repeated_config, may_configure, with_addresses_of};
@@ -100,8 +105,8 @@ pub use shift::apply::against_shift;
 pub use shift::command::{ShiftCommand, Steer, SteerCommand};
 pub use shift::state::Shifts;
 pub use since::{
-    ALARMS_SINCE, DRILLS_SINCE, GUARDS_SINCE, KINDS_SINCE, LEASES_SINCE, MONTHS_SINCE,
-    REASONS_SINCE, RECONFIGURE_SINCE, RESTORE_SINCE, TOKENS_SINCE, WATCHED_SINCE,
+    ALARMS_SINCE, DRILLS_SINCE, GUARDS_SINCE, KINDS_SINCE, LEASES_SINCE, MEMBERS_SINCE,
+    MONTHS_SINCE, REASONS_SINCE, RECONFIGURE_SINCE, RESTORE_SINCE, TOKENS_SINCE, WATCHED_SINCE,
 };
 pub use snapshot::SnapshotError;
 pub use state::Ledger;
@@ -145,6 +150,8 @@ pub mod limits {
     pub const CONFIGS_KEPT: usize = 16;
     /// Most bytes of configuration texts that are kept for a rollback. The active one is kept at any size.
     pub const CONFIGS_BYTES: usize = 4 << 20;
+    /// Most replaced controllers that are remembered. An older one is refused too, but is not told that it was replaced.
+    pub const RETIRED_KEPT: usize = 64;
     /// Most differences between two configurations that are shown individually.
     pub const CHANGES_SHOWN: usize = 1_000;
     /// Most events that are kept for clients that follow them. The oldest are removed first.

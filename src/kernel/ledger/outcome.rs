@@ -207,6 +207,8 @@ pub enum RefusalReason {
     TwoPersons(GroupName),
     /// No such safety rule.
     NoSuchRule(RuleName),
+    /// The controllers cannot change so, or not now.
+    Members(Reason),
 }
 
 impl RefusalReason {
@@ -214,6 +216,7 @@ impl RefusalReason {
     fn convert_reasons(&mut self, form: Form) {
         if let Self::Unknown(why)
         | Self::Fixed(why)
+        | Self::Members(why)
         | Self::WouldMove { what: why, .. }
         | Self::TargetNotUp(why)
         | Self::Behind(why)
@@ -252,6 +255,8 @@ impl RefusalReason {
 pub enum Applied {
     /// The configuration is another.
     Configured,
+    /// A replacement of a controller may have begun, taken a step or ended.
+    Members,
     /// A question was asked.
     Asked(QuestionId),
     /// A question about these groups was closed. It may be forgotten already.
@@ -401,6 +406,7 @@ impl Field for RefusalReason {
             Self::NoWayBack(plane) => reasons::no_way_back(&plane),
             Self::KindHeld(group, why) => reasons::group_kind_locked(&group, &why),
             Self::TwoPersons(group) => reasons::two_persons(&group),
+            Self::Members(why) => why.clone(),
             Self::NoSuchRule(rule) => reasons::no_such_rule(&rule),
         }
     }

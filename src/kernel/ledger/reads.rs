@@ -5,8 +5,8 @@ use std::sync::Arc;
 
 use super::{
     Alarms, AllUnreturned, Ask, Audit, Cluster, Drills, Evacuations, Events, GroupState,
-    KeptConfig, Ledger, Months, ObserverState, Outcome, Placed, Question, RequestKey, Shifts,
-    TokenState,
+    KeptConfig, Ledger, Members, Months, ObserverState, Outcome, Placed, Question, RequestKey,
+    Shifts, TokenState,
 };
 use crate::kernel::domain::{
     AskId, EvacuationId, GroupName, LedgerTime, MemberId, PlaneName, PrincipalName, QuestionId,
@@ -24,6 +24,11 @@ impl Ledger {
     /// Raft term of the last applied entry.
     pub const fn term(&self) -> u64 {
         self.term
+    }
+
+    /// Replacements and moves of controllers.
+    pub fn members(&self) -> &Members {
+        self.members.members()
     }
 
     /// Ledger time.

@@ -45,6 +45,9 @@ pub const TOKENS_SINCE: u32 = 2;
 /// The ruleset from which on a token that has expired gives up its place.
 pub(super) const EXPIRED_GO_SINCE: u32 = 3;
 
+/// The ruleset from which on controllers can be replaced and moved.
+pub const MEMBERS_SINCE: u32 = 9;
+
 /// The ruleset from which on the state and the log hold structured reasons instead of sentences.
 pub const REASONS_SINCE: u32 = 9;
 

@@ -13,6 +13,7 @@ use super::freeze::placed::FreezeStore;
 use super::groups::GroupStore;
 use super::lease::state::LeaseStore;
 use super::limits;
+use super::member::state::MemberStore;
 use super::outage::month::OutageStore;
 use super::question::state::VoteStore;
 use super::request_outcomes::Settled;
@@ -35,6 +36,7 @@ pub struct Ledger {
     /// 0 means 1: nothing was raised yet.
     pub(super) ruleset: u32,
     pub(super) settings: SettingsStore,
+    pub(super) members: MemberStore,
     pub(super) routing: RouteStore,
     pub(super) access: AccessStore,
     pub(super) events: EventStore,

@@ -23,6 +23,7 @@ impl Ledger {
         // A field that is added to a store is a compile error here.
         let (config, config_version, configs, _group_of, _sends_home) = self.settings.parts();
         let (generation, revision, routes, serials, restores) = self.routing.parts();
+        let (members,) = self.members.parts();
         let (tokens, logins) = self.access.parts();
         let (events,) = self.events.parts();
         let (asks,) = self.approvals.parts();
@@ -41,6 +42,9 @@ impl Ledger {
         at.own(&(freeze_windows, drains, logins, observers, drained, serials, audit));
         restores.iter().for_each(|restored| at.own(restored));
         at.own(&config.is_some());
+        if !members.is_empty() {
+            at.own(members);
+        }
         if let Some(config) = config {
             at.shared(0, config);
         }

@@ -1,5 +1,6 @@
 //! Three whole nodes in one process: real disks, sockets, TLS, probes, DNS and API.
 
+use std::collections::BTreeMap;
 use std::net::{IpAddr, Ipv4Addr, TcpListener as StdListener, UdpSocket};
 use std::time::Duration;
 

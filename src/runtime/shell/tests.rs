@@ -124,6 +124,7 @@ impl World {
         let shell = Shell::start(Parts {
             boot: Boot {
                 me,
+                founders: None,
                 cluster: Arc::clone(&self.cluster),
                 text: Arc::from(""),
                 certificate_until: None,
@@ -310,6 +311,7 @@ fn a_fresh_node_that_nobody_answers_sleeps_between_its_timers() {
     let mut now = Moment::from_micros(1);
     let boot = Boot {
         me: MemberId(1),
+        founders: None,
         cluster: Arc::new(cluster(&addresses)),
         text: Arc::from(""),
         certificate_until: None,

@@ -4,10 +4,10 @@
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 
-use super::{Reports, Settings};
+use super::{Memberships, Reports, Settings};
 use crate::kernel::consensus::{PersistBatch, Recovered};
 use crate::kernel::domain::{GroupName, Incarnation, MemberId, WallTime};
-use crate::kernel::ledger::{Cluster, Command, Envelope, FAILBACK};
+use crate::kernel::ledger::{Cluster, Command, Envelope, FAILBACK, Ledger};
 use crate::kernel::switchover::Switchover;
 use crate::sim::queue::Micros;
 
@@ -125,6 +125,8 @@ pub type Watched = (MemberId, Incarnation, usize, usize);
 /// One node's log as ordered, its disk as written, and how far it showed.
 #[derive(Clone, Debug, Default)]
 pub struct NodeBook {
+    /// The id that belongs to the disk; 0 where there is none.
+    pub id: u64,
     /// Everything ordered so far, done or not.
     pub ordered: Terms,
     /// What is durable.
@@ -142,10 +144,16 @@ pub struct Book {
     pub entries: BTreeMap<(u64, u64), Known>,
     /// By node.
     pub nodes: Vec<NodeBook>,
-    /// The committed chain: entry `i` stands at place `i - 1`.
+    /// The index of the last restore; 0 before the first.
+    pub base: u64,
+    /// The committed chain since then: entry `i` stands at place `i - base - 1`.
     pub chain: Vec<Committed>,
     /// The configurations of the chain.
     pub settings: Settings,
+    /// Its memberships.
+    pub memberships: Memberships,
+    /// The place of each member that joined later.
+    pub seats: BTreeMap<MemberId, usize>,
     /// What observers report in it.
     pub reports: Reports,
     /// What wall clocks showed at the beginning, in milliseconds; nothing once one of them has jumped.
@@ -174,6 +182,21 @@ impl Book {
         Self { nodes: vec![NodeBook::default(); nodes], ..Self::default() }
     }
 
+    /// Forgets the log: another one begins with this state.
+    pub fn begin_again(&mut self, restored: &Ledger) {
+        let config = restored.config().expect("a restored state has a configuration");
+        self.base = restored.index();
+        (self.entries, self.chain, self.reports) = Default::default();
+        self.nodes.fill(NodeBook::default());
+        self.settings = Settings::restored(self.base, restored.config_version(), config);
+        self.memberships = Memberships::of(config.voters());
+    }
+
+    /// The index of the last committed entry.
+    pub const fn last(&self) -> u64 {
+        self.base + self.chain.len() as u64
+    }
+
     /// A node ordered a write.
     pub fn ordered(&mut self, at: Micros, node: usize, batch: &PersistBatch) {
         let log = &mut self.nodes[node].ordered;
@@ -197,11 +220,23 @@ impl Book {
     }
 
     /// A node started from this.
-    pub fn started(&mut self, node: usize, recovered: &Recovered) {
+    pub fn started(&mut self, node: usize, MemberId(id): MemberId, recovered: &Recovered) {
         let terms = Terms::recover(recovered);
         let snapshot = recovered.snapshot.as_ref().map_or(0, |snapshot| snapshot.index);
         let commit = recovered.hard_state.commit.max(snapshot);
-        self.nodes[node] = NodeBook { ordered: terms.clone(), durable: terms, commit, applied: 0 };
+        self.nodes[node] =
+            NodeBook { id, ordered: terms.clone(), durable: terms, commit, applied: 0 };
+    }
+
+    /// The disk of a member, wherever it is.
+    pub fn of(&self, id: u64) -> Option<&NodeBook> {
+        self.nodes.iter().find(|node| node.id == id)
+    }
+
+    /// The place that has the addresses of a member.
+    pub fn seat_of(&self, id: MemberId) -> usize {
+        let founded = || usize::try_from(id.0).unwrap_or(0).saturating_sub(1);
+        self.seats.get(&id).copied().unwrap_or_else(founded)
     }
 
     /// The term of an entry that a node applied: by its own log, or, where that is compacted, by another one that agrees with it
@@ -217,7 +252,7 @@ impl Book {
     /// A node showed that it has applied up to an index: the places of what is new in the chain.
     pub fn applied(&mut self, node: usize, applied: u64) -> std::ops::Range<usize> {
         let from = self.chain.len();
-        for index in from as u64 + 1..=applied {
+        for index in self.last() + 1..=applied {
             let term = self.term_of(node, index).unwrap_or_default();
             let known = self.entries.get(&(index, term));
             let envelope = known
@@ -227,10 +262,15 @@ impl Book {
             let born = known.map_or(0, |known| known.born);
             let entry = Committed { index, term, born, envelope };
             self.settings.offer(&entry);
+            for command in entry.envelope.iter().flat_map(|envelope| &envelope.commands) {
+                if let Some(file) = self.memberships.take(index, command) {
+                    self.settings.offer_file(index, file);
+                }
+            }
             self.chain.push(entry);
         }
         self.nodes[node].applied = self.nodes[node].applied.max(applied);
-        let shown = self.chain.len() as u64;
+        let shown = self.last();
         for log in self.nodes.iter_mut().flat_map(|node| [&mut node.ordered, &mut node.durable]) {
             while log.compacted.first_key_value().is_some_and(|(first, _)| *first <= shown) {
                 log.compacted.pop_first();
@@ -306,7 +346,7 @@ impl Book {
 
     /// The committed entry at an index.
     pub fn committed(&self, index: u64) -> Option<&Committed> {
-        self.chain.get(usize::try_from(index.checked_sub(1)?).ok()?)
+        self.chain.get(usize::try_from(index.checked_sub(self.base + 1)?).ok()?)
     }
 
     /// An observer's process has reached another site.

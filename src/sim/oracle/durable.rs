@@ -8,9 +8,9 @@ use super::{Book, Committed, End, Finding, Oracle, majority};
 use crate::kernel::controller::View;
 use crate::kernel::ledger::{
     AbortEvacuationCommand, Cluster, Command, DrillCommand, EvacuateCommand, InterveneCommand,
-    ShiftCommand, SteerCommand,
+    MemberCommand, ShiftCommand, SteerCommand,
 };
-use crate::sim::client::{Heard, Op};
+use crate::sim::client::{Heard, Op, Wish};
 use crate::sim::queue::Micros;
 
 /// Where each client's command stands in the log.
@@ -43,6 +43,8 @@ impl Durable {
                 })?;
                 Ok(Some(index))
             }
+            // It carries no reason by which it could be found.
+            Some(Heard::Done) if op.wish == Wish::FinishUpgrade => Ok(None),
             Some(Heard::Done) => Ok(Some(*logged.first().ok_or_else(|| lost(op))?)),
             Some(Heard::Refused | Heard::Unknown) | None => Ok(None),
         }
@@ -75,7 +77,9 @@ impl Oracle for Durable {
                 Command::Freeze { reason, .. }
                 | Command::Drain { reason, .. }
                 | Command::RemoveHolder { reason, .. }
+                | Command::Certify { reason, .. }
                 | Command::RemoveGateway { reason, .. }
+                | Command::Members(MemberCommand::Request { reason, .. })
                 | Command::Intervene(InterveneCommand { reason, .. })
                 | Command::Drill(DrillCommand { reason, .. })
                 | Command::AbortDrill { reason, .. }

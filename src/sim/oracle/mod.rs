@@ -24,6 +24,8 @@ mod leader_completeness;
 mod linear;
 mod linearizable;
 mod log_matching;
+mod membership;
+mod memberships;
 mod memory;
 mod never_empty;
 mod never_older;
@@ -36,6 +38,7 @@ mod programs;
 mod quorum_decision;
 mod replay;
 mod reports;
+mod restores;
 mod resumable;
 mod resumed;
 mod rules;
@@ -54,6 +57,7 @@ use std::fmt::Debug;
 use std::sync::Arc;
 
 pub use book::{Book, Committed, NodeBook, ProbeSeen, Terms, Watched};
+pub use memberships::Memberships;
 pub use one_vote::Vote;
 pub use replay::{Recorder, digest_output};
 pub use reports::{Judged, Reports};
@@ -62,11 +66,11 @@ pub use settings::Settings;
 use super::client::Op;
 use super::gateway::Gateway;
 use super::queue::Micros;
-use crate::kernel::consensus::PersistBatch;
+use crate::kernel::consensus::{Membership, PersistBatch};
 use crate::kernel::controller::{Effect, Size, View};
 use crate::kernel::domain::{Endpoint, Epoch, EventId, GroupName, NotifyName};
 use crate::kernel::lease::Renewal;
-use crate::kernel::ledger::{AuditRecord, Cluster};
+use crate::kernel::ledger::{AuditRecord, Cluster, Ledger};
 
 /// What an oracle says: nothing, or what is wrong.
 pub type Finding = Result<(), String>;
@@ -102,6 +106,27 @@ pub trait Oracle: Debug {
 
     /// A node's process started.
     fn started(&mut self, _book: &Book, _node: usize) -> Finding {
+        Ok(())
+    }
+
+    /// A node's machine has another disk from now on, or none.
+    fn disk_changed(&mut self, _node: usize) -> Finding {
+        Ok(())
+    }
+
+    /// The log that ended with `lost` is gone, and another one begins with `restored`.
+    fn restored(&mut self, _lost: &Ledger, _restored: &Ledger) -> Finding {
+        Ok(())
+    }
+
+    /// A node has applied entries, and its Raft counts these members. Told only in runs that replace controllers.
+    fn counts(
+        &mut self,
+        _book: &Book,
+        _node: usize,
+        _members: &Membership,
+        _leads: bool,
+    ) -> Finding {
         Ok(())
     }
 
@@ -235,6 +260,7 @@ pub fn all(cluster: &Arc<Cluster>, compared: u64) -> Vec<Box<dyn Oracle>> {
     vec![
         Box::new(election_safety::ElectionSafety::default()),
         Box::new(one_vote::OneVote::new(cluster)),
+        Box::new(membership::Members::default()),
         Box::new(log_matching::LogMatching),
         Box::new(leader_completeness::LeaderCompleteness::default()),
         Box::new(state_machine_safety::StateMachineSafety::new(compared)),
@@ -244,6 +270,7 @@ pub fn all(cluster: &Arc<Cluster>, compared: u64) -> Vec<Box<dyn Oracle>> {
         Box::new(epoch_owner::EpochOwner::default()),
         Box::new(fences::Fences),
         Box::new(waits::Waits::default()),
+        Box::new(restores::Restores::default()),
         Box::new(never_empty::NeverEmpty),
         Box::new(old_answers::OldAnswers),
         Box::new(fail_static::FailStatic::default()),
@@ -274,6 +301,35 @@ pub fn all(cluster: &Arc<Cluster>, compared: u64) -> Vec<Box<dyn Oracle>> {
         Box::new(linearizable::Linearizable::new(cluster)),
         Box::new(convergence::Convergence),
     ]
+}
+
+/// Oracles whose guarantee spans a restore: they remember what was before it.
+const ACROSS_RESTORES: [&str; 7] =
+    ["never_older", "single_writer", "epoch_owner", "fences", "waits", "restores", "fail_static"];
+/// Oracles that begin again. All others explain the state from the whole log, so they end at a restore.
+const AFTER_RESTORES: [&str; 14] = [
+    "election_safety",
+    "one_vote",
+    "membership",
+    "log_matching",
+    "leader_completeness",
+    "state_machine_safety",
+    "durable",
+    "once",
+    "intent",
+    "never_empty",
+    "old_answers",
+    "weights",
+    "memory",
+    "convergence",
+];
+
+/// Which oracle goes on after a restore: the old one, a fresh one, or none.
+pub fn after_restore(old: Box<dyn Oracle>, fresh: Box<dyn Oracle>) -> Option<Box<dyn Oracle>> {
+    if ACROSS_RESTORES.contains(&old.name()) {
+        return Some(old);
+    }
+    AFTER_RESTORES.contains(&old.name()).then_some(fresh)
 }
 
 /// Half of `configured`, and one more. The kernel's own arithmetic is under test and not used here.

@@ -112,6 +112,13 @@ impl Oracle for NeverOlder {
         "never_older"
     }
 
+    fn disk_changed(&mut self, node: usize) -> Finding {
+        self.nodes.retain(|(of, _), _| *of != node);
+        self.zones.retain(|(of, _), _| *of != node);
+        self.shown.remove(&node);
+        Ok(())
+    }
+
     fn published(&mut self, _book: &Book, _at: Micros, node: usize, view: &View) -> Finding {
         let shown = (Arc::clone(&view.routes), Arc::clone(&view.zones), view.cluster.clone());
         if self.shown.get(&node).is_some_and(|before| is_the_same(before, &shown)) {

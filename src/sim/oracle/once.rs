@@ -33,7 +33,8 @@ impl Oracle for Once {
             let by_itself = switchover.drill.is_some()
                 || switchover.shift.is_some()
                 || switchover.evacuation.is_some()
-                || switchover.by == FAILBACK;
+                || switchover.by == FAILBACK
+                || switchover.by.legacy() == "restore";
             if !asked || by_itself {
                 continue;
             }

@@ -11,8 +11,8 @@ use crate::kernel::ledger::Cluster;
 /// A vote that was told.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Vote {
-    /// The place of the one who votes.
-    pub voter: usize,
+    /// The raft id of the one who votes.
+    pub voter: u64,
     /// The raft id of the candidate.
     pub candidate: u64,
     /// In which term.
@@ -30,17 +30,17 @@ const REQUEST: u8 = 5;
 const ANSWER: u8 = 6;
 
 impl Vote {
-    /// The vote in a frame that the node at place `from` sends, if there is one.
-    pub fn read(from: usize, frame: &[u8]) -> Option<Self> {
+    /// The vote in a frame that a node sends, if there is one.
+    pub fn read(frame: &[u8]) -> Option<Self> {
         // Other frames are many and long: the ninth part of one is enough to tell.
         let (head, rest) = postcard::take_from_bytes::<Head>(frame).ok()?;
         let (_, 0, _, _, kind @ (REQUEST | ANSWER), to, sender, term) = head else { return None };
         if kind == REQUEST {
-            return Some(Self { voter: from, candidate: sender, term });
+            return Some(Self { voter: sender, candidate: sender, term });
         }
         let (answer, _) = postcard::take_from_bytes::<Answer>(rest).ok()?;
         let refused = answer.7;
-        (!refused).then_some(Self { voter: from, candidate: to, term })
+        (!refused).then_some(Self { voter: sender, candidate: to, term })
     }
 }
 
@@ -48,7 +48,7 @@ impl Vote {
 #[derive(Debug)]
 pub(super) struct OneVote {
     members: usize,
-    votes: BTreeMap<(u64, usize), u64>,
+    votes: BTreeMap<(u64, u64), u64>,
     /// Whose votes were counted, and for which term.
     counted: BTreeSet<(u64, usize)>,
 }
@@ -76,18 +76,17 @@ impl Oracle for OneVote {
             return Ok(());
         }
         Err(format!(
-            "node {} voted twice in term {term}: for node {first}, and for node {candidate}",
-            voter + 1
+            "node {voter} voted twice in term {term}: for node {first}, and for node {candidate}"
         ))
     }
 
-    fn led(&mut self, _book: &Book, node: usize, term: u64) -> Finding {
+    fn led(&mut self, book: &Book, node: usize, term: u64) -> Finding {
         // Whoever is alone asks nobody.
         if self.members == 1 || !self.counted.insert((term, node)) {
             return Ok(());
         }
-        let of_term = self.votes.range((term, 0)..=(term, usize::MAX));
-        let votes = of_term.filter(|(_, candidate)| **candidate == node as u64 + 1).count();
+        let of_term = self.votes.range((term, 0)..=(term, u64::MAX));
+        let votes = of_term.filter(|(_, candidate)| **candidate == book.nodes[node].id).count();
         if votes >= majority(self.members) {
             return Ok(());
         }

@@ -147,7 +147,10 @@ impl QuorumDecision {
         let plane = |name| cluster.plane_index(name).ok_or("an unknown plane");
         let (from, to) = (plane(&s.from)?, plane(&s.to)?);
         let asked = book.entries.get(&(question.index, question.term)).map_or(0, |q| q.born);
-        let needed = majority(self.cluster.members.len() + self.cluster.observers.len());
+        let needed = majority(cluster.members.len() + cluster.observers.len());
+        let mut votes = votes.clone();
+        votes.retain(|id, _| cluster.is_observer(*id));
+        let votes = &votes;
         for name in settings.services.iter().filter(critical) {
             let up = voters(votes, name, to, HealthState::Up);
             if up.len() < needed {
@@ -169,7 +172,7 @@ impl QuorumDecision {
             let rehearsed = s.drill.map(|_| HealthState::Up);
             for said in rehearsed.into_iter().chain([HealthState::Down]) {
                 let against = voters(votes, name, from, said);
-                sites.extend(against.iter().filter_map(|observer| self.site(*observer)));
+                sites.extend(against.iter().filter_map(|observer| self.site(book, *observer)));
                 if against.len() >= needed {
                     out = true;
                     let passed = said == HealthState::Up;
@@ -191,14 +194,15 @@ impl QuorumDecision {
         Ok(())
     }
 
-    fn site(&self, observer: MemberId) -> Option<&SiteName> {
-        let member = self.cluster.members.get(&observer).map(|member| &member.site);
+    fn site(&self, book: &Book, observer: MemberId) -> Option<&SiteName> {
+        let joined = || self.cluster.members.values().nth(*book.seats.get(&observer)?);
+        let member = self.cluster.members.get(&observer).or_else(joined).map(|member| &member.site);
         member.or_else(|| self.cluster.observers.get(&observer).map(|beside| &beside.site))
     }
 
     /// Whether there is anything at another site that this observer can reach.
-    fn has_outside(&self, observer: MemberId) -> bool {
-        let own = self.site(observer);
+    fn has_outside(&self, book: &Book, observer: MemberId) -> bool {
+        let own = self.site(book, observer);
         let mut members = self.cluster.members.values().map(|member| &member.site);
         members.any(|site| Some(site) != own)
             || self.cluster.references.keys().any(|site| Some(site) != own)
@@ -223,7 +227,7 @@ impl QuorumDecision {
             let reached = |(began, ended): &(Micros, Micros)| {
                 *began >= asked && vote.reaches.is_some_and(|said| *ended <= said)
             };
-            if self.has_outside(*member) && !outside.clone().any(reached) {
+            if self.has_outside(book, *member) && !outside.clone().any(reached) {
                 return Err(format!(
                     "member {member} has reached no other site since the question, and its ballot counts"
                 ));

@@ -6,7 +6,7 @@ use super::{Committed, Settings, majority};
 use crate::kernel::domain::{
     GroupName, HealthState, Incarnation, MemberId, ServiceName, StatePair,
 };
-use crate::kernel::ledger::{Cluster, Command};
+use crate::kernel::ledger::{Cluster, Command, MemberCommand};
 
 /// What one observer has said.
 #[derive(Debug, Default)]
@@ -41,7 +41,9 @@ impl Reports {
         let mut news = false;
         for command in entry.envelope.iter().flat_map(|envelope| &envelope.commands) {
             news |= match command {
-                Command::Configure(_) | Command::Reconfigure(_) => {
+                Command::Configure(_)
+                | Command::Reconfigure(_)
+                | Command::Members(MemberCommand::Step { .. }) => {
                     let new = settings.at(entry.index);
                     self.configure(cluster.map(AsRef::as_ref), new.map(AsRef::as_ref));
                     cluster = new;

@@ -131,6 +131,7 @@ mod tests {
     fn run(honest: bool) -> Result<(), String> {
         let boot = Boot {
             me: MemberId(1),
+            founders: None,
             cluster: Arc::new(cluster(&Shape::default())),
             text: Arc::from(""),
             certificate_until: None,

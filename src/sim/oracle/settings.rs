@@ -6,7 +6,7 @@ use std::sync::Arc;
 use super::{Committed, Finding};
 use crate::kernel::controller::View;
 use crate::kernel::domain::GroupName;
-use crate::kernel::ledger::{Cluster, Command};
+use crate::kernel::ledger::{Cluster, Command, NewFile};
 
 /// A configuration that stands in the log, and may have been refused.
 #[derive(Debug)]
@@ -31,6 +31,12 @@ pub struct Settings {
 }
 
 impl Settings {
+    /// Of a log that begins at `index`, with the configuration of this number.
+    pub(super) fn restored(index: u64, number: u64, cluster: &Arc<Cluster>) -> Self {
+        let in_force = (0..number).map(|_| (index, Arc::clone(cluster))).collect();
+        Self { in_force, ..Self::default() }
+    }
+
     /// The next entry of the log.
     pub fn offer(&mut self, entry: &Committed) {
         self.blind |= entry.term == 0;
@@ -43,6 +49,11 @@ impl Settings {
             let cluster = Arc::new(cluster.as_ref().clone());
             self.offered.push(Offered { index: entry.index, base, text, cluster });
         }
+    }
+
+    /// The entry at this index ends a replacement, which activates this file.
+    pub(super) fn offer_file(&mut self, index: u64, NewFile { base, text, cluster }: NewFile) {
+        self.offered.push(Offered { index, base, text, cluster: Arc::from(cluster) });
     }
 
     /// A node shows a configuration, and which number it has.

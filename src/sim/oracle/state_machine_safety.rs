@@ -48,7 +48,7 @@ impl Oracle for StateMachineSafety {
     fn published(&mut self, book: &Book, _at: Micros, node: usize, view: &View) -> Finding {
         let before = self.applied.get(&node).copied().unwrap_or_default();
         let log = &book.nodes[node].ordered;
-        for index in before + 1..=view.applied {
+        for index in before.max(book.base) + 1..=view.applied {
             let Some(entry) = book.committed(index) else { continue };
             if let Some(term) = log.at(index)
                 && entry.term != 0

@@ -38,9 +38,8 @@ impl Verified {
     fn judge(&self, book: &Book, s: &Switchover, written: Micros) -> Finding {
         let Some(epoch) = s.epoch else { return Err(format!("{} is done without a route", s.id)) };
         let Some(cluster) = book.settings.at(s.id.index) else { return Ok(()) };
-        let members = || cluster.members.values().enumerate();
-        let serve = members().filter(|(_, member)| member.dns_address.is_some());
-        let serve: Vec<usize> = serve.map(|(node, _)| node).collect();
+        let serve = cluster.members.values().filter(|member| member.dns_address.is_some());
+        let serve: Vec<usize> = serve.map(|member| book.seat_of(member.id)).collect();
         let showed = |node: &&usize| {
             let shown = self.shown.get(&(s.group.clone(), **node));
             let mut shown = shown.into_iter().flatten();

@@ -42,6 +42,15 @@ impl Waits {
         }
     }
 
+    /// A group is open at `at`. After a restore, only time can have ended the leases of earlier generations.
+    fn outlasted(&self, at: Micros, group: &GroupName, epoch: Epoch) -> Finding {
+        let mut earlier = self.ends.keys();
+        earlier.try_for_each(|leases| {
+            let before = leases.0 == *group && leases.1.generation < epoch.generation;
+            if before { self.waited(at, leases) } else { Ok(()) }
+        })
+    }
+
     fn active(&self, group: &GroupName, epoch: Epoch) -> Finding {
         match self.fenced.get(group) {
             Some(fenced) if epoch <= *fenced => {
@@ -80,7 +89,7 @@ impl Oracle for Waits {
         Ok(())
     }
 
-    fn published(&mut self, _book: &Book, _at: Micros, _node: usize, view: &View) -> Finding {
+    fn published(&mut self, book: &Book, at: Micros, _node: usize, view: &View) -> Finding {
         if view.applied <= self.shown {
             return Ok(());
         }
@@ -89,6 +98,9 @@ impl Oracle for Waits {
             self.drift_ppm.insert(group.clone(), tenure.terms().drift_ppm.into());
             if let Some((_, epoch)) = tenure.active() {
                 self.active(group, epoch)?;
+                if epoch.generation > 1 && book.worst_ppm <= tenure.terms().drift_ppm.into() {
+                    self.outlasted(at, group, epoch)?;
+                }
             }
             let Some(fence) = tenure.fence_standing() else { continue };
             self.fenced.insert(group.clone(), fence.epoch);

@@ -42,6 +42,10 @@ pub enum Fact {
     Resumed,
     /// A process died.
     Crash,
+    /// A controller was replaced.
+    Replacement,
+    /// The ruleset of the new version came into force.
+    Upgrade,
     /// People are asked.
     Asked,
     /// A store refused a write of an older epoch than the newest that it had taken.
@@ -277,6 +281,8 @@ impl Fact {
             | (Self::LeaderChange, Mark::Leader(_))
             | (Self::Resumed, Mark::Resumed(_))
             | (Self::Asked, Mark::Asked(_))
+            | (Self::Replacement, Mark::Replaced(_))
+            | (Self::Upgrade, Mark::Upgraded)
             | (Self::OldWrite, Mark::OldWrite(_))
             | (Self::Crash, Mark::Crashed(_)) => true,
             (Self::Shown(group, plane), Mark::Shown(_, of, on))
@@ -297,6 +303,8 @@ fn fact(words: &[&str]) -> Result<Fact, String> {
     Ok(match words {
         ["held", "decision"] => Fact::Held,
         ["question"] => Fact::Question,
+        ["replacement"] => Fact::Replacement,
+        ["new", "ruleset"] => Fact::Upgrade,
         ["leader", "change"] => Fact::LeaderChange,
         ["resumed", "switchover"] => Fact::Resumed,
         ["crash"] => Fact::Crash,
@@ -330,7 +338,7 @@ fn fact(words: &[&str]) -> Result<Fact, String> {
             return Err(format!(
                 "`{}` cannot be seen: write [automatic|planned|forced|approved] switchover [of GROUP] [to PLANE], \
                  switchover done|undone|stuck|overtaken, held decision, question, leader change, resumed \
-                 switchover, people asked, old write refused, drill or shift succeeded|failed|interrupted|refused, crash, GROUP on PLANE, GROUP acts|rests on PLANE, SERVICE down on PLANE, gateway GROUP on PLANE, users of GROUP on PLANE or a leader",
+                 switchover, people asked, replacement, new ruleset, old write refused, drill or shift succeeded|failed|interrupted|refused, crash, GROUP on PLANE, GROUP acts|rests on PLANE, SERVICE down on PLANE, gateway GROUP on PLANE, users of GROUP on PLANE or a leader",
                 words.join(" ")
             ));
         }

@@ -25,6 +25,7 @@ use super::queue::{Micros, SECOND};
 use super::rest;
 use super::trace::panic_words;
 use super::world::{Mark, Params, Violation, World, watching};
+use crate::kernel::ledger::ReplacementStep;
 
 /// A scenario.
 #[derive(Clone, Debug)]
@@ -72,6 +73,12 @@ pub enum Trigger {
     Crash,
     /// A node takes over a snapshot.
     Snapshot,
+    /// A new controller became a learner.
+    Learner,
+    /// The joint membership began.
+    Joint,
+    /// A replacement ended.
+    Replaced,
 }
 
 impl Trigger {
@@ -84,6 +91,9 @@ impl Trigger {
                 | (Self::Routed, Mark::Routed(..))
                 | (Self::Crash, Mark::Crashed(_))
                 | (Self::Snapshot, Mark::Snapshot(_))
+                | (Self::Learner, Mark::Replacing(ReplacementStep::Learner))
+                | (Self::Joint, Mark::Replacing(ReplacementStep::Joint))
+                | (Self::Replaced, Mark::Replaced(_))
         )
     }
 
@@ -94,6 +104,9 @@ impl Trigger {
             Self::Routed => "routed",
             Self::Crash => "crash",
             Self::Snapshot => "snapshot",
+            Self::Learner => "learner",
+            Self::Joint => "joint",
+            Self::Replaced => "replaced",
         }
     }
 }
@@ -196,7 +209,10 @@ impl Scenario {
     }
 
     fn run_world(&self, trace: bool, first_only: bool) -> Report {
-        let mut world = World::new(Params { trace, first_only, ..self.params.clone() });
+        let timed = self.actions.iter().map(|(_, action)| action);
+        let mut all = timed.chain(self.triggers.iter().map(|(_, action)| action));
+        let spare = all.any(|action| matches!(action, Action::Member(_)));
+        let mut world = World::new(Params { trace, first_only, spare, ..self.params.clone() });
         for (at, action) in &self.actions {
             world.act_at(*at, action.clone());
         }

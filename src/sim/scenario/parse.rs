@@ -136,9 +136,12 @@ fn trigger(words: &[&str]) -> Result<(Trigger, Action), String> {
         ["routed", rest @ ..] => (Trigger::Routed, rest),
         ["crash", rest @ ..] => (Trigger::Crash, rest),
         ["snapshot", rest @ ..] => (Trigger::Snapshot, rest),
+        ["learner", rest @ ..] => (Trigger::Learner, rest),
+        ["joint", rest @ ..] => (Trigger::Joint, rest),
+        ["replaced", rest @ ..] => (Trigger::Replaced, rest),
         _ => {
             return Err(format!(
-                "`on {}`: write on question, on decided, on routed, on crash or on snapshot, then what to do",
+                "`on {}`: write on question, on decided, on routed, on crash, on snapshot, on learner, on joint or on replaced, then what to do",
                 words.join(" ")
             ));
         }

@@ -9,6 +9,7 @@ use crate::sim::action::{Action, Who};
 use crate::sim::client::Wish;
 use crate::sim::cluster::{EXTRA, OTHERS, WITH_EXTRA, WITH_EXTRA_SHARED};
 use crate::sim::holders::{AGENTS, gateway_at};
+use crate::sim::lifecycle::LifecycleAction;
 use crate::sim::queue::Micros;
 use crate::sim::world::Params;
 
@@ -104,6 +105,18 @@ fn lacks(params: &Params, extra: bool, action: &Action) -> Option<&'static str> 
                 (there && carriers && *which < gateways, NO_CARRIERS)
             }
         }
+        Action::Member(_) => {
+            (observers == 0, "controllers are replaced only in clusters without observers")
+        }
+        Action::Lifecycle(
+            LifecycleAction::Upgrade(_)
+            | LifecycleAction::Downgrade(_)
+            | LifecycleAction::FinishUpgrade,
+        ) => (
+            params.old_version,
+            "all controllers have the new version: write `world old version` above",
+        ),
+        Action::Lifecycle(_) => (observers == 0, "only clusters without observers are restored"),
         Action::Program { .. } => (params.shape.hooks, NO_HOOKS),
         Action::Device { which, .. } => {
             let there = params.shape.exclusive.is_some() && params.shape.devices;

@@ -169,12 +169,13 @@ pub(super) fn world(params: &mut Params, words: &[&str]) -> Result<(), String> {
         ["log", entries, "entries"] => params.log_entries = number(entries)?,
         ["gateways", count @ ("1" | "2")] => params.gateways = number(count)?,
         ["ahead", span] => params.ahead = micros(span)?,
+        ["old", "version"] => params.old_version = true,
         ["storage", "model"] => params.redb = false,
         ["storage", "redb"] => params.redb = true,
         _ => {
             return Err(format!(
                 "`world {}` is not a setting: write delay TIME to TIME, loss N, duplicates N within TIME, held N for \
-                 TIME, writes TIME to TIME, stalls N within TIME, probes lost N, drift PPM, ahead TIME, log N entries, gateways 1|2 \
+                 TIME, writes TIME to TIME, stalls N within TIME, probes lost N, drift PPM, ahead TIME, log N entries, gateways 1|2, old version \
                  or storage model|redb; N is of a thousand",
                 words.join(" ")
             ));
@@ -203,6 +204,9 @@ pub(super) fn write(params: &Params) -> Vec<String> {
     }
     if params.ahead != usual.ahead {
         lines.push(format!("world ahead {}", time(params.ahead)));
+    }
+    if params.old_version {
+        lines.push("world old version".to_owned());
     }
     if params.redb {
         lines.push("world storage redb".to_owned());

@@ -2,6 +2,7 @@
 
 use super::World;
 use super::drawing::{draw_action, draw_truth};
+use super::lifecycle::act_on_cluster;
 use super::truth::{note_truth, set_plane};
 use crate::kernel::controller::Input;
 use crate::sim::action::{Action, Who};
@@ -70,6 +71,8 @@ impl World {
             Action::Ask { who, wish } => {
                 self.each_node(who, |w, node| w.clients.wish(&mut w.env, node, wish.clone()))
             }
+            Action::Member(action) => self.act_on_members(action),
+            Action::Lifecycle(action) => act_on_cluster(self, action),
             Action::Calm => self.calm(),
             on_a_node => self.act_on_node(on_a_node),
         }

@@ -203,6 +203,8 @@ impl Processes {
                 env.trace.digest.bytes(&frame);
                 send_frame(env, self, idle, place, to, frame);
             }
+            // Frames find a member by its id.
+            ObserverOutput::Members(_) => {}
             ObserverOutput::Probe(order) => begin_probe(env, self, planes, place, order),
             ObserverOutput::Event(event) => {
                 if event.level >= Level::Info {

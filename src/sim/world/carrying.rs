@@ -14,6 +14,7 @@ use super::idle::IdleActions;
 use super::probes::begin_probe;
 use super::processes::Processes;
 use super::truth::adopt;
+use super::watching::Mark;
 use crate::kernel::consensus::PersistBatch;
 use crate::kernel::controller::{
     Effect, EffectOrder, Input, Level, Output, Receipt, ReceiptOutcome, Traffic, View,
@@ -113,15 +114,21 @@ impl World {
     }
 
     /// A frame arrives, if its link is open and somebody is there.
-    pub(super) fn deliver(&mut self, from: usize, to: usize, frame: Bytes) {
-        let fate = match (self.env.network.is_cut(from, to), self.processes.lives_at(to)) {
+    pub(super) fn deliver(
+        &mut self,
+        from: usize,
+        to: usize,
+        (sender, receiver): (MemberId, MemberId),
+        frame: Bytes,
+    ) {
+        let there = self.processes.lives_at(to) && self.processes.id_of(to) == receiver;
+        let fate = match (self.env.network.is_cut(from, to), there) {
             (true, _) => Fate::Cut,
             (false, true) => Fate::Arrived,
             (false, false) => Fate::Nobody,
         };
         self.env.draw(|picture, at| picture.delivered(at, from, to, fate));
         if fate == Fate::Arrived {
-            let sender = self.processes.id_of(from);
             match self.processes.nth_beside(to) {
                 Some(nth) => self.processes.told_beside(
                     &mut self.env,
@@ -138,12 +145,7 @@ impl World {
             && !self.env.network.is_cut(to, from)
         {
             // The connection is refused, and the sender's shell knows.
-            self.processes.local(
-                &mut self.env,
-                from,
-                MS / 2,
-                Input::PeerUnreachable(self.processes.id_of(to)),
-            );
+            self.processes.local(&mut self.env, from, MS / 2, Input::PeerUnreachable(receiver));
         }
     }
 
@@ -158,8 +160,7 @@ impl World {
             Effect::AskDns { member, name, .. } => {
                 let late = Receipt { id, outcome: Err("timed out".to_owned()) };
                 processes.local(env, place, timeout, Input::Receipt(late));
-                let to = usize::try_from(member.0).unwrap_or(0).saturating_sub(1);
-                let to = to.min(processes.nodes.len() - 1);
+                let to = env.book.seat_of(member).min(processes.seats - 1);
                 let delay = env.network.fate(&mut env.streams.network).first;
                 env.draw(|picture, at| {
                     let arrives = delay.map(|delay| at + delay);
@@ -229,6 +230,12 @@ impl World {
         self.env.ask_oracles(|oracle, book| oracle.published(book, now, place, &view));
         let partition = self.env.network.any_cut();
         self.env.watch.published(now, place, &view, partition, &mut self.env.counts);
+        if let Some(mark) = self.replacements.shown(&view.ledger) {
+            if matches!(mark, Mark::Replaced(_)) {
+                self.env.see(Class::Replaced);
+            }
+            self.env.watch.mark(now, mark);
+        }
         self.goals.published(&view, &mut self.env.counts);
         self.processes.nodes[place].view = Some(Arc::clone(&view));
         self.dns.published(&mut self.env, &self.processes, place, &view);
@@ -269,7 +276,7 @@ fn send(
     frame: Bytes,
     traffic: Traffic,
 ) {
-    if let Some(vote) = Vote::read(from, &frame) {
+    if let Some(vote) = Vote::read(&frame) {
         processes.nodes[from].voted = true;
         env.ask_oracles(|oracle, book| oracle.voted(book, vote));
     }
@@ -289,6 +296,7 @@ pub(super) fn send_frame(
     to: MemberId,
     frame: Bytes,
 ) -> Option<(usize, Option<Micros>)> {
+    let ids = (processes.id_of(from), to);
     let to = processes.place_of(to)?;
     let mut fate = env.network.fate(&mut env.streams.network);
     let rng = &mut env.streams.network;
@@ -307,7 +315,7 @@ pub(super) fn send_frame(
         env.see(Class::LostMessage);
     }
     for delay in [fate.first, fate.again].into_iter().flatten() {
-        let event = Event::Deliver { from, to, frame: Bytes::clone(&frame) };
+        let event = Event::Deliver { from, to, ids, frame: Bytes::clone(&frame) };
         env.queue.put(env.now + delay, event);
     }
     env.draw(|picture, at| {

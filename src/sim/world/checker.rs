@@ -48,6 +48,14 @@ impl Checker {
         }
     }
 
+    /// Another log begins.
+    pub(super) fn begin_again(&mut self, cluster: &Arc<Cluster>, params: &Params) {
+        let fresh = oracle::all(cluster, compared(params.seed));
+        for (oracle, fresh) in self.oracles.iter_mut().zip(fresh) {
+            *oracle = oracle.take().and_then(|old| oracle::after_restore(old, fresh));
+        }
+    }
+
     pub(super) fn findings(&self) -> &[Violation] {
         &self.findings
     }

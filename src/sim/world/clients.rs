@@ -103,7 +103,9 @@ impl Clients {
         let newest = view.and_then(|view| view.ledger.switchovers().keys().next_back().copied());
         let drill = view.and_then(|view| view.ledger.drills().live.values().max().copied());
         let shift = view.and_then(|view| view.ledger.shifts().live.values().max().copied());
-        let action = self.history[op].action(&env.cluster, Known { open, newest, drill, shift });
+        let config = view.and_then(|view| view.cluster.as_deref());
+        let action =
+            self.history[op].action(&env.cluster, Known { config, open, newest, drill, shift });
         let principal = self.history[op].principal().to_owned();
         self.requests.insert(id, goals.taken(env, processes, op, node));
         env.note(Note::Client(self.history[op].serial, "arrives"));

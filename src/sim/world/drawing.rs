@@ -116,6 +116,9 @@ fn wish(op: &Op) -> String {
         if names.is_empty() { "every group".to_owned() } else { names.join(", ") }
     };
     match &op.wish {
+        Wish::Members(_) => "a change of the controllers".to_owned(),
+        Wish::Certify { group, .. } => format!("a certificate for {group}"),
+        Wish::FinishUpgrade => "the new ruleset".to_owned(),
         Wish::Read => "read".to_owned(),
         Wish::Switch { group, to, forced, .. } => {
             let to = to.as_ref().map_or("the other plane", |plane| plane.as_str());

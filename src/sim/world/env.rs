@@ -6,12 +6,12 @@ use super::checker::{Checker, Violation};
 use super::event::Event;
 use super::params::Params;
 use super::watching::Watch;
-use crate::kernel::ledger::Cluster;
+use crate::kernel::ledger::{Cluster, Ledger};
 use crate::sim::action::Outsider;
 use crate::sim::clock::wall_at;
 use crate::sim::counts::{Class, Counts};
 use crate::sim::network::Network;
-use crate::sim::oracle::{Book, Finding, Oracle};
+use crate::sim::oracle::{Book, Finding, Memberships, Oracle};
 use crate::sim::picture::Recorder;
 use crate::sim::queue::{MS, Micros, Queue};
 use crate::sim::rng::{Rng, Stream};
@@ -60,6 +60,8 @@ pub(super) struct Env {
     pub(super) counts: Counts,
     pub(super) trace: Trace,
     pub(super) picture: Option<Box<Recorder>>,
+    /// The place from which the disk in the spare machine came. Both stand at one site.
+    pub(super) spare_seat: usize,
     last_number: u64,
 }
 
@@ -76,7 +78,7 @@ fn record_findings(trace: &mut Trace, picture: Option<&mut Recorder>, findings: 
 impl Env {
     pub(super) fn new(params: Params) -> Self {
         let cluster = params.cluster();
-        let members = cluster.members.len();
+        let members = cluster.members.len() + usize::from(params.spare);
         Self {
             now: 0,
             in_force: (0, Arc::clone(&cluster)),
@@ -88,16 +90,28 @@ impl Env {
             book: Book {
                 worst_ppm: params.drift_ppm.unsigned_abs(),
                 wall_began: Some(wall_at(params.ahead)),
+                memberships: Memberships::of(cluster.voters()),
                 ..Book::new(members)
             },
             watch: Watch::default(),
             counts: Counts::default(),
             trace: Trace::new(params.trace),
             picture: None,
+            spare_seat: 0,
             last_number: 0,
             cluster,
             params,
         }
+    }
+
+    /// The log that ended with `lost` is gone, and another one begins with `restored`.
+    pub(super) fn begin_again(&mut self, lost: &Ledger, restored: &Ledger) {
+        self.book.begin_again(restored);
+        self.checker.begin_again(&self.cluster, &self.params);
+        self.watch.begin_again(restored);
+        // The number of the restored configuration may have been that of another one.
+        self.in_force.0 = 0;
+        self.ask_oracles(|oracle, _| oracle.restored(lost, restored));
     }
 
     /// A new number for a request or a hook.

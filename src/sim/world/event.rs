@@ -5,7 +5,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 
 use crate::kernel::controller::{Action as Asked, EffectId, Input, RequestId, View};
-use crate::kernel::domain::{Epoch, GroupName, Moment, ProbeFault, ProbeOrder};
+use crate::kernel::domain::{Epoch, GroupName, MemberId, Moment, ProbeFault, ProbeOrder};
 use crate::kernel::lease::AgentInput;
 use crate::sim::action::Action;
 use crate::sim::client::Heard;
@@ -22,6 +22,8 @@ pub(super) enum Event {
     Deliver {
         from: usize,
         to: usize,
+        /// Of the sender and the receiver: a machine may have another disk by now.
+        ids: (MemberId, MemberId),
         frame: Bytes,
     },
     Local {
@@ -85,6 +87,8 @@ pub(super) enum Event {
     },
     /// DNS servers whose nodes may be behind look at the others.
     DesksLook,
+    /// The person who replaces controllers looks at the cluster.
+    MembersLook,
     Holder(HolderEvent),
     Act(Action),
     /// A cut ends by itself.

@@ -35,8 +35,8 @@ struct Desk {
 }
 
 impl Desk {
-    fn new(place: usize, now: Micros) -> Self {
-        let following = Following::new(MemberId(place as u64 + 1));
+    fn new(id: MemberId, now: Micros) -> Self {
+        let following = Following::new(id);
         Self { following, served: Served::default(), born: now, looked: now, asked: None }
     }
 }
@@ -91,8 +91,8 @@ impl DnsServers {
     }
 
     /// Starts a node's server with its process.
-    pub(super) fn start(&mut self, place: usize, now: Micros) {
-        self.desks[place] = Some(Desk::new(place, now));
+    pub(super) fn start(&mut self, place: usize, id: MemberId, now: Micros) {
+        self.desks[place] = Some(Desk::new(id, now));
     }
 
     /// Stops a node's server with its process.
@@ -187,9 +187,9 @@ impl DnsServers {
             .collect();
         let Some(desk) = &mut self.desks[place] else { return };
         let followees = desk.following.followees();
-        for other in 0..processes.nodes.len() {
-            let member = MemberId(other as u64 + 1);
-            let heard = told.iter().find(|(told, _)| *told == other);
+        let founders = env.cluster.members.keys();
+        for &member in founders.chain(env.book.seats.keys()) {
+            let heard = told.iter().find(|(told, _)| *told == env.book.seat_of(member));
             let Some(desk) = &mut self.desks[place] else { return };
             match heard.filter(|_| followees.iter().any(|(known, _)| *known == member)) {
                 Some((_, names)) => desk.following.told(member, names),
@@ -217,7 +217,7 @@ impl DnsServers {
             .questions()
             .into_iter()
             .filter_map(|question| {
-                let other = usize::try_from(question.member.0).ok()?.checked_sub(1)?;
+                let other = env.book.seat_of(question.member);
                 let asked = processes.runs_on(other) && env.hear_each_other(place, other);
                 let served = &self.desks[other].as_ref().filter(|_| asked)?.served;
                 let answers = !served.withheld.contains(&question.origin);
@@ -314,7 +314,7 @@ impl DnsServers {
 fn in_touch(env: &Env, processes: &Processes, place: usize) -> Vec<usize> {
     let shows =
         |other: &usize| processes.nodes[*other].view.as_ref().is_some_and(|view| view.in_quorum);
-    (0..processes.nodes.len())
+    (0..processes.seats)
         .filter(|other| *other != place && processes.runs_on(*other) && shows(other))
         .filter(|other| env.hear_each_other(place, *other))
         .collect()

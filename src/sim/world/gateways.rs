@@ -161,7 +161,7 @@ impl Gateways {
         let cut_off = followed.view.as_ref().is_none_or(|view| !view.in_quorum)
             || env.ways.is_shut(self.all[which].follows, Outsider::Gateway);
         if !followed.lives() || followed.pause.is_some() || cut_off {
-            self.all[which].follows = (self.all[which].follows + 1) % processes.nodes.len();
+            self.all[which].follows = (self.all[which].follows + 1) % processes.seats;
             env.see(Class::GatewayMoved);
         }
         let (planes, names) = (&planes, &env.cluster.planes);

@@ -7,7 +7,7 @@ use crate::sim::action::Outsider;
 
 /// After whatever may keep a gateway's word from somebody, or end that.
 pub(super) fn note_hearing(env: &mut Env, processes: &Processes, gateways: &Gateways) {
-    let nodes = || 0..processes.nodes.len();
+    let nodes = || 0..processes.seats;
     let weather = env.network.weather;
     let smooth = weather.loss == 0 && weather.held == 0 && !env.network.is_struck();
     let runs = |node: usize| {

@@ -23,10 +23,12 @@ mod gateways;
 mod goals;
 mod hearing;
 mod idle;
+mod lifecycle;
 mod node;
 mod params;
 mod probes;
 mod processes;
+mod replacing;
 mod running;
 mod sites;
 mod truth;
@@ -65,8 +67,10 @@ use gateways::Gateways;
 use goals::Goals;
 use hearing::note_hearing;
 use idle::IdleActions;
+use lifecycle::Lifecycle;
 use node::Node;
 use processes::Processes;
+use replacing::Replacements;
 use truth::note_truth;
 use using::Resolvers;
 
@@ -90,6 +94,8 @@ pub struct World {
     cutter: Cutter,
     goals: Goals,
     idle: IdleActions,
+    replacements: Replacements,
+    lifecycle: Lifecycle,
     turns: u64,
     /// Room for the outputs of a turn.
     outputs: VecDeque<Output>,
@@ -100,25 +106,28 @@ impl World {
     pub fn new(params: Params) -> Self {
         let mut env = Env::new(params);
         let members = env.cluster.members.len();
+        let machines = env.params.machines(&env.cluster);
         let gateways = Gateways::new(env.params.gateways, members);
         if env.params.picture {
             let names: Vec<&str> = gateways.all.iter().map(|g| g.name().as_str()).collect();
-            env.picture = Some(Box::new(Recorder::new(&env.cluster, &names)));
+            env.picture = Some(Box::new(Recorder::new(&machines, &names)));
             draw_beginning(&mut env);
         }
         let mut world = Self {
-            planes: Planes::new(&env.cluster),
+            planes: Planes::new(&machines),
             env,
             processes: Processes::default(),
             gateways,
             holders: Holders::default(),
-            dns: DnsServers::new(members),
+            dns: DnsServers::new(machines.members.len()),
             resolvers: Resolvers::new(members),
             clients: Clients::default(),
             programs: Programs::default(),
             cutter: Cutter::default(),
-            goals: Goals::new(members),
+            goals: Goals::new(machines.members.len()),
             idle: IdleActions::default(),
+            replacements: Replacements::default(),
+            lifecycle: Lifecycle::default(),
             turns: 0,
             outputs: VecDeque::new(),
         };
@@ -140,9 +149,14 @@ impl World {
     fn start_all(&mut self) {
         note_truth(&mut self.env, &self.planes);
         for place in 0..self.env.cluster.members.len() {
-            let node = Node::new(place, &mut self.env.streams.clock, &self.env.params);
-            self.processes.nodes.push(node);
+            self.processes.nodes.push(Node::new(place, &mut self.env));
             self.processes.start(&mut self.env, &mut self.dns, place);
+        }
+        self.processes.seats = self.processes.nodes.len();
+        if self.env.params.spare {
+            let node = Node::new(self.processes.seats, &mut self.env);
+            self.processes.nodes.push(Node { blank: true, seat: 0, ..node });
+            self.env.queue.put(0, Event::MembersLook);
         }
         for (nth, id) in Arc::clone(&self.env.cluster).observers.keys().enumerate() {
             let rng = &mut self.env.streams.clock;
@@ -255,7 +269,8 @@ impl World {
         }
         let healthy = self.processes.healthy(&self.env, rested);
         let rested = rested.is_some();
-        let end = End { history: &self.clients.history, healthy, rested, at: self.env.now };
+        let history = &self.clients.history[self.lifecycle.requests_before..];
+        let end = End { history, healthy, rested, at: self.env.now };
         self.env.ask_oracles(|oracle, book| oracle.ended(book, &end));
     }
 

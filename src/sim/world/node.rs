@@ -7,17 +7,17 @@ use std::sync::Arc;
 use super::env::Env;
 use super::event::Event;
 use super::following::DnsServers;
-use super::params::Params;
 use super::processes::Processes;
-use crate::kernel::controller::{Boot, Controller, Input, View};
+use crate::kernel::controller::{Boot, Controller, Input, Raise, View};
 use crate::kernel::domain::{MemberId, Moment};
+use crate::kernel::ledger::{Cluster, RULESET};
 use crate::sim::action::Doom;
 use crate::sim::clock::Clock;
 use crate::sim::counts::Class;
 use crate::sim::disk::{Disk, OpenError};
+use crate::sim::lifecycle::OLD_RULESET;
 use crate::sim::oracle::Recorder;
 use crate::sim::queue::{MS, Micros, SECOND};
-use crate::sim::rng::Rng;
 use crate::sim::trace::{self, Note};
 
 /// A process that does not run for a while.
@@ -35,6 +35,18 @@ pub(super) struct Pause {
 /// One node.
 #[derive(Debug)]
 pub(super) struct Node {
+    /// The id that belongs to its disk.
+    pub(super) id: MemberId,
+    /// Who voted when that disk was made; nobody if it joined later.
+    pub(super) founders: Vec<MemberId>,
+    /// Its cluster file.
+    pub(super) file: Arc<Cluster>,
+    /// The place of the member whose name it has: its own, except on the spare machine.
+    pub(super) seat: usize,
+    /// The newest ruleset that its version knows.
+    pub(super) ruleset: u32,
+    /// It has no disk, so nothing starts.
+    pub(super) blank: bool,
     /// Boxed: it is taken out and put back each turn.
     pub(super) controller: Option<Box<Controller>>,
     /// Counts its processes: events for an earlier one come to nothing.
@@ -60,16 +72,23 @@ pub(super) struct Node {
 }
 
 impl Node {
-    pub(super) fn new(place: usize, rng: &mut Rng, params: &Params) -> Self {
+    pub(super) fn new(place: usize, env: &mut Env) -> Self {
+        let (rng, params, id) = (&mut env.streams.clock, &env.params, MemberId(place as u64 + 1));
         let range = params.drift_ppm.unsigned_abs();
         let ppm = i64::try_from(rng.between(0, 2 * range)).unwrap_or(0) - params.drift_ppm;
         let mut clock = Clock::new(0, rng.below(1_000 * SECOND), ppm);
         clock.step_wall(i64::try_from(params.ahead / MS).unwrap_or(0));
         Self {
+            id,
+            founders: env.cluster.members.keys().copied().collect(),
+            file: Arc::clone(&env.cluster),
+            seat: place,
+            ruleset: if params.old_version { OLD_RULESET } else { RULESET },
+            blank: false,
             controller: None,
             life: 0,
             clock,
-            disk: Disk::new(params.pace, params.storage_of(place), MemberId(place as u64 + 1)),
+            disk: Disk::new(params.pace, params.storage_of(place), id),
             view: None,
             wake: Micros::MAX,
             wake_queued: Micros::MAX,
@@ -149,7 +168,7 @@ impl Processes {
         let now = env.now;
         let count = env.cluster.members.len() as u64;
         let node = &mut self.nodes[place];
-        if node.lives() {
+        if node.lives() || node.blank {
             return;
         }
         node.life += 1;
@@ -169,17 +188,18 @@ impl Processes {
         node.sized = 0;
         node.wake = now;
         node.wake_queued = Micros::MAX;
-        env.book.started(place, &recovered);
+        env.book.started(place, node.id, &recovered);
         let boot = Boot {
-            me: MemberId(place as u64 + 1),
-            cluster: Arc::clone(&env.cluster),
+            me: node.id,
+            cluster: Arc::clone(&node.file),
+            founders: Some(node.founders.clone()),
             text: Arc::from(""),
             certificate_until: None,
             recovered,
             seed: env.params.seed,
             log_entries: env.params.log_entries,
-            ruleset: crate::kernel::ledger::RULESET,
-            raise: crate::kernel::controller::Raise::AtOnce,
+            ruleset: node.ruleset,
+            raise: if env.params.old_version { Raise::ByHand } else { Raise::AtOnce },
         };
         let moment = node.clock.read(now);
         let recorded = usize::try_from(env.params.seed % count).unwrap_or(0);
@@ -192,7 +212,10 @@ impl Processes {
             Ok(Err(why)) => return env.report("start", format!("node {}: {why}", place + 1)),
             Err(panic) => return self.panicked(env, place, panic.as_ref()),
         }
-        dns.start(place, now);
+        // Resolvers do not know the spare machine.
+        if place < env.cluster.members.len() {
+            dns.start(place, self.nodes[place].id, now);
+        }
         env.note(Note::Node(place, trace::STARTS));
         env.ask_oracles(|oracle, book| oracle.started(book, place));
         let life = self.nodes[place].life;

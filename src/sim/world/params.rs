@@ -2,7 +2,8 @@
 
 use std::sync::Arc;
 
-use crate::kernel::ledger::Cluster;
+use crate::kernel::domain::{Address, MemberId, MemberName};
+use crate::kernel::ledger::{Cluster, Member};
 use crate::sim::cluster::{self, Shape};
 use crate::sim::disk::{Pace, Storage};
 use crate::sim::network::Weather;
@@ -42,6 +43,10 @@ pub struct Params {
     pub gateways: usize,
     /// How far wall clocks are ahead of where they usually begin: a minute begins so much sooner.
     pub ahead: Micros,
+    /// Whether there is a spare machine for the old disk of a controller that is replaced.
+    pub spare: bool,
+    /// Whether the controllers begin with the old version. The ruleset then rises only when a person asks for it.
+    pub old_version: bool,
     /// Whether the run ends with the first finding. Else it goes on, and every oracle has its say.
     pub first_only: bool,
 }
@@ -65,6 +70,8 @@ impl Params {
             log_entries: 256,
             gateways: 1,
             ahead: 0,
+            spare: false,
+            old_version: false,
             first_only: false,
         }
     }
@@ -72,6 +79,18 @@ impl Params {
     /// The cluster under test.
     pub fn cluster(&self) -> Arc<Cluster> {
         self.cluster.clone().unwrap_or_else(|| Arc::new(cluster::cluster(&self.shape)))
+    }
+
+    /// The cluster with the spare machine as one more member: for what has a place for each machine.
+    pub(super) fn machines(&self, cluster: &Arc<Cluster>) -> Arc<Cluster> {
+        let Some(first) = cluster.members.values().next().filter(|_| self.spare) else {
+            return Arc::clone(cluster);
+        };
+        let (id, name) = (MemberId(u64::MAX), MemberName::new("spare").expect("a good name"));
+        let member_address = Address::Socket(([192, 0, 2, 255], 1).into());
+        let mut machines = cluster.as_ref().clone();
+        machines.members.insert(id, Member { id, name, member_address, ..first.clone() });
+        Arc::new(machines)
     }
 
     pub(super) fn storage_of(&self, place: usize) -> Storage {

@@ -14,7 +14,10 @@ use crate::sim::queue::Micros;
 /// The members and observers of the cluster.
 #[derive(Debug, Default)]
 pub(super) struct Processes {
+    /// Those of the members, and then the spare machine if there is one.
     pub(super) nodes: Vec<Node>,
+    /// How many members there are.
+    pub(super) seats: usize,
     /// Observers. Their places come after those of the nodes.
     pub(super) beside: Vec<Beside>,
 }
@@ -24,7 +27,7 @@ impl Processes {
     pub(super) fn who(&self, who: Who) -> Vec<usize> {
         let leader = self.leader();
         match who {
-            Who::Node(node) => vec![node.min(self.nodes.len() - 1)],
+            Who::Node(node) => vec![node.min(self.seats - 1)],
             Who::Observer(nth) => {
                 (self.nodes.len()..self.nodes.len() + self.beside.len()).skip(nth).take(1).collect()
             }
@@ -32,7 +35,9 @@ impl Processes {
             Who::Follower => {
                 (0..self.nodes.len()).filter(|node| Some(*node) != leader).take(1).collect()
             }
-            Who::All => (0..self.nodes.len()).collect(),
+            Who::All => (0..self.nodes.len())
+                .filter(|node| *node < self.seats || self.nodes[*node].lives())
+                .collect(),
         }
     }
 
@@ -64,16 +69,14 @@ impl Processes {
 
     /// The place of a member or an observer.
     pub(super) fn place_of(&self, id: MemberId) -> Option<usize> {
-        let member = usize::try_from(id.0).ok().and_then(|id| id.checked_sub(1));
-        let member = member.filter(|place| *place < self.nodes.len());
+        let member = self.nodes.iter().position(|node| node.id == id && !node.blank);
         let beside = || self.beside.iter().position(|observer| observer.id == id);
         member.or_else(|| beside().map(|nth| self.nodes.len() + nth))
     }
 
     /// The id of whoever is at a place.
     pub(super) fn id_of(&self, place: usize) -> MemberId {
-        let beside = self.nth_beside(place).map(|nth| self.beside[nth].id);
-        beside.unwrap_or(MemberId(place as u64 + 1))
+        self.nth_beside(place).map_or_else(|| self.nodes[place].id, |nth| self.beside[nth].id)
     }
 
     /// Whether the process at a place lives.
@@ -118,7 +121,7 @@ impl Processes {
         };
         let linked =
             |other: usize| !env.network.is_cut(node, other) && !env.network.is_cut(other, node);
-        let count = self.nodes.len();
+        let count = self.seats;
         let others = (0..count).filter(|other| *other != node && runs(*other) && linked(*other));
         runs(node) && others.count() + 1 > count / 2
     }
@@ -153,7 +156,7 @@ impl Processes {
         let linked = |a: usize, b: usize| {
             a != b && well(b) && !env.network.is_cut(a, b) && !env.network.is_cut(b, a)
         };
-        (0..self.nodes.len())
+        (0..self.seats)
             .filter(|a| of.is_none_or(|of| of.contains(a)))
             .filter(|a| well(*a) && (0..self.nodes.len()).any(|b| linked(*a, b)))
             .filter_map(|a| self.nodes[a].view.clone())

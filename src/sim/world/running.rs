@@ -10,12 +10,19 @@ impl World {
     pub(super) fn happen(&mut self, event: Event) {
         let quorums = matches!(
             event,
-            Event::Act(_) | Event::Lift(_) | Event::Start { .. } | Event::Resume { .. }
+            Event::Act(_)
+                | Event::MembersLook
+                | Event::Lift(_)
+                | Event::Start { .. }
+                | Event::Resume { .. }
         );
         self.carry_on(event);
         if quorums {
             self.goals.note_quorums(&self.env, &self.processes);
             note_hearing(&mut self.env, &self.processes, &self.gateways);
+            if !self.replacements.rests() {
+                (self.env.book.calm_since, self.env.book.heard_since) = (None, None);
+            }
         }
     }
 
@@ -23,7 +30,8 @@ impl World {
         let Self { env, processes, planes, gateways, dns, .. } = self;
         match event {
             Event::Wake { node, life } if processes.runs(node, life) => self.woken(node),
-            Event::Deliver { from, to, frame } => self.deliver(from, to, frame),
+            Event::Deliver { from, to, ids, frame } => self.deliver(from, to, ids, frame),
+            Event::MembersLook => self.look_at_members(),
             Event::Local { node, life, input } if processes.runs(node, life) => {
                 self.feed(node, *input)
             }

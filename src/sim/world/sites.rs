@@ -8,6 +8,8 @@ use crate::sim::queue::Micros;
 
 /// The site of a member or an observer.
 fn site_of(env: &Env, place: usize) -> Option<&SiteName> {
+    let is_spare = env.params.spare && place == env.cluster.members.len();
+    let place = if is_spare { env.spare_seat } else { place };
     let members = env.cluster.members.values().map(|member| &member.site);
     members.chain(env.cluster.observers.values().map(|observer| &observer.site)).nth(place)
 }

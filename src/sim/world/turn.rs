@@ -85,12 +85,18 @@ impl World {
         let is_large = |size: &Size| size.is > size.at_most;
         controller.own_sizes(|size| large.extend(Some(size).filter(is_large)));
         let index = controller.ledger().index();
-        if std::mem::replace(&mut node.sized, index) != index {
+        let applied = std::mem::replace(&mut node.sized, index) != index;
+        let counted = (applied && self.env.params.spare).then(|| controller.membership());
+        if applied {
             large.extend(controller.ledger_sizes().into_iter().filter(is_large));
         }
         node.controller = Some(controller);
         self.env.ask_of_turn(|oracle, _| oracle.turned(place, &large));
         self.outputs = self.carry_out_all(place, outputs);
+        if let Some(members) = counted.filter(|_| self.processes.nodes[place].lives()) {
+            self.env
+                .ask_oracles(|oracle, book| oracle.counts(book, place, &members, leads.is_some()));
+        }
         self.env.draw(|picture, at| picture.led(at, place, leads.is_some()));
         if let Some(term) = leads {
             self.env.ask_of_turn(|oracle, book| oracle.led(book, place, term));

@@ -63,8 +63,8 @@ impl Resolvers {
             return Some(to);
         }
         let last = self.all[place].server;
-        for next in 1..=processes.nodes.len() {
-            let server = (last + next) % processes.nodes.len();
+        for next in 1..=processes.seats {
+            let server = (last + next) % processes.seats;
             match dns_says(env, processes, dns, server, group) {
                 Some(Answer::Plane(to, keeps)) => {
                     env.ask_oracles(|oracle, _| oracle.answered(server, group, Some(to)));

@@ -6,13 +6,15 @@ use std::sync::Arc;
 use crate::kernel::controller::View;
 use crate::kernel::domain;
 use crate::kernel::domain::{
-    AskId, DrillId, GroupName, MemberId, PlaneName, Route, ServiceName, ShiftId, SwitchoverId,
+    AskId, DrillId, GroupName, MemberId, MemberName, PlaneName, Route, ServiceName, ShiftId,
+    SwitchoverId,
 };
 use crate::kernel::health::Verdict;
-use crate::kernel::ledger::{Cluster, Evidence, FAILBACK, ObserverState};
+use crate::kernel::ledger::{Cluster, Evidence, FAILBACK, Ledger, ObserverState, ReplacementStep};
 use crate::kernel::switchover::{Kind, State};
 use crate::sim::counts::{Class, Counts};
 use crate::sim::holders::holder_name;
+use crate::sim::lifecycle::OLD_RULESET;
 use crate::sim::queue::{MS, Micros, SECOND};
 
 /// Something worth knowing of.
@@ -56,6 +58,12 @@ pub enum Mark {
     OldWrite(GroupName),
     /// A node takes over a leader's snapshot.
     Snapshot(usize),
+    /// The replacement of a controller has come so far.
+    Replacing(ReplacementStep),
+    /// This new controller votes, and the old one has left.
+    Replaced(MemberName),
+    /// The ruleset of the new version is in force, after that of the old one.
+    Upgraded,
 }
 
 impl Mark {
@@ -63,7 +71,7 @@ impl Mark {
     fn words(&self, cluster: &Cluster) -> String {
         let name = |node: usize| {
             let member = cluster.members.values().nth(node);
-            member.map_or_else(String::new, |member| member.name.to_string())
+            member.map_or_else(|| "the old controller".to_owned(), |member| member.name.to_string())
         };
         match self {
             Self::Question => "a leader asks the observers".to_owned(),
@@ -99,6 +107,9 @@ impl Mark {
             Self::Acts(group, plane, true) => format!("something acts for {group} on {plane}"),
             Self::Acts(group, plane, false) => format!("nothing acts for {group} on {plane}"),
             Self::OldWrite(group) => format!("a write for {group} comes too late, and is refused"),
+            Self::Replacing(step) => format!("the replacement is at the step `{}`", step.as_str()),
+            Self::Replaced(name) => format!("{name} is replaced"),
+            Self::Upgraded => "the new ruleset is in force".to_owned(),
             Self::Snapshot(node) => format!("{} takes over a snapshot", name(*node)),
         }
     }
@@ -116,6 +127,7 @@ pub struct Watch {
     pub marks: Vec<(Micros, Mark)>,
     applied: u64,
     configured: u64,
+    ruleset: u32,
     states: BTreeMap<SwitchoverId, (State, bool)>,
     shown: BTreeMap<(usize, GroupName), PlaneName>,
     gateways: BTreeMap<(usize, GroupName), PlaneName>,
@@ -143,10 +155,16 @@ impl Watch {
         self.told(cluster).map(|(at, told)| line(at, &told)).collect()
     }
 
-    fn mark(&mut self, at: Micros, mark: Mark) {
+    pub(super) fn mark(&mut self, at: Micros, mark: Mark) {
         if self.marks.len() < MARKS {
             self.marks.push((at, mark));
         }
+    }
+
+    /// Terms and switchovers of the lost log count no more.
+    pub(super) fn begin_again(&mut self, restored: &Ledger) {
+        self.leader = (0, 0);
+        self.states.retain(|id, _| restored.switchovers().contains_key(id));
     }
 
     /// The highest term that any node led.
@@ -250,6 +268,11 @@ impl Watch {
             let configured = std::mem::replace(&mut self.configured, version) != version;
             if configured && self.moves() {
                 counts.see(Class::ConfiguredInMidSwitch);
+            }
+            let before = std::mem::replace(&mut self.ruleset, view.ledger.ruleset());
+            if before == OLD_RULESET && self.ruleset > before {
+                counts.see(Class::Upgraded);
+                self.mark(at, Mark::Upgraded);
             }
             self.switchovers(at, view, partition, counts);
             self.asks(at, view);

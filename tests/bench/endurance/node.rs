@@ -116,6 +116,7 @@ impl Node {
         );
         let boot = Boot {
             me: self.id,
+            founders: None,
             cluster: Arc::clone(&self.cluster),
             text: Arc::clone(&self.text),
             certificate_until: None,

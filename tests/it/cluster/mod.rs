@@ -14,6 +14,8 @@ mod gateway_lease;
 mod hooks;
 mod journal;
 mod leader;
+mod load;
+mod members;
 mod metrics;
 mod modes;
 mod observers;

@@ -3,8 +3,8 @@
 use super::pages::{Excerpt, Manual};
 use super::tour::{Step, resolve};
 use super::{
-    certificates, dns, guides, hosts, incident, integrations, offline, proxies, recovery, settings,
-    tutorial, upgrades,
+    certificates, dns, guides, hosts, incident, integrations, members, offline, proxies, recovery,
+    settings, tutorial, upgrades,
 };
 
 const EXAMPLE: &str = "run by tests/it/cluster/agents/guide.rs";
@@ -50,6 +50,7 @@ fn named(manual: &Manual) -> Vec<(&Excerpt, &'static str)> {
         certificates::TOUR,
         recovery::TOUR,
         upgrades::TOUR,
+        members::TOUR,
     ]
     .concat();
     let mut named = Vec::new();

@@ -11,6 +11,7 @@ mod guides;
 mod hosts;
 mod incident;
 mod integrations;
+mod members;
 mod offline;
 mod pages;
 mod proxies;

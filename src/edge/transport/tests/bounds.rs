@@ -83,7 +83,7 @@ async fn an_observers_frame_of_the_limit_is_taken_and_one_byte_more_is_neither_s
     // A longer one would end the connection: it is not sent, which is said once, and what follows it arrives.
     let refusals = &node.transport.shared.refusals;
     let longer = Bytes::from(vec![7; MAX_OBSERVER_FRAME + 1]);
-    let lost = || visits.shared.links[&MemberId(1)].state().dropped_frames;
+    let lost = || visits.shared.links.get(MemberId(1)).expect("a link").state().dropped_frames;
     let before = lost();
     visits.send(MemberId(1), longer.clone());
     visits.send(MemberId(1), Bytes::from_static(b"next"));

@@ -116,6 +116,7 @@ impl Consensus {
             || self.raw.store().term_at(committed) == Some(raft.term);
         settled
             && self.halves.is_empty()
+            && self.unjudged.is_empty()
             && self.outputs.is_empty()
             && !self.raw.has_ready()
             && self.applied == committed
@@ -130,6 +131,7 @@ impl Consensus {
             settings,
             incarnation,
             halves: _,
+            unjudged: _,
             batches,
             durable,
             applied,
@@ -165,6 +167,7 @@ impl Consensus {
             settings,
             incarnation,
             halves: VecDeque::new(),
+            unjudged: VecDeque::new(),
             batches,
             durable,
             applied,
@@ -294,7 +297,7 @@ fn resume_raft(raw: &mut RawNode<MemoryLog>, saved: SavedRaft) -> Result<(), Str
         raft.mut_prs().record_vote(id, vote);
     }
     for (id, progress) in saved.progress {
-        let at = raft.mut_prs().get_mut(id).ok_or_else(|| format!("member {id} is no voter"))?;
+        let at = raft.mut_prs().get_mut(id).ok_or_else(|| format!("member {id} is unknown"))?;
         *at = resume_progress(progress)?;
     }
     for read in saved.reads {

@@ -55,11 +55,17 @@ impl Consensus {
     /// included, within the shortest election timeout. Others: they know a leader.
     pub fn quorum_recently_active(&self) -> bool {
         if !self.is_leader() {
-            return self.leader().is_some();
+            // Who does not vote never campaigns, and so never forgets a leader that is gone.
+            let is_current = |leader: MemberId| {
+                self.raw.raft.promotable() || (self.heard_lately(leader.0) && !self.is_joining())
+            };
+            return self.leader().is_some_and(is_current);
         }
-        let voters = &self.raw.store().membership().voters;
+        let members = self.raw.store().membership();
         let lately = |id: &&u64| **id == self.settings.id.0 || self.heard_lately(**id);
-        voters.iter().filter(lately).count() > voters.len() / 2
+        let heard = |half: &[u64]| half.iter().filter(lately).count() > half.len() / 2;
+        heard(&members.voters)
+            && (members.voters_outgoing.is_empty() || heard(&members.voters_outgoing))
     }
 
     /// Read rounds that wait for a quorum; a leader's only.

@@ -213,12 +213,10 @@ fn a_majority_that_forgot_is_found_out_by_the_third_member_at_once() {
 }
 
 #[test]
-fn strangers_and_answers_to_what_was_never_asked_are_refused() {
+fn answers_to_what_was_never_asked_are_refused() {
     let (mut trio, leader) = scene(0);
     let consensus = &trio.nodes[&leader].consensus;
     let (term, last) = (consensus.term(), consensus.last_index());
-    let stranger = step(&mut trio, heartbeat(term, 0), 4, leader);
-    assert_eq!(stranger, Err(WireError::Stranger(4)));
     let answer = pb::Message {
         msg_type: Kind::MsgAppendResponse,
         term,
@@ -237,11 +235,11 @@ fn strangers_and_answers_to_what_was_never_asked_are_refused() {
 }
 
 #[test]
-fn a_snapshot_of_another_membership_is_refused() {
+fn a_snapshot_of_an_impossible_membership_or_for_somebody_else_is_refused() {
     let (mut trio, follower) = scene(1);
     let leader = trio.leader().expect("a leader");
     let term = trio.nodes[&follower].consensus.term();
-    for voters in [vec![1, 2], vec![1, 2, 3, 4], vec![1, 2, 2], vec![]] {
+    for voters in [vec![leader, 4, 5], vec![0, follower], vec![follower, 4, 4], vec![]] {
         let message = snapshot(term, 1_000, voters.clone(), vec![]);
         let refused = step(&mut trio, message, leader, follower);
         assert!(matches!(refused, Err(WireError::Impossible(_))), "{voters:?}: {refused:?}");

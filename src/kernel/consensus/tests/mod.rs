@@ -1,6 +1,7 @@
 //! Three members in one loop: a network and disks that answer when the test says so.
 
 mod bounds;
+mod changes;
 mod hostile;
 mod members;
 mod recovery;
@@ -158,6 +159,10 @@ impl Trio {
                         node.next += 1;
                         let agreed = self.chain.entry(entry.index).or_insert_with(|| entry.clone());
                         assert_eq!(*agreed, entry, "what one applied, all apply");
+                        if entry.kind == LogEntry::CHANGE {
+                            let members = serde_json::from_slice(&entry.data).ok();
+                            assert_eq!(node.consensus.changed(entry.index, members), Ok(()));
+                        }
                         node.applied.push(entry);
                     }
                 }
@@ -294,7 +299,8 @@ impl Trio {
 fn settings(id: u64, seed: u64) -> ConsensusSettings {
     ConsensusSettings {
         id: MemberId(id),
-        voters: vec![1, 2, 3],
+        // Higher ids join later.
+        voters: if id <= 3 { vec![1, 2, 3] } else { Vec::new() },
         seed,
         heartbeat_ticks: 2,
         election_min_ticks: 10,

@@ -31,7 +31,7 @@ fn a_store_that_contradicts_itself_is_refused_and_says_where() {
         (|r| drop(r.entries.drain(..3)), "entries 7 to 7 are missing"),
         (|r| r.entries[3].term = 2, "term falls at entry 8"),
         (|r| r.entries[1].term = 0, "term falls at entry 6"),
-        (|r| r.entries[3].kind = 2, "changes the membership"),
+        (|r| r.entries[3].kind = 1, "changes the membership"),
         (|r| r.snapshot.as_mut().unwrap().term = 1, "differ at entry 6"),
         (|r| r.hard_state.commit = 9, "entry 9 was committed"),
         (|r| r.hard_state.commit = 5, "only 5 was committed"),

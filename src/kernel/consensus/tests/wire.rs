@@ -183,7 +183,7 @@ fn what_no_correct_raft_sends_is_refused() {
         }),
         ("membership", {
             let mut message = append(3, 3, vec![vec![1]]);
-            message.mut_entries()[0].entry_type = pb::EntryType::EntryConfChangeV2;
+            message.mut_entries()[0].entry_type = pb::EntryType::EntryConfChange;
             message
         }),
     ];

@@ -11,7 +11,9 @@ use crate::kernel::controller::gateway::silent::conditions_of_silent;
 use crate::kernel::controller::lease::devices::Devices;
 use crate::kernel::controller::lease::fence::Fencing;
 use crate::kernel::controller::lease::lags::Lags;
+use crate::kernel::controller::member::health::card_warnings;
 use crate::kernel::controller::member::reach::Reach;
+use crate::kernel::controller::member::replacing::Heard;
 use crate::kernel::controller::question::ask::Questions;
 use crate::kernel::controller::question::standby::{Standby, standby_in_words};
 use crate::kernel::controller::request::logins::conditions_of_tokens;
@@ -21,7 +23,7 @@ use crate::kernel::controller::switchover::decide::{Decisions, Held};
 use crate::kernel::controller::switchover::dns_behind::DnsBehind;
 use crate::kernel::controller::switchover::followers::behind_in_words;
 use crate::kernel::controller::switchover::hooks::RunningHooks;
-use crate::kernel::controller::view::show::{card_warnings, denied};
+use crate::kernel::controller::view::show::denied;
 use crate::kernel::controller::{Context, limits};
 use crate::kernel::domain::{GroupName, PlaneName, Reason, reasons};
 use crate::kernel::ledger::{
@@ -52,6 +54,7 @@ impl Survey<'_> {
         let mut all = Conditions::default();
         self.conditions_of_groups(&mut all);
         self.conditions_of_members(&mut all);
+        self.condition_of_replacement(&mut all);
         // First: its text for a token also names who uses it.
         self.soft.credentials.conditions(self.cx, &mut all);
         conditions_of_tokens(self.cx, &mut all);
@@ -217,6 +220,22 @@ impl Survey<'_> {
                 let text = reasons::invalid_tokens(&name);
                 all.add(AlarmKind::Logins, name, text);
             }
+        }
+    }
+
+    fn condition_of_replacement(&self, all: &mut Conditions) {
+        let Some(change) = &self.cx.ledger.members().change else { return };
+        let lasted = self.cx.wall_now().0.saturating_sub(change.at.0);
+        if u128::from(lasted) >= limits::REPLACEMENT_RESTS.as_millis() {
+            let cards = self.soft.cards.shown(self.cx);
+            let why =
+                Heard::by(self.cx, &self.soft.peers, &cards).waits_for(&self.cx.ledger, change);
+            let name = &change.new.name;
+            all.add(
+                AlarmKind::Stuck,
+                &format!("replacement by {name}"),
+                reasons::replacement_rests(name, &why),
+            );
         }
     }
 

@@ -18,6 +18,7 @@ use super::lease::devices::Devices;
 use super::lease::fence::{Fencing, SeatRelease};
 use super::lease::lags::Lags;
 use super::member::reach::Reach;
+use super::member::replacing::{Due, Heard, Replacing};
 use super::observer::liveness::Liveness;
 use super::question::ask::Questions;
 use super::question::standby::Standby;
@@ -34,7 +35,7 @@ use super::{Context, Level, Receipt, Sink, limits};
 use crate::kernel::consensus::Consensus;
 use crate::kernel::domain::{GroupName, MemberId, Moment, Reason, ServiceName, Timer};
 use crate::kernel::ledger::{
-    self, ALARMS_SINCE, AlarmKind, Command, Ledger, limits as ledger_limits,
+    self, ALARMS_SINCE, AlarmKind, Command, Ledger, MemberCommand, limits as ledger_limits,
 };
 use crate::kernel::mutants::{self, Mutant};
 use crate::kernel::switchover::Switchover;
@@ -49,6 +50,7 @@ pub(crate) struct Leader {
     liveness: Liveness,
     bootstrap: Bootstrap,
     reach: Reach,
+    replacing: Replacing,
     questions: Questions,
     standby: Standby,
     decisions: Decisions,
@@ -125,6 +127,7 @@ impl Leader {
             soft.agreement.raise_ruleset(cx, out, &soft.peers);
         }
         self.bootstrap.configure_first(cx, out);
+        self.replacing.release(cx, out, &soft.peers);
         self.watch_conditions(cx, out, soft);
         self.notifying.send(cx, out);
         self.bootstrap.keep_first_text(cx, out, &soft.file);
@@ -188,6 +191,28 @@ impl Leader {
         consensus: &mut Consensus,
     ) {
         self.office.flush(cx, out, consensus, &mut soft.waits);
+    }
+
+    /// Takes the next step of a controller's replacement, if one is due.
+    pub(crate) fn change_members(
+        &mut self,
+        cx: &Context,
+        soft: &SoftState,
+        consensus: &mut Consensus,
+    ) {
+        if cx.ledger.members().change.is_none() {
+            self.replacing.rest();
+            return;
+        }
+        let cards = soft.cards.shown(cx);
+        match self.replacing.due(cx, &Heard::by(cx, &soft.peers, &cards)) {
+            Some(Due::Step(plan, step, members)) => {
+                let command = Command::Members(MemberCommand::Step { plan, step });
+                self.office.propose_change(cx, consensus, command, &members);
+            }
+            Some(Due::HandOver) => drop(consensus.transfer_leadership()),
+            None => {}
+        }
     }
 
     /// Passes a receipt to the part that ordered its effect.
@@ -257,7 +282,7 @@ impl Leader {
         mut tell: impl FnMut(&'static str, usize, usize),
     ) {
         let groups = cx.ledger.groups().len();
-        let members = cx.file.members.len() + cx.file.observers.len();
+        let members = cx.everybody();
         let switchovers = 2 * ledger_limits::SWITCHOVERS_KEPT + groups;
         tell("times of proposals", self.office.proposals_under_way(), limits::PROPOSED);
         for (of, is) in self.questions.sizes().into_iter().chain(self.decisions.sizes()) {

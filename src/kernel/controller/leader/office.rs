@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::kernel::consensus::{Consensus, NotProposed};
+use crate::kernel::consensus::{Consensus, Membership, NotProposed};
 use crate::kernel::controller::lease::waits::LeaseWaits;
 use crate::kernel::controller::member::proposals::Proposals;
 use crate::kernel::controller::{Context, Level, Measure, Output, Sink, limits};
@@ -88,6 +88,28 @@ impl Office {
         let timer = cx.ledger.next_timer();
         if timer.is_some_and(|timer| timer <= at) && out.commands().is_empty() {
             out.propose(Command::Tick {});
+        }
+    }
+
+    /// Logs a command after which the members are others. While an earlier one is not applied, nothing happens.
+    pub(super) fn propose_change(
+        &mut self,
+        cx: &Context,
+        consensus: &mut Consensus,
+        command: Command,
+        members: &Membership,
+    ) {
+        let Some(at) = self.ledger_now(cx) else { return };
+        let envelope = Envelope {
+            format: FORMAT,
+            at,
+            wall: cx.wall_now(),
+            by: cx.me,
+            commands: vec![command],
+        };
+        if consensus.propose_change(envelope.encode(), members).is_ok() {
+            self.last_proposal = cx.now;
+            self.proposed.made(cx.now);
         }
     }
 

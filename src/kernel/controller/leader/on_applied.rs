@@ -70,6 +70,7 @@ impl Leader {
             }
             Applied::Refused(what, reason) => self.on_refused(cx, out, what, &reason),
             Applied::Lost(_)
+            | Applied::Members
             | Applied::Shared(_)
             | Applied::GatewayRemoved(_)
             | Applied::Shift(_)

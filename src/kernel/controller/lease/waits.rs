@@ -63,6 +63,15 @@ impl LeaseWaits {
         }
     }
 
+    /// The planted fault M99: the fences that stand are taken as waited for.
+    pub(crate) fn count_as_waited(&mut self, ledger: &Ledger) {
+        for (group, tenure) in ledger.tenures().iter() {
+            if let Some(fence) = tenure.fence_standing() {
+                self.0.applied(group, fence.index, Moment::ZERO);
+            }
+        }
+    }
+
     /// The lease of a group changed: what nobody waits for is forgotten.
     pub(crate) fn on_lease(&mut self, ledger: &Ledger, group: &GroupName) {
         let waited_for = |index: u64| {

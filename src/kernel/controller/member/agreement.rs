@@ -125,7 +125,7 @@ impl Agreement {
     ) -> Result<(), String> {
         let Some(told) = self.digests.get(&index) else { return Ok(()) };
         let Some(own) = told.get(&cx.me) else { return Ok(()) };
-        let majority = cx.file.voting().majority();
+        let majority = cx.roster().config().voting().majority();
         let mut counts: BTreeMap<&String, usize> = BTreeMap::new();
         for digest in told.values() {
             *counts.entry(digest).or_default() += 1;

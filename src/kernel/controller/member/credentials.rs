@@ -41,6 +41,7 @@ impl Credentials {
 
     pub(crate) fn on_report(&mut self, cx: &Context, from: MemberId, mut report: CredentialReport) {
         report.logins.truncate(limits::LOGINS_REPORTED);
+        self.others.retain(|id, _| cx.roster().get(*id).is_some());
         self.others.insert(from, (cx.now, report));
     }
 
@@ -64,7 +65,7 @@ impl Credentials {
         let end = |login: &Login| login.expiry.map_or(u64::MAX, |(_, until)| until.0);
         let mut newest: BTreeMap<&str, &Login> = BTreeMap::new();
         for (id, report) in reports {
-            if let (Some(why), Some(name)) = (&report.fault, cx.file.name_of(id)) {
+            if let (Some(why), Some(name)) = (&report.fault, cx.roster().config().name_of(id)) {
                 let text = reasons::certificate_files_rejected(&name, why);
                 all.add(AlarmKind::Certificate, &format!("files of {name}"), text);
             }

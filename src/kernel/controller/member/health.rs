@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 use super::peers::Peers;
 use crate::kernel::controller::peer::PeerMessage;
 use crate::kernel::controller::{Context, MemberCard, Sink, limits};
-use crate::kernel::domain::{MemberId, Moment, WallTime};
+use crate::kernel::domain::{MemberId, MemberName, Moment, Reason, WallTime, reasons};
 
 /// The ruleset from which on members understand cards.
 const CARDS_SINCE: u32 = 2;
@@ -73,6 +73,12 @@ impl Cards {
         }
     }
 
+    /// Forgets whoever has left the cluster.
+    pub(crate) fn keep(&mut self, stays: impl Fn(MemberId) -> bool) {
+        self.told.retain(|id, _| stays(*id));
+        self.shown = None;
+    }
+
     /// Whether the next heartbeat comes with a card. Most do not.
     pub(crate) fn is_due(&self, cx: &Context) -> bool {
         cx.now >= self.due && cx.wall.0 != WallTime::default()
@@ -128,4 +134,42 @@ impl Cards {
         let told = self.told.iter().map(|(id, told)| (*id, told.card()));
         Arc::new(told.chain([(cx.me, own)]).collect())
     }
+}
+
+/// Whole days from a time to another; negative when that is over.
+pub(crate) fn days_left(now: WallTime, until: WallTime) -> Option<i64> {
+    const DAY_MS: i64 = 86_400_000;
+    let left = i64::try_from(until.0).ok()?.checked_sub(i64::try_from(now.0).ok()?)?;
+    Some(left.div_euclid(DAY_MS))
+}
+
+/// What people should know of a member's clock and certificate.
+pub(crate) struct CardWarnings {
+    pub(crate) clock: Option<Reason>,
+    pub(crate) certificate: Option<Reason>,
+}
+
+pub(crate) fn card_warnings(
+    name: &MemberName,
+    card: Option<&MemberCard>,
+    now: WallTime,
+) -> CardWarnings {
+    let clock = card.filter(|card| card.clock_sure).map(|card| card.clock_least_ms);
+    let clock = clock.filter(|ms| ms.abs() > limits::CLOCK_DIFFERENCE_MS);
+    let clock = clock.map(|ms| {
+        if ms < 0 {
+            reasons::clock_behind(&name, &ms.unsigned_abs())
+        } else {
+            reasons::clock_ahead(&name, &ms.unsigned_abs())
+        }
+    });
+    let days = card.and_then(|card| days_left(now, card.certificate_until?));
+    let certificate = days.filter(|days| *days <= limits::CERTIFICATE_DAYS).map(|days| {
+        if days < 0 {
+            reasons::certificate_expired(&name)
+        } else {
+            reasons::certificate_expiring(&name, &days.unsigned_abs())
+        }
+    });
+    CardWarnings { clock, certificate }
 }

@@ -9,5 +9,6 @@ pub(super) mod peers;
 pub(super) mod proposals;
 pub(super) mod raising;
 pub(super) mod reach;
+pub(super) mod replacing;
 pub(super) mod sizes;
 pub(super) mod upkeep;

@@ -32,6 +32,14 @@ impl Peers {
         &self.applied
     }
 
+    /// Forgets whoever has left the cluster.
+    pub(crate) fn keep(&mut self, stays: impl Fn(MemberId) -> bool) {
+        self.heard.retain(|id, _| stays(*id));
+        self.apart.retain(|id| stays(*id));
+        self.applied.retain(|id, _| stays(*id));
+        self.rulesets.retain(|id, _| stays(*id));
+    }
+
     pub(crate) fn hear(&mut self, from: MemberId, now: Moment) {
         self.heard.insert(from, now);
     }

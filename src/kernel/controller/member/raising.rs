@@ -11,6 +11,7 @@ use crate::kernel::controller::versions::{Raise, UpgradeShown};
 use crate::kernel::controller::{Action, Context, Refusal, RefusalKind, Sink, limits};
 use crate::kernel::domain::{MemberId, MemberName, Moment, reasons};
 use crate::kernel::ledger::{AlarmKind, RESTORE_SINCE, RULESET};
+use crate::kernel::mutants::{self, Mutant};
 
 /// The default of [`crate::kernel::controller::Boot::ruleset`].
 pub(crate) const fn newest_ruleset() -> u32 {
@@ -57,6 +58,8 @@ impl Raising {
     /// Whether the wait is over. A member that is silent now may be about to start its old version again.
     pub(crate) fn is_due(&self, cx: &Context, peers: &Peers) -> bool {
         match self.raise {
+            // The new controller has no say yet in which rulesets all know.
+            _ if cx.ledger.members().change.is_some() => false,
             Raise::AtOnce => true,
             _ if is_new(cx) => true,
             Raise::After(wait) => {
@@ -96,6 +99,9 @@ pub(crate) fn against_finish(
         let why = format!("the cluster uses ruleset {} already", cx.ledger.ruleset());
         return refusal(RefusalKind::Conflict, why, "nothing needs to be done");
     }
+    if let Err(why) = cx.ledger.members().at_rest() {
+        return refusal(RefusalKind::Conflict, why.to_string(), "finish the upgrade after that");
+    }
     let is_member = |name: &&MemberName| members.values().any(|member| member.name == **name);
     if let Some(name) = lost.iter().find(|name| !is_member(name)) {
         let why = format!("there is no controller `{name}`");
@@ -118,6 +124,7 @@ pub(crate) fn against_finish(
                 format!("controller {name} does not respond, so its version is unknown"),
                 format!("start it; if it is lost for good, add --lost {name}"),
             ),
+            (false, false) if mutants::active(Mutant::M100OldMemberPassedOver) => return None,
             (false, false) if known < *ruleset => (
                 format!("controller {name} knows only ruleset {known}, not {ruleset}"),
                 "upgrade it first: `biplane upgrade check` shows the order".to_owned(),

@@ -33,7 +33,8 @@ impl Reach {
     /// Looks how far each member is that is heard. One that is silent, or says that it stands apart, is told of as that.
     pub(crate) fn watch(&mut self, cx: &Context, peers: &Peers) {
         let (now, index) = (cx.now, cx.ledger.index());
-        for member in cx.file.members.keys().filter(|id| **id != cx.me) {
+        self.0.retain(|id, _| cx.roster().get(*id).is_some());
+        for member in cx.roster().config().members.keys().filter(|id| **id != cx.me) {
             let known = &mut self.0;
             if peers.is_silent(cx, *member) || peers.apart().contains(member) {
                 known.remove(member);
@@ -56,11 +57,11 @@ impl Reach {
         member: MemberId,
     ) -> Option<Reason> {
         let reached = self.0.get(&member)?;
-        let name = &cx.file.members.get(&member)?.name;
-        let me = &cx.file.members.get(&cx.me)?.name;
+        let name = &cx.roster().get(member)?.name;
+        let me = &cx.roster().get(cx.me)?.name;
         let long = |since: Moment| cx.now.since(since) >= limits::UNREACHED;
         if long(reached.answered) {
-            let address = &cx.file.members.get(&member)?.member_address;
+            let address = &cx.roster().get(member)?.member_address;
             return Some(reasons::controller_one_way(&me, &name, &address));
         }
         let applied = peers.applied().get(&member).copied().unwrap_or_default();

@@ -31,7 +31,7 @@ impl Controller {
     /// Tells those of what may have grown in any turn. Who wants to know of what is too large alone has no list made of them.
     pub fn own_sizes(&self, mut tell: impl FnMut(Size)) {
         let groups = self.cx.ledger.groups().len();
-        let members = self.cx.file.members.len() + self.cx.file.observers.len();
+        let members = self.cx.everybody();
         let switchovers = 2 * ledger::SWITCHOVERS_KEPT + groups;
         let state = &self.cx.ledger;
         let seats: usize = state.tenures().values().map(|tenure| tenure.seats().len()).sum();
@@ -67,7 +67,7 @@ impl Controller {
     pub fn ledger_sizes(&self) -> [Size; 14] {
         let state = &self.cx.ledger;
         let groups = state.groups().len();
-        let members = self.cx.file.members.len() + self.cx.file.observers.len();
+        let members = self.cx.everybody().max(self.cx.file.observing().configured());
         let switchovers = 2 * ledger::SWITCHOVERS_KEPT + groups;
         let alarms = state.alarms_kept();
         let unreturned = state.unreturned().values().map(std::collections::BTreeMap::len).sum();

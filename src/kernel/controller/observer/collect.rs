@@ -12,7 +12,7 @@ use crate::kernel::controller::peer::PeerMessage;
 use crate::kernel::controller::{Context, RequestId, Sink, limits};
 use crate::kernel::domain::{GroupName, MemberId, Moment};
 use crate::kernel::health::Seen;
-use crate::kernel::ledger::ALARMS_SINCE;
+use crate::kernel::ledger::{ALARMS_SINCE, votes_on_health};
 
 /// One group that is being explained.
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -50,7 +50,9 @@ impl Explaining {
         seen.insert(cx.me, Arc::new(local.seen(cx, group)));
         self.counter += 1;
         let ask = self.counter;
-        let members = cx.others().filter(|member| peers.known_by(*member) >= ALARMS_SINCE);
+        let members = cx.others().filter(|member| {
+            peers.known_by(*member) >= ALARMS_SINCE && votes_on_health(&cx.ledger, *member)
+        });
         let observers = cx.ledger.config().map(|config| config.observers.keys().copied());
         let waiting: BTreeSet<MemberId> = members
             .chain(observers.into_iter().flatten())

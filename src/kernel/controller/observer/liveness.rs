@@ -35,6 +35,7 @@ impl Liveness {
             return;
         }
         let silence = cx.timing().observer_silence;
+        self.heard.retain(|id, _| !cx.ledger.members().retired.contains_key(id));
         let heard = self.heard.values().min();
         self.none_silent = (index, heard.map_or(cx.now, |at| *at + silence));
         let lost: Vec<Command> = cx

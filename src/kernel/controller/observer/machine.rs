@@ -20,7 +20,7 @@ use crate::kernel::domain::{
     read_json,
 };
 use crate::kernel::health::{Changes, Prober};
-use crate::kernel::ledger::{Ballot, Cluster, ObserverState};
+use crate::kernel::ledger::{Ballot, Cluster, Member, ObserverState};
 
 /// What an observer is started with.
 #[derive(Clone, Debug)]
@@ -67,6 +67,8 @@ pub enum ObserverOutput {
         /// The bytes.
         frame: Bytes,
     },
+    /// The controllers are these from now on.
+    Members(Vec<Member>),
     /// Start a probe.
     Probe(ProbeOrder),
     /// Something worth telling.
@@ -88,7 +90,8 @@ struct Open {
 #[derive(Debug)]
 pub struct Observer {
     me: MemberId,
-    file: Arc<Cluster>,
+    /// The controllers, at the addresses where it reaches them.
+    members: BTreeMap<MemberId, Member>,
     incarnation: Incarnation,
     certificate_until: u64,
     now: Moment,
@@ -113,7 +116,7 @@ impl Observer {
         let ObserverBoot { me, cluster, incarnation, certificate_until, seed } = boot;
         Self {
             me,
-            file: cluster,
+            members: cluster.members.clone(),
             incarnation,
             certificate_until: certificate_until.unwrap_or_default().0,
             now,
@@ -205,7 +208,7 @@ impl Observer {
     }
 
     fn send_frame(&mut self, frame: &Bytes) {
-        for member in self.file.members.keys() {
+        for member in self.members.keys() {
             let (to, frame) = (*member, frame.clone());
             self.outputs.push_back(ObserverOutput::Send { to, frame });
         }
@@ -293,13 +296,32 @@ impl Observer {
             return false;
         };
         let planes = cluster.planes.each_ref().map(|plane| plane.name.clone());
-        let references = references_of(&cluster, &site, &self.file);
+        self.follow_members(&cluster);
+        let address = |member: &Member| {
+            self.members.get(&member.id).unwrap_or(member).member_address.endpoint()
+        };
+        let references = references_of(&cluster, &site, address);
         let interval = cluster.timing.reference_interval;
         self.prober.configure(self.now, &planes, &cluster.services, &references, interval);
         self.config = Some((version, cluster));
         self.observing.announce(&self.prober);
         self.emit_event(Level::Info, "config", format!("uses configuration {version}"));
         true
+    }
+
+    /// The address in its own file stays until the controller is replaced, or the log gets another address for it.
+    fn follow_members(&mut self, cluster: &Cluster) {
+        let before = self.config.as_ref().map(|(_, config)| &config.members);
+        let reached = |(id, logged): (&MemberId, &Member)| {
+            let was = before.and_then(|before| before.get(id));
+            let stays = was.is_none_or(|was| was.member_address == logged.member_address);
+            (*id, self.members.get(id).filter(|_| stays).unwrap_or(logged).clone())
+        };
+        let members: BTreeMap<MemberId, Member> = cluster.members.iter().map(reached).collect();
+        if members != self.members {
+            self.outputs.push_back(ObserverOutput::Members(members.values().cloned().collect()));
+            self.members = members;
+        }
     }
 
     /// Another process has this observer's name and a greater number: this one's words are old news for ever.

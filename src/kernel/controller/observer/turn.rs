@@ -14,7 +14,7 @@ use crate::kernel::domain::{
     SiteName, Timer,
 };
 use crate::kernel::health::{Changes, Prober, Seen};
-use crate::kernel::ledger::{Cluster, Command, Ledger};
+use crate::kernel::ledger::{Cluster, Command, Ledger, Member};
 use crate::kernel::mutants::{self, Mutant};
 
 /// This member as an observer: its health checks, and what the ledger lacks of their results.
@@ -159,20 +159,20 @@ const fn eye<'a>(cx: &Context, prober: &'a Prober) -> ObserverView<'a> {
 
 /// Members and reference targets of other sites: who cannot reach them is isolated.
 fn reference_targets(cx: &Context) -> Vec<Endpoint> {
-    // Where a member is reached, this node's own file says.
     let Some(config) = cx.ledger.config() else { return Vec::new() };
     let mine = config.members.get(&cx.me).map(|member| &member.site);
-    mine.map_or_else(Vec::new, |site| references_of(config, site, &cx.file))
+    let address =
+        |member: &Member| cx.roster().get(member.id).unwrap_or(member).member_address.endpoint();
+    mine.map_or_else(Vec::new, |site| references_of(config, site, address))
 }
 
-/// Members and reference targets of other sites than this one. Where a member is reached, a file says.
-pub(crate) fn references_of(config: &Cluster, site: &SiteName, file: &Cluster) -> Vec<Endpoint> {
-    let members = config
-        .members
-        .values()
-        .filter(|member| member.site != *site)
-        .filter_map(|member| file.members.get(&member.id))
-        .map(|member| member.member_address.endpoint());
+/// Members and reference targets of other sites than this one. `address` says where a member is reached.
+pub(crate) fn references_of(
+    config: &Cluster,
+    site: &SiteName,
+    address: impl Fn(&Member) -> Endpoint,
+) -> Vec<Endpoint> {
+    let members = config.members.values().filter(|member| member.site != *site).map(address);
     let own = mutants::active(Mutant::M74OwnSiteIsOutside);
     let others = config.references.iter().filter(|(at, _)| own || *at != site);
     members.chain(others.flat_map(|(_, targets)| targets.iter().cloned())).collect()

@@ -2,8 +2,8 @@
 
 use crate::kernel::controller::{Action, DrillRequest, ShiftRequest, SwitchRequest};
 use crate::kernel::ledger::{
-    ALARMS_SINCE, DRILLS_SINCE, DrillCommand, KINDS_SINCE, LEASES_SINCE, MONTHS_SINCE, RequestKey,
-    ShiftCommand, TOKENS_SINCE, WATCHED_SINCE,
+    ALARMS_SINCE, DRILLS_SINCE, DrillCommand, KINDS_SINCE, LEASES_SINCE, MEMBERS_SINCE,
+    MONTHS_SINCE, RequestKey, ShiftCommand, TOKENS_SINCE, WATCHED_SINCE,
 };
 
 /// The ruleset that every member must know before this can be logged.
@@ -31,6 +31,7 @@ pub(crate) fn needs(action: &Action) -> u32 {
         | Action::Certify { .. }
         | Action::RemoveHolder { .. } => LEASES_SINCE,
         Action::RemoveGateway { .. } => WATCHED_SINCE,
+        Action::Members { .. } => MEMBERS_SINCE,
         Action::Freeze { for_ms, abort, .. } if for_ms.is_some() || *abort => ALARMS_SINCE,
         Action::Drain { for_ms: Some(_), .. } => ALARMS_SINCE,
         _ => 1,
@@ -38,19 +39,6 @@ pub(crate) fn needs(action: &Action) -> u32 {
 }
 
 impl Action {
-    /// Whether the state is read before it is answered or becomes a command.
-    pub(crate) const fn reads_first(&self) -> bool {
-        matches!(
-            self,
-            Self::Look
-                | Self::Read
-                | Self::Renew(_)
-                | Self::Explain(_)
-                | Self::Switch(_)
-                | Self::Configure(_)
-        )
-    }
-
     /// The path that tells what became of this request.
     pub fn settled_by(&self) -> String {
         match self {
@@ -58,6 +46,7 @@ impl Action {
             Self::Switch(SwitchRequest { group, .. }) => format!("/v1/groups/{group}"),
             Self::Intervene { switchover, .. } => format!("/v1/switchovers/{switchover}"),
             Self::Configure(_) => "/v1/config".to_owned(),
+            Self::Members { .. } => "/v1/members/changes".to_owned(),
             Self::Token { .. } => "/v1/tokens".to_owned(),
             Self::Answer { ask, .. } => format!("/v1/asks/{ask}"),
             Self::Acknowledge { .. } => "/v1/alarms".to_owned(),

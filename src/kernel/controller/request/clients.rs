@@ -19,8 +19,8 @@ use crate::kernel::controller::{Context, RequestId, Sink};
 use crate::kernel::domain::bits::hex;
 use crate::kernel::domain::{Moment, pairs};
 use crate::kernel::ledger::{
-    AbortEvacuationCommand, By, Command, EvacuateCommand, InterveneCommand, Ledger, Move, Outcome,
-    RefusalReason, RequestKey, SteerCommand, SwitchCommand, UpgradeCommand,
+    AbortEvacuationCommand, By, Command, EvacuateCommand, InterveneCommand, Ledger, MemberCommand,
+    Move, Outcome, RefusalReason, RequestKey, SteerCommand, SwitchCommand, UpgradeCommand,
 };
 use crate::kernel::switchover::Kind;
 
@@ -95,71 +95,10 @@ impl Requests {
         principal: &str,
         action: &Action,
     ) -> Option<(RequestKey, Command)> {
-        let by = principal.to_owned();
-        let request = (!action.reads_first()).then(|| self.next_key(cx))?;
-        let command = match action.clone() {
-            Action::Token { name, change } => Command::Token { request, by, name, change },
-            Action::Freeze { groups, on, reason, for_ms, abort } => {
-                let groups = groups.into_iter().collect();
-                Command::Freeze { request, by, groups, on, reason, for_ms, abort }
-            }
-            Action::Drain { plane, on, reason, for_ms } => {
-                Command::Drain { request, by, plane, on, reason, for_ms }
-            }
-            Action::Intervene { switchover, what, accept_loss, reason } => {
-                let command =
-                    InterveneCommand { request, by, switchover, what, accept_loss, reason };
-                Command::Intervene(command)
-            }
-            Action::Drill(drill) => Command::Drill(drill.command(request, by)),
-            Action::Shift(shift) => Command::Shift(shift.command(request, by)),
-            Action::Evacuate { plane, at_once, reason } => {
-                Command::Evacuate(EvacuateCommand { request, by, plane, at_once, reason })
-            }
-            Action::AbortEvacuation { reason } => {
-                Command::AbortEvacuation(AbortEvacuationCommand { request, by, reason })
-            }
-            Action::Steer { shift, what, reason } => {
-                Command::Steer(SteerCommand { request, by, shift, what, reason })
-            }
-            Action::AbortDrill { drill, reason } => {
-                Command::AbortDrill { request, by, drill, reason }
-            }
-            Action::Answer { ask, approve, reason } => {
-                Command::Answer { request, by, ask, approve, reason }
-            }
-            Action::Acknowledge { alarm, reason } => {
-                Command::Acknowledge { request, by, alarm, reason }
-            }
-            Action::Register { holder, host, planes, groups, after, gateway } => {
-                Command::Register { request, holder, host, planes, groups, after, gateway }
-            }
-            Action::Started { holder, acts, unwell } => {
-                Command::Started { request, holder, acts, unwell }
-            }
-            Action::Return { holder, fences, after, resigns } => {
-                Command::Return { request, holder, fences, after, resigns }
-            }
-            Action::RemoveHolder { name, reason } => {
-                Command::RemoveHolder { request, by, name, reason }
-            }
-            Action::RemoveGateway { name, reason } => {
-                Command::RemoveGateway { request, by, name, reason }
-            }
-            Action::FinishUpgrade { ruleset, lost } => {
-                Command::Upgrade(UpgradeCommand { request, by, ruleset, lost })
-            }
-            Action::Certify { group, plane, fence, reason } => {
-                Command::Certify { request, by, group, plane, fence, reason }
-            }
-            Action::Look
-            | Action::Read
-            | Action::Renew(_)
-            | Action::Explain(_)
-            | Action::Switch(_)
-            | Action::Configure(_) => return None,
-        };
-        Some((request, command))
+        let request =
+            RequestKey { member: cx.me, incarnation: cx.incarnation, counter: self.counter + 1 };
+        let command = direct_command(request, principal.to_owned(), action)?;
+        Some((self.next_key(cx), command))
     }
 
     const fn next_key(&mut self, cx: &Context) -> RequestKey {
@@ -339,6 +278,72 @@ impl Requests {
         }
         out.push(Output::Reply { id, response });
     }
+}
+
+/// The command of an action that needs no read first.
+fn direct_command(request: RequestKey, by: String, action: &Action) -> Option<Command> {
+    Some(match action.clone() {
+        Action::Token { name, change } => Command::Token { request, by, name, change },
+        Action::Freeze { groups, on, reason, for_ms, abort } => {
+            let groups = groups.into_iter().collect();
+            Command::Freeze { request, by, groups, on, reason, for_ms, abort }
+        }
+        Action::Drain { plane, on, reason, for_ms } => {
+            Command::Drain { request, by, plane, on, reason, for_ms }
+        }
+        Action::Intervene { switchover, what, accept_loss, reason } => {
+            let command = InterveneCommand { request, by, switchover, what, accept_loss, reason };
+            Command::Intervene(command)
+        }
+        Action::FinishUpgrade { ruleset, lost } => {
+            Command::Upgrade(UpgradeCommand { request, by, ruleset, lost })
+        }
+        Action::Members { wish, reason } => {
+            Command::Members(MemberCommand::Request { request, by, reason, wish })
+        }
+        Action::Drill(drill) => Command::Drill(drill.command(request, by)),
+        Action::Shift(shift) => Command::Shift(shift.command(request, by)),
+        Action::Evacuate { plane, at_once, reason } => {
+            Command::Evacuate(EvacuateCommand { request, by, plane, at_once, reason })
+        }
+        Action::AbortEvacuation { reason } => {
+            Command::AbortEvacuation(AbortEvacuationCommand { request, by, reason })
+        }
+        Action::Steer { shift, what, reason } => {
+            Command::Steer(SteerCommand { request, by, shift, what, reason })
+        }
+        Action::AbortDrill { drill, reason } => Command::AbortDrill { request, by, drill, reason },
+        Action::Answer { ask, approve, reason } => {
+            Command::Answer { request, by, ask, approve, reason }
+        }
+        Action::Acknowledge { alarm, reason } => {
+            Command::Acknowledge { request, by, alarm, reason }
+        }
+        Action::Register { holder, host, planes, groups, after, gateway } => {
+            Command::Register { request, holder, host, planes, groups, after, gateway }
+        }
+        Action::Started { holder, acts, unwell } => {
+            Command::Started { request, holder, acts, unwell }
+        }
+        Action::Return { holder, fences, after, resigns } => {
+            Command::Return { request, holder, fences, after, resigns }
+        }
+        Action::RemoveHolder { name, reason } => {
+            Command::RemoveHolder { request, by, name, reason }
+        }
+        Action::RemoveGateway { name, reason } => {
+            Command::RemoveGateway { request, by, name, reason }
+        }
+        Action::Certify { group, plane, fence, reason } => {
+            Command::Certify { request, by, group, plane, fence, reason }
+        }
+        Action::Look
+        | Action::Read
+        | Action::Renew(_)
+        | Action::Explain(_)
+        | Action::Switch(_)
+        | Action::Configure(_) => return None,
+    })
 }
 
 /// What makes two requests the same: everything that is asked for.

@@ -85,6 +85,7 @@ fn against_config(ledger: &Ledger, base: u64, new: &Cluster, command: &Command) 
 pub(crate) const fn resend_after(command: &Command) -> std::time::Duration {
     match command {
         Command::Reconfigure(_) => limits::RESEND_CONFIG,
+        Command::Members(command) if command.file().is_some() => limits::RESEND_CONFIG,
         _ => limits::RESEND,
     }
 }

@@ -72,7 +72,10 @@ fn classify(reason: &RefusalReason) -> (RefusalKind, &'static str) {
         RefusalReason::NotConfigured => {
             (Unavailable, "wait for the first leader: see `biplane status`")
         }
-        RefusalReason::Fixed(_) => (Unprocessable, "leave it as `biplane config show` has it"),
+        RefusalReason::Fixed(_) => (
+            Unprocessable,
+            "leave it as `biplane config show` has it; `biplane member replace` exchanges a controller",
+        ),
         RefusalReason::NotExclusive(_) => {
             (Unprocessable, "leave the group out, or write kind = \"exclusive\"")
         }
@@ -148,6 +151,7 @@ const fn advice_on_conflict(reason: &RefusalReason) -> &'static str {
         RefusalReason::SamePerson(_) => {
             "two people must confirm it: ask another person to check and approve"
         }
+        RefusalReason::Members(_) => "`biplane member list` shows the controllers",
         RefusalReason::NoSuchDevice(..) => "see [devices] in `biplane config show`",
         RefusalReason::TooManyTokens => {
             "let programs of one kind share a token, and give people certificates"

@@ -116,6 +116,7 @@ impl Controller {
                 | Action::RemoveHolder { .. }
                 | Action::RemoveGateway { .. }
                 | Action::FinishUpgrade { .. }
+                | Action::Members { .. }
                 | Action::Certify { .. }
                 | Action::Drain { .. } => {}
             }

@@ -88,7 +88,7 @@ impl DnsBehind {
             if late.retry.due() > cx.now {
                 return true;
             }
-            let server = cx.file.members.get(&member).and_then(|member| member.dns_address.clone());
+            let server = cx.roster().get(member).and_then(|member| member.dns_address.clone());
             let zones = cx.ledger.config().into_iter().flat_map(|config| config.zones.values());
             let name = zones.flat_map(|zone| &zone.names).find(|name| name.group == late.group);
             let (Some(server), Some(name)) = (server, name.map(|name| name.name.clone())) else {

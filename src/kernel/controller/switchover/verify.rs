@@ -281,7 +281,7 @@ impl Verifying {
             let mut timeout = config.timing.verify_timeout.min(Duration::from_secs(1));
             let effect = match &vantage {
                 Vantage::Dns(member, name) => {
-                    let settings = cx.file.members.get(member);
+                    let settings = cx.roster().get(*member);
                     let server = settings.and_then(|of| of.dns_address.clone());
                     let Some(server) = server else { continue };
                     Effect::AskDns { member: *member, server, name: name.clone() }

@@ -168,6 +168,7 @@ impl Trio {
         disk.incarnation.0 += 1;
         let boot = Boot {
             me: id,
+            founders: None,
             cluster: Arc::clone(&self.cluster),
             text: Arc::from(""),
             certificate_until: None,

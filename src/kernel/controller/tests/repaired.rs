@@ -29,6 +29,7 @@ impl Alone {
         recovered.incarnation.0 = 1;
         let boot = Boot {
             me: MemberId(3),
+            founders: None,
             cluster: Arc::clone(&cluster),
             text: Arc::from(""),
             certificate_until: None,
@@ -161,7 +162,7 @@ fn a_question_that_closed_in_what_a_snapshot_skipped_is_answered_no_more() {
     leader.apply(alone.index + 1, 1, &Alone::entry(vec![Command::Tick {}], 60_000));
     assert!(!leader.questions()[&id].open);
     let index = alone.index + 1;
-    let membership = crate::kernel::consensus::Membership::default();
+    let membership = Membership::default();
     let data = leader.to_bytes().into();
     alone.controller.restore(&SnapshotRecord { index, term: 1, membership, data });
     alone.turns(5, false);

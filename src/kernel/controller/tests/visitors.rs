@@ -144,6 +144,7 @@ impl Trio {
                     self.visitors.told.push_back((id, ObserverInput::Probed(result)));
                 }
                 ObserverOutput::Event(event) => self.trace.push(format!("{id} {}", event.text)),
+                ObserverOutput::Members(_) => {}
                 ObserverOutput::Leave(why) => self.visitors.left.push(why),
                 ObserverOutput::WaitUntil(wake) => {
                     let (_, at) = self.visitors.machines.get_mut(&id).expect("it just spoke");

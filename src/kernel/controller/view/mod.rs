@@ -4,6 +4,7 @@ pub(super) mod agent_problems;
 pub(super) mod explain;
 pub(super) mod guards;
 pub(super) mod leases;
+pub(super) mod members;
 pub(super) mod names;
 pub(super) mod published;
 pub(super) mod show;

@@ -6,18 +6,18 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use super::leases::who_is_missing;
-use super::published::{MemberCard, RouteEntry, RouteTable, View};
+use super::published::{RouteEntry, RouteTable, View};
 use super::status::{
     GatewayStatus, GroupStatus, LagStatus, MemberStatus, PlaneStatus, ServiceOnPlane,
     ServiceStatus, Status,
 };
 use crate::kernel::controller::drill::next::next_drill;
 use crate::kernel::controller::lease::heard::Listener;
-use crate::kernel::controller::limits;
+use crate::kernel::controller::member::health::{CardWarnings, card_warnings, days_left};
 use crate::kernel::controller::member::participation::{BEHIND, SLOW_DISK};
 use crate::kernel::domain::{
     GroupName, HealthState, MemberId, MemberName, Moment, PlaneName, QuestionId, Reason, Reasons,
-    ServiceName, WallTime, reasons,
+    ServiceName, reasons,
 };
 use crate::kernel::lease::Tenure;
 use crate::kernel::ledger::{
@@ -81,6 +81,9 @@ impl View {
             .keys()
             .filter_map(|group| self.group_status(config, group, now))
             .collect();
+        status.warnings.extend(self.replacement(now).map(|it| {
+            format!("controller {} is joining ({}): {}", it.name, it.step.as_str(), it.waits_for)
+        }));
         status.warnings.extend(unseen(&status.groups));
         status.warnings.extend(self.stuck());
         status.warnings.extend(self.waiting());
@@ -399,44 +402,6 @@ fn unseen(groups: &[GroupStatus]) -> Option<String> {
         "no observer can check {name} on {plane}{others}, so a failure would not be detected and there is no automatic \
          failover: `biplane explain {name}` says why"
     ))
-}
-
-/// Whole days from a time to another; negative when that is over.
-fn days_left(now: WallTime, until: WallTime) -> Option<i64> {
-    const DAY_MS: i64 = 86_400_000;
-    let left = i64::try_from(until.0).ok()?.checked_sub(i64::try_from(now.0).ok()?)?;
-    Some(left.div_euclid(DAY_MS))
-}
-
-/// What people should know of a member's clock and certificate.
-pub(crate) struct CardWarnings {
-    pub(crate) clock: Option<Reason>,
-    pub(crate) certificate: Option<Reason>,
-}
-
-pub(crate) fn card_warnings(
-    name: &MemberName,
-    card: Option<&MemberCard>,
-    now: WallTime,
-) -> CardWarnings {
-    let clock = card.filter(|card| card.clock_sure).map(|card| card.clock_least_ms);
-    let clock = clock.filter(|ms| ms.abs() > limits::CLOCK_DIFFERENCE_MS);
-    let clock = clock.map(|ms| {
-        if ms < 0 {
-            reasons::clock_behind(&name, &ms.unsigned_abs())
-        } else {
-            reasons::clock_ahead(&name, &ms.unsigned_abs())
-        }
-    });
-    let days = card.and_then(|card| days_left(now, card.certificate_until?));
-    let certificate = days.filter(|days| *days <= limits::CERTIFICATE_DAYS).map(|days| {
-        if days < 0 {
-            reasons::certificate_expired(&name)
-        } else {
-            reasons::certificate_expiring(&name, &days.unsigned_abs())
-        }
-    });
-    CardWarnings { clock, certificate }
 }
 
 fn millis(span: Duration) -> u64 {

@@ -7,8 +7,8 @@ use super::value::{Reason, Value};
 use crate::kernel::domain::{
     AccessRole, Address, AlarmId, AskId, CheckName, DeviceName, DrillId, Endpoint, Epoch,
     EvacuationId, FreezeName, GatewayName, GroupName, HolderName, HostName, MemberId, MemberName,
-    NotifyName, PlaneName, PrincipalName, QuestionId, RuleName, ServiceName, ShiftId, SwitchoverId,
-    Verdict, WallTime,
+    NotifyName, PlaneName, PrincipalName, QuestionId, RuleName, ServiceName, ShiftId, SiteName,
+    SwitchoverId, Verdict, WallTime,
 };
 
 /// A value for a field: a name, an id, a number, a list or another reason. Times and durations become milliseconds.
@@ -32,7 +32,7 @@ pub(crate) use text_fields;
 text_fields!(str, String, AccessRole, Address, Endpoint, Epoch, MemberId, Verdict);
 text_fields!(AlarmId, AskId, DrillId, EvacuationId, QuestionId, ShiftId, SwitchoverId);
 text_fields!(CheckName, DeviceName, FreezeName, GatewayName, GroupName, HolderName, HostName);
-text_fields!(MemberName, NotifyName, PlaneName, PrincipalName, RuleName, ServiceName);
+text_fields!(MemberName, NotifyName, PlaneName, PrincipalName, RuleName, ServiceName, SiteName);
 
 macro_rules! number_fields {
     ($($type:ty),*) => {$(

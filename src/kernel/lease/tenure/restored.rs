@@ -5,6 +5,7 @@ use serde::{Deserialize, Serialize};
 
 use super::{Fence, Tenure};
 use crate::kernel::domain::{Epoch, PlaneName};
+use crate::kernel::mutants::{self, Mutant};
 
 /// What the fence of a restore waits for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
@@ -26,8 +27,9 @@ impl Tenure {
         index: u64,
         restored: Option<RestoredFence>,
     ) {
-        self.seats.retain(|seat, _| seat.plane != standby);
-        let anybody = false;
+        let trusted = mutants::active(Mutant::M98AccountedFromBackup);
+        self.seats.retain(|seat, _| seat.plane != standby || trusted);
+        let anybody = self.wait_set(&standby).next().is_some();
         self.fence = Some(Fence { index, plane: standby, epoch, anybody, done: None, restored });
         (self.active, self.last, self.resigned) = (None, epoch, false);
         self.asked.clear();

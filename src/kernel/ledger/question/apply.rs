@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use super::reports::tell_observer;
 use super::state::{Question, QuestionKey};
+use super::verdicts::votes_on_health;
 use crate::kernel::domain::{
     GroupName, Incarnation, MemberId, QuestionId, Reason, ServiceName, StatePair, reasons,
 };
@@ -79,8 +80,7 @@ pub(crate) fn vote(
     isolated: bool,
     states: BTreeMap<ServiceName, StatePair>,
 ) {
-    let member = ledger.config().is_some_and(|c| c.is_observer(observer));
-    if !member || !ledger.votes.is_news(observer, word) {
+    if !votes_on_health(ledger, observer) || !ledger.votes.is_news(observer, word) {
         let reason = RefusalReason::OldNews(observer);
         return entry.refuse(Refused::Ballot, reason);
     }

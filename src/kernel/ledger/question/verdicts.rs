@@ -32,7 +32,8 @@ impl Ledger {
     /// What the quorum says of a service on a plane.
     pub fn verdict(&self, service: &ServiceName, plane: usize, evidence: Evidence) -> Verdict {
         let Some(config) = self.config() else { return Verdict::NoData };
-        let votes = config.all_observers().map(|(id, ..)| self.voice(id, service, plane, evidence));
+        let voters = config.all_observers().map(|(id, ..)| id).chain(counted_learner(self));
+        let votes = voters.map(|id| self.voice(id, service, plane, evidence));
         if mutants::active(Mutant::M26OneBallotSwitches) {
             let known = votes.into_iter().find(|state| *state != HealthState::Unknown);
             return verdict(crate::kernel::domain::Quorum::of(1), known);
@@ -58,6 +59,17 @@ impl Ledger {
         }
         sum
     }
+}
+
+/// Whether the reports and ballots of this controller or observer count. Those of a learner do not.
+pub fn votes_on_health(ledger: &Ledger, id: MemberId) -> bool {
+    ledger.config().is_some_and(|config| config.is_observer(id))
+        || counted_learner(ledger) == Some(id)
+}
+
+fn counted_learner(ledger: &Ledger) -> Option<MemberId> {
+    let counts = mutants::active(Mutant::M94LearnerVotesOnHealth);
+    ledger.members().change.as_ref().filter(|_| counts).map(|change| change.new.id)
 }
 
 /// The same on both planes.

@@ -16,6 +16,7 @@ use crate::kernel::ledger::drill::apply::end_drill;
 use crate::kernel::ledger::evacuation::apply::{abort_evacuation, follow_evacuation};
 use crate::kernel::ledger::freeze::apply::freeze;
 use crate::kernel::ledger::lease::restore::close_leases;
+use crate::kernel::ledger::member::state::MemberStore;
 use crate::kernel::ledger::question::apply::close_questions;
 use crate::kernel::ledger::question::state::VoteStore;
 use crate::kernel::ledger::shift::apply::end_shift;
@@ -25,6 +26,7 @@ use crate::kernel::ledger::{
     AbortEvacuationCommand, AlarmKind, AskState, AuditRecord, Cluster, Condition, EventKind,
     GroupState, KeptConfig, Member, RESTORE_SINCE, RULESET, RequestKey, limits,
 };
+use crate::kernel::mutants::{self, Mutant};
 
 /// A restore advances DNS serials by this number for each generation.
 const SERIAL_GAP: u32 = 1 << 20;
@@ -82,7 +84,11 @@ pub enum RestoreError {
 /// The lowest member id of a restore as `generation`: 2001 for generation 2. The old cluster cannot have come so far.
 pub fn first_member_id(backup: &Ledger, generation: u32) -> MemberId {
     let ids = backup.config().into_iter().flat_map(|config| config.all_observers());
-    let highest = ids.map(|(id, ..)| id.0).max().unwrap_or_default();
+    if mutants::active(Mutant::M96RestoreKeepsIds) {
+        return ids.map(|(id, ..)| id).min().unwrap_or(MemberId(1));
+    }
+    let spent = backup.config().map(|config| backup.members().highest_id(config));
+    let highest = ids.map(|(id, ..)| id).chain(spent).max().map_or(0, |id| id.0);
     let steps = u64::from(generation.saturating_sub(backup.generation()));
     let block = (highest / IDS_OF_GENERATION + steps).max(generation.into());
     MemberId(block * IDS_OF_GENERATION + 1)
@@ -180,6 +186,8 @@ impl Restore {
         for (group, old) in backup.routes().iter() {
             let plane = self.routes.get(group).unwrap_or(&old.plane).clone();
             let epoch = Epoch { generation, ..old.epoch };
+            let kept = mutants::active(Mutant::M95RestoreKeepsGeneration);
+            let epoch = if kept { old.epoch } else { epoch };
             ledger.routing.set(group.clone(), Route::whole(plane, epoch));
             ledger.groups.set_cut(group, false);
         }
@@ -209,13 +217,16 @@ fn end_operations(ledger: &mut Ledger, entry: &mut Entry) {
     }
 }
 
-/// Drops what the old members reported, asked and requested. Observers count from the start again. Alarms are cleared, so that
+/// Drops a replacement, and what the old members reported, asked and requested. Observers count from the start again. Alarms are cleared, so that
 /// their receivers hear of it; the new leader raises those that still apply.
 fn forget_members(ledger: &mut Ledger, entry: &mut Entry) {
     close_questions(ledger, entry, |_, _| true);
     ledger.votes = VoteStore::default();
+    ledger.members = MemberStore::default();
     ledger.access = AccessStore::restore(Arc::clone(ledger.tokens()), BTreeMap::new());
-    Arc::make_mut(&mut ledger.settled).forget_requests();
+    if !mutants::active(Mutant::M96RestoreKeepsIds) {
+        Arc::make_mut(&mut ledger.settled).forget_requests();
+    }
     let open = ledger.alarms_kept().open.keys().copied().collect();
     update_alarms(ledger, entry, Vec::new(), open);
 }

@@ -72,7 +72,7 @@ impl Backup {
         let header = BackupHeader {
             biplane_backup: FORMAT,
             cluster: ledger.config()?.name.clone(),
-            lineage: ledger.lineage(),
+            lineage: super::reads::lineage_of(&ledger),
             generation: ledger.generation(),
             index: ledger.index(),
             term: ledger.term(),

@@ -4,6 +4,6 @@
 pub(super) mod apply;
 mod audit_entry;
 pub(super) mod backup;
-mod reads;
+pub(super) mod reads;
 pub(super) mod record;
 pub(super) mod replay;

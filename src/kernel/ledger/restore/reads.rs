@@ -16,9 +16,9 @@ impl Ledger {
     pub fn restores(&self) -> &[Arc<Restored>] {
         self.routing.restores()
     }
+}
 
-    /// The history that this state belongs to; 0 if it records no restore.
-    pub fn lineage(&self) -> Lineage {
-        self.restores().last().map(|restored| restored.lineage).unwrap_or_default()
-    }
+/// The history that a state belongs to; 0 if it records no restore.
+pub fn lineage_of(ledger: &Ledger) -> Lineage {
+    ledger.restores().last().map(|restored| restored.lineage).unwrap_or_default()
 }

@@ -34,7 +34,11 @@ pub(crate) fn reconfigure(
             Outcome::Configured(ledger.config_version())
         }
         Ok(()) => {
-            take_config(ledger, entry, command);
+            let ConfigCommand { by, reason, text, cluster, .. } = command;
+            if let Some(old) = ledger.config() {
+                let new = with_addresses_of(*cluster, old);
+                take_config(ledger, entry, new, (by, reason), text);
+            }
             Outcome::Configured(ledger.config_version())
         }
         Err(reason) => Outcome::Refused(reason),
@@ -74,6 +78,11 @@ pub fn may_configure(ledger: &Ledger, base: u64, new: &Cluster) -> Result<(), Re
     }
     if let Some(what) = fixed(old, new) {
         return Err(RefusalReason::Fixed(what));
+    }
+    ledger.members().at_rest().map_err(RefusalReason::Members)?;
+    if let Some(id) = new.observers.keys().find(|id| ledger.members().retired.contains_key(id)) {
+        let next = ledger.members().next_id(old);
+        return Err(RefusalReason::Members(reasons::member_id_used(id, &next)));
     }
     if let Some(reason) = leases_bar(ledger, old, new) {
         return Err(reason);
@@ -121,10 +130,16 @@ fn would_move(ledger: &Ledger, old: &Cluster, new: &Cluster) -> Option<RefusalRe
     by_name.or_else(by_route)
 }
 
-fn take_config(ledger: &mut Ledger, entry: &mut Entry, command: ConfigCommand) {
+/// Makes `new` the active configuration, and keeps its text with who wanted it and why.
+pub(crate) fn take_config(
+    ledger: &mut Ledger,
+    entry: &mut Entry,
+    new: Cluster,
+    (by, reason): (String, String),
+    text: String,
+) {
     let Some(old) = ledger.config().cloned() else { return };
-    let ConfigCommand { by, reason, text, cluster, .. } = command;
-    let new = Arc::new(with_addresses_of(*cluster, &old));
+    let new = Arc::new(new);
     // They were asked of the old configuration; what still speaks against a route is asked about anew.
     close_questions(ledger, entry, |_, _| !mutants::active(Mutant::M63OldQuestionStays));
     ledger.votes.forget_observers(&old, &new);

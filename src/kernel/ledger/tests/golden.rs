@@ -256,6 +256,7 @@ fn later_stories(mut each: impl FnMut(&str, Vec<u8>)) {
     story_of_freezes(&mut each);
     story_of_months(&mut each);
     story_of_gateways(&mut each);
+    members::story_of_members(&mut each);
 }
 
 #[test]
@@ -312,6 +313,7 @@ fn there_is_a_golden_file_for_each_command() {
         Command::Steer(_) => "steer",
         Command::RemoveGateway { .. } => "remove-gateway",
         Command::Outrank { .. } => "outrank",
+        Command::Members(_) => "members",
     };
     let mut all: Vec<(String, Command)> = [story(), story_2()]
         .concat()
@@ -326,7 +328,7 @@ fn there_is_a_golden_file_for_each_command() {
     story_4(&mut each);
     later_stories(&mut each);
     let told: BTreeSet<&str> = all.iter().map(|(_, command)| name(command)).collect();
-    assert_eq!(told.len(), 49);
+    assert_eq!(told.len(), 51);
     for (file, command) in all {
         assert!(file.starts_with(name(&command)), "{file}");
     }

@@ -21,6 +21,7 @@ mod gateways;
 mod golden;
 mod kinds;
 mod leases;
+mod members;
 mod months;
 mod questions;
 mod random;

@@ -91,7 +91,7 @@ fn a_restore_keeps_what_people_decided_and_ends_what_was_under_way() {
     let alarms: Vec<_> = new.alarms_kept().open.values().map(|it| it.condition.kind).collect();
     assert_eq!(alarms, [AlarmKind::Restore]);
     assert!(new.events().kept.iter().take(3).eq(old.events().kept.iter().take(3)));
-    assert_eq!((new.lineage().generation(), new.config_version()), (2, 2));
+    assert_eq!((lineage_of(new).generation(), new.config_version()), (2, 2));
 
     let line = record.line();
     assert!(line.is_sound() && *line.before == *old.audit().head);
@@ -210,7 +210,7 @@ fn a_restore_for_a_downgrade_writes_nothing_of_a_newer_ruleset_and_opens_no_plan
     let restore = Restore { keep_ruleset: true, ..restore_of(&book.ledger, 2) };
     go_on_restored(&mut book, &restore);
     let ledger = &book.ledger;
-    assert_eq!((ledger.ruleset(), ledger.lineage()), (LEASES_SINCE, Lineage::default()));
+    assert_eq!((ledger.ruleset(), lineage_of(ledger)), (LEASES_SINCE, Lineage::default()));
     let text = String::from_utf8(ledger.to_bytes()).expect("JSON");
     for newer in ["\"restores\"", "\"restored\"", "\"fields\""] {
         assert!(!text.contains(newer), "{newer}");

@@ -125,6 +125,8 @@ fn drill(words: &[&str]) -> Result<Wish, String> {
 fn write(action: &Action) -> Option<String> {
     let Action::Ask { who, wish } = action else { return None };
     let wish = match wish {
+        // A verb of its own leads to it.
+        Wish::Members(_) | Wish::Certify { .. } | Wish::FinishUpgrade => return None,
         Wish::Read => "read".to_owned(),
         Wish::Intervene { what, loss } => format!("{what}{}", losing(*loss)),
         Wish::Switch { group, to, forced, loss } => {

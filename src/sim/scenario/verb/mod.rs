@@ -13,6 +13,8 @@ mod disk;
 mod doom;
 mod frames;
 mod gateway;
+mod lifecycle;
+mod member;
 mod pause;
 mod plane;
 mod program;
@@ -32,7 +34,7 @@ pub(super) struct Verb {
 }
 
 /// All of them.
-pub(super) const VERBS: [Verb; 17] = [
+pub(super) const VERBS: [Verb; 19] = [
     plane::VERB,
     room::VERB,
     sight::VERB,
@@ -40,6 +42,9 @@ pub(super) const VERBS: [Verb; 17] = [
     doom::VERB,
     pause::VERB,
     cut::VERB,
+    // Before `lose KIND`.
+    member::VERB,
+    lifecycle::VERB,
     frames::VERB,
     clock::VERB,
     disk::VERB,

@@ -30,6 +30,7 @@ fn a_paused_process_handles_its_input_with_the_time_it_had_read() {
 fn other_outputs_of_the_same_inputs_are_found() {
     let boot = Boot {
         me: MemberId(1),
+        founders: None,
         cluster: Arc::new(cluster(&Shape::default())),
         text: Arc::from(""),
         certificate_until: None,

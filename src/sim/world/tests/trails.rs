@@ -68,7 +68,7 @@ fn a_process_goes_on_with_its_trail_where_its_snapshot_ends() {
         snapshot: Some(snapshot),
         ..crate::kernel::consensus::Recovered::default()
     };
-    book.started(1, &recovered);
+    book.started(1, MemberId(2), &recovered);
     assert_eq!(oracle.started(&book, 1), Ok(()));
     finds(oracle.audited(1, &links[5]), "skips the link");
 }

@@ -20,7 +20,7 @@ use super::super::world::{LIMIT, NODES, World};
 const FAR: (i32, u8, u8) = (2099, 1, 1);
 const PAST: (i32, u8, u8) = (2020, 1, 1);
 
-fn read(world: &World, file: &str) -> String {
+pub(super) fn read(world: &World, file: &str) -> String {
     fs::read_to_string(world.file(file)).unwrap()
 }
 
@@ -43,12 +43,12 @@ fn install(world: &World, stem: &str, issued: &Issued) {
     write(world, &format!("{stem}.key"), &issued.key);
 }
 
-fn with_observer(text: String) -> String {
+pub(super) fn with_observer(text: String) -> String {
     text + "\n[observers.probe]\nid = 101\nsite = \"fourth\"\n"
 }
 
 /// A cluster whose checks, elections and leases outlast a busy machine, so that only a fault of Biplane moves anything.
-fn patient(text: String) -> String {
+pub(super) fn patient(text: String) -> String {
     let lease = "{ length = \"15s\", stop = \"300ms\", renew = \"500ms\", start = \"5s\" }";
     let changes = [
         ("fall = 2", "fall = 10".to_owned()),
@@ -74,7 +74,7 @@ fn own_ca_for_gateway(world: &World) {
 }
 
 /// Starts `agent-PLANE` with `PLANE-ca.crt` and `PLANE.token`. Its hooks write their names to `PLANE.hooks`.
-fn start_agent(world: &World, plane: &str) -> Running {
+pub(super) fn start_agent(world: &World, plane: &str) -> Running {
     write(world, &format!("{plane}-ca.crt"), &read(world, "ca.crt"));
     if !world.file(&format!("{plane}.token")).exists() {
         write(world, &format!("{plane}.token"), &read(world, "gateway.token"));
@@ -99,7 +99,7 @@ fn start_agent(world: &World, plane: &str) -> Running {
 }
 
 /// Waits until the east agent runs its service, and returns the hooks that have run.
-fn east_is_active(world: &World) -> String {
+pub(super) fn east_is_active(world: &World) -> String {
     until(LIMIT, || {
         let hooks = fs::read_to_string(world.file("east.hooks")).unwrap_or_default();
         if hooks.ends_with("activate\n") { Ok(hooks) } else { Err(hooks) }
@@ -141,7 +141,7 @@ fn days_are(world: &World, count: usize, days: std::ops::RangeInclusive<i64>) {
 }
 
 /// Runs a command that must succeed.
-fn done(world: &World, args: &[&str]) -> String {
+pub(super) fn done(world: &World, args: &[&str]) -> String {
     let (code, said) = world.biplane(args);
     assert_eq!(code, Some(0), "{args:?}: {said}");
     said

@@ -1,8 +1,7 @@
 //! `biplane certificate rotate-ca`, with the authority in a directory of its own, `safe`.
 
 use std::io::{Read as _, Write as _};
-use std::net::{SocketAddr, TcpStream};
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::AtomicBool;
 use std::time::Duration;
 
 use biplane::edge::identity::{
@@ -14,6 +13,7 @@ use serde_json::Value;
 use super::super::super::process::{BIPLANE, Running, until};
 use super::super::super::world::{EAST, LIMIT, NODES, World};
 use super::super::alone;
+use super::super::load::{Stop, answered, as_user, load};
 use super::{
     FAR, authority, connect, done, east_is_active, install, own_ca_for_gateway, patient, presents,
     read, start_agent, with_observer, write,
@@ -200,45 +200,6 @@ fn an_authority_whose_key_is_lost_is_replaced_offline() {
         ["ca.crt", "member.crt", "member.key"].map(|it| home.path().join("prod/b").join(it));
     let files = TlsFiles { ca, certificate, key };
     assert!(OwnCertificate::read(&files).unwrap().signer().is_some());
-}
-
-/// Sends a request on a fresh stream. It waits long, so a busy machine is no failure.
-fn answered(mut stream: impl std::io::Read + std::io::Write, path: &str) -> Result<(), String> {
-    let request = format!("GET {path} HTTP/1.1\r\nhost: shop\r\nconnection: close\r\n\r\n");
-    let mut text = String::new();
-    let sent = stream.write_all(request.as_bytes());
-    sent.and_then(|()| stream.read_to_string(&mut text)).map_err(|error| error.to_string())?;
-    if text.starts_with("HTTP/1.1 200") { Ok(()) } else { Err(text) }
-}
-
-fn as_user(gateway: SocketAddr) -> Result<(), String> {
-    let stream = TcpStream::connect(gateway).map_err(|error| error.to_string())?;
-    stream.set_read_timeout(Some(LIMIT)).unwrap();
-    answered(stream, "/")
-}
-
-/// Repeats a request at this interval until `stop`, and returns how many there were and the failures.
-fn load(
-    stop: &AtomicBool,
-    every: Duration,
-    request: impl Fn(usize) -> Result<(), String>,
-) -> (usize, Vec<String>) {
-    let (mut sent, mut failures, mut due) = (0, Vec::new(), std::time::Instant::now());
-    while !stop.load(Ordering::Relaxed) {
-        failures.extend(request(sent).err());
-        (sent, due) = (sent + 1, due + every);
-        std::thread::sleep(due.saturating_duration_since(std::time::Instant::now()));
-    }
-    (sent, failures)
-}
-
-/// Ends the load, also when the test panics.
-struct Stop<'a>(&'a AtomicBool);
-
-impl Drop for Stop<'_> {
-    fn drop(&mut self) {
-        self.0.store(true, Ordering::Relaxed);
-    }
 }
 
 fn rotate(world: &World) {

@@ -17,6 +17,7 @@ mod lease;
 mod member;
 mod question;
 mod refusal;
+mod replacement;
 mod restore;
 mod settings;
 mod shift;
@@ -39,6 +40,7 @@ pub use lease::*;
 pub use member::*;
 pub use question::*;
 pub use refusal::*;
+pub use replacement::*;
 pub use restore::*;
 pub use settings::*;
 pub use shift::*;
@@ -63,6 +65,7 @@ pub(super) const FILES: &[&[Entry]] = &[
     member::ENTRIES,
     question::ENTRIES,
     refusal::ENTRIES,
+    replacement::ENTRIES,
     restore::ENTRIES,
     settings::ENTRIES,
     shift::ENTRIES,

@@ -1,0 +1,70 @@
+//! Changes one controller in the text of a cluster file. Comments and layout stay.
+
+use std::ops::Range;
+
+use toml::de::DeTable;
+
+use crate::kernel::domain::Address;
+use crate::kernel::ledger::{Member, key_as_written};
+
+/// The text with `new` in the place of `old`. Nothing if it has no such controller. The caller checks the result: a name that is
+/// written several times, in dotted keys, is changed only once.
+pub(crate) fn exchanged(text: &str, old: &Member, new: &Member) -> Option<String> {
+    let top = DeTable::parse(text).ok()?.into_inner();
+    let members = top.get("members")?.get_ref().as_table()?;
+    let (name, table) = members.iter().find(|(name, _)| name.get_ref() == old.name.as_str())?;
+    let table = table.get_ref().as_table()?;
+    let values = |member: &Member| {
+        let quoted = |address: Option<&Address>| address.map(|address| format!("\"{address}\""));
+        [
+            ("id", Some(member.id.to_string())),
+            ("site", Some(format!("\"{}\"", member.site))),
+            ("member", quoted(Some(&member.member_address))),
+            ("api", quoted(member.api_address.as_ref())),
+            ("dns", quoted(member.dns_address.as_ref())),
+        ]
+    };
+    let mut edits: Vec<(Range<usize>, String)> = Vec::new();
+    for ((key, was), (_, is)) in values(old).into_iter().zip(values(new)) {
+        if was != is {
+            edits.push((table.get(key)?.span(), is?));
+        }
+    }
+    if new.name != old.name {
+        edits.push((name.span(), key_as_written(new.name.as_str())));
+    }
+    edits.sort_by_key(|(span, _)| std::cmp::Reverse(span.start));
+    let mut text = text.to_owned();
+    for (span, value) in edits {
+        text.replace_range(span, &value);
+    }
+    Some(text)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::config::parse_cluster;
+    use crate::kernel::domain::{MemberId, MemberName};
+
+    #[test]
+    fn only_the_values_of_that_controller_change_whatever_the_line_ends() {
+        let example = include_str!("../../../config/cluster.toml");
+        for text in [example.to_owned(), example.replace('\n', "\r\n")] {
+            let mut cluster = parse_cluster("f", &text).unwrap().cluster;
+            let (_, old) = cluster.members.pop_first().unwrap();
+            let new = Member {
+                id: MemberId(77),
+                name: MemberName::new("fresh").unwrap(),
+                member_address: Address::try_from("new.example.com:7410".to_owned()).unwrap(),
+                ..old.clone()
+            };
+            let changed = exchanged(&text, &old, &new).unwrap();
+            cluster.members.insert(new.id, new);
+            assert_eq!(parse_cluster("f", &changed).unwrap().cluster, cluster);
+            let differing = text.lines().zip(changed.lines()).filter(|(was, is)| was != is);
+            assert_eq!(differing.count(), 3);
+            assert_eq!(changed.matches('#').count(), text.matches('#').count());
+        }
+    }
+}

@@ -1,0 +1,120 @@
+//! The directory of a new controller, and the files of one that moves.
+
+use std::fs;
+use std::path::{Path, PathBuf};
+
+use crate::cli::certificate::authority_dir::{self, BUNDLE, KEY, PUBLIC, SECRET};
+use crate::cli::client_dir::Surroundings;
+use crate::cli::exit::Failure;
+use crate::cli::init::{NO_TOKENS, hosts_of, node_toml};
+use crate::cli::new_cluster::entropy;
+use crate::cli::token::{day_of, in_days};
+use crate::cli::{Context, reach};
+use crate::edge::storage::{BIRTH_TOKEN_FILE, join_token, with_lineage};
+use crate::kernel::domain::Lineage;
+use crate::kernel::ledger::{Cluster, Member};
+
+/// Where the files go, and who signs the certificate.
+#[derive(Debug, clap::Args)]
+pub(super) struct FileArgs {
+    /// Directory for the controller's files. It must be missing or empty
+    #[arg(long, value_name = "DIR")]
+    pub(super) out: PathBuf,
+    /// Directory with ca.crt and ca.key, as `biplane init` wrote them [default: the current one, then the client's]
+    #[arg(long, value_name = "DIR")]
+    authority: Option<PathBuf>,
+    /// Lifetime of the certificate in days
+    #[arg(long, value_name = "N", default_value_t = 3650, value_parser = clap::value_parser!(u16).range(1..=36_500))]
+    days: u16,
+}
+
+impl FileArgs {
+    pub(super) fn authority(&self, context: &Context) -> Result<PathBuf, Failure> {
+        let client = Surroundings::of_this_process(context.shared.dir.clone()).directory().ok();
+        let mut usual = [PathBuf::from(".")].into_iter().chain(client);
+        self.authority.clone().or_else(|| usual.find(|dir| dir.join(KEY).exists())).ok_or_else(|| {
+            Failure::failed(
+                "the controller needs a certificate, and ca.key is not in the current directory or the client's",
+                "name the directory that `biplane init` wrote: --authority DIR",
+            )
+        })
+    }
+
+    /// Writes the cluster file, a new key and its certificate.
+    pub(super) fn write(
+        &self,
+        authority: &Path,
+        cluster: &Cluster,
+        member: &Member,
+        text: &str,
+    ) -> Result<(), Failure> {
+        if fs::read_dir(&self.out).is_ok_and(|mut entries| entries.next().is_some()) {
+            let what = format!("{} is not empty", self.out.display());
+            return Err(Failure::failed(what, "name a new directory with --out"));
+        }
+        let authority = authority_dir::open(authority)?;
+        let hosts = hosts_of(member.api_address.as_ref(), &member.member_address);
+        let until = day_of(in_days(self.days));
+        let issued =
+            authority.issue_member(cluster.name.as_str(), member.name.as_str(), &hosts, until)?;
+        let files = [
+            ("cluster.toml", text, PUBLIC),
+            (BUNDLE, authority.issued.certificate.as_str(), PUBLIC),
+            ("member.key", issued.key.as_str(), SECRET),
+            ("member.crt", issued.certificate.as_str(), PUBLIC),
+        ];
+        authority_dir::replace(&self.out, &files)
+    }
+
+    /// Adds what a new controller needs beside that.
+    pub(super) fn write_new(
+        &self,
+        member: &Member,
+        tokens: &str,
+        lineage: Lineage,
+    ) -> Result<(), Failure> {
+        let node = node_toml(&member.name, "cluster.toml");
+        authority_dir::replace(
+            &self.out,
+            &[("node.toml", &node, PUBLIC), ("tokens", tokens, SECRET)],
+        )?;
+        let token = with_lineage(&join_token(&entropy(16)[..16], member.id), lineage) + "\n";
+        authority_dir::replace(&self.out.join("data"), &[(BIRTH_TOKEN_FILE, &token, SECRET)])
+    }
+
+    /// Removes what was written: the cluster has refused it.
+    pub(super) fn remove(&self) {
+        let data = self.out.join("data");
+        let names = ["cluster.toml", BUNDLE, "member.key", "member.crt", "node.toml", "tokens"];
+        for file in
+            names.map(|name| self.out.join(name)).into_iter().chain([data.join(BIRTH_TOKEN_FILE)])
+        {
+            // What cannot be removed is of no use to anybody.
+            let _ = fs::remove_file(file);
+        }
+        let _ = (fs::remove_dir(data), fs::remove_dir(&self.out));
+    }
+}
+
+/// The first tokens are in no log, but in a file of each controller. Without it, the new one would refuse them.
+pub(super) fn tokens(
+    named: Option<&Path>,
+    authority: &Path,
+    cluster: &Cluster,
+    new: &Member,
+) -> Result<String, Failure> {
+    if new.api_address.is_none() {
+        return Ok(NO_TOKENS.to_owned());
+    }
+    let known = cluster.serving().map(|member| authority.join(member.name.as_str()).join("tokens"));
+    let file = named.map(Path::to_owned).or_else(|| known.into_iter().find(|file| file.is_file()));
+    reach::read(&file.ok_or_else(|| {
+        Failure::failed(
+            format!(
+                "the new controller needs the file `tokens`, and {} has none",
+                authority.display()
+            ),
+            "copy it from a running controller, and name it with --tokens FILE",
+        )
+    })?)
+}

@@ -1,0 +1,112 @@
+//! Sends a request about the controllers, and follows the replacement.
+
+use std::time::Duration;
+
+use serde::Serialize;
+
+use crate::cli::exit::{Exit, Failure};
+use crate::cli::reach::Reach;
+use crate::cli::{Context, print, print_json, render};
+use crate::edge::api::client::{Answer, ApiError};
+use crate::kernel::controller::MemberChanges;
+use crate::kernel::domain::{MemberId, MemberName};
+use crate::kernel::ledger::ReplacementStep;
+
+pub(super) const CHANGES: &str = "/v1/members/changes";
+/// Time between two looks at a replacement.
+const LOOK: Duration = Duration::from_millis(200);
+/// So many looks in a row may fail, for example during an election.
+const FAILED_LOOKS: u32 = 5;
+
+/// Until when a replacement is followed.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Aim {
+    /// The new controller has the log.
+    Learns,
+    /// It votes.
+    Votes,
+    /// It was removed again.
+    Gone,
+}
+
+pub(super) async fn changes(reach: &Reach) -> Result<MemberChanges, ApiError> {
+    reach.client.get_json(CHANGES).await
+}
+
+pub(super) async fn request(
+    reach: &Reach,
+    path: &str,
+    body: &(impl Serialize + Sync),
+) -> Result<(), Failure> {
+    match reach.client.post_json::<_, ()>(path, body, None).await {
+        Ok(Answer { .. }) => Ok(()),
+        Err(ApiError::UnknownOutcome { why, .. }) => Err(unknown(&why)),
+        Err(error) => Err(error.into()),
+    }
+}
+
+fn unknown(why: &dyn std::fmt::Display) -> Failure {
+    Failure {
+        exit: Exit::Unknown,
+        what: format!("{why}: the change may or may not go on"),
+        next: "`biplane member list` shows it".to_owned(),
+    }
+}
+
+/// Prints what the replacement waits for, whenever that changes.
+pub(super) async fn until(
+    reach: &Reach,
+    (name, id): (&MemberName, MemberId),
+    aim: Aim,
+    context: &Context,
+) -> Result<Exit, Failure> {
+    let (mut told, mut failed) = (String::new(), 0);
+    let (state, text) = loop {
+        match changes(reach).await {
+            Err(error) if failed == FAILED_LOOKS => return Err(unknown(&error)),
+            Err(_) => failed += 1,
+            Ok(MemberChanges { replacement: Some(it), .. }) if it.id == id => {
+                failed = 0;
+                if aim == Aim::Learns && it.step == ReplacementStep::Learner && it.has_log {
+                    let next = format!("to give it its vote: biplane member promote {name}");
+                    break (
+                        "learner",
+                        format!(
+                            "controller {name} (id {id}) has the log, and is held as a learner\n{next}"
+                        ),
+                    );
+                }
+                let line = format!("{}: {}", it.step.as_str(), it.waits_for);
+                if line != told && aim != Aim::Gone && !context.shared.json {
+                    print(&render::wrapped(&render::printable(&line), "  "));
+                }
+                told = line;
+            }
+            Ok(changes) if !changes.retired.contains_key(&id) => {
+                break (
+                    "voter",
+                    format!("controller {name} (id {id}) votes: the replacement is done"),
+                );
+            }
+            Ok(_) if aim == Aim::Gone => {
+                break (
+                    "cancelled",
+                    format!(
+                        "the replacement is cancelled: the files of {name} (id {id}) are of no use any more"
+                    ),
+                );
+            }
+            Ok(_) => {
+                let what = format!("the replacement by controller {name} was cancelled");
+                return Err(Failure::failed(what, "`biplane events` shows who cancelled it"));
+            }
+        }
+        tokio::time::sleep(LOOK).await;
+    };
+    if context.shared.json {
+        print_json(&serde_json::json!({ "name": name, "id": id, "state": state }))?;
+    } else {
+        print(&format!("{text}\n"));
+    }
+    Ok(Exit::Done)
+}

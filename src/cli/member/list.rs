@@ -1,0 +1,61 @@
+//! `biplane member list`.
+
+use super::follow::CHANGES;
+use crate::cli::exit::{Exit, Failure};
+use crate::cli::reach::Reach;
+use crate::cli::render::{self, Table};
+use crate::cli::{Context, block_on, print, print_json};
+use crate::kernel::controller::{MemberChanges, MemberStatus};
+
+pub(super) fn run(reach: Reach, context: &Context) -> Result<Exit, Failure> {
+    let (members, changes): (Vec<MemberStatus>, MemberChanges) = block_on(async {
+        Ok::<_, Failure>((reach.show("/v1/members").await?, reach.show(CHANGES).await?))
+    })??;
+    if context.shared.json {
+        print_json(&serde_json::json!({ "members": members, "changes": changes }))?;
+    } else {
+        print(&listed(&members, &changes));
+    }
+    reach.shown()
+}
+
+fn listed(members: &[MemberStatus], changes: &MemberChanges) -> String {
+    let mut table = Table::new(&["NAME", "ID", "SITE", "ADDRESS", "STATE", "BEHIND"]);
+    let behind = |lag: Option<u64>| lag.map_or_else(|| "-".to_owned(), |lag| lag.to_string());
+    for MemberStatus { id, name, site, role, lag, .. } in members {
+        // Standalone observers have no address.
+        let Some(address) = changes.addresses.get(id) else { continue };
+        let lag = behind(lag.filter(|_| role != "lost"));
+        table.row([
+            name.to_string(),
+            id.to_string(),
+            site.to_string(),
+            address.to_string(),
+            role.clone(),
+            lag,
+        ]);
+    }
+    let mut notes = String::new();
+    if let Some(it) = &changes.replacement {
+        let (state, address) = (it.step.as_str().to_owned(), it.address.to_string());
+        table.row([
+            it.name.to_string(),
+            it.id.to_string(),
+            it.site.to_string(),
+            address,
+            state,
+            behind(it.lag),
+        ]);
+        let line =
+            format!("id {} is replacing id {}, by {}: {}", it.id, it.replaces, it.by, it.waits_for);
+        notes.push_str(&render::wrapped(&render::printable(&line), "  "));
+    }
+    for (id, retired) in changes.retired.iter().filter(|(_, retired)| !retired.released) {
+        let line = format!(
+            "id {id} ({}) has left. If it runs, leave it running: it stops by itself once every controller knows that",
+            retired.name
+        );
+        notes.push_str(&render::wrapped(&line, "  "));
+    }
+    table.render() + &notes
+}

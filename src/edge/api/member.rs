@@ -1,0 +1,183 @@
+//! `/v1/members/changes`: a controller is replaced or moved.
+
+use std::sync::Arc;
+
+use axum::body::Body;
+use axum::extract::State;
+use axum::http::HeaderMap;
+use axum::response::Response;
+use axum::{Extension, Router, routing};
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+
+use super::ApiState;
+use super::alarm::ReasonBody;
+use super::command::command;
+use super::config::{checked, one_at_a_time};
+use super::extract::{json_body, reason};
+use super::limits::{BODY_BYTES, CONFIG_BYTES};
+use super::operation::{Operation, Shape, get, of, put};
+use super::problem::{Problem, ProblemKind};
+use super::read::Seen;
+use crate::kernel::controller::{Action, MemberChanges};
+use crate::kernel::domain::{MemberId, Principal};
+use crate::kernel::ledger::{MemberWish, NewFile};
+
+/// Body of `POST /v1/members/changes`.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct ReplaceBody {
+    /// The number of the active configuration.
+    pub version: u64,
+    /// Its cluster file, with the new controller in the place of the old one.
+    pub text: String,
+    /// Keep the new controller a learner until it is promoted.
+    #[serde(default)]
+    pub hold: bool,
+    /// Replace a controller that still answers.
+    #[serde(default)]
+    pub living: bool,
+    /// Accept that the new controller shares its site with another.
+    #[serde(default)]
+    pub accept_site: bool,
+    /// Why.
+    #[serde(default)]
+    pub reason: String,
+}
+
+/// Body of `POST /v1/members/move`.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct MoveBody {
+    /// The number of the active configuration.
+    pub version: u64,
+    /// Its cluster file, with the controller's new addresses.
+    pub text: String,
+    /// The controller's id.
+    pub member: MemberId,
+    /// Why.
+    #[serde(default)]
+    pub reason: String,
+}
+
+const LOGGED: &[(u16, &str, Option<Shape>)] = &[(204, "The request is in the log.", None)];
+
+pub(super) const OPERATIONS: &[Operation] = &[
+    get(
+        "/v1/members/changes",
+        "The replacement of a controller that is under way, and the controllers that have left",
+        &[(200, "The replacements.", Some(of::<MemberChanges>))],
+    ),
+    put(
+        "POST",
+        "/v1/members/changes",
+        "Replace a controller. The replacement goes on by itself once the new controller runs",
+        Some((of::<ReplaceBody>, true)),
+        LOGGED,
+        &[409, 412, 504],
+    ),
+    put(
+        "POST",
+        "/v1/members/changes/promote",
+        "Give the new controller its vote as soon as it has the log",
+        Some((of::<ReasonBody>, false)),
+        LOGGED,
+        &[409, 504],
+    ),
+    put(
+        "POST",
+        "/v1/members/changes/cancel",
+        "Cancel the replacement, unless the new controller votes already",
+        Some((of::<ReasonBody>, false)),
+        LOGGED,
+        &[409, 504],
+    ),
+    put(
+        "POST",
+        "/v1/members/move",
+        "Give a controller other addresses",
+        Some((of::<MoveBody>, true)),
+        LOGGED,
+        &[409, 412, 504],
+    ),
+];
+
+pub(super) fn routes() -> Router<Arc<ApiState>> {
+    Router::new()
+        .route("/v1/members/changes", routing::get(changes).post(replace))
+        .route("/v1/members/changes/promote", routing::post(promote))
+        .route("/v1/members/changes/cancel", routing::post(cancel))
+        .route("/v1/members/move", routing::post(relocate))
+}
+
+/// `GET /v1/members/changes`.
+async fn changes(State(state): State<Arc<ApiState>>, seen: Seen) -> Result<Response, Problem> {
+    let (view, lineage) = (Arc::clone(seen.view()), state.backend.lineage());
+    seen.answer(move |_, now| {
+        view.member_changes(now, lineage).ok_or_else(|| {
+            let next = "wait for the first leader: see GET /v1/status";
+            Problem::new(ProblemKind::Unavailable, "the cluster has no configuration yet", next)
+        })
+    })
+    .await
+}
+
+async fn new_file(state: &ApiState, base: u64, text: String) -> Result<NewFile, Problem> {
+    let (text, cluster) = checked(state, text).await?;
+    Ok(NewFile { base, text, cluster: Box::new(cluster) })
+}
+
+/// `POST /v1/members/changes`.
+async fn replace(
+    State(state): State<Arc<ApiState>>,
+    Extension(principal): Extension<Principal>,
+    headers: HeaderMap,
+    body: Body,
+) -> Result<Response, Problem> {
+    let _turn = one_at_a_time(&state)?;
+    let ReplaceBody { version, text, hold, living, accept_site, reason: why } =
+        json_body(&headers, body, CONFIG_BYTES, state.limits.body).await?;
+    let file = new_file(&state, version, text).await?;
+    let wish = MemberWish::Replace { file, hold, living, accept_site };
+    command(&state, &principal, Action::Members { wish, reason: reason(why)? }).await
+}
+
+/// `POST /v1/members/move`.
+async fn relocate(
+    State(state): State<Arc<ApiState>>,
+    Extension(principal): Extension<Principal>,
+    headers: HeaderMap,
+    body: Body,
+) -> Result<Response, Problem> {
+    let _turn = one_at_a_time(&state)?;
+    let MoveBody { version, text, member, reason: why } =
+        json_body(&headers, body, CONFIG_BYTES, state.limits.body).await?;
+    let wish = MemberWish::Move { file: new_file(&state, version, text).await?, member };
+    command(&state, &principal, Action::Members { wish, reason: reason(why)? }).await
+}
+
+/// `POST /v1/members/changes/promote`.
+async fn promote(
+    State(state): State<Arc<ApiState>>,
+    Extension(principal): Extension<Principal>,
+    headers: HeaderMap,
+    body: Body,
+) -> Result<Response, Problem> {
+    let ReasonBody { reason: why } =
+        json_body(&headers, body, BODY_BYTES, state.limits.body).await?;
+    let wish = MemberWish::Promote {};
+    command(&state, &principal, Action::Members { wish, reason: reason(why)? }).await
+}
+
+/// `POST /v1/members/changes/cancel`.
+async fn cancel(
+    State(state): State<Arc<ApiState>>,
+    Extension(principal): Extension<Principal>,
+    headers: HeaderMap,
+    body: Body,
+) -> Result<Response, Problem> {
+    let ReasonBody { reason: why } =
+        json_body(&headers, body, BODY_BYTES, state.limits.body).await?;
+    let wish = MemberWish::Cancel {};
+    command(&state, &principal, Action::Members { wish, reason: reason(why)? }).await
+}

@@ -1,0 +1,193 @@
+//! Who the other members are, and the links to them. Both change while the process runs.
+
+use std::collections::BTreeMap;
+use std::fmt;
+use std::sync::{Arc, Mutex, PoisonError};
+
+use arc_swap::ArcSwap;
+use rustls::pki_types::{CertificateDer, ServerName};
+use tokio::sync::watch;
+
+use super::hello::{Greeting, Lane};
+use super::limits::UNKNOWN_MEMBERS;
+use super::link::Link;
+use super::{Peer, Shared, bulk};
+use crate::edge::identity::member_server_name;
+use crate::kernel::domain::{Address, MemberId, MemberName};
+
+/// The members, as this process knows them.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Roster {
+    /// Those that it connects to. It may be among them itself.
+    pub peers: BTreeMap<MemberId, Peer>,
+    /// Those that have left.
+    pub gone: BTreeMap<MemberId, Gone>,
+    /// A higher id belongs to a member that joined while this one was away.
+    pub highest_id: MemberId,
+}
+
+/// A member that has left.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Gone {
+    /// The DNS name in its certificate.
+    pub server_name: String,
+    /// Whether it is told so. Until then it may connect, because another member may still need its vote.
+    pub released: bool,
+}
+
+/// What the roster says of somebody who connects.
+#[derive(Debug, PartialEq, Eq)]
+pub(super) enum Standing {
+    /// It may speak.
+    Known,
+    /// It may speak, and is answered at this address.
+    Newer(Peer),
+    /// It has left, and is to stop.
+    Released,
+    /// Its id and its certificate belong to no member.
+    Unknown,
+}
+
+fn is_for(chain: &[CertificateDer<'static>], name: &str) -> bool {
+    let leaf = chain.first().and_then(|leaf| webpki::EndEntityCert::try_from(leaf).ok());
+    let both = leaf.zip(ServerName::try_from(name).ok());
+    both.is_some_and(|(leaf, name)| leaf.verify_is_valid_for_subject_name(&name).is_ok())
+}
+
+impl Roster {
+    /// These members, and nobody has left.
+    pub fn of(peers: BTreeMap<MemberId, Peer>) -> Self {
+        let highest_id = peers.keys().next_back().copied().unwrap_or(MemberId(0));
+        Self { peers, gone: BTreeMap::new(), highest_id }
+    }
+
+    pub(super) fn is_released(&self, id: MemberId) -> bool {
+        self.gone.get(&id).is_some_and(|gone| gone.released)
+    }
+
+    /// A certificate names a member, and two disks may have one name. So the id that the peer says must fit the name that it shows.
+    pub(super) fn standing(
+        &self,
+        said: MemberId,
+        chain: &[CertificateDer<'static>],
+        greeting: Option<&Greeting>,
+        cluster: &str,
+    ) -> Standing {
+        let shows = |name: &str| is_for(chain, name);
+        match (self.peers.get(&said), self.gone.get(&said)) {
+            (Some(peer), _) if shows(&peer.server_name) => Standing::Known,
+            (None, Some(gone)) if shows(&gone.server_name) => {
+                if gone.released {
+                    Standing::Released
+                } else {
+                    Standing::Known
+                }
+            }
+            (None, None) if said > self.highest_id => {
+                let newer = greeting.and_then(|greeting| self.newer(greeting, cluster));
+                newer
+                    .filter(|peer| shows(&peer.server_name))
+                    .map_or(Standing::Unknown, Standing::Newer)
+            }
+            _ => Standing::Unknown,
+        }
+    }
+
+    /// Only under a name of a controller, and not under one that was given up: its key may be in other hands.
+    fn newer(&self, greeting: &Greeting, cluster: &str) -> Option<Peer> {
+        let name = MemberName::new(greeting.server_name.split('.').next()?).ok()?;
+        let server_name = member_server_name(name.as_str(), cluster);
+        let given_up = self.gone.values().any(|gone| gone.server_name == server_name)
+            && !self.peers.values().any(|peer| peer.server_name == server_name);
+        let address = Address::try_from(greeting.address.clone()).ok()?;
+        (!given_up).then_some(Peer { address, server_name })
+    }
+}
+
+/// The links of a transport.
+pub(super) struct Links {
+    all: ArcSwap<BTreeMap<MemberId, Arc<Link>>>,
+    roster: watch::Sender<Roster>,
+    /// Members that have connected, and that the roster does not name yet. Whoever changes `all` holds this lock.
+    newer: Mutex<BTreeMap<MemberId, Peer>>,
+}
+
+impl Links {
+    /// Without links until the first [`adjust`].
+    pub(super) fn new(roster: Roster) -> Self {
+        Self {
+            all: ArcSwap::default(),
+            roster: watch::Sender::new(roster),
+            newer: Mutex::default(),
+        }
+    }
+
+    pub(super) fn get(&self, id: MemberId) -> Option<Arc<Link>> {
+        self.all.load().get(&id).cloned()
+    }
+
+    pub(super) fn all(&self) -> Arc<BTreeMap<MemberId, Arc<Link>>> {
+        self.all.load_full()
+    }
+
+    pub(super) fn roster(&self) -> watch::Receiver<Roster> {
+        self.roster.subscribe()
+    }
+}
+
+/// Opens and closes links until they are those of the roster, and of `newcomer`.
+pub(super) fn adjust(shared: &Arc<Shared>, newcomer: Option<(MemberId, Peer)>) {
+    let links = &shared.links;
+    let mut newer = links.newer.lock().unwrap_or_else(PoisonError::into_inner);
+    let roster = links.roster.borrow().clone();
+    newer.extend(newcomer);
+    newer.retain(|id, _| *id > roster.highest_id);
+    while newer.len() > UNKNOWN_MEMBERS {
+        newer.pop_first();
+    }
+    let mut wanted = newer.clone();
+    wanted.extend(roster.peers);
+    wanted.remove(&shared.settings.me);
+    let mut all = links.all().as_ref().clone();
+    for (_, link) in all.extract_if(.., |id, link| wanted.get(id) != Some(&link.peer)) {
+        link.dropped.cancel();
+    }
+    for (id, peer) in wanted {
+        all.entry(id).or_insert_with(|| open(shared, id, peer));
+    }
+    links.all.store(Arc::new(all));
+}
+
+fn open(shared: &Arc<Shared>, id: MemberId, peer: Peer) -> Arc<Link> {
+    let link = Arc::new(Link::new(id, peer, shared.lane));
+    shared.tasks.spawn(Arc::clone(&link).run_normal(Arc::clone(shared)));
+    if shared.lane != Lane::Observer {
+        shared.tasks.spawn(bulk::run(Arc::clone(&link), Arc::clone(shared)));
+    }
+    link
+}
+
+/// Tells a running transport who the members are.
+#[derive(Clone)]
+pub struct Rosters(pub(super) Arc<Shared>);
+
+impl fmt::Debug for Rosters {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_tuple("Rosters").field(&*self.0.links.roster.borrow()).finish()
+    }
+}
+
+impl Rosters {
+    /// The members are these from now on. Links that stay keep their connections. Needs a tokio runtime.
+    pub fn set(&self, roster: Roster) {
+        if *self.0.links.roster.borrow() != roster {
+            self.0.links.roster.send_replace(roster);
+            adjust(&self.0, None);
+        }
+    }
+
+    /// Waits until a member says that this one was replaced.
+    pub async fn replaced(&self) {
+        self.0.replaced.cancelled().await;
+    }
+}

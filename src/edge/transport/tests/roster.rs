@@ -1,0 +1,81 @@
+//! Members that come and go while the transport runs.
+
+use super::*;
+use crate::edge::identity::member_server_name;
+
+fn peer(name: &str, address: SocketAddr) -> Peer {
+    Peer { address: address.into(), server_name: member_server_name(name, "demo") }
+}
+
+/// A member with this id and name, which knows these others.
+async fn start(ca: &Ca, (id, name): (u64, &str), others: &[(u64, &Peer)]) -> (Node, Peer) {
+    let (listener, address) = listen().await;
+    let own = peer(name, address);
+    let mut settings = settings(ca, id, &own.server_name, &BTreeMap::new());
+    let all = others.iter().copied().chain([(id, &own)]);
+    settings.peers = all.map(|(id, peer)| (MemberId(id), peer.clone())).collect();
+    (Node::start(listener, settings), own)
+}
+
+fn without(own: &Peer, id: u64, name: &str, released: bool) -> Roster {
+    Roster {
+        peers: BTreeMap::from([(MemberId(1), own.clone())]),
+        gone: BTreeMap::from([(
+            MemberId(id),
+            Gone { server_name: member_server_name(name, "demo"), released },
+        )]),
+        highest_id: MemberId(id),
+    }
+}
+
+#[tokio::test]
+async fn a_member_that_joined_meanwhile_is_answered_at_the_address_that_it_says() {
+    let ca = Ca::new();
+    let (sleeper, address) = start(&ca, (1, "a"), &[]).await;
+    let (mut newer, _) = start(&ca, (7, "d"), &[(1, &address)]).await;
+    let answers = || sleeper.transport.peers().get(&MemberId(7)).is_some_and(|link| link.connected);
+    until("a link back", answers).await;
+    sleeper.transport.send(MemberId(7), Bytes::from_static(b"vote"), Traffic::Normal);
+    let frame = Incoming::Frame { from: MemberId(1), frame: Bytes::from_static(b"vote") };
+    assert_eq!(newer.next_reachable().await, frame);
+}
+
+#[tokio::test]
+async fn a_member_that_has_left_may_connect_until_it_is_released_and_is_told_then() {
+    let ca = Ca::new();
+    let (stays, address) = start(&ca, (1, "a"), &[]).await;
+    stays.transport.rosters().set(without(&address, 3, "c", false));
+    let (old, _) = start(&ca, (3, "c"), &[(1, &address)]).await;
+    old.connected(1).await;
+    assert!(!old.transport.shared.replaced.is_cancelled());
+    stays.transport.rosters().set(without(&address, 3, "c", true));
+    timeout(PATIENCE, old.transport.rosters().replaced()).await.expect("it is told");
+}
+
+#[tokio::test]
+async fn only_a_higher_id_under_the_certificate_of_a_name_in_use_is_taken_for_a_new_member() {
+    let ca = Ca::new();
+    let (node, address) = start(&ca, (1, "a"), &[]).await;
+    node.transport.rosters().set(without(&address, 3, "c", true));
+    for (id, name) in [(2, "b"), (4, "c"), (5, "e.observer")] {
+        let (other, _) = start(&ca, (id, name), &[(1, &address)]).await;
+        let link = other.transport.shared.links.get(MemberId(1)).expect("a link");
+        let refused = dial::connect(&link, Lane::Normal, &other.transport.shared).await;
+        assert!(matches!(refused, Err(dial::DialError::Refused(_))), "{name}");
+    }
+    assert_eq!(node.transport.peers(), BTreeMap::new());
+}
+
+#[tokio::test]
+async fn the_link_to_an_old_id_does_not_disturb_its_successor_at_the_same_address() {
+    let ca = Ca::new();
+    let (new, address) = start(&ca, (4, "c"), &[]).await;
+    let (node, own) = start(&ca, (1, "a"), &[(3, &address), (4, &address)]).await;
+    let peers = BTreeMap::from([(MemberId(1), own), (MemberId(4), address)]);
+    new.transport.rosters().set(Roster::of(peers));
+    node.connected(4).await;
+    let link = node.transport.shared.links.get(MemberId(3)).expect("a link");
+    let away = dial::connect(&link, Lane::Normal, &node.transport.shared).await;
+    assert!(matches!(away, Err(dial::DialError::Away(why)) if why.contains("member 4 listens")));
+    assert_eq!(node.state(4).connects, 1);
+}

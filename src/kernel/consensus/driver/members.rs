@@ -1,0 +1,123 @@
+//! Changes of the membership.
+//!
+//! A change is an entry of kind [`LogEntry::CHANGE`] that carries commands like any other entry. The state machine applies it, and
+//! then says who the members are: [`Consensus::changed`]. So the state machine can refuse a change, and no member parses the protobuf
+//! that raft wants in such an entry. Raft learns that the entry is applied only then: it must not campaign with the old members.
+//!
+//! [`LogEntry::CHANGE`]: crate::kernel::consensus::LogEntry::CHANGE
+
+use raft::eraftpb as pb;
+
+use super::Consensus;
+use crate::kernel::consensus::log::from_conf_state;
+use crate::kernel::consensus::{Membership, NotProposed};
+use crate::kernel::mutants::{self, Mutant};
+
+impl Consensus {
+    /// The members that raft counts at this moment. Empty at a new member until its first snapshot.
+    pub fn membership(&self) -> Membership {
+        from_conf_state(&self.raw.raft.prs().conf().to_conf_state())
+    }
+
+    /// Whether this member is new, and still waits for the snapshot that names it.
+    pub fn is_joining(&self) -> bool {
+        self.raw.raft.prs().iter().next().is_none()
+    }
+
+    /// Appends `data` as a change that is to lead to `target`. Taken does not mean committed, or accepted by the state machine.
+    ///
+    /// # Errors
+    /// This member does not lead, or an earlier change is not applied yet.
+    pub fn propose_change(
+        &mut self,
+        data: Vec<u8>,
+        target: &Membership,
+    ) -> Result<(), NotProposed> {
+        self.settled = false;
+        if !self.is_leader() {
+            return Err(NotProposed::NotLeader(self.leader()));
+        }
+        // Raft would log an empty entry instead, and report success.
+        if self.raw.raft.has_pending_conf() {
+            return Err(NotProposed::Busy);
+        }
+        let change = between(&self.membership(), target);
+        self.raw.propose_conf_change(data, change).map_err(|_| NotProposed::Busy)
+    }
+
+    /// The state machine has applied the change at `index`, and these are the members from there on. Call it for each such entry,
+    /// before the next one is applied. `None` leaves them as they are.
+    ///
+    /// # Errors
+    /// One step of Raft does not lead there. This member must leave consensus.
+    pub fn changed(&mut self, index: u64, members: Option<Membership>) -> Result<(), String> {
+        self.settled = false;
+        self.unjudged.retain(|waiting| *waiting > index);
+        let stored = self.raw.store().snapshot_index();
+        // Raft takes the members of a leader's snapshot at once, while older entries may still wait for the disk.
+        let taken = self.raw.snap().map_or(0, |snapshot| snapshot.get_metadata().index);
+        let overtaken =
+            index <= stored.max(taken) && !mutants::active(Mutant::M90ChangeBelowSnapshot);
+        if let Some(members) = members {
+            if !overtaken && !mutants::active(Mutant::M103AppliedBeforeChange) {
+                self.count(&members)?;
+            }
+            if index > stored {
+                self.raw.mut_store().set_membership(members);
+            }
+        }
+        self.tell_applied();
+        Ok(())
+    }
+
+    /// Makes raft count these members.
+    pub(super) fn count(&mut self, members: &Membership) -> Result<(), String> {
+        let now = self.membership();
+        if !now.same_as(members) {
+            let applied = self.raw.apply_conf_change(&between(&now, members));
+            if !applied.is_ok_and(|state| from_conf_state(&state).same_as(members)) {
+                return Err(format!("its members cannot change from {now} to {members}"));
+            }
+        }
+        self.heard.retain(|id, _| members.names(*id));
+        // Raft leaves a removed leader in office, where it refuses every write and keeps others from campaigning.
+        let out = !members.has_voter(self.settings.id.0);
+        if out && self.is_leader() && !mutants::active(Mutant::M89RemovedLeaderStays) {
+            let term = self.term();
+            self.raw.raft.become_follower(term, raft::INVALID_ID);
+        }
+        Ok(())
+    }
+
+    /// Tells raft what is applied, up to the first change that the state machine has not judged.
+    pub(super) fn tell_applied(&mut self) {
+        let judged = self.unjudged.front().map_or(self.applied, |first| first - 1);
+        self.raw.advance_apply_to(judged);
+    }
+}
+
+/// The step of Raft from one membership to the next: into a joint one, out of it, or a change of learners.
+fn between(from: &Membership, to: &Membership) -> pb::ConfChangeV2 {
+    use pb::ConfChangeType::{AddLearnerNode, AddNode, RemoveNode};
+    let mut change = pb::ConfChangeV2::default();
+    if !from.voters_outgoing.is_empty() {
+        return change;
+    }
+    let (was, is, add) = if to.voters_outgoing.is_empty() {
+        (&from.learners, &to.learners, AddLearnerNode)
+    } else {
+        // With any other transition raft ends the joint membership by itself, and forgets to when its leader is lost.
+        change.transition = pb::ConfChangeTransition::Explicit;
+        (&from.voters, &to.voters, AddNode)
+    };
+    for (these, not, change_type) in [(is, was, add), (was, is, RemoveNode)] {
+        for &node_id in these.iter().filter(|id| !not.contains(id)) {
+            change.changes.push(pb::ConfChangeSingle {
+                change_type,
+                node_id,
+                ..Default::default()
+            });
+        }
+    }
+    change
+}

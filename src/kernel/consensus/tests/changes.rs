@@ -1,0 +1,125 @@
+//! Changes of the membership. The state machine here takes whatever membership an entry names.
+
+use super::*;
+
+fn members(voters: &[u64], outgoing: &[u64], learners: &[u64]) -> Membership {
+    let (voters, voters_outgoing, learners) =
+        (voters.to_vec(), outgoing.to_vec(), learners.to_vec());
+    Membership { voters, voters_outgoing, learners, ..Membership::default() }
+}
+
+fn written(to: &Membership) -> Vec<u8> {
+    serde_json::to_vec(to).expect("JSON")
+}
+
+impl Trio {
+    fn propose_change(&mut self, leader: u64, to: &Membership) -> Result<(), NotProposed> {
+        let taken = self.node(leader).consensus.propose_change(written(to), to);
+        self.pump(leader);
+        taken
+    }
+
+    fn change(&mut self, leader: u64, to: &Membership) {
+        assert_eq!(self.propose_change(leader, to), Ok(()));
+        self.until("the change is applied", |trio| {
+            trio.nodes[&leader].consensus.membership().same_as(to)
+        });
+    }
+
+    /// Member 4 starts with an empty disk, and becomes a learner.
+    fn admit(&mut self, leader: u64) {
+        self.start(4, Recovered::default());
+        self.change(leader, &members(&[1, 2, 3], &[], &[4]));
+        self.run(30);
+        assert!(self.nodes[&4].consensus.is_joining(), "it takes no log from the first entry on");
+        self.compact(leader, 0);
+        self.until("it has a snapshot", |trio| trio.nodes[&4].restored.is_some());
+    }
+
+    /// The learner takes the place of `old`. Returns the voters.
+    fn exchange(&mut self, leader: u64, old: u64) -> Vec<u64> {
+        let new: Vec<u64> = (1..=4).filter(|id| *id != old).collect();
+        self.change(leader, &members(&new, &[1, 2, 3], &[]));
+        self.change(leader, &members(&new, &[], &[]));
+        new
+    }
+}
+
+#[test]
+fn a_second_change_waits_for_the_first_and_a_refused_one_changes_nothing() {
+    let (mut trio, leader) = Trio::led(1);
+    let learner = members(&[1, 2, 3], &[], &[4]);
+    let refused = trio.node(leader).consensus.propose_change(b"refused".to_vec(), &learner);
+    assert_eq!(refused, Ok(()));
+    assert_eq!(trio.propose_change(leader, &learner), Err(NotProposed::Busy));
+    trio.run(10);
+    assert!(trio.nodes.values().all(|node| node.consensus.membership().learners.is_empty()));
+    trio.change(leader, &learner);
+}
+
+#[test]
+fn a_leader_that_has_left_steps_down_and_the_members_outlast_a_restart() {
+    let (mut trio, leader) = Trio::led(2);
+    trio.admit(leader);
+    let new = trio.exchange(leader, leader);
+    assert!(!trio.nodes[&leader].consensus.is_leader());
+    trio.run(5);
+    trio.kill(leader);
+    for id in new.clone() {
+        let disk = trio.kill(id);
+        trio.start(id, disk);
+    }
+    let next = trio.elect();
+    trio.propose(next, "afterwards");
+    trio.until("all go on", |trio| {
+        new.iter().all(|id| trio.words(*id).contains(&"afterwards".to_owned()))
+    });
+    assert!(trio.nodes.values().all(|node| node.consensus.membership().same_as(&members(
+        &new,
+        &[],
+        &[]
+    ))));
+}
+
+#[test]
+fn a_change_that_waits_for_the_disk_does_not_undo_the_members_of_a_later_snapshot() {
+    let (mut trio, leader) = Trio::led(3);
+    let [slow, old] = trio.others(leader)[..] else { panic!("three members") };
+    trio.node(slow).slow_disk = true;
+    trio.admit(leader);
+    trio.cut.insert(slow);
+    let new = members(&trio.exchange(leader, old), &[], &[]);
+    trio.compact(leader, 0);
+    trio.kill(old);
+    // Its answers wait for its disk too, so the leader would never send it a snapshot by itself.
+    let snapshot = trio.nodes[&leader].disk.snapshot.clone().expect("it was compacted");
+    let mut message = wire::snapshot(snapshot.term, snapshot.index, new.voters.clone(), vec![]);
+    (message.from, message.to) = (leader, slow);
+    let taken =
+        trio.node(slow).consensus.step(MemberId(leader), &codec::encode(&message), |_| Ok(()));
+    assert_eq!(taken, Ok(()));
+    trio.pump(slow);
+    trio.write_all(slow);
+    assert!(trio.nodes[&slow].consensus.membership().same_as(&new));
+}
+
+/// So the test above finds the planted fault. `tests/mutants/run` runs this one alone.
+#[cfg(feature = "mutants")]
+#[test]
+#[ignore = "plants a fault for all tests of the process"]
+fn a_change_below_a_snapshot_that_reaches_raft_is_found() {
+    crate::kernel::mutants::plant(crate::kernel::mutants::Mutant::M90ChangeBelowSnapshot);
+    let test = a_change_that_waits_for_the_disk_does_not_undo_the_members_of_a_later_snapshot;
+    assert!(std::panic::catch_unwind(test).is_err());
+}
+
+#[test]
+fn a_learner_that_hears_no_leader_knows_that_it_is_out_of_touch() {
+    let (mut trio, leader) = Trio::led(4);
+    trio.admit(leader);
+    trio.run(5);
+    assert!(trio.nodes[&4].consensus.quorum_recently_active());
+    trio.cut.insert(4);
+    trio.run(30);
+    assert!(!trio.nodes[&4].consensus.quorum_recently_active());
+}

@@ -1,0 +1,186 @@
+//! The leader takes a replacement from step to step. Everything that matters is in the ledger, so any leader can go on.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use serde::{Deserialize, Serialize};
+
+use super::health::card_warnings;
+use super::peers::Peers;
+use crate::kernel::consensus::Membership;
+use crate::kernel::controller::{Context, MemberCard, Sink, limits};
+use crate::kernel::domain::{MemberId, Moment, Reason, WallTime, reasons};
+use crate::kernel::ledger::{
+    Cluster, Command, Ledger, MemberCommand, Replacement, ReplacementStep as Step, Transition,
+};
+use crate::kernel::mutants::{self, Mutant};
+
+/// What one controller knows of the others beside the ledger. All send heartbeats to all, so each can say what a replacement waits for.
+pub(crate) struct Heard<'a> {
+    pub(crate) me: MemberId,
+    pub(crate) now: Moment,
+    pub(crate) wall: WallTime,
+    pub(crate) at: &'a BTreeMap<MemberId, Moment>,
+    pub(crate) apart: &'a BTreeSet<MemberId>,
+    pub(crate) applied: &'a BTreeMap<MemberId, u64>,
+    pub(crate) cards: &'a BTreeMap<MemberId, MemberCard>,
+}
+
+impl<'a> Heard<'a> {
+    pub(crate) fn by(
+        cx: &Context,
+        peers: &'a Peers,
+        cards: &'a BTreeMap<MemberId, MemberCard>,
+    ) -> Self {
+        let (at, apart, applied) = (peers.heard(), peers.apart(), peers.applied());
+        Self { me: cx.me, now: cx.now, wall: cx.wall_now(), at, apart, applied, cards }
+    }
+
+    fn runs(&self, id: MemberId) -> bool {
+        let lately = self.at.get(&id).is_some_and(|at| self.now.since(*at) <= limits::KEEPS_UP);
+        (id == self.me || lately) && !self.apart.contains(&id)
+    }
+
+    pub(crate) fn has_applied(&self, ledger: &Ledger, id: MemberId, index: u64) -> bool {
+        let applied =
+            if id == self.me { Some(ledger.index()) } else { self.applied.get(&id).copied() };
+        applied.is_some_and(|applied| applied >= index)
+    }
+
+    /// What keeps the replacement from its next step for as long as it lasts.
+    fn obstacle(&self, ledger: &Ledger, config: &Cluster, change: &Replacement) -> Option<Reason> {
+        let new = &change.new;
+        if matches!(change.step, Step::Joint | Step::Cancelling) {
+            return None;
+        }
+        if !self.runs(new.id) {
+            return Some(reasons::waits_for_start(&new.name, &new.member_address));
+        }
+        if change.step == Step::Planned {
+            return None;
+        }
+        if !self.has_applied(ledger, new.id, change.since) {
+            return Some(reasons::waits_for_log(&new.name));
+        }
+        // The new controller may die in the next moment.
+        let staying = config.members.values().filter(|it| it.id != change.old);
+        let (running, away): (Vec<_>, Vec<_>) = staying.partition(|it| self.runs(it.id));
+        if let Some(away) = away.first().filter(|_| !config.voting().reached(running.len())) {
+            return Some(reasons::waits_for_majority(&away.name));
+        }
+        if change.hold {
+            return Some(reasons::waits_for_person(&new.name));
+        }
+        let warnings = card_warnings(&new.name, self.cards.get(&new.id), self.wall);
+        let warning = warnings.clock.or(warnings.certificate).filter(|_| !change.promoted);
+        warning.map(|why| reasons::waits_for_warning(&why, &new.name))
+    }
+
+    /// What the replacement waits for, in words.
+    pub(crate) fn waits_for(&self, ledger: &Ledger, change: &Replacement) -> Reason {
+        let obstacle = ledger.config().and_then(|config| self.obstacle(ledger, config, change));
+        let busy = || change.step == Step::Learner && !change.promoted && is_busy(ledger);
+        let busy = || busy().then(reasons::waits_for_switchover);
+        obstacle.or_else(busy).unwrap_or_else(reasons::waits_for_step)
+    }
+}
+
+/// The last step closes the votes on health, which would delay a failover.
+fn is_busy(ledger: &Ledger) -> bool {
+    ledger.open_questions().next().is_some()
+        || ledger.switchovers().values().any(|switchover| !switchover.state.ended())
+}
+
+/// What the leader is to do for a replacement.
+#[derive(Debug, PartialEq, Eq)]
+pub(crate) enum Due {
+    /// Log this step of this plan as a change that leads to these members.
+    Step(u64, Transition, Membership),
+    /// This leader is the controller that leaves. Handing over saves an election timeout.
+    HandOver,
+}
+
+/// How the learner keeps up, as this leader sees it.
+#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
+struct Steady {
+    plan: u64,
+    since: Moment,
+    /// An index that the learner has yet to report, and since when.
+    mark: (u64, Moment),
+}
+
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+pub(crate) struct Replacing {
+    steady: Option<Steady>,
+    /// Since when this leader has tried to hand over.
+    leaving: Option<Moment>,
+    /// When a release may be proposed again.
+    release_at: Moment,
+}
+
+impl Replacing {
+    /// No replacement is under way.
+    pub(crate) const fn rest(&mut self) {
+        (self.steady, self.leaving) = (None, None);
+    }
+
+    /// The next step of the replacement, if it is due.
+    pub(crate) fn due(&mut self, cx: &Context, heard: &Heard<'_>) -> Option<Due> {
+        let (config, change) = cx.ledger.config().zip(cx.ledger.members().change.as_ref())?;
+        let hasty = mutants::active(Mutant::M93VotesBeforeCaughtUp) && change.step == Step::Learner;
+        if heard.obstacle(&cx.ledger, config, change).is_some() && !hasty {
+            self.steady = None;
+            return None;
+        }
+        let at = |step| change.membership_at(step, config.voters());
+        let (step, members) = match change.step {
+            Step::Planned => (Transition::Admit, at(Step::Learner)),
+            Step::Learner if hasty || self.has_settled(cx, heard, change) => {
+                (Transition::Enter, at(Step::Joint))
+            }
+            Step::Learner => return None,
+            Step::Joint if change.old == cx.me && self.hands_over(cx) => {
+                return Some(Due::HandOver);
+            }
+            Step::Joint => {
+                (Transition::Leave, Membership { voters_outgoing: Vec::new(), ..at(Step::Joint) })
+            }
+            Step::Cancelling => (Transition::Dismiss, at(Step::Planned)),
+        };
+        Some(Due::Step(change.plan, step, members))
+    }
+
+    /// Whether the learner has kept up for long enough, and this is a good moment.
+    fn has_settled(&mut self, cx: &Context, heard: &Heard<'_>, change: &Replacement) -> bool {
+        let fresh = Steady { plan: change.plan, since: cx.now, mark: (cx.ledger.index(), cx.now) };
+        let mut steady = self.steady.filter(|it| it.plan == change.plan).unwrap_or(fresh);
+        if heard.has_applied(&cx.ledger, change.new.id, steady.mark.0) {
+            steady.mark = fresh.mark;
+        } else if cx.now.since(steady.mark.1) > limits::KEEPS_UP {
+            steady.since = cx.now;
+        }
+        self.steady = Some(steady);
+        let lasted = cx.now.since(steady.since);
+        change.promoted
+            || lasted >= limits::LEARNER_PATIENCE
+            || (lasted >= limits::LEARNER_STEADY && !is_busy(&cx.ledger))
+    }
+
+    /// If nobody takes over within an election, this leader ends the joint membership itself, and steps down.
+    fn hands_over(&mut self, cx: &Context) -> bool {
+        cx.now.since(*self.leaving.get_or_insert(cx.now)) < cx.timing().election_min
+    }
+
+    /// Lets a replaced controller stop once every controller knows that it has left. One that does not know needs its vote.
+    pub(crate) fn release(&mut self, cx: &Context, out: &mut Sink, peers: &Peers) {
+        let Some(config) = cx.ledger.config().filter(|_| cx.now >= self.release_at) else { return };
+        for (member, retired) in cx.ledger.members().retired.iter().filter(|(_, it)| !it.released) {
+            let knows = |id: &MemberId| {
+                *id == cx.me || peers.applied().get(id).is_some_and(|at| *at >= retired.index)
+            };
+            if config.members.keys().all(knows) || mutants::active(Mutant::M92ReleasedTooEarly) {
+                self.release_at = cx.now + limits::RESEND;
+                out.propose(Command::Members(MemberCommand::Release { member: *member }));
+            }
+        }
+    }
+}

@@ -1,0 +1,105 @@
+//! The replacement of a controller, for people.
+
+use std::collections::BTreeMap;
+
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+
+use super::published::View;
+use crate::kernel::controller::member::replacing::Heard;
+use crate::kernel::domain::{Address, Lineage, MemberId, MemberName, Moment, SiteName, WallTime};
+use crate::kernel::ledger::{ReplacementStep, Retired};
+
+/// `GET /v1/members/changes`.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub struct MemberChanges {
+    /// The id that the next new controller needs.
+    pub next_id: MemberId,
+    /// The lineage that its birth token needs: 32 hexadecimal digits, all 0 in a cluster that was never restored.
+    #[schemars(with = "String")]
+    pub lineage: Lineage,
+    /// The addresses of the controllers in the log, by id.
+    pub addresses: BTreeMap<MemberId, Address>,
+    /// The replacement under way.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub replacement: Option<ReplacementStatus>,
+    /// The last controllers that left, by id.
+    pub retired: BTreeMap<MemberId, Retired>,
+}
+
+/// A replacement under way.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub struct ReplacementStatus {
+    /// The id of the controller that leaves.
+    pub replaces: MemberId,
+    /// The id of the new controller.
+    pub id: MemberId,
+    /// Its name.
+    pub name: MemberName,
+    /// Its site.
+    pub site: SiteName,
+    /// Where the other controllers reach it.
+    pub address: Address,
+    /// How far the replacement has come.
+    pub step: ReplacementStep,
+    /// Whether the new controller stays a learner until it is promoted.
+    pub hold: bool,
+    /// Whether it has received the log up to its admission.
+    pub has_log: bool,
+    /// By how many log entries it is behind; absent until it has reported.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub lag: Option<u64>,
+    /// What the next step waits for.
+    pub waits_for: String,
+    /// Who asked for it.
+    pub by: String,
+    /// Why.
+    pub reason: String,
+    /// When, by the wall clock of the leader.
+    pub at: WallTime,
+}
+
+impl View {
+    /// Replacements of controllers; nothing before the first configuration.
+    pub fn member_changes(&self, now: Moment, lineage: Lineage) -> Option<MemberChanges> {
+        let (config, members) = (self.cluster.as_ref()?, self.ledger.members());
+        let addresses = config.members.values().map(|it| (it.id, it.member_address.clone()));
+        Some(MemberChanges {
+            next_id: members.next_id(config),
+            lineage,
+            addresses: addresses.collect(),
+            replacement: self.replacement(now),
+            retired: members.retired.clone(),
+        })
+    }
+
+    pub(super) fn replacement(&self, now: Moment) -> Option<ReplacementStatus> {
+        let change = self.ledger.members().change.as_ref()?;
+        let heard = Heard {
+            me: self.member,
+            now,
+            wall: self.wall,
+            at: &self.heard,
+            apart: &self.apart,
+            applied: &self.applied_by,
+            cards: &self.cards,
+        };
+        let lag = self.applied_by.get(&change.new.id).map(|at| self.applied.saturating_sub(*at));
+        Some(ReplacementStatus {
+            replaces: change.old,
+            id: change.new.id,
+            name: change.new.name.clone(),
+            site: change.new.site.clone(),
+            address: change.new.member_address.clone(),
+            step: change.step,
+            hold: change.hold,
+            has_log: change.step != ReplacementStep::Planned
+                && heard.has_applied(&self.ledger, change.new.id, change.since),
+            lag,
+            waits_for: heard.waits_for(&self.ledger, change).to_string(),
+            by: change.by.clone(),
+            reason: change.reason.clone(),
+            at: change.at,
+        })
+    }
+}

@@ -1,0 +1,171 @@
+//! Replacements and moves of controllers, at apply.
+//!
+//! ```text
+//! request → planned ─admit→ learner ─enter→ joint ─leave→ (the new configuration is active) ─release→ (the old one stops)
+//!              │               └─cancel→ cancelling ─dismiss→ (nothing has changed)
+//!              └─cancel→ (nothing has changed)
+//! ```
+
+use std::sync::Arc;
+
+use super::command::{MemberWish, NewFile, Transition};
+use super::plan;
+use super::state::{Members, Replacement, ReplacementStep as Step, Retired};
+use crate::kernel::domain::{MemberId, Reason, reasons};
+use crate::kernel::ledger::author::shortened;
+use crate::kernel::ledger::settings::apply::take_config;
+use crate::kernel::ledger::state::{Entry, Ledger};
+use crate::kernel::ledger::{Applied, EventKind, RefusalReason, Refused};
+
+pub(crate) fn advance_replacement(
+    ledger: &mut Ledger,
+    entry: &mut Entry,
+    plan: u64,
+    step: Transition,
+) {
+    match take_step(ledger, entry, plan, step) {
+        Some(()) => entry.applied.push(Applied::Members),
+        None => entry.refuse(Refused::Command, RefusalReason::Members(reasons::step_outdated())),
+    }
+}
+
+pub(crate) fn release(ledger: &mut Ledger, member: MemberId) {
+    if let Some(retired) = members(ledger).retired.get_mut(&member) {
+        retired.released = true;
+    }
+}
+
+fn members(ledger: &mut Ledger) -> &mut Members {
+    Arc::make_mut(&mut ledger.members.members)
+}
+
+fn tell(ledger: &mut Ledger, entry: &mut Entry, text: Reason) {
+    ledger.emit(entry, EventKind::Member, None, text);
+}
+
+pub(crate) fn grant(
+    ledger: &mut Ledger,
+    entry: &mut Entry,
+    by: String,
+    reason: String,
+    wish: MemberWish,
+) -> Result<(), RefusalReason> {
+    let reason = shortened(reason);
+    entry.applied.push(Applied::Members);
+    match wish {
+        MemberWish::Replace { file, hold, living, accept_site } => {
+            let (old, new) = plan::replacement(ledger, &file, living, accept_site)?;
+            tell(
+                ledger,
+                entry,
+                reasons::replacement_planned(&new.name, &new.id, &old, &by, &reason),
+            );
+            let (plan, at, text, step) = (entry.index, ledger.wall, file.text, Step::Planned);
+            let (promoted, since) = (false, plan);
+            let members = members(ledger);
+            members.highest_id = new.id.0;
+            members.change = Some(Replacement {
+                plan,
+                by,
+                reason,
+                at,
+                old,
+                new,
+                text,
+                hold,
+                promoted,
+                step,
+                since,
+            });
+            Ok(())
+        }
+        MemberWish::Move { file, member } => relocate(ledger, entry, (by, reason), file, member),
+        MemberWish::Promote {} => {
+            let change = members(ledger).change.as_mut();
+            let change = change.filter(|it| it.step != Step::Cancelling).ok_or_else(none)?;
+            (change.hold, change.promoted) = (false, true);
+            let text = reasons::replacement_promoted(&change.new.name, &by, &reason);
+            tell(ledger, entry, text);
+            Ok(())
+        }
+        MemberWish::Cancel {} => cancel(ledger, entry, &by, &reason),
+    }
+}
+
+fn none() -> RefusalReason {
+    RefusalReason::Members(reasons::no_replacement())
+}
+
+fn relocate(
+    ledger: &mut Ledger,
+    entry: &mut Entry,
+    (by, reason): (String, String),
+    file: NewFile,
+    id: MemberId,
+) -> Result<(), RefusalReason> {
+    let member = plan::moved(ledger, &file, id)?;
+    let config = ledger.config().ok_or(RefusalReason::NotConfigured)?;
+    let new = plan::exchanged(config, id, &member);
+    members(ledger).moved.insert(id);
+    tell(ledger, entry, reasons::controller_moved(&member.name, &member.member_address, &by));
+    take_config(ledger, entry, new, (by, reason), file.text);
+    Ok(())
+}
+
+fn cancel(
+    ledger: &mut Ledger,
+    entry: &mut Entry,
+    by: &str,
+    reason: &str,
+) -> Result<(), RefusalReason> {
+    let change = members(ledger).change.as_mut().ok_or_else(none)?;
+    let text = reasons::replacement_cancelled(&change.new.name, &by, &reason);
+    match change.step {
+        Step::Planned => dismiss(ledger, entry),
+        Step::Learner => (change.step, change.since) = (Step::Cancelling, entry.index),
+        Step::Joint => {
+            return Err(RefusalReason::Members(reasons::replacement_past_return(&change.new.name)));
+        }
+        Step::Cancelling => return Ok(()),
+    }
+    tell(ledger, entry, text);
+    Ok(())
+}
+
+/// The new controller never voted, so nobody needs it.
+fn dismiss(ledger: &mut Ledger, entry: &Entry) {
+    let members = members(ledger);
+    if let Some(Replacement { new, .. }) = members.change.take() {
+        members.retire(new.id, Retired { name: new.name, index: entry.index, released: true });
+    }
+}
+
+/// Nothing if the step is not the next one of the replacement under way.
+fn take_step(ledger: &mut Ledger, entry: &mut Entry, plan: u64, step: Transition) -> Option<()> {
+    let change = members(ledger).change.as_mut().filter(|change| change.plan == plan)?;
+    match (change.step, step) {
+        (Step::Planned, Transition::Admit) => {
+            (change.step, change.since) = (Step::Learner, entry.index);
+            let text = reasons::controller_admitted(&change.new.name);
+            tell(ledger, entry, text);
+        }
+        (Step::Learner, Transition::Enter) => {
+            (change.step, change.since) = (Step::Joint, entry.index)
+        }
+        (Step::Joint, Transition::Leave) => finish(ledger, entry)?,
+        (Step::Cancelling, Transition::Dismiss) => dismiss(ledger, entry),
+        (Step::Planned | Step::Learner | Step::Joint | Step::Cancelling, _) => return None,
+    }
+    Some(())
+}
+
+/// Votes on health, DNS and digests follow the configuration, so they all change at this entry.
+fn finish(ledger: &mut Ledger, entry: &mut Entry) -> Option<()> {
+    let config = Arc::clone(ledger.config()?);
+    let Replacement { by, reason, old, new, text, .. } = members(ledger).change.take()?;
+    let name = config.name_of(old)?.clone();
+    tell(ledger, entry, reasons::controller_replaced(&new.name, &new.id, &name, &old));
+    members(ledger).retire(old, Retired { name, index: entry.index, released: false });
+    take_config(ledger, entry, plan::exchanged(&config, old, &new), (by, reason), text);
+    Some(())
+}

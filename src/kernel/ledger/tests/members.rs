@@ -1,0 +1,202 @@
+//! Replacements and moves of controllers.
+
+use super::*;
+use crate::kernel::domain::{Address, SiteName};
+
+const OLD: MemberId = MemberId(3);
+
+/// A book that knows the requests about members.
+struct MemberBook(Book);
+
+impl std::ops::Deref for MemberBook {
+    type Target = Book;
+
+    fn deref(&self) -> &Book {
+        &self.0
+    }
+}
+
+impl std::ops::DerefMut for MemberBook {
+    fn deref_mut(&mut self) -> &mut Book {
+        &mut self.0
+    }
+}
+
+impl MemberBook {
+    /// Under ruleset 9. Members 1 and 2 have reported, and 3 never has.
+    fn without_three() -> Self {
+        let mut book = Book::new();
+        book.forms.stop();
+        book.log(vec![Command::Raise { ruleset: MEMBERS_SINCE }]);
+        for observer in [1, 2] {
+            book.report(observer, "");
+        }
+        Self(book)
+    }
+
+    fn wish(&mut self, wish: MemberWish) -> Command {
+        self.counter += 1;
+        let (request, by, reason) = (key(1, self.counter), "ann".to_owned(), "disk".to_owned());
+        Command::Members(MemberCommand::Request { request, by, reason, wish })
+    }
+
+    /// The active configuration with another member in the place of 3.
+    fn file(&self, change: impl FnOnce(&mut Member, &mut Cluster)) -> NewFile {
+        let mut cluster = self.ledger.config().expect("configured").as_ref().clone();
+        let mut member = cluster.members.remove(&OLD).expect("member 3");
+        change(&mut member, &mut cluster);
+        cluster.members.insert(member.id, member);
+        NewFile {
+            base: self.ledger.config_version(),
+            text: "new".to_owned(),
+            cluster: Box::new(cluster),
+        }
+    }
+
+    fn replace(&mut self, change: impl FnOnce(&mut Member, &mut Cluster)) -> Command {
+        self.wish(MemberWish::Replace {
+            file: self.file(change),
+            hold: false,
+            living: false,
+            accept_site: false,
+        })
+    }
+
+    fn plan(&mut self, id: u64) -> u64 {
+        let command = self.replace(|new, _| new.id = MemberId(id));
+        assert_eq!(self.settle(command), Outcome::Done {});
+        self.ledger.index()
+    }
+
+    /// Whether the step was taken.
+    fn step(&mut self, plan: u64, step: Transition) -> bool {
+        refused(&self.log(vec![Command::Members(MemberCommand::Step { plan, step })])).is_empty()
+    }
+
+    fn refuses(&mut self, command: Command, kind: &str) {
+        let outcome = self.settle(command);
+        let is = matches!(&outcome, Outcome::Refused(RefusalReason::Members(why)) if why.kind() == Some(kind));
+        assert!(is, "{kind}: {outcome:?}");
+    }
+
+    fn membership(&self) -> String {
+        self.ledger.members().membership(self.ledger.config().expect("configured")).to_string()
+    }
+}
+
+#[test]
+fn votes_on_health_change_hands_at_the_last_step_and_not_before() {
+    let mut book = MemberBook::without_three();
+    let plan = book.plan(4);
+    assert!(!book.step(plan, Transition::Enter) && !book.step(plan + 1, Transition::Admit));
+    for (step, members) in [
+        (Transition::Admit, "voters {1, 2, 3} and learners {4}"),
+        (Transition::Enter, "voters {1, 2, 4} and outgoing voters {1, 2, 3}"),
+    ] {
+        assert!(book.step(plan, step) && !book.step(plan, step));
+        assert_eq!(book.membership(), members);
+        assert!(
+            refused(&book.report(3, "")).is_empty() && !refused(&book.report(4, "")).is_empty()
+        );
+    }
+    let cancel = book.wish(MemberWish::Cancel {});
+    book.refuses(cancel, "replacement_past_return");
+    let question = book.ask("shop");
+    assert!(book.step(plan, Transition::Leave));
+    assert_eq!(book.membership(), "voters {1, 2, 4}");
+    assert!(!refused(&book.report(3, "")).is_empty() && refused(&book.report(4, "")).is_empty());
+    assert!(
+        book.ledger.open_questions().all(|(id, _)| id != question),
+        "old and new ballots never add up"
+    );
+    assert_eq!(book.ledger.configs()[&2].text, "new");
+    assert!(!book.ledger.members().retired[&OLD].released);
+    assert_eq!(Ledger::from_bytes(&book.ledger.pack()), Ok(book.ledger.clone()));
+}
+
+#[test]
+fn a_cancelled_id_is_spent_and_a_step_that_was_under_way_is_refused() {
+    let mut book = MemberBook::without_three();
+    let plan = book.plan(4);
+    assert!(book.step(plan, Transition::Admit));
+    let second = book.replace(|new, _| new.id = MemberId(5));
+    book.refuses(second, "replacement_under_way");
+    assert!(matches!(book.configure(wider()), Outcome::Refused(RefusalReason::Members(_))));
+    let cancel = book.wish(MemberWish::Cancel {});
+    assert_eq!(book.settle(cancel), Outcome::Done {});
+    assert!(!book.step(plan, Transition::Enter) && book.step(plan, Transition::Dismiss));
+    assert_eq!(book.membership(), "voters {1, 2, 3}");
+    for id in 5..=5 + limits::RETIRED_KEPT as u64 {
+        book.plan(id);
+        let cancel = book.wish(MemberWish::Cancel {});
+        book.settle(cancel);
+    }
+    assert_eq!(book.ledger.members().retired.len(), limits::RETIRED_KEPT);
+    let again = book.replace(|new, _| new.id = MemberId(4));
+    book.refuses(again, "member_id_used");
+}
+
+#[test]
+fn a_replacement_that_would_weaken_the_cluster_is_refused() {
+    let mut book = MemberBook::without_three();
+    let same = book.replace(|_, _| {});
+    book.refuses(same, "not_one_controller");
+    let more = book.replace(|new, cluster| {
+        new.id = MemberId(4);
+        cluster.timing.request_timeout *= 2;
+    });
+    book.refuses(more, "not_one_controller");
+    let crowded = book.replace(|new, _| {
+        (new.id, new.site) = (MemberId(4), SiteName::new("east").expect("a name"))
+    });
+    book.refuses(crowded, "site_shared");
+    book.report(3, "");
+    let living = book.replace(|new, _| new.id = MemberId(4));
+    book.refuses(living, "controller_still_answers");
+    let incarnation = book.ledger.observers()[&MemberId(2)].incarnation;
+    book.log(vec![Command::ObserverLost { observer: MemberId(2), incarnation }]);
+    let wrong = book.replace(|new, _| new.id = MemberId(4));
+    book.refuses(wrong, "others_no_majority");
+    assert_eq!(book.ledger.members(), &Members::default());
+}
+
+#[test]
+fn a_moved_controller_is_reached_where_the_log_says_whatever_a_file_says() {
+    let mut book = MemberBook::without_three();
+    let address = |text: &str| Address::try_from(text.to_owned()).expect("an address");
+    let own = book.file(|member, _| member.member_address = address("own.example.com:1")).cluster;
+    let reached = |book: &MemberBook| {
+        Roster { ledger: &book.ledger, file: &own }.get(OLD).map(|it| it.member_address.to_string())
+    };
+    assert_eq!(reached(&book).as_deref(), Some("own.example.com:1"));
+    let file = book.file(|member, _| member.site = SiteName::new("far").expect("a name"));
+    let other = book.wish(MemberWish::Move { file, member: OLD });
+    book.refuses(other, "not_only_addresses");
+    let file = book.file(|member, _| member.member_address = address("new.example.com:2"));
+    let moves = book.wish(MemberWish::Move { file, member: OLD });
+    assert_eq!(book.settle(moves), Outcome::Done {});
+    assert_eq!(reached(&book).as_deref(), Some("new.example.com:2"));
+}
+
+pub(super) fn story_of_members(mut each: impl FnMut(&str, Vec<u8>)) {
+    let mut book = MemberBook::without_three();
+    let plan = book.ledger.index() + 1;
+    let step = |step| Command::Members(MemberCommand::Step { plan, step });
+    let (request, by, lost) = (key(2, 1), "ann".to_owned(), BTreeSet::new());
+    let upgrade = UpgradeCommand { request, by, ruleset: MEMBERS_SINCE, lost };
+    let story = [
+        ("members-replace", book.replace(|new, _| new.id = MemberId(4))),
+        ("members-admit", step(Transition::Admit)),
+        ("members-promote", book.wish(MemberWish::Promote {})),
+        ("members-enter", step(Transition::Enter)),
+        ("members-leave", step(Transition::Leave)),
+        ("members-release", Command::Members(MemberCommand::Release { member: OLD })),
+        ("upgrade", Command::Upgrade(upgrade)),
+    ];
+    for (name, command) in story {
+        let bytes = golden::golden(&format!("{name}.json"), &book.entry(vec![command]));
+        each(name, bytes.clone());
+        assert_eq!(refused(&book.log_bytes(&bytes)), Vec::<&RefusalReason>::new(), "{name}");
+    }
+    assert!(book.ledger.members().retired[&OLD].released);
+}

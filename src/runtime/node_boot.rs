@@ -1,0 +1,55 @@
+//! From a node's data directory to what its kernel starts with.
+
+use std::sync::Arc;
+
+use tokio::task::spawn_blocking;
+
+use super::clock::Clock;
+use super::node::NodeError;
+use super::node_parts::NodeParts;
+use crate::edge::storage::{Identity, RedbStore, STORE_FILE, Store as _, StoreError, open_dir};
+use crate::kernel::consensus::Recovered;
+use crate::kernel::controller::Boot;
+use crate::kernel::controller::limits::LOG_ENTRIES;
+use crate::kernel::domain::MemberId;
+use crate::kernel::ledger::RULESET;
+
+/// The store, what it holds, and the members that it was born with.
+pub(super) async fn open_store(
+    parts: &NodeParts,
+) -> Result<(RedbStore, Recovered, Vec<MemberId>), NodeError> {
+    let identity = Identity {
+        cluster: parts.cluster.name.to_string(),
+        member: parts.member.id,
+        members: parts.cluster.members.keys().copied().collect(),
+    };
+    let dir = parts.data_dir.clone();
+    let file = dir.join(STORE_FILE);
+    let open = move || {
+        let mut store = open_dir(&dir, &identity)?;
+        let (recovered, founders) = (store.recover()?, store.founders()?);
+        // Before the first entry, a leader would log its file's members as the cluster's.
+        if recovered.hard_state.commit == 0 && !founders.is_empty() {
+            identity.check_members(&founders)?;
+        }
+        Ok::<_, StoreError>((store, recovered, founders))
+    };
+    let opened = spawn_blocking(open).await;
+    let opened = opened.map_err(|panic| StoreError::Corrupt(format!("reading it failed: {panic}")));
+    Ok(opened.and_then(|opened| opened).map_err(|error| error.at(&file))?)
+}
+
+pub(super) fn boot(parts: &NodeParts, recovered: Recovered, founders: Vec<MemberId>) -> Boot {
+    Boot {
+        me: parts.member.id,
+        cluster: Arc::clone(&parts.cluster),
+        founders: Some(founders),
+        text: Arc::clone(&parts.text),
+        certificate_until: parts.certificates.own.get().until(),
+        recovered,
+        seed: Clock.seed(),
+        log_entries: LOG_ENTRIES,
+        ruleset: RULESET,
+        raise: parts.raise,
+    }
+}

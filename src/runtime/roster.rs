@@ -1,0 +1,70 @@
+//! Keeps a node's links with the controllers that the log names, and ends the node once it was replaced.
+
+use std::fs::File;
+use std::io::{self, Write as _};
+use std::path::Path;
+use std::sync::Arc;
+
+use tokio::sync::watch;
+
+use super::limits::ROSTER_EVERY;
+use crate::edge::identity::member_server_name;
+use crate::edge::storage::STORE_FILE;
+use crate::edge::transport::{Gone, Peer, Roster, Rosters};
+use crate::kernel::controller::View;
+use crate::kernel::domain::{MemberId, MemberName};
+use crate::kernel::ledger::{self, Cluster, Ledger, Member};
+
+/// In the data directory of a controller that was replaced.
+const REPLACED_FILE: &str = "replaced";
+
+/// Where a member of this cluster is reached.
+pub(super) fn peer(member: &Member, cluster: &MemberName) -> (MemberId, Peer) {
+    let server_name = member_server_name(member.name.as_str(), cluster.as_str());
+    (member.id, Peer { address: member.member_address.clone(), server_name })
+}
+
+fn roster(ledger: &Ledger, file: &Cluster, joins: bool) -> Roster {
+    let known = ledger::Roster { ledger, file };
+    let peers = known.ids().filter_map(|id| known.get(id)).map(|member| peer(member, &file.name));
+    let gone = ledger.members().retired.iter().map(|(id, retired)| {
+        let server_name = member_server_name(retired.name.as_str(), file.name.as_str());
+        (*id, Gone { server_name, released: retired.released })
+    });
+    // The file of a new controller lacks the one that it replaces, and that one may lead.
+    let blank = joins && ledger.config().is_none();
+    let highest_id = if blank { MemberId(0) } else { known.highest_id() };
+    Roster { peers: peers.collect(), gone: gone.collect(), highest_id }
+}
+
+/// Runs until it is dropped. `joins`: the node's store was made for a running cluster.
+pub(super) async fn follow(
+    mut views: watch::Receiver<Option<Arc<View>>>,
+    file: Arc<Cluster>,
+    joins: bool,
+    rosters: Rosters,
+) {
+    loop {
+        let view = views.borrow_and_update().clone();
+        if let Some(view) = view {
+            rosters.set(roster(&view.ledger, &file, joins));
+        }
+        tokio::time::sleep(ROSTER_EVERY).await;
+        if views.changed().await.is_err() {
+            return;
+        }
+    }
+}
+
+/// Whether the store in this directory belongs to a controller that was replaced.
+pub(super) fn was_replaced(data_dir: &Path) -> bool {
+    data_dir.join(REPLACED_FILE).exists() && data_dir.join(STORE_FILE).exists()
+}
+
+/// Keeps the controller from starting again: it would answer DNS from its last state while it reaches nobody.
+pub(super) fn note_replaced(data_dir: &Path) -> io::Result<()> {
+    let mut file = File::create(data_dir.join(REPLACED_FILE))?;
+    file.write_all(b"This controller was replaced, and never starts again.\n")?;
+    file.sync_all()?;
+    File::open(data_dir)?.sync_all()
+}

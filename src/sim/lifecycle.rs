@@ -1,0 +1,23 @@
+//! What a person does to the whole cluster: backups, restores and upgrades.
+
+use super::action::Who;
+
+/// The newest ruleset of the old version: that of the first release.
+pub const OLD_RULESET: u32 = 7;
+
+/// One step of a restore or of an upgrade.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum LifecycleAction {
+    /// The newest state that a controller has shown becomes the backup.
+    BackUp,
+    /// All disks are lost, and a new cluster starts from the backup. Its routes lead where the users are.
+    Restore,
+    /// One person certifies that the old controllers are off, or a second one approves of that.
+    Certify,
+    /// A controller restarts with the new version.
+    Upgrade(Who),
+    /// A controller restarts with the old version.
+    Downgrade(Who),
+    /// A person asks for the ruleset of the new version.
+    FinishUpgrade,
+}

@@ -1,0 +1,142 @@
+//! Membership: at every index, each member's ledger, Raft and snapshots have the members that the log says. Each entry is on a majority
+//! of their disks. An id is used once, a new member votes only once it has the log, and an old one is let go only when all know.
+
+use std::collections::BTreeSet;
+
+use super::{Book, Committed, Finding, Oracle, majority};
+use crate::kernel::consensus::{Membership, PersistBatch};
+use crate::kernel::controller::View;
+use crate::kernel::ledger::{Command, MemberCommand};
+use crate::sim::queue::Micros;
+
+/// What is known of ids.
+#[derive(Debug, Default)]
+pub(super) struct Members {
+    /// Those that were admitted.
+    admitted: BTreeSet<u64>,
+    /// Snapshots at entries that nobody has shown yet: node, index, members.
+    snapshots: Vec<(usize, u64, Membership)>,
+}
+
+fn is_due(book: &Book, index: u64, members: &Membership, what: impl Fn() -> String) -> Finding {
+    match book.memberships.from(index).next() {
+        Some(due) if !due.same_as(members) && !book.settings.blind() => {
+            Err(format!("{} has {members} at index {index}, and the log says {due}", what()))
+        }
+        _ => Ok(()),
+    }
+}
+
+/// Whether a majority of each half holds the entry.
+fn is_durable(book: &Book, entry: &Committed, members: &Membership) -> bool {
+    let holds =
+        |id: &&u64| book.of(**id).is_some_and(|it| it.durable.reaches(entry.index, entry.term));
+    let enough =
+        |half: &[u64]| half.is_empty() || half.iter().filter(holds).count() >= majority(half.len());
+    enough(&members.voters) && enough(&members.voters_outgoing)
+}
+
+impl Members {
+    /// The membership changes with this entry.
+    fn changed(
+        &mut self,
+        book: &Book,
+        now: &Membership,
+        (since, before): &(u64, Membership),
+    ) -> Finding {
+        for id in now.learners.iter().filter(|id| !before.learners.contains(id)) {
+            let known = book.memberships.back_from(*since).any(|(_, members)| members.names(*id));
+            if known || !self.admitted.insert(*id) {
+                return Err(format!("member {id} is admitted, and its id was used before"));
+            }
+        }
+        for id in now.voters.iter().filter(|id| !before.has_voter(**id)) {
+            if book.of(*id).is_none_or(|disk| disk.commit < *since) {
+                return Err(format!(
+                    "member {id} votes, and its disk lacks the log up to its admission at {since}"
+                ));
+            }
+        }
+        Ok(())
+    }
+}
+
+/// Every member must know for good that the released one has left.
+fn released(book: &Book, entry: &Committed, id: u64) -> Finding {
+    let gone = book.memberships.back_from(entry.index).take_while(|(_, it)| !it.names(id));
+    let Some((left, then)) = gone.last() else {
+        return Err(format!("member {id} is released, and has not left"));
+    };
+    let stays =
+        |member: &&u64| book.memberships.from(entry.index).all(|it| it.voters.contains(member));
+    let lacks = |member: &&u64| book.of(**member).is_some_and(|disk| disk.commit < *left);
+    match then.voters.iter().filter(stays).find(lacks) {
+        Some(member) => Err(format!(
+            "member {id} is released, and member {member} does not know that it left at {left}"
+        )),
+        None => Ok(()),
+    }
+}
+
+impl Oracle for Members {
+    fn name(&self) -> &'static str {
+        "membership"
+    }
+
+    fn ordered(&mut self, _book: &Book, node: usize, batch: &PersistBatch) -> Finding {
+        let snapshot = batch.snapshot.as_ref();
+        self.snapshots.extend(snapshot.map(|it| (node, it.index, it.membership.clone())));
+        Ok(())
+    }
+
+    fn committed(&mut self, book: &Book, entry: &Committed) -> Finding {
+        if book.settings.blind() {
+            return Ok(());
+        }
+        // The leader may count an entry before it has applied the change below it.
+        let mut counted_by = book.memberships.back_from(entry.index - 1).take(2);
+        if !counted_by.any(|(_, members)| is_durable(book, entry, members)) {
+            return Err(format!(
+                "entry {} was applied before a majority of the members held it",
+                entry.index
+            ));
+        }
+        let mut back = book.memberships.back_from(entry.index);
+        if let (Some((since, now)), Some(before)) = (back.next(), back.next())
+            && *since == entry.index
+        {
+            self.changed(book, now, before)?;
+        }
+        for command in entry.envelope.iter().flat_map(|envelope| &envelope.commands) {
+            if let Command::Members(MemberCommand::Release { member }) = command {
+                released(book, entry, member.0)?;
+            }
+        }
+        Ok(())
+    }
+
+    fn published(&mut self, book: &Book, _at: Micros, node: usize, view: &View) -> Finding {
+        let known = book.last();
+        for (node, index, members) in self.snapshots.extract_if(.., |(_, index, _)| *index <= known)
+        {
+            is_due(book, index, &members, || format!("a snapshot of node {}", node + 1))?;
+        }
+        let Some(config) = &view.cluster else { return Ok(()) };
+        let members = view.ledger.members().membership(config);
+        is_due(book, view.applied, &members, || format!("the ledger of node {}", node + 1))
+    }
+
+    fn counts(&mut self, book: &Book, node: usize, members: &Membership, leads: bool) -> Finding {
+        let (here, name) = (&book.nodes[node], node + 1);
+        if leads && !members.has_voter(here.id) {
+            return Err(format!("node {name} leads, and is not among its own {members}"));
+        }
+        // Raft takes the members of a leader's snapshot before that is written and applied.
+        let index = here.applied.max(here.ordered.begins());
+        let unknown = index == 0 || index > book.last() || book.settings.blind();
+        if unknown || book.memberships.from(index).any(|due| due.same_as(members)) {
+            return Ok(());
+        }
+        is_due(book, index, members, || format!("the Raft of node {name}"))
+    }
+}

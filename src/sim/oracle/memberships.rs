@@ -1,0 +1,86 @@
+//! Who takes part in Raft at each index, folded from the committed commands. Nothing of the kernel is asked.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use crate::kernel::consensus::Membership;
+use crate::kernel::ledger::{Command, MemberCommand, MemberWish, NewFile, RequestKey, Transition};
+
+/// The membership at every index.
+#[derive(Debug, Default)]
+pub struct Memberships {
+    /// Each with the index from which it holds; the founders stand first.
+    since: Vec<(u64, Membership)>,
+    /// The file of each request to replace a member, by its index. A cancellation removes all of them.
+    plans: BTreeMap<u64, NewFile>,
+    /// Requests that were carried out: the same one may be logged again.
+    done: BTreeSet<RequestKey>,
+    /// The index of the plan whose member was admitted, and its file.
+    admitted: Option<(u64, NewFile)>,
+}
+
+impl Memberships {
+    /// Of a cluster with these founders.
+    pub fn of(voters: Vec<u64>) -> Self {
+        Self { since: vec![(0, Membership { voters, ..Membership::default() })], ..Self::default() }
+    }
+
+    /// The next command of the log. Returns the configuration that it activates, if it ends a replacement.
+    pub(super) fn take(&mut self, index: u64, command: &Command) -> Option<NewFile> {
+        match command {
+            Command::Members(MemberCommand::Request { request, wish, .. }) => {
+                match (self.done.insert(*request), wish) {
+                    (true, MemberWish::Replace { file, .. }) => {
+                        self.plans.entry(index).or_insert_with(|| file.clone());
+                    }
+                    (true, MemberWish::Cancel {}) => self.plans.clear(),
+                    _ => {}
+                }
+                None
+            }
+            Command::Members(MemberCommand::Step { plan, step }) => self.step(index, *plan, *step),
+            _ => None,
+        }
+    }
+
+    fn step(&mut self, index: u64, plan: u64, step: Transition) -> Option<NewFile> {
+        let mut next = self.since.last()?.1.clone();
+        let (stands, joint) = (self.plans.get(&plan), !next.voters_outgoing.is_empty());
+        let admitted = self.admitted.as_ref().filter(|(of, _)| *of == plan);
+        let mut activated = None;
+        match (step, stands, admitted) {
+            (Transition::Admit, Some(file), None) if self.admitted.is_none() => {
+                let mut ids = file.cluster.voters();
+                ids.retain(|id| !next.voters.contains(id));
+                next.learners = ids;
+                self.admitted = Some((plan, file.clone()));
+            }
+            (Transition::Enter, Some(file), Some(_)) if !joint => {
+                next.voters_outgoing = std::mem::replace(&mut next.voters, file.cluster.voters());
+                next.learners.clear();
+            }
+            (Transition::Leave, _, Some(_)) if joint => {
+                next.voters_outgoing.clear();
+                self.plans.remove(&plan);
+                activated = self.admitted.take().map(|(_, file)| file);
+            }
+            (Transition::Dismiss, None, Some(_)) if !joint => {
+                next.learners.clear();
+                self.admitted = None;
+            }
+            _ => return None,
+        }
+        self.since.push((index, next));
+        activated
+    }
+
+    /// Those up to an index, the newest first, each with the index from which it holds.
+    pub(super) fn back_from(&self, index: u64) -> impl Iterator<Item = &(u64, Membership)> {
+        self.since.iter().rev().skip_while(move |(from, _)| *from > index)
+    }
+
+    /// The one at an index, and all later ones.
+    pub(super) fn from(&self, index: u64) -> impl Iterator<Item = &Membership> {
+        let first = self.since.partition_point(|(from, _)| *from <= index).saturating_sub(1);
+        self.since[first..].iter().map(|(_, members)| members)
+    }
+}

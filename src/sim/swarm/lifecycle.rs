@@ -1,0 +1,66 @@
+//! In a share of the runs, the cluster is restored from a backup or upgraded, beside whatever else the run is about.
+
+use super::{END, FAULTS_FROM, HEALED_AT, Plan};
+use crate::sim::action::{Action, Who};
+use crate::sim::lifecycle::LifecycleAction;
+use crate::sim::queue::{MS, Micros, SECOND};
+use crate::sim::rng::Rng;
+
+/// Of a thousand runs that replace no controller.
+const UPGRADES: u32 = 60;
+/// Of a thousand others without standalone observers: without exclusive groups, and with them.
+const RESTORES: [u32; 2] = [60, 160];
+
+impl Plan {
+    pub(super) fn draw_lifecycle(&mut self, rng: &mut Rng) {
+        let shape = &self.params.shape;
+        // A holder that keeps its role without a lease does not stop because people say that it has.
+        let restorable = shape.observers == 0 && !shape.keep;
+        let restores = RESTORES[usize::from(shape.exclusive.is_some())];
+        if self.params.cluster.is_some() {
+            return;
+        }
+        if rng.chance(UPGRADES) {
+            self.draw_upgrade(rng);
+        } else if restorable && rng.chance(restores) {
+            self.draw_restore(rng);
+        }
+    }
+
+    fn lifecycle(&mut self, at: Micros, action: LifecycleAction) {
+        self.put(at, Action::Lifecycle(action));
+    }
+
+    fn draw_restore(&mut self, rng: &mut Rng) {
+        let backup = FAULTS_FROM + rng.below(15 * SECOND);
+        let restore = backup + 1 + rng.below(10 * SECOND);
+        self.lifecycle(backup, LifecycleAction::BackUp);
+        self.lifecycle(restore, LifecycleAction::Restore);
+        if rng.chance(300) {
+            self.lifecycle(restore + 1 + rng.below(9 * SECOND), LifecycleAction::Restore);
+        }
+        self.struck += 1;
+        if self.params.shape.exclusive.is_some() {
+            let slow = if rng.chance(400) { rng.below(15 * SECOND) } else { 0 };
+            for at in (restore + slow + 500 * MS..END).step_by(800_000) {
+                self.lifecycle(at, LifecycleAction::Certify);
+            }
+        }
+    }
+
+    fn draw_upgrade(&mut self, rng: &mut Rng) {
+        self.params.old_version = true;
+        let mut at = FAULTS_FROM + rng.below(3 * SECOND);
+        while at < HEALED_AT - SECOND {
+            let who = Who::Node(rng.place(self.nodes()));
+            let action = match rng.below(10) {
+                0..6 => LifecycleAction::Upgrade(who),
+                6 => LifecycleAction::Downgrade(who),
+                _ => LifecycleAction::FinishUpgrade,
+            };
+            self.lifecycle(at, action);
+            self.struck += 1;
+            at += rng.between(300 * MS, 4 * SECOND);
+        }
+    }
+}

@@ -1,0 +1,94 @@
+//! In a share of the runs, disks are lost and controllers are replaced, beside whatever else the run is about.
+
+use super::{END, FAULTS_FROM, HEALED_AT, Plan};
+use crate::sim::action::{Action, Frames, MemberAction, Ways, Who};
+use crate::sim::frame::Kind;
+use crate::sim::queue::{MS, Micros, SECOND};
+use crate::sim::rng::Rng;
+
+/// Of a thousand runs without standalone observers.
+const SHARE: u32 = 200;
+
+impl Plan {
+    /// Whether this is one of them.
+    pub(super) fn draw_members(&mut self, rng: &mut Rng) -> bool {
+        if self.params.cluster.is_some() || !self.cluster.observers.is_empty() || !rng.chance(SHARE)
+        {
+            return false;
+        }
+        let mut at = FAULTS_FROM + rng.below(4 * SECOND);
+        while at + 3 * SECOND < HEALED_AT {
+            at += self.strike_replacement(rng, at);
+            self.struck += 1;
+        }
+        for at in (HEALED_AT + 2 * SECOND..END).step_by(2_000_000) {
+            self.member(at, MemberAction::Mend);
+        }
+        true
+    }
+
+    fn member(&mut self, at: Micros, action: MemberAction) {
+        self.trouble(at, Action::Member(action));
+    }
+
+    /// What would outlast the healing is left out.
+    fn trouble(&mut self, at: Micros, action: Action) {
+        if at < HEALED_AT || action == Action::Member(MemberAction::Mend) {
+            self.put(at, action);
+        }
+    }
+
+    /// Returns how long it takes.
+    fn strike_replacement(&mut self, rng: &mut Rng, at: Micros) -> Micros {
+        let seat = rng.place(self.nodes());
+        let who = if rng.chance(300) { Who::Leader } else { Who::Node(seat) };
+        let hold = rng.chance(300);
+        if rng.chance(500) {
+            self.member(at, MemberAction::LoseDisk(who));
+            self.member(at + rng.between(300 * MS, 1_500 * MS), MemberAction::Mend);
+        } else {
+            self.member(at, MemberAction::Replace { who, hold });
+        }
+        let promoted = at + rng.between(1_800 * MS, 7 * SECOND);
+        let next = if rng.chance(150) { MemberAction::Cancel } else { MemberAction::Mend };
+        self.member(promoted, next);
+        if rng.chance(400) {
+            self.member(at + rng.below(9 * SECOND), MemberAction::OldDiskReturns);
+        }
+        self.strike_step(rng, (at, promoted), seat);
+        promoted - at + rng.between(2 * SECOND, 6 * SECOND)
+    }
+
+    /// Trouble around the steps that follow a promotion.
+    fn strike_step(&mut self, rng: &mut Rng, (begun, promoted): (Micros, Micros), seat: usize) {
+        let other = (seat + 1 + rng.place(2)) % self.nodes();
+        let (soon, span) = (promoted + rng.below(40 * MS), rng.between(100 * MS, 4 * SECOND));
+        let down = Some(span);
+        match rng.below(7) {
+            0 => self.trouble(soon, Action::Crash { who: Who::Leader, down }),
+            1 => self.trouble(
+                begun + rng.below(soon - begun),
+                Action::Crash { who: Who::Node(seat), down },
+            ),
+            // One member misses the change, and then the leader dies.
+            2 => {
+                let (who, ways) = (Who::Node(other), Ways::In);
+                self.trouble(promoted - 100 * MS, Action::CutOff { who, ways, span: down });
+                self.trouble(promoted + span, Action::Crash { who: Who::Leader, down });
+            }
+            // The change waits for a disk, and a snapshot overtakes it.
+            3 => {
+                let who = Who::Node(other);
+                self.trouble(promoted - 100 * MS, Action::DiskStall { who, span });
+                self.trouble(soon, Action::CutOff { who, ways: Ways::In, span: Some(span / 2) });
+            }
+            // A leader that leaves cannot hand over.
+            4 => {
+                let frames = Frames::all(Kind::Others);
+                self.trouble(begun, Action::Lose { frames, lost: 1_000 });
+                self.trouble(promoted + 2 * SECOND, Action::Lose { frames, lost: 0 });
+            }
+            _ => {}
+        }
+    }
+}

@@ -1,0 +1,271 @@
+//! Lost disks, and the person who replaces controllers.
+//!
+//! A new controller takes the place of the old one: its name, its addresses and its links. The old disk goes to a spare machine at the
+//! same site, where it lies still if it was lost, and runs on if it was not. So old and new run side by side, and a lost disk can return.
+
+use std::sync::Arc;
+
+use super::World;
+use super::event::Event;
+use super::watching::Mark;
+use crate::kernel::domain::MemberId;
+use crate::kernel::ledger::{
+    Cluster, Ledger, MEMBERS_SINCE, Member, MemberWish, NewFile, Replacement, ReplacementStep,
+};
+use crate::kernel::mutants::{self, Mutant};
+use crate::sim::action::{Action, MemberAction};
+use crate::sim::client::Wish;
+use crate::sim::counts::Class;
+use crate::sim::disk::Disk;
+use crate::sim::queue::{MS, Micros};
+
+/// Between two looks of the person.
+const LOOK: Micros = 200 * MS;
+
+/// What the person knows and has done.
+#[derive(Debug, Default)]
+pub(super) struct Replacements {
+    /// The newest state that any node has shown.
+    newest: Arc<Ledger>,
+    /// The last controller that was set up.
+    set_up: Option<MemberId>,
+    /// Whether the disk in the spare machine is lost.
+    lost: bool,
+    /// Whether it has returned after its release, and hears nothing of that.
+    deaf: bool,
+}
+
+impl Replacements {
+    /// Of a cluster that begins with this state.
+    pub(super) fn beginning_with(newest: Arc<Ledger>) -> Self {
+        Self { newest, ..Self::default() }
+    }
+
+    pub(super) fn newest(&self) -> Arc<Ledger> {
+        Arc::clone(&self.newest)
+    }
+
+    /// A node shows this state. Returns the step that a replacement has reached with it.
+    pub(super) fn shown(&mut self, ledger: &Arc<Ledger>) -> Option<Mark> {
+        if ledger.index() <= self.newest.index() {
+            return None;
+        }
+        let before = std::mem::replace(&mut self.newest, Arc::clone(ledger));
+        let step =
+            |ledger: &Ledger| ledger.members().change.as_ref().map(|it| (it.new.id, it.step));
+        match (step(&before), step(ledger)) {
+            (was, is) if was == is => None,
+            (_, Some((_, step))) => Some(Mark::Replacing(step)),
+            (was, None) => {
+                let (id, _) = was?;
+                Some(Mark::Replaced(ledger.config()?.members.get(&id)?.name.clone()))
+            }
+        }
+    }
+
+    /// Whether no replacement is under way.
+    pub(super) fn rests(&self) -> bool {
+        self.newest.members().change.is_none()
+    }
+}
+
+impl World {
+    fn spare(&self) -> usize {
+        self.env.cluster.members.len()
+    }
+
+    /// Whether nobody can need the disk in the spare machine any more.
+    fn spare_is_free(&self) -> bool {
+        let node = &self.processes.nodes[self.spare()];
+        let retired = self.replacements.newest.members().retired.get(&node.id);
+        node.blank || retired.is_some_and(|retired| retired.released)
+    }
+
+    pub(super) fn act_on_members(&mut self, action: MemberAction) {
+        let done = match action {
+            MemberAction::LoseDisk(who) => self.lose_disk(self.processes.who(who)[0]),
+            MemberAction::OldDiskReturns => self.return_disk(),
+            MemberAction::Replace { who, hold } => self.replace(self.processes.who(who)[0], hold),
+            MemberAction::Promote => self.ask_the_quorum(Wish::Members(MemberWish::Promote {})),
+            MemberAction::Cancel => self.ask_the_quorum(Wish::Members(MemberWish::Cancel {})),
+            MemberAction::Mend => self.mend(),
+        };
+        if let Err(why) = done {
+            self.idle.in_vain.push((Action::Member(action), why));
+        }
+    }
+
+    /// One disk at a time: Raft survives no more.
+    fn lose_disk(&mut self, place: usize) -> Result<(), &'static str> {
+        let ledger = &self.replacements.newest;
+        if ledger.ruleset() < MEMBERS_SINCE || ledger.config().is_none() {
+            return Err("the cluster had not formed yet");
+        }
+        if !self.replacements.rests() || !self.spare_is_free() || place == self.spare() {
+            return Err("the last replacement had not ended");
+        }
+        self.env.see(Class::LostDisk);
+        let node = &self.processes.nodes[place];
+        let same = (node.id, node.founders.clone(), Arc::clone(&node.file));
+        if mutants::active(Mutant::M16WipedKeepsItsId) {
+            self.install(place, same);
+            return Ok(());
+        }
+        self.move_disk(place, self.spare(), false);
+        self.replacements.lost = true;
+        Ok(())
+    }
+
+    fn return_disk(&mut self) -> Result<(), &'static str> {
+        let spare = self.spare();
+        if self.processes.nodes[spare].blank || self.processes.nodes[spare].lives() {
+            return Err("no old disk lay still");
+        }
+        self.env.see(Class::OldDiskReturned);
+        (self.replacements.lost, self.replacements.deaf) = (false, self.spare_is_free());
+        self.processes.start(&mut self.env, &mut self.dns, spare);
+        Ok(())
+    }
+
+    fn replace(&mut self, place: usize, hold: bool) -> Result<(), &'static str> {
+        let ledger = Arc::clone(&self.replacements.newest);
+        let config = ledger.config().ok_or("the cluster had not formed yet")?;
+        let seat = self.processes.nodes[place].seat;
+        // During a replacement it is for the cluster to refuse another one.
+        let needs_spare = !self.processes.nodes[seat].blank && self.replacements.rests();
+        if needs_spare && !self.spare_is_free() {
+            return Err("the spare machine was taken");
+        }
+        let name = self.env.cluster.members.values().nth(seat).map(|member| &member.name);
+        let old = config.members.values().find(|member| Some(&member.name) == name);
+        let old = old.ok_or("there was no such member")?;
+        let new = Member { id: ledger.members().next_id(config), ..old.clone() };
+        let text = format!("# member {}\n", new.id);
+        let cluster = Box::new(exchanged(config, old.id, new));
+        let file = NewFile { base: ledger.config_version(), text, cluster };
+        self.ask_the_quorum(Wish::Members(MemberWish::Replace {
+            file,
+            hold,
+            living: true,
+            accept_site: false,
+        }))
+    }
+
+    /// Does what is left to do.
+    fn mend(&mut self) -> Result<(), &'static str> {
+        let joining = self.replacements.newest.members().change.as_ref().map(|it| it.new.id);
+        match (joining, (0..self.spare()).find(|seat| self.processes.nodes[*seat].blank)) {
+            (Some(id), _) if self.replacements.set_up == Some(id) => {
+                self.ask_the_quorum(Wish::Members(MemberWish::Promote {}))
+            }
+            (Some(_), _) => self.ask_the_quorum(Wish::Members(MemberWish::Cancel {})),
+            (None, Some(seat)) => self.replace(seat, false),
+            (None, None) => Ok(()),
+        }
+    }
+
+    /// Asks any controller that has a quorum.
+    pub(super) fn ask_the_quorum(&mut self, wish: Wish) -> Result<(), &'static str> {
+        let in_touch = |node: &usize| self.view(*node).is_some_and(|view| view.in_quorum);
+        let nodes: Vec<usize> = (0..self.spare()).filter(in_touch).collect();
+        let node = *nodes
+            .get(self.env.streams.workload.place(nodes.len()))
+            .ok_or("there was no quorum")?;
+        self.clients.wish(&mut self.env, node, wish);
+        Ok(())
+    }
+
+    /// The person looks at the cluster, and starts or stops what it asks for.
+    pub(super) fn look_at_members(&mut self) {
+        self.env.queue.put(self.env.now + LOOK, Event::MembersLook);
+        let (ledger, spare) = (Arc::clone(&self.replacements.newest), self.spare());
+        if self.spare_is_free() && !self.replacements.deaf {
+            self.processes.crash(&mut self.env, &mut self.dns, spare);
+        }
+        for seat in 0..spare {
+            let node = &self.processes.nodes[seat];
+            if !node.blank && ledger.members().retired.contains_key(&node.id) {
+                self.take_back(seat);
+            }
+        }
+        if let Some((change, config)) = ledger.members().change.as_ref().zip(ledger.config())
+            && change.step == ReplacementStep::Planned
+            && self.replacements.set_up != Some(change.new.id)
+        {
+            self.set_up(change, config);
+        }
+    }
+
+    /// The replacement was cancelled: the old controller gets its place back, unless its disk is lost.
+    fn take_back(&mut self, seat: usize) {
+        self.env.see(Class::ReplacementCancelled);
+        if self.replacements.lost {
+            self.processes.crash(&mut self.env, &mut self.dns, seat);
+            self.processes.nodes[seat].blank = true;
+        } else {
+            self.move_disk(self.spare(), seat, true);
+        }
+    }
+
+    fn set_up(&mut self, change: &Replacement, config: &Cluster) {
+        let seat = self.env.book.seat_of(change.old);
+        if !self.processes.nodes[seat].blank {
+            if !self.spare_is_free() {
+                return;
+            }
+            self.move_disk(seat, self.spare(), true);
+            self.replacements.lost = false;
+        }
+        self.replacements.set_up = Some(change.new.id);
+        self.env.book.seats.insert(change.new.id, seat);
+        let file = Arc::new(exchanged(config, change.old, change.new.clone()));
+        self.install(seat, (change.new.id, Vec::new(), file));
+    }
+
+    /// Starts a controller on an empty disk.
+    fn install(&mut self, place: usize, born: (MemberId, Vec<MemberId>, Arc<Cluster>)) {
+        self.new_disk(place, born);
+        self.env.ask_oracles(|oracle, _| oracle.disk_changed(place));
+        self.processes.start(&mut self.env, &mut self.dns, place);
+    }
+
+    /// Gives a machine an empty disk: with this id, these founders and this cluster file.
+    pub(super) fn new_disk(
+        &mut self,
+        place: usize,
+        (id, founders, file): (MemberId, Vec<MemberId>, Arc<Cluster>),
+    ) {
+        self.processes.crash(&mut self.env, &mut self.dns, place);
+        let node = &mut self.processes.nodes[place];
+        node.disk = Disk::new(node.disk.pace, self.env.params.storage_of(place), id);
+        (node.id, node.founders, node.file, node.blank, node.rotten) =
+            (id, founders, file, false, false);
+    }
+
+    /// Takes a disk to another machine, whose own disk is thrown away.
+    fn move_disk(&mut self, from: usize, to: usize, start: bool) {
+        for place in [from, to] {
+            self.processes.crash(&mut self.env, &mut self.dns, place);
+            self.env.ask_oracles(|oracle, _| oracle.disk_changed(place));
+        }
+        let nodes = self.processes.nodes.get_disjoint_mut([from, to]);
+        let [source, target] = nodes.expect("a disk moves between two machines");
+        std::mem::swap(&mut source.disk, &mut target.disk);
+        (target.id, target.seat, target.rotten) = (source.id, source.seat, source.rotten);
+        (target.founders, target.file) = (source.founders.clone(), Arc::clone(&source.file));
+        (source.blank, target.blank) = (true, false);
+        self.env.book.nodes[to] = std::mem::take(&mut self.env.book.nodes[from]);
+        self.env.spare_seat = self.processes.nodes[self.spare()].seat;
+        self.replacements.deaf = false;
+        if start {
+            self.processes.start(&mut self.env, &mut self.dns, to);
+        }
+    }
+}
+
+fn exchanged(config: &Cluster, old: MemberId, new: Member) -> Cluster {
+    let mut cluster = config.clone();
+    cluster.members.remove(&old);
+    cluster.members.insert(new.id, new);
+    cluster
+}

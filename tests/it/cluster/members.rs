@@ -1,0 +1,207 @@
+//! `biplane member`: controllers are replaced and moved while the cluster serves.
+
+use std::sync::atomic::AtomicBool;
+use std::time::{Duration, Instant};
+
+use serde_json::Value;
+
+use super::super::process::{Running, until};
+use super::super::world::{EAST, LIMIT, NODES, WEST, World};
+use super::alone;
+use super::certificates::{done, east_is_active, patient, read, start_agent, with_observer};
+use super::load::{Stop, as_user, load};
+
+/// The exit code of a controller that was replaced.
+const REPLACED: Option<i32> = Some(78);
+
+fn path(world: &World, name: &str) -> String {
+    world.file(name).to_str().unwrap().to_owned()
+}
+
+/// Repeats a command until the cluster takes it: it must first notice that a controller is gone.
+fn taken(world: &World, args: &[&str]) -> String {
+    until(LIMIT, || match world.biplane(args) {
+        (Some(0), said) => Ok(said),
+        (_, said) => Err(said),
+    })
+}
+
+fn refused(world: &World, args: &[&str], words: &str) {
+    let (code, said) = world.biplane(args);
+    assert!(code == Some(1) && said.contains(words), "{args:?}: {code:?}: {said}");
+}
+
+/// Waits until the controllers have these names and ids, all take part, and nothing is left of a replacement.
+fn members_are(world: &World, wanted: &[(&str, u64)]) {
+    until(2 * LIMIT, || {
+        let (members, changes) =
+            (world.api().get("/v1/members")?, world.api().get("/v1/members/changes")?);
+        let members = members.as_array().unwrap().iter().filter(|it| it["kind"] != "observer");
+        let well = members.filter(|it| it["role"] == "leader" || it["role"] == "follower");
+        let mut found: Vec<_> =
+            well.map(|it| (it["name"].as_str().unwrap(), it["id"].as_u64().unwrap())).collect();
+        found.sort_unstable();
+        let released =
+            changes["retired"].as_object().unwrap().values().all(|it| it["released"] == true);
+        let ended = released && changes["replacement"].is_null();
+        if found == wanted && ended { Ok(()) } else { Err(format!("{found:?} {changes}")) }
+    });
+}
+
+/// The disk of a controller is lost, and a new controller starts in its place. The old directory is kept as `old`.
+fn lose_and_start_anew(world: &mut World, node: usize) {
+    let name = NODES[node];
+    world.kill_node(node);
+    taken(world, &["member", "replace", name, "--no-wait", "--out", &path(world, "new")]);
+    let _ = std::fs::remove_dir_all(world.file("old"));
+    std::fs::rename(world.file(name), world.file("old")).unwrap();
+    std::fs::rename(world.file("new"), world.file(name)).unwrap();
+    world.start_node(node);
+}
+
+/// `tests/campaign replace` runs more rounds.
+#[test]
+fn a_controller_with_a_deleted_disk_is_replaced_under_load_and_no_request_fails() {
+    let _turn = alone();
+    let rounds = std::env::var("BIPLANE_REPLACEMENTS").map_or(1, |rounds| rounds.parse().unwrap());
+    let mut world = World::steady_of(patient);
+    let _agents = ["east", "west"].map(|plane| start_agent(&world, plane));
+    let hooks = east_is_active(&world);
+    let (gateway, stop, first) = (world.gateway(), AtomicBool::new(false), world.leader());
+    let (mut ids, mut took) = ([("a", 1), ("b", 2), ("c", 3)], Vec::new());
+    let results = std::thread::scope(|scope| {
+        let stops = Stop(&stop);
+        let user = || load(&stop, Duration::from_millis(8), |_| as_user(gateway));
+        let users = [(); 4].map(|()| scope.spawn(user));
+        for (round, id) in (0..rounds).zip(4..) {
+            let (node, began) = ((first + round) % NODES.len(), Instant::now());
+            lose_and_start_anew(&mut world, node);
+            ids[node].1 = id;
+            members_are(&world, &ids);
+            took.push(began.elapsed());
+            world.is_well(EAST);
+        }
+        drop(stops);
+        users.map(|thread| thread.join().unwrap())
+    });
+    let sent: usize = results.iter().map(|(sent, _)| sent).sum();
+    println!("{sent} requests; from the loss of the disk to the new controller's vote: {took:.1?}");
+    for (sent, failures) in results {
+        assert!(
+            sent > 0 && failures.is_empty(),
+            "{} of {sent}: {:?}",
+            failures.len(),
+            failures.first()
+        );
+    }
+    assert_eq!(world.switchovers(), Vec::<Value>::new());
+    assert_eq!(read(&world, "east.hooks"), hooks, "the service never stopped");
+}
+
+#[test]
+fn after_all_founders_are_replaced_an_old_disk_is_sent_away_and_the_cluster_fails_over() {
+    let _turn = alone();
+    let mut world = World::steady_of(with_observer);
+    world.start_observer("probe");
+    let first_file = read(&world, "cluster.toml");
+    let mut ids = [("a", 1), ("b", 2), ("c", 3)];
+    // The observer has id 101.
+    for (node, id) in (0..NODES.len()).zip(102..) {
+        lose_and_start_anew(&mut world, node);
+        // The replacement may have ended by itself already.
+        world.biplane(&["member", "promote", NODES[node]]);
+        ids[node].1 = id;
+        members_are(&world, &ids);
+        world.is_well(EAST);
+    }
+
+    // The old disk of c starts beside its successor, with the cluster file that it had.
+    let text = read(&world, "old/node.toml").replace("../cluster.toml", "cluster.toml");
+    let listens =
+        [("member", world.member(2)), ("api", world.api_address(2)), ("dns", world.dns(2))];
+    let elsewhere =
+        listens.map(|(key, at)| format!("{key}_listen = \"127.0.0.9:{}\"\n", at.port())).concat();
+    std::fs::write(world.file("old/node.toml"), elsewhere + &text).unwrap();
+    std::fs::write(world.file("old/cluster.toml"), &first_file).unwrap();
+    let mut old = Running::biplane(&["node", &path(&world, "old/node.toml")]);
+    assert_eq!(old.ended(LIMIT).code(), REPLACED, "{}", old.said.join("\n"));
+    members_are(&world, &ids);
+
+    // The observer's own file names none of them. With one controller dead, its vote is needed.
+    world.kill_observer("probe");
+    std::fs::write(world.file("cluster.toml"), &first_file).unwrap();
+    world.start_observer("probe");
+    world.kill_node(0);
+    world.kill_plane(EAST);
+    world.users_are_on(WEST);
+    let ballots = world.last_ended()["ballots"].clone();
+    assert!(["b", "c", "probe"].iter().all(|name| !ballots[name].is_null()), "{ballots}");
+}
+
+#[test]
+fn a_running_controller_is_replaced_under_another_name_and_stops_by_itself_and_another_one_moves() {
+    let _turn = alone();
+    let mut world = World::steady();
+    let out = path(&world, "d");
+    let replace = [
+        "member",
+        "replace",
+        "c",
+        "--as",
+        "d",
+        "--address",
+        "127.0.0.9",
+        "--out",
+        &out,
+        "--no-wait",
+    ];
+    refused(&world, &[&replace[..], &["--site", "east", "--living"]].concat(), "--accept-site");
+    assert!(!world.file("d").exists(), "the files of a refused request are removed");
+
+    // A learner that is cancelled stops, and its id is spent.
+    let held = [&replace[..], &["--living", "--hold"]].concat();
+    taken(&world, &held);
+    let mut learner = Running::biplane(&["node", &format!("{out}/node.toml")]);
+    until(LIMIT, || match world.biplane(&["member", "list"]) {
+        (_, said) if said.contains("is held as a learner") => Ok(()),
+        (_, said) => Err(said),
+    });
+    let again = [
+        "member",
+        "replace",
+        "b",
+        "--living",
+        "--address",
+        "127.0.0.10",
+        "--out",
+        &path(&world, "x"),
+    ];
+    refused(&world, &again, "biplane member cancel");
+    done(&world, &["member", "cancel"]);
+    assert_eq!(learner.ended(LIMIT).code(), REPLACED, "{}", learner.said.join("\n"));
+    std::fs::remove_dir_all(&out).unwrap();
+
+    taken(&world, &held);
+    let _new = Running::biplane(&["node", &format!("{out}/node.toml")]);
+    let said = done(&world, &["member", "promote", "d"]);
+    assert!(said.contains("controller d (id 5) votes"), "{said}");
+    assert_eq!(world.node_mut(2).ended(LIMIT).code(), REPLACED);
+    world.start_node(2);
+    assert_eq!(world.node_mut(2).ended(LIMIT).code(), REPLACED, "it never starts again");
+    members_are(&world, &[("a", 1), ("b", 2), ("d", 5)]);
+
+    // The others follow b to another address without a restart: without a, d needs it for a majority.
+    let named = format!("127.0.0.10:{}", world.member(1).port());
+    let moved = path(&world, "moved");
+    world.kill_node(1);
+    taken(&world, &["member", "move", "b", "--member-address", &named, "--out", &moved]);
+    for file in ["cluster.toml", "member.crt", "member.key"] {
+        std::fs::copy(format!("{moved}/{file}"), world.file(&format!("b/{file}"))).unwrap();
+    }
+    let text = read(&world, "b/node.toml").replace("../cluster.toml", "cluster.toml");
+    std::fs::write(world.file("b/node.toml"), text).unwrap();
+    world.start_node(1);
+    members_are(&world, &[("a", 1), ("b", 2), ("d", 5)]);
+    world.kill_node(0);
+    taken(&world, &["freeze", "shop"]);
+}

@@ -1,0 +1,36 @@
+//! Runs the commands of the guide to replacing controllers against a cluster on one host.
+
+use super::super::cluster::alone;
+use super::super::room::in_a_room;
+use super::tour::Step::{self, Await, Do, Page, Replace, Run, Until};
+use super::tour::take;
+
+const ALL_FOLLOW: &str = "[ \"$(biplane member list | grep -cE 'leader|follower')\" = 3 ]";
+
+pub(super) const TOUR: &[&[Step]] = &[&[
+    Page("replacing-controllers"),
+    Do("biplane init prod && export BIPLANE_DIR=$PWD/prod"),
+    Do("for name in a b c; do biplane node prod/$name/node.toml 2> $name.log & done; c=$!"),
+    Until("biplane config show"),
+    Do("kill -9 $c; rm -r prod/c/data"),
+    Await("$ biplane member list"),
+    // The reader starts the new controller while the command waits.
+    Do(
+        "(until biplane member list | grep -q planned; do sleep 0.2; done; exec biplane node new-c/node.toml) 2> new.log &",
+    ),
+    Await("--out new-c\n"),
+    Until(ALL_FOLLOW),
+    Replace("192.0.2.22", "127.0.0.22"),
+    Await("--living --hold"),
+    Do("biplane node new-b/node.toml 2> new-b.log &"),
+    Run("member promote"),
+    Until(ALL_FOLLOW),
+    Replace("biplane-1.example.com", "localhost"),
+    Await("member move"),
+]];
+
+#[test]
+fn the_commands_of_the_guide_to_replacing_controllers_work_on_a_cluster() {
+    let _turn = alone();
+    in_a_room(|| take(TOUR, &[]));
+}
