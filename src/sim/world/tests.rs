@@ -252,7 +252,9 @@ fn ballots_without_probes_and_too_few_ballots_are_found() {
         seven.members.insert(member.id, member);
     }
     assert_eq!(show(plain("quorum_decision").as_mut(), &world, &view), Ok(()));
-    finds(show(oracle("quorum_decision", seven).as_mut(), &world, &view), "of 4 ballots");
+    let mut larger = moved();
+    in_force::under(&mut larger, seven.clone());
+    finds(show(oracle("quorum_decision", seven).as_mut(), &larger, &view), "of 4 ballots");
     world.env.book.probes.clear();
     finds(show(plain("quorum_decision").as_mut(), &world, &view), "without a probe");
 }

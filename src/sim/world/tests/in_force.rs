@@ -8,7 +8,7 @@ use crate::kernel::switchover::Switchover;
 use crate::sim::oracle::Settings;
 
 /// As if another configuration had been in force from the beginning.
-fn under(world: &mut World, cluster: Cluster) {
+pub(super) fn under(world: &mut World, cluster: Cluster) {
     let first = world.env.book.chain.iter().find(|entry| configures(entry)).expect("it is there");
     let mut first = first.clone();
     for command in first.envelope.iter_mut().flat_map(|envelope| &mut envelope.commands) {
@@ -49,7 +49,8 @@ fn what_the_quorum_moves_where_people_decide_is_found() {
 #[test]
 fn whoever_leads_without_the_votes_of_a_majority_is_found() {
     let mut oracle = plain("one_vote");
-    let book = Book::new(NODES);
+    let mut book = Book::new(NODES);
+    book.nodes.iter_mut().zip(1..).for_each(|(node, id)| node.id = id);
     let own = Vote { voter: 1, candidate: 2, term: 4 };
     assert_eq!(oracle.voted(&book, own), Ok(()));
     finds(oracle.led(&book, 1, 4), "leads term 4 by 1 votes of 3 members");
