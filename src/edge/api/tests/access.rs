@@ -40,10 +40,11 @@ async fn each_route_is_for_the_roles_of_its_row_and_no_other() {
 
 #[test]
 fn the_router_has_the_routes_of_the_table_and_no_other() {
-    let router = include_str!("../mod.rs");
+    let router = concat!(include_str!("../mod.rs"), include_str!("../member.rs"));
     let mut routed = Vec::new();
     for line in router.lines().filter_map(|line| line.trim().strip_prefix(".route(\"")) {
         let (path, handlers) = line.split_once("\", ").expect("a path, then handlers");
+        let handlers = handlers.trim_start_matches("routing::");
         for method in ["get", "post", "put", "delete"] {
             if handlers.starts_with(&format!("{method}("))
                 || handlers.contains(&format!(".{method}("))

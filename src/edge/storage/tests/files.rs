@@ -126,7 +126,7 @@ fn another_cluster_or_member_is_refused_by_name() {
 }
 
 #[test]
-fn a_cluster_file_with_other_members_is_refused_at_birth_and_ever_after() {
+fn a_cluster_file_with_other_members_is_refused_at_birth_and_never_changes_the_founders() {
     let dir = tempfile::tempdir().unwrap();
     let file = |ids: &[u64]| Identity {
         members: ids.iter().copied().map(MemberId).collect(),
@@ -146,8 +146,11 @@ fn a_cluster_file_with_other_members_is_refused_at_birth_and_ever_after() {
         "nothing is spent on a refusal"
     );
     drop(open_dir(dir.path(), &identity()).unwrap());
-    lists.into_iter().for_each(refused);
-    drop(open_dir(dir.path(), &identity()).unwrap());
+    // Only a replacement can have changed the file: it keeps the number of members, and brings a higher id.
+    let impossible: [&[u64]; 4] = [&[1], &[1, 2], &[0, 1, 2], &[1, 2, 3, 4]];
+    impossible.into_iter().for_each(refused);
+    let founders = open_dir(dir.path(), &file(&[1, 2, 4])).unwrap().founders().unwrap();
+    assert_eq!(founders, [1, 2, 3].map(MemberId));
 }
 
 #[test]
