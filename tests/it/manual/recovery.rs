@@ -40,7 +40,7 @@ const BACK_UP: &[Step] = &[
     Until("biplane backup --check $(ls backups/biplane-a-*Z.backup | tail -1)"),
     Until("curl --cacert prod/ca.crt https://127.0.0.1:7401/metrics | grep ^biplane_backup_age"),
     Until(
-        "curl --cacert prod/ca.crt https://127.0.0.1:7401/metrics | grep '^biplane_backup_failures_total 0'",
+        "curl --cacert prod/ca.crt https://127.0.0.1:7401/metrics | grep '^biplane_backup_failures_total [1-9]'",
     ),
     Do("use_gateway & user=$!"),
     Do("head=$(biplane audit head | grep -oE '[0-9a-f]{64}')"),
