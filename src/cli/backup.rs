@@ -103,7 +103,7 @@ pub(super) fn config_text(backup: &Backup) -> Option<&str> {
     ledger.configs().get(&ledger.config_version()).map(|kept| kept.text.as_str())
 }
 
-/// What a backup holds and how old it is, in lines.
+/// Describes the contents and the age of a backup.
 pub(super) fn described(Backup { header, ledger }: &Backup) -> String {
     let BackupHeader { cluster, generation, index, ruleset, made_at, .. } = header;
     let age = spoken_span(Duration::from_millis(Clock.wall().0.saturating_sub(made_at.0)));

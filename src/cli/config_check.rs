@@ -51,7 +51,7 @@ pub(super) fn run(files: &[PathBuf], context: &Context) -> Result<Exit, Failure>
     Ok(if reports.iter().all(|report| report.ok) { Exit::Done } else { Exit::Failed })
 }
 
-/// What is wrong with a file, in words; nothing if it is valid.
+/// Returns the faults of a file as text, or `None` if it is valid.
 pub(super) fn faults_of(file: &Path) -> Option<String> {
     let (report, words) = check(file);
     (!report.ok).then_some(words)

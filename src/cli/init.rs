@@ -12,7 +12,7 @@ use crate::config::parse_cluster;
 use crate::edge::identity::{Authority, IdentityError, new_token};
 use crate::edge::storage::{BIRTH_TOKEN_FILE, birth_token};
 use crate::kernel::domain::{Address, MemberId, MemberName, SiteName};
-use crate::kernel::ledger::{Cluster, Observer};
+use crate::kernel::ledger::{Cluster, Member, Observer};
 
 /// A controller of the new cluster.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -29,6 +29,19 @@ pub struct NewMember {
     pub api: Option<Address>,
     /// Where it answers DNS; a witness does not.
     pub dns: Option<Address>,
+}
+
+impl From<&Member> for NewMember {
+    fn from(member: &Member) -> Self {
+        Self {
+            name: member.name.clone(),
+            id: member.id,
+            site: member.site.clone(),
+            member: member.member_address.clone(),
+            api: member.api_address.clone(),
+            dns: member.dns_address.clone(),
+        }
+    }
 }
 
 /// Options of a new cluster.

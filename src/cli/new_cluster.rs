@@ -48,14 +48,7 @@ pub(super) fn run(args: InitArgs, context: &Context) -> Result<Exit, Failure> {
 fn of_file(dir: PathBuf, file: &Path, days: u16) -> Result<InitOptions, Failure> {
     let text = reach::read(file)?;
     let checked = parse_cluster(&file.display().to_string(), &text)?;
-    let members = checked.cluster.members.values().map(|member| NewMember {
-        name: member.name.clone(),
-        id: member.id,
-        site: member.site.clone(),
-        member: member.member_address.clone(),
-        api: member.api_address.clone(),
-        dns: member.dns_address.clone(),
-    });
+    let members = checked.cluster.members.values().map(NewMember::from);
     let members: Vec<NewMember> = members.collect();
     let entropy = entropy(entropy_needed(members.len()));
     let cluster = checked.cluster.name.clone();

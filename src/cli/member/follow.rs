@@ -15,7 +15,7 @@ use crate::kernel::ledger::ReplacementStep;
 pub(super) const CHANGES: &str = "/v1/members/changes";
 /// Time between two looks at a replacement.
 const LOOK: Duration = Duration::from_millis(200);
-/// So many looks in a row may fail, for example during an election.
+/// The number of polls in a row that may fail, for example during an election.
 const FAILED_LOOKS: u32 = 5;
 
 /// Until when a replacement is followed.

@@ -171,7 +171,7 @@ impl Active {
         Ok(text)
     }
 
-    /// What differs, and which other files name the old addresses.
+    /// Lists the changed lines, and the other files that name the old addresses.
     fn described(&self, text: &str, new: &Member) -> String {
         let old = &self.member;
         let mut told = format!("changes to configuration {}:\n", self.version);

@@ -14,7 +14,7 @@ use crate::kernel::ledger::{Backup, Cluster, Member, first_member_id};
 
 /// A controller that accepts no connection in this time counts as stopped.
 const ANSWER_MAX: Duration = Duration::from_secs(2);
-/// What faults call the text in the backup.
+/// The name of the backup's cluster file in error messages.
 const IN_BACKUP: &str = "the cluster file in the backup";
 
 /// The text, and what it says.

@@ -15,7 +15,7 @@ use crate::cli::reach;
 use crate::cli::token::{day_of, in_days};
 use crate::edge::audit::{AUDIT_DIR, Archive};
 use crate::edge::storage::{Identity, birth_token, restore_dir, with_lineage};
-use crate::kernel::ledger::{AuditRecord, Member, lineage_of};
+use crate::kernel::ledger::{AuditRecord, lineage_of};
 
 /// The lifetime of the new certificates in days, as with `biplane init`.
 const CERTIFICATE_DAYS: u16 = 3650;
@@ -66,19 +66,11 @@ fn write_all(
     history: Option<History<'_>>,
 ) -> Result<(), Failure> {
     let cluster = &plan.file.cluster;
-    let new_member = |member: &Member| NewMember {
-        name: member.name.clone(),
-        id: member.id,
-        site: member.site.clone(),
-        member: member.member_address.clone(),
-        api: member.api_address.clone(),
-        dns: member.dns_address.clone(),
-    };
     let options = InitOptions {
         certificates_until: day_of(in_days(CERTIFICATE_DAYS)),
         dir: writer.dir.to_owned(),
         cluster: cluster.name.clone(),
-        members: cluster.members.values().map(new_member).collect(),
+        members: cluster.members.values().map(NewMember::from).collect(),
         cluster_toml: None,
         entropy: Vec::new(),
     };

@@ -37,7 +37,7 @@ pub struct RestoreArgs {
     keep_ruleset: bool,
 }
 
-/// What both commands need to know about the new cluster.
+/// Options of the new cluster, shared by `restore` and `recover`.
 #[derive(Debug, clap::Args)]
 struct NewCluster {
     /// Directory for the files of the new cluster. It must be missing or empty

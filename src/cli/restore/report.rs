@@ -57,7 +57,7 @@ fn valid_tokens(ledger: &Ledger) -> Vec<(u64, String, &'static str)> {
     all
 }
 
-/// What `biplane thaw --all` would end by mistake, and users that do move.
+/// Lists earlier freezes that `biplane thaw --all` would end by mistake, and shifts whose users move.
 fn notes(plan: &Plan<'_>) -> Vec<String> {
     let old = &plan.backup.ledger;
     let frozen = old.groups().iter().filter_map(|(group, state)| {

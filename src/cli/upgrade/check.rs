@@ -37,7 +37,7 @@ struct Controller {
     healthy: bool,
 }
 
-/// What one controller says of itself: its name, its version, and the rulesets of all.
+/// Asks one controller for its name, its version, and the rulesets of all controllers.
 async fn ask(client: ApiClient) -> Option<(MemberName, Option<String>, Option<UpgradeStatus>)> {
     let name = client.get_json::<Status>("/v1/status?stale=true").await.ok()?.node;
     let metrics = client.get_text("/metrics").await.unwrap_or_default();
@@ -80,7 +80,7 @@ fn next_of(all: &[Controller]) -> Option<&Controller> {
     all.iter().filter(|it| !it.upgraded).min_by_key(|it| (it.healthy, it.role == "leader"))
 }
 
-/// What speaks against restarting the next controller with this program now.
+/// Lists the reasons not to restart the next controller with this program yet.
 fn problems_of(status: &Status, all: &[Controller]) -> Vec<String> {
     let mut problems = Vec::new();
     if status.ruleset > RULESET {
