@@ -88,6 +88,9 @@ fn a_change_that_waits_for_the_disk_does_not_undo_the_members_of_a_later_snapsho
     trio.node(slow).slow_disk = true;
     trio.admit(leader);
     trio.cut.insert(slow);
+    // The entry is on its disk, so Raft hands it out. It is applied only once the commit index is there too.
+    trio.write(slow);
+    trio.pump(slow);
     let new = members(&trio.exchange(leader, old), &[], &[]);
     trio.compact(leader, 0);
     trio.kill(old);
