@@ -103,6 +103,7 @@ mod tests {
         let id = EventId { index: 12, nth: 1 };
         let (at, kind) = (WallTime(951_827_696_789), EventKind::Freeze);
         let event = LoggedEvent {
+            about: None,
             id,
             at,
             kind,

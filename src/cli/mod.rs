@@ -16,6 +16,7 @@ mod check_files;
 mod client_dir;
 mod config;
 mod config_check;
+mod console;
 pub mod demo;
 mod drill;
 mod evacuate;
@@ -112,6 +113,8 @@ pub enum Command {
     Config(config::ConfigCommand),
     /// Show the cluster: groups, planes, health, controllers and gateways
     Status(status::StatusArgs),
+    /// Print a link that opens the web console, logged in with your token. It works once
+    Console,
     /// Switch a group to the other plane, and follow the switchover until it ends
     Switch(switch::SwitchArgs),
     /// Retry, skip, abort, pause or resume a switchover
@@ -285,6 +288,7 @@ fn run(command: Command, context: &Context) -> Result<Exit, Failure> {
         Command::Agent(args) => agent::run(&args),
         Command::Config(command) => config::run(command, context),
         Command::Status(args) => status::run(&args, context),
+        Command::Console => console::run(context),
         Command::Switch(args) => switch::run(args, context),
         Command::Switchover(command) => switchover::run(command, context),
         Command::Holder(command) => holder::run(command, context),

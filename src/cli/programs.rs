@@ -9,6 +9,7 @@ use std::path::{Path, PathBuf};
 
 use super::{check_files, reach};
 use crate::config::{AgentSettings, NodeSettings, line_of, parse_cluster};
+use crate::edge::identity::CompanyTls;
 use crate::edge::probe::Programs;
 use crate::kernel::domain::ProbeKind;
 use crate::kernel::ledger::Cluster;
@@ -115,6 +116,8 @@ fn files(source: &Source<'_>, settings: &NodeSettings) -> Vec<String> {
         // None of them is here: the file is checked where it is written, not where it is used.
         told.clear();
     }
+    let console = settings.console.as_ref().and_then(|files| CompanyTls::read(files).err());
+    told.extend(console.map(|why| source.says(&["console"], &why)));
     let notify = crate::runtime::node_parts::notifier(settings).err();
     told.extend(notify.map(|error| source.says(&["notify"], &error.to_string())));
     told

@@ -5,6 +5,7 @@ use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
+use super::console::read_console;
 use super::fault::Faults;
 use super::kernel_gate::read_kernel_gate;
 use super::lifecycle::{BackupSettings, read_backup, read_raise};
@@ -13,6 +14,7 @@ use super::listen::read_listen;
 use super::reader::{Reader, Section};
 use super::taken::Taken;
 use crate::edge::gateway::Listen;
+use crate::edge::identity::CompanyFiles;
 use crate::edge::kernel_gate::GateSettings;
 use crate::kernel::controller::Raise;
 use crate::kernel::domain::{Address, DeviceName, GatewayName, HostName, MemberName, NotifyName};
@@ -65,6 +67,8 @@ pub struct NodeSettings {
     pub secrets: Vec<PathBuf>,
     /// Its scheduled backups, if it makes any.
     pub backup: Option<BackupSettings>,
+    /// The certificate that it shows to browsers, if it has a second one.
+    pub console: Option<CompanyFiles>,
     /// When it raises the ruleset after an upgrade.
     pub raise: Raise,
     /// How it logs.
@@ -220,6 +224,7 @@ pub fn parse_node(file: &Path, text: &str) -> Result<NodeSettings, Faults> {
             exec,
             secrets,
             backup,
+            console: read_console(file, top),
             raise,
             log,
         })

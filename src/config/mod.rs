@@ -5,6 +5,7 @@
 
 mod agent;
 pub mod cluster;
+mod console;
 mod duration;
 mod fault;
 mod files;

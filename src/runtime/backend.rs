@@ -68,11 +68,20 @@ pub struct CaughtUp {
 
 impl Backend for NodeBackend {
     fn ask(&self, principal: String, action: Action) -> BoxFuture<'static, Response> {
+        self.command(principal, action, None)
+    }
+
+    fn command(
+        &self,
+        principal: String,
+        action: Action,
+        key: Option<String>,
+    ) -> BoxFuture<'static, Response> {
         let Some(mut awaited) = self.replies.register() else {
             return Box::pin(async { busy() });
         };
         let settle = action.settled_by();
-        if !self.inbox.request(ClientRequest { id: awaited.id, principal, action }) {
+        if !self.inbox.request(ClientRequest { id: awaited.id, principal, action, key }) {
             return Box::pin(async { busy() });
         }
         let patience = self.patience;

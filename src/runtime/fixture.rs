@@ -19,6 +19,7 @@ use crate::kernel::zone::{CutOff, Fixed, NameServer, Soa, ZoneName, ZoneSettings
 pub(super) fn view(leader: Option<u64>) -> View {
     View {
         upgrade: crate::kernel::controller::UpgradeShown::default(),
+        awaited: Arc::default(),
         member: MemberId(1),
         applied: 0,
         term: 1,
@@ -27,6 +28,7 @@ pub(super) fn view(leader: Option<u64>) -> View {
         cut_off_since: Moment::ZERO,
         heard: BTreeMap::new(),
         started: Moment::ZERO,
+        made: Moment::ZERO,
         wall: WallTime(0),
         cards: Arc::default(),
         cluster: None,

@@ -15,6 +15,7 @@ mod backups;
 pub mod certificates;
 pub mod clock;
 mod cluster_file;
+pub mod console_certificate;
 mod credentials;
 mod descriptors;
 mod disk_room;

@@ -60,6 +60,9 @@ pub enum NodeError {
     /// Certificates, keys, or tokens.
     #[error(transparent)]
     Identity(#[from] IdentityError),
+    /// The certificate for browsers.
+    #[error("{0}")]
+    Console(String),
     /// Its disk.
     #[error(transparent)]
     Store(#[from] StoreError),
@@ -164,6 +167,8 @@ async fn run_until_stopped(
     }
     let parts = NodeParts { text, ..NodeParts::read(settings, cluster, metrics)? };
     let (data_dir, certificates) = (parts.data_dir.clone(), parts.certificates.clone());
+    let console = parts.console.clone().map(|it| tokio::spawn(it.keep_current()));
+    let _console = console.map(AbortOnDropHandle::new);
     let node = match Node::start(parts).await {
         Err(NodeError::Store(error)) if error.is_full() => {
             tracing::error!("{error}");
@@ -392,6 +397,7 @@ async fn start_api(
     let settings = ApiSettings {
         listen: address,
         tls: Some(parts.certificates.api.clone()),
+        company_tls: parts.console.as_ref().map(|console| console.tls.clone()),
         check_token: Arc::new(move |token, now| tokens.check(token, now)),
         hash_token: token_hash,
         check_certificate: by_the_log(Arc::clone(&parts.check_certificate), shell.view()),

@@ -9,6 +9,7 @@ use std::sync::Arc;
 use tokio::sync::watch;
 
 use super::certificates::Certificates;
+use super::console_certificate::ConsoleCertificate;
 use super::limits::PROBES;
 use super::node::NodeError;
 use crate::config::{BackupSettings, NodeSettings};
@@ -45,6 +46,8 @@ pub struct NodeParts {
     pub dns_listen: Option<SocketAddr>,
     /// Its certificate, and the authorities that it trusts.
     pub certificates: Certificates,
+    /// The certificate that it shows to browsers, if it has a second one.
+    pub console: Option<ConsoleCertificate>,
     /// Which member a certificate belongs to.
     pub identify: Identify,
     /// Its own token file.
@@ -122,6 +125,8 @@ impl NodeParts {
             api_listen: settings.api_listen.or_else(|| member.api_address.as_ref().map(listens_at)),
             dns_listen: settings.dns_listen.or_else(|| member.dns_address.as_ref().map(listens_at)),
             certificates: certificates(files, &member, &cluster)?,
+            console: (settings.console.clone().map(ConsoleCertificate::read).transpose())
+                .map_err(NodeError::Console)?,
             identify: identify(Arc::clone(&cluster)),
             tokens: Arc::new(tokens),
             check_certificate: check_certificate(&cluster),

@@ -17,7 +17,12 @@
 #[path = "../it/process.rs"]
 mod process;
 
+#[expect(dead_code, reason = "shared with the integration tests, which use more of it")]
+#[path = "../it/picture/chromium.rs"]
+mod chromium;
+
 mod cluster;
+mod console;
 mod crashes;
 mod crowd;
 mod decision;
@@ -51,6 +56,7 @@ const BENCHES: &[Bench] = &[
         1,
         crashes::run,
     ),
+    ("console", "the console in a browser, and 200 open ones at one controller", 10, console::run),
     ("grants", "four holders ask to go on with 1,000 exclusive groups each", 30, grants::run),
     ("load", "a node at its limit of DNS queries, then of API connections", 10, load::run),
     (

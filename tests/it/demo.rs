@@ -212,7 +212,8 @@ fn what_the_demo_prints_works_as_it_stands() {
     let from = demo.said.iter().rposition(|line| line.contains("Try it")).unwrap();
     let lines: Vec<String> = demo.said[from + 1..]
         .iter()
-        .filter(|line| !line.is_empty() && !line.starts_with("Ctrl-C") && !line.starts_with('+'))
+        .take_while(|line| !line.starts_with("Open the console"))
+        .filter(|line| !line.is_empty() && !line.starts_with('+'))
         .cloned()
         .collect();
     let ask: Vec<&String> =
@@ -223,6 +224,13 @@ fn what_the_demo_prints_works_as_it_stands() {
     shell(&lines, &lines.iter().collect::<Vec<_>>());
     let after = shell(&lines, &ask);
     assert!(after.contains("127.0.0.12") && after.contains("x-plane: west"), "{after}");
+    let link = demo.said.iter().find_map(|line| line.split_once("#login="));
+    let (page, code) = link.expect("a link to the console");
+    let login = format!(
+        "curl -sk {page}v1/login -H 'Content-Type: application/json' -d '{{\"code\": \"{code}\"}}'"
+    );
+    assert!(shell(&lines, &[&login]).contains("\"role\":\"admin\""));
+    assert!(shell(&lines, &[&login]).contains("this link was already used"));
     demo.signal(Signal::INT);
     let status = demo.ended(SOON);
     assert!(status.success(), "{status}: Ctrl-C is how it is meant to end");

@@ -13,6 +13,7 @@ mod alerts;
 mod chaos;
 mod cluster;
 mod config;
+mod console;
 mod demo;
 mod devices;
 mod exits;

@@ -192,7 +192,7 @@ fn log(ledger: &mut Ledger, commands: Vec<Command>) {
 
 /// Requests of one entry: none comes twice along a log.
 const fn key(counter: u64) -> RequestKey {
-    RequestKey { member: MemberId(1), incarnation: Incarnation(1), counter }
+    RequestKey::new(MemberId(1), Incarnation(1), counter)
 }
 
 fn register(who: Who, counter: u64) -> Command {

@@ -13,6 +13,7 @@ use futures_util::FutureExt as _;
 use tokio::sync::OwnedSemaphorePermit;
 
 use super::ApiState;
+use super::console::{self, cookie};
 use super::login_rate::Knock;
 use super::parties::Visit;
 use super::problem::{Problem, ProblemKind};
@@ -21,7 +22,7 @@ use super::roles;
 use super::site::refuse_foreign;
 use crate::edge::identity::Fingerprint;
 use crate::kernel::controller::View;
-use crate::kernel::domain::{Principal, PrincipalName, WallTime};
+use crate::kernel::domain::{Principal, WallTime};
 
 /// Which node answered.
 pub(super) const NODE: &str = "biplane-node";
@@ -54,8 +55,17 @@ pub(super) async fn admit(
         .extensions()
         .get::<MatchedPath>()
         .map_or_else(|| NO_ROUTE.to_owned(), |path| path.as_str().to_owned());
-    let known = know_them(&state, &method, request.uri()).await;
-    let mut response = match known.and_then(|()| enter(&state, &mut request, &route)) {
+    let headers = request.headers();
+    let is_console = console::is_console(request.uri().path(), headers);
+    let by_cookie =
+        !headers.contains_key(header::AUTHORIZATION) && cookie::token(headers).is_some();
+    let entered = if roles::is_open(&route) {
+        Ok(None)
+    } else {
+        let known = know_them(&state, &method, request.uri()).await;
+        known.and_then(|()| enter(&state, &mut request, &route, is_console)).map(Some)
+    };
+    let mut response = match entered {
         Err(problem) => problem.into_response(),
         Ok(entered) => {
             let leave = Leave::of(&state, &request);
@@ -71,6 +81,13 @@ pub(super) async fn admit(
     if let Some(view) = view {
         sign(response.headers_mut(), &view);
     }
+    if is_console {
+        console::protect(response.headers_mut());
+    }
+    // Else every later request of this browser would count as a failed login.
+    if by_cookie && matches!(response.status().as_u16(), 401 | 429) {
+        response.headers_mut().insert(header::SET_COOKIE, cookie::clear());
+    }
     let status = response.status().as_u16().to_string();
     metrics::counter!("biplane_api_requests_total",
         "method" => method_label(&method), "route" => route, "status" => status)
@@ -80,15 +97,25 @@ pub(super) async fn admit(
 }
 
 /// What gateways follow and report, and what anybody watches: as for `stale=true`, what this node knows is enough. Gateways go on
-/// without a quorum, and their reports change no route.
-const FOLLOWED: [&str; 4] = ["/v1/routes", "/v1/gateways/", "/v1/hints", "/v1/events/watch"];
+/// without a quorum, and their reports change no route. Consoles must open without one too.
+const FOLLOWED: [&str; 7] = [
+    "/v1/routes",
+    "/v1/gateways/",
+    "/v1/hints",
+    "/v1/events/watch",
+    "/v1/overview/watch",
+    "/v1/login/",
+    "/v1/whoami",
+];
+
+/// Waits until this node has a state of its own to check tokens against, however old.
+pub(super) async fn know_state(state: &ApiState) -> Result<(), Problem> {
+    know_them(state, &Method::GET, &Uri::from_static("/v1/whoami")).await
+}
 
 /// Who may come in stands in the log. A process that has just started waits for what was agreed while it was away: else it
 /// would let in who was revoked, and turn away who is new.
 async fn know_them(state: &ApiState, method: &Method, uri: &Uri) -> Result<(), Problem> {
-    if roles::is_open(uri.path()) {
-        return Ok(());
-    }
     let reads = matches!(*method, Method::GET | Method::HEAD);
     let stale =
         reads && uri.query().is_some_and(|words| words.split('&').any(|word| word == "stale=true"));
@@ -113,31 +140,33 @@ async fn know_them(state: &ApiState, method: &Method, uri: &Uri) -> Result<(), P
     ))
 }
 
-/// Checks who asks, whether it may, then room. The permit is there unless the path is open.
+/// Checks who asks, whether it may, then room.
 fn enter(
     state: &ApiState,
     request: &mut Request,
     route: &str,
-) -> Result<Option<OwnedSemaphorePermit>, Problem> {
-    if roles::is_open(request.uri().path()) {
-        return Ok(None);
-    }
+    is_console: bool,
+) -> Result<OwnedSemaphorePermit, Problem> {
     let peer = request.extensions().get::<Peer>().cloned();
     let principal = authenticate(state, request.headers(), peer.as_ref())
         .map_err(|why| turned_away(state, peer.as_ref(), why))?;
     refuse_foreign(request.method(), request.headers())?;
     state.backend.visited(Visit::of(&principal, request.headers(), peer.as_ref()));
     authorize(&principal, request.method(), route)?;
-    let permit = Arc::clone(&state.requests).try_acquire_owned().map_err(|_| {
-        let limit = state.limits.requests;
+    let (room, limit, whose) = if is_console {
+        (&state.console.requests, state.limits.console_requests, " of consoles")
+    } else {
+        (&state.requests, state.limits.requests, "")
+    };
+    let permit = Arc::clone(room).try_acquire_owned().map_err(|_| {
         Problem::new(
             ProblemKind::Busy,
-            format!("this node is already answering {limit} requests"),
+            format!("this node is already answering {limit} requests{whose}"),
             "try again in a second, or ask another node",
         )
     })?;
     request.extensions_mut().insert(principal);
-    Ok(Some(permit))
+    Ok(permit)
 }
 
 /// Whether the role may ask this. A path or method that the router does not know is told to everybody who is known.
@@ -200,27 +229,38 @@ pub(super) fn authenticate(
     headers: &HeaderMap,
     peer: Option<&Peer>,
 ) -> Result<Principal, String> {
+    if let Some(token) = bearer(headers)? {
+        return owner_of(state, token);
+    }
+    if let Some(token) = cookie::token(headers) {
+        return owner_of(state, &token);
+    }
+    let certified = peer.and_then(|peer| peer.certified.clone());
+    let (principal, until) = certified.ok_or("there is no Authorization header")?;
+    if let Some(until) = until.filter(|until| *until <= state.backend.wall()) {
+        return Err(format!("the certificate of `{}` expired: {until}", principal.name));
+    }
+    unless_revoked(state, principal)
+}
+
+/// Whether a request shows a token, valid or not. Its certificate does not count then.
+pub(super) fn has_token(headers: &HeaderMap) -> bool {
+    headers.contains_key(header::AUTHORIZATION) || cookie::token(headers).is_some()
+}
+
+fn unless_revoked(state: &ApiState, principal: Principal) -> Result<Principal, String> {
+    let view = state.backend.view().borrow().clone();
+    let known = view.as_ref().and_then(|view| view.ledger.tokens().get(&principal.name));
+    if known.is_some_and(|token| token.revoked.is_some()) {
+        return Err(format!("`{}` was revoked", principal.name));
+    }
+    Ok(principal)
+}
+
+/// Whose token this is, or why it is nobody's.
+pub(super) fn owner_of(state: &ApiState, token: &str) -> Result<Principal, String> {
     let view = state.backend.view().borrow().clone();
     let tokens = view.as_ref().map(|view| view.ledger.tokens());
-    let revoked = |name: &PrincipalName| {
-        let known = tokens.and_then(|tokens| tokens.get(name));
-        known.is_some_and(|token| token.revoked.is_some())
-    };
-    let standing = |principal: Principal| {
-        if revoked(&principal.name) {
-            Err(format!("`{}` was revoked", principal.name))
-        } else {
-            Ok(principal)
-        }
-    };
-    let Some(token) = bearer(headers)? else {
-        let certified = peer.and_then(|peer| peer.certified.clone());
-        let (principal, until) = certified.ok_or("there is no Authorization header")?;
-        if let Some(until) = until.filter(|until| *until <= state.backend.wall()) {
-            return Err(format!("the certificate of `{}` expired: {until}", principal.name));
-        }
-        return standing(principal);
-    };
     let hash = (state.hash_token)(token);
     let logged = tokens.and_then(|tokens| {
         let mut found = None;
@@ -242,7 +282,7 @@ pub(super) fn authenticate(
         let (name, role, groups) = (name.clone(), token.role, token.groups.clone());
         return Ok(Principal { name, role, groups });
     }
-    standing((state.check_token)(token, now)?)
+    unless_revoked(state, (state.check_token)(token, now)?)
 }
 
 /// Whether two hashes are one, in a time that does not tell where they differ.
@@ -251,7 +291,7 @@ fn same(a: &str, b: &str) -> bool {
 }
 
 /// The bearer token, if the request has one.
-fn bearer(headers: &HeaderMap) -> Result<Option<&str>, String> {
+pub(super) fn bearer(headers: &HeaderMap) -> Result<Option<&str>, String> {
     let mut values = headers.get_all(header::AUTHORIZATION).iter();
     let (value, second) = (values.next(), values.next());
     let Some(value) = value else { return Ok(None) };

@@ -2,7 +2,6 @@
 
 use std::sync::Arc;
 
-use axum::Extension;
 use axum::body::Body;
 use axum::extract::State;
 use axum::http::HeaderMap;
@@ -11,13 +10,14 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::ApiState;
+use super::caller::Caller;
 use super::command::{command, out_of_scope, reaches, reaches_known};
 use super::extract::{Named, json_body, reason};
 use super::limits::BODY_BYTES;
 use super::problem::Problem;
 use super::read::{Seen, no_such};
 use crate::kernel::controller::Action;
-use crate::kernel::domain::{AlarmId, AskId, Principal};
+use crate::kernel::domain::{AlarmId, AskId};
 
 /// Body of the answers to asks and alarms.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
@@ -53,7 +53,7 @@ pub(super) async fn alarms(seen: Seen) -> Result<Response, Problem> {
 /// `POST /v1/asks/{id}/approve`.
 pub(super) async fn approve(
     State(state): State<Arc<ApiState>>,
-    Extension(principal): Extension<Principal>,
+    principal: Caller,
     Named(id): Named,
     headers: HeaderMap,
     body: Body,
@@ -64,7 +64,7 @@ pub(super) async fn approve(
 /// `POST /v1/asks/{id}/deny`.
 pub(super) async fn deny(
     State(state): State<Arc<ApiState>>,
-    Extension(principal): Extension<Principal>,
+    principal: Caller,
     Named(id): Named,
     headers: HeaderMap,
     body: Body,
@@ -74,7 +74,7 @@ pub(super) async fn deny(
 
 async fn answer(
     state: &ApiState,
-    principal: &Principal,
+    principal: &Caller,
     id: &str,
     (headers, body): (&HeaderMap, Body),
     approve: bool,
@@ -90,7 +90,7 @@ async fn answer(
 /// `POST /v1/alarms/{id}/ack`.
 pub(super) async fn acknowledge(
     State(state): State<Arc<ApiState>>,
-    Extension(principal): Extension<Principal>,
+    principal: Caller,
     Named(id): Named,
     headers: HeaderMap,
     body: Body,

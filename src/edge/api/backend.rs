@@ -19,6 +19,16 @@ pub trait Backend: Send + Sync + 'static {
     /// [`Response::Unknown`].
     fn ask(&self, principal: String, action: Action) -> BoxFuture<'static, Response>;
 
+    /// The same for a command that may have an idempotency key.
+    fn command(
+        &self,
+        principal: String,
+        action: Action,
+        _key: Option<String>,
+    ) -> BoxFuture<'static, Response> {
+        self.ask(principal, action)
+    }
+
     /// The last published view; `None` until the kernel has published its first.
     fn view(&self) -> watch::Receiver<Option<Arc<View>>>;
 

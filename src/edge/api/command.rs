@@ -3,7 +3,6 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use axum::Extension;
 use axum::body::Body;
 use axum::extract::State;
 use axum::http::{HeaderMap, HeaderValue, StatusCode, header};
@@ -13,9 +12,10 @@ use serde::{Deserialize, Serialize};
 
 use super::ApiState;
 use super::alarm::ReasonBody;
+use super::caller::Caller;
 use super::config::configured;
 use super::drill::begun;
-use super::extract::{Condition, Named, idempotency_key, if_match, json_body, reason};
+use super::extract::{Condition, Named, if_match, json_body, reason};
 use super::holder::LeasesBody;
 use super::limits::{BODY_BYTES, REPORT_BYTES, SPAN_MAX_MS};
 use super::problem::{Problem, ProblemKind};
@@ -24,7 +24,7 @@ use crate::kernel::controller::{
     Action, DataPlaneHint, GatewayReport, Response as Reply, SwitchKind, SwitchRequest,
 };
 use crate::kernel::domain::{
-    AskId, Epoch, GatewayName, GroupName, Incarnation, PlaneName, Principal, RuleName, ServiceName,
+    AskId, Epoch, GatewayName, GroupName, Incarnation, PlaneName, RuleName, ServiceName,
 };
 use crate::kernel::ledger::{Cluster, Ledger};
 use crate::kernel::shift::Traffic;
@@ -151,7 +151,7 @@ pub(super) struct HintBody {
 /// `POST /v1/groups/{name}/switch`.
 pub(super) async fn switch(
     State(state): State<Arc<ApiState>>,
-    Extension(principal): Extension<Principal>,
+    principal: Caller,
     Named(name): Named,
     headers: HeaderMap,
     body: Body,
@@ -163,7 +163,7 @@ pub(super) async fn switch(
 /// `POST /v1/groups/{name}/propose`.
 pub(super) async fn propose(
     State(state): State<Arc<ApiState>>,
-    Extension(principal): Extension<Principal>,
+    principal: Caller,
     Named(name): Named,
     headers: HeaderMap,
     body: Body,
@@ -174,13 +174,12 @@ pub(super) async fn propose(
 
 async fn read_switch(
     state: &ApiState,
-    principal: &Principal,
+    principal: &Caller,
     name: &str,
     (headers, body): (HeaderMap, Body),
 ) -> Result<SwitchRequest, Problem> {
     let group = group_name(state, name)?;
     reaches(principal, &group)?;
-    let idempotency_key = idempotency_key(&headers)?;
     let condition = if_match(&headers)?;
     let body: SwitchBody = json_body(&headers, body, BODY_BYTES, state.limits.body).await?;
     let epoch = match condition {
@@ -218,7 +217,7 @@ async fn read_switch(
         epoch,
         dry_run: body.dry_run,
         reason: reason(body.reason)?,
-        idempotency_key,
+        idempotency_key: principal.key.clone(),
         proposed: false,
     })
 }
@@ -234,7 +233,7 @@ pub(super) fn accepted_loss(text: Option<&str>) -> Result<Option<AcceptedLoss>, 
 /// `POST /v1/groups/{name}/certify-fenced`.
 pub(super) async fn certify(
     State(state): State<Arc<ApiState>>,
-    Extension(principal): Extension<Principal>,
+    principal: Caller,
     Named(name): Named,
     headers: HeaderMap,
     body: Body,
@@ -250,7 +249,7 @@ pub(super) async fn certify(
 /// `POST /v1/groups/{name}/freeze`.
 pub(super) async fn freeze_group(
     State(state): State<Arc<ApiState>>,
-    Extension(principal): Extension<Principal>,
+    principal: Caller,
     Named(name): Named,
     headers: HeaderMap,
     body: Body,
@@ -266,7 +265,7 @@ pub(super) async fn freeze_group(
 /// `POST /v1/freeze`: all groups.
 pub(super) async fn freeze_all(
     State(state): State<Arc<ApiState>>,
-    Extension(principal): Extension<Principal>,
+    principal: Caller,
     headers: HeaderMap,
     body: Body,
 ) -> Result<Response, Problem> {
@@ -309,7 +308,7 @@ fn span(on: bool, for_ms: Option<u64>) -> Result<Option<u64>, Problem> {
 /// `POST /v1/planes/{name}/drain`.
 pub(super) async fn drain(
     State(state): State<Arc<ApiState>>,
-    Extension(principal): Extension<Principal>,
+    principal: Caller,
     Named(name): Named,
     headers: HeaderMap,
     body: Body,
@@ -346,7 +345,7 @@ pub(super) async fn report(
 /// `POST /v1/gateways/{name}/remove`.
 pub(super) async fn remove_gateway(
     State(state): State<Arc<ApiState>>,
-    Extension(principal): Extension<Principal>,
+    principal: Caller,
     Named(name): Named,
     headers: HeaderMap,
     body: Body,
@@ -371,7 +370,7 @@ pub(super) async fn hint(
 }
 
 /// Whether the group is in the token's scope.
-pub(super) fn reaches(principal: &Principal, group: &GroupName) -> Result<(), Problem> {
+pub(super) fn reaches(principal: &Caller, group: &GroupName) -> Result<(), Problem> {
     if principal.reaches(group) {
         return Ok(());
     }
@@ -381,7 +380,7 @@ pub(super) fn reaches(principal: &Principal, group: &GroupName) -> Result<(), Pr
 /// The same of something that the log knows by its id. What this node has not heard of yet is not known to be in the scope.
 pub(super) fn reaches_known(
     state: &ApiState,
-    principal: &Principal,
+    principal: &Caller,
     unknown: impl FnOnce() -> Problem,
     group_of: impl FnOnce(&Ledger) -> Option<GroupName>,
 ) -> Result<(), Problem> {
@@ -394,14 +393,14 @@ pub(super) fn reaches_known(
 }
 
 /// Whether the token may act on all groups.
-pub(super) fn unscoped(principal: &Principal) -> Result<(), Problem> {
+pub(super) fn unscoped(principal: &Caller) -> Result<(), Problem> {
     if principal.groups.is_empty() {
         return Ok(());
     }
     Err(out_of_scope(principal, "this request affects all groups"))
 }
 
-pub(super) fn out_of_scope(principal: &Principal, why: &str) -> Problem {
+pub(super) fn out_of_scope(principal: &Caller, why: &str) -> Problem {
     let groups: Vec<&str> = principal.groups.iter().map(GroupName::as_str).collect();
     Problem::new(
         ProblemKind::Forbidden,
@@ -435,11 +434,11 @@ fn cluster(state: &ApiState) -> Option<Arc<Cluster>> {
 /// Asks the kernel and puts its reply into words of HTTP.
 pub(super) async fn command(
     state: &ApiState,
-    principal: &Principal,
+    principal: &Caller,
     action: Action,
 ) -> Result<Response, Problem> {
     let settled_by = action.settled_by();
-    let asked = state.backend.ask(principal.name.to_string(), action);
+    let asked = state.backend.command(principal.name.to_string(), action, principal.key.clone());
     match tokio::time::timeout(state.limits.ask, asked).await {
         Ok(Reply::Accepted { switchover, repeated }) => accepted(switchover, repeated),
         Ok(Reply::Done | Reply::Read(_)) => Ok(StatusCode::NO_CONTENT.into_response()),

@@ -3,7 +3,6 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use axum::Extension;
 use axum::body::Body;
 use axum::extract::State;
 use axum::http::{HeaderMap, HeaderValue, StatusCode, header};
@@ -14,6 +13,7 @@ use serde::{Deserialize, Serialize};
 use tokio::sync::SemaphorePermit;
 
 use super::ApiState;
+use super::caller::Caller;
 use super::command::command;
 use super::extract::{Condition, Named, entity_tag, json_body, reason};
 use super::limits::CONFIG_BYTES;
@@ -21,7 +21,7 @@ use super::problem::{Problem, ProblemKind};
 use super::read::{Seen, internal, no_such};
 use super::response_memory::Shared;
 use crate::kernel::controller::{Action, ConfigRequest};
-use crate::kernel::domain::{Principal, WallTime};
+use crate::kernel::domain::WallTime;
 use crate::kernel::ledger::{Cluster, KeptConfig, Ledger};
 
 /// From the text of a cluster file to its settings, or to its faults in words.
@@ -170,7 +170,7 @@ fn body_of(ledger: &Ledger, version: u64) -> ConfigBody {
 /// `PUT /v1/config`.
 pub(super) async fn put(
     State(state): State<Arc<ApiState>>,
-    Extension(principal): Extension<Principal>,
+    principal: Caller,
     headers: HeaderMap,
     body: Body,
 ) -> Result<Response, Problem> {

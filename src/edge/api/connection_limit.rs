@@ -1,25 +1,27 @@
-//! How many connections each address has: no single one may take all the room.
+//! How many connections each address has: no single one may take all the room, and consoles have a room of their own.
 
 use std::collections::BTreeMap;
 use std::net::IpAddr;
 use std::sync::{Arc, Mutex, PoisonError};
 
+use tokio::sync::{OwnedSemaphorePermit, Semaphore};
+
 /// Connections by address. Bounded by the number of connections.
 #[derive(Debug, Default)]
-pub(super) struct Crowd {
+struct Crowd {
     by_address: Mutex<BTreeMap<IpAddr, usize>>,
 }
 
 /// One connection's place; given back when it is dropped.
 #[derive(Debug)]
-pub(super) struct Place {
+struct Place {
     crowd: Arc<Crowd>,
     address: IpAddr,
 }
 
 impl Crowd {
     /// A place for one more connection of this address, unless it has `most`.
-    pub(super) fn enter(self: &Arc<Self>, address: IpAddr, most: usize) -> Option<Place> {
+    fn enter(self: &Arc<Self>, address: IpAddr, most: usize) -> Option<Place> {
         let mut by_address = self.by_address.lock().unwrap_or_else(PoisonError::into_inner);
         let count = by_address.entry(address).or_default();
         if *count >= most {
@@ -39,6 +41,53 @@ impl Drop for Place {
                 by_address.remove(&self.address);
             }
         }
+    }
+}
+
+/// Room for connections of one kind: in all, and for each address.
+#[derive(Debug)]
+pub(super) struct Room {
+    all: Arc<Semaphore>,
+    crowd: Arc<Crowd>,
+    per_address: usize,
+}
+
+/// A connection's place in a room; given back when it is dropped.
+#[derive(Debug)]
+pub(super) struct Seat {
+    _all: OwnedSemaphorePermit,
+    _address: Place,
+}
+
+impl Room {
+    pub(super) fn new(all: usize, per_address: usize) -> Self {
+        Self { all: Arc::new(Semaphore::new(all)), crowd: Arc::default(), per_address }
+    }
+
+    /// A place for one more connection of this address, if there is one.
+    pub(super) fn enter(&self, address: IpAddr) -> Option<Seat> {
+        let place = self.crowd.enter(address, self.per_address);
+        let seat = Arc::clone(&self.all).try_acquire_owned().ok().zip(place);
+        if seat.is_none() {
+            metrics::counter!("biplane_api_connections_refused_total").increment(1);
+        }
+        seat.map(|(all, address)| Seat { _all: all, _address: address })
+    }
+}
+
+/// The place of a connection. Its first request from a console moves it to the room of consoles.
+#[derive(Debug)]
+pub(super) struct Seating(Mutex<(Seat, bool)>);
+
+impl Seating {
+    pub(super) const fn new(seat: Seat) -> Self {
+        Self(Mutex::new((seat, false)))
+    }
+
+    /// False if the room of consoles is full.
+    pub(super) fn move_to(&self, consoles: &Room, address: IpAddr) -> bool {
+        let mut held = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        held.1 || consoles.enter(address).map(|seat| *held = (seat, true)).is_some()
     }
 }
 

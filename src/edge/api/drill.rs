@@ -3,7 +3,6 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use axum::Extension;
 use axum::body::Body;
 use axum::extract::State;
 use axum::http::{HeaderMap, StatusCode};
@@ -13,13 +12,15 @@ use serde::{Deserialize, Serialize};
 
 use super::ApiState;
 use super::alarm::ReasonBody;
+use super::caller::Caller;
 use super::command::{accepted_at, command, reaches, reaches_known, rendered};
 use super::extract::{Named, json_body, reason, within};
 use super::limits::{BODY_BYTES, SPAN_MAX_MS};
+use super::listing::{Listing, Newest};
 use super::problem::Problem;
 use super::read::{LAST, Seen, confirmed, no_such, no_such_group};
 use crate::kernel::controller::{Action, DrillRequest};
-use crate::kernel::domain::{DrillId, GroupName, Principal, RuleName};
+use crate::kernel::domain::{DrillId, GroupName, RuleName};
 use crate::kernel::drill::{DrillKind, limits};
 
 /// Body of `POST /v1/drills`.
@@ -60,9 +61,9 @@ pub struct DrillBegun {
 }
 
 /// `GET /v1/drills`.
-pub(super) async fn drills(seen: Seen) -> Result<Response, Problem> {
+pub(super) async fn drills(Listing(newest, seen): Listing<Newest>) -> Result<Response, Problem> {
     let view = Arc::clone(seen.view());
-    seen.answer(move |_, _| Ok(view.drills())).await
+    seen.answer(move |_, _| Ok(Vec::from_iter(newest.of(view.drills(), |it| &it.group)))).await
 }
 
 /// `GET /v1/drills/{id}`; `last` is the newest.
@@ -79,7 +80,7 @@ pub(super) async fn drill(Named(id): Named, seen: Seen) -> Result<Response, Prob
 /// `POST /v1/drills`.
 pub(super) async fn begin(
     State(state): State<Arc<ApiState>>,
-    Extension(principal): Extension<Principal>,
+    principal: Caller,
     headers: HeaderMap,
     body: Body,
 ) -> Result<Response, Problem> {
@@ -111,7 +112,7 @@ pub(super) fn begun(drill: DrillId) -> Result<Response, Problem> {
 /// `POST /v1/drills/{id}/abort`.
 pub(super) async fn abort(
     State(state): State<Arc<ApiState>>,
-    Extension(principal): Extension<Principal>,
+    principal: Caller,
     Named(id): Named,
     headers: HeaderMap,
     body: Body,

@@ -3,7 +3,6 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use axum::Extension;
 use axum::body::Body;
 use axum::extract::State;
 use axum::http::{HeaderMap, StatusCode};
@@ -13,13 +12,14 @@ use serde::{Deserialize, Serialize};
 
 use super::ApiState;
 use super::alarm::ReasonBody;
+use super::caller::Caller;
 use super::command::{accepted_at, command, plane_name, rendered, unscoped};
 use super::extract::{Named, json_body, reason, within};
 use super::limits::BODY_BYTES;
 use super::problem::Problem;
 use super::read::{LAST, Seen, confirmed, no_such, no_such_plane};
 use crate::kernel::controller::{Action, View};
-use crate::kernel::domain::{EvacuationId, GroupName, PlaneName, Principal};
+use crate::kernel::domain::{EvacuationId, GroupName, PlaneName};
 use crate::kernel::ledger::{self, RefusalReason};
 use crate::kernel::switchover::Kind;
 
@@ -96,7 +96,7 @@ pub(super) async fn evacuation(Named(id): Named, seen: Seen) -> Result<Response,
 /// `POST /v1/planes/{name}/evacuate`.
 pub(super) async fn begin(
     State(state): State<Arc<ApiState>>,
-    Extension(principal): Extension<Principal>,
+    principal: Caller,
     Named(name): Named,
     headers: HeaderMap,
     body: Body,
@@ -146,7 +146,7 @@ pub(super) fn begun(evacuation: EvacuationId) -> Result<Response, Problem> {
 /// `POST /v1/evacuations/abort`.
 pub(super) async fn abort(
     State(state): State<Arc<ApiState>>,
-    Extension(principal): Extension<Principal>,
+    principal: Caller,
     headers: HeaderMap,
     body: Body,
 ) -> Result<Response, Problem> {

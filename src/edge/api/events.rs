@@ -9,9 +9,9 @@ use std::time::Instant;
 use axum::Extension;
 use axum::body::Body;
 use axum::extract::{FromRequestParts, Query, State};
+use axum::http::HeaderMap;
 use axum::http::request::Parts;
-use axum::http::{HeaderMap, HeaderValue, header};
-use axum::response::{IntoResponse as _, Response};
+use axum::response::Response;
 use bytes::Bytes;
 use futures_util::{Stream, stream};
 use schemars::JsonSchema;
@@ -23,12 +23,12 @@ use tokio_util::sync::CancellationToken;
 use super::ApiState;
 use super::extract::single;
 use super::limits::Limits;
+use super::listing::{COUNT, Listing, NAME, Parameter, Parameters};
 use super::problem::{Problem, ProblemKind};
-use super::read::Seen;
-use super::watch::{KEEP_ALIVE, MEDIA_TYPE, Place};
+use super::watch::{KEEP_ALIVE, Place, event_stream};
 use crate::kernel::controller::{Action, Response as Reply, View};
-use crate::kernel::domain::{EventId, Principal};
-use crate::kernel::ledger::LoggedEvent;
+use crate::kernel::domain::{EventId, GroupName, Principal};
+use crate::kernel::ledger::{About, EventKind, LoggedEvent};
 
 /// The event that says that others are not kept any more.
 pub(super) const GAP: &str = "gap";
@@ -44,6 +44,9 @@ pub struct EventsBody {
     pub newest: EventId,
     /// Whether some after `since` are not kept any more.
     pub gap: bool,
+    /// Whether `limit` has left older ones out. To get them, give the first event of this list as `before`.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub more: bool,
 }
 
 #[derive(Debug, Default, Deserialize)]
@@ -53,7 +56,7 @@ struct SinceQuery {
     #[serde(default)]
     #[expect(
         dead_code,
-        reason = "read where the state is chosen; known here, so that it is not refused"
+        reason = "a watch is always from this node; known here, so that it is not refused"
     )]
     stale: bool,
 }
@@ -75,15 +78,63 @@ impl FromRequestParts<Arc<ApiState>> for Since {
     }
 }
 
+/// Which events a list holds.
+#[derive(Debug, Default, Deserialize)]
+#[serde(default, deny_unknown_fields)]
+pub(super) struct EventFilter {
+    since: Option<EventId>,
+    before: Option<EventId>,
+    from: Option<u64>,
+    until: Option<u64>,
+    group: Option<GroupName>,
+    kind: Option<EventKind>,
+    by: Option<String>,
+    people: bool,
+    limit: Option<usize>,
+}
+
+const EVENT_ID: &str = r#"{"type": "string", "pattern": "^e[0-9]{1,18}-[0-9]{1,9}$"}"#;
+const TIME: &str = r#"{"type": "integer", "minimum": 0, "maximum": 253402300799999}"#;
+
+impl Parameters for EventFilter {
+    const ALL: &[Parameter] = &[
+        ("since", EVENT_ID, "Only events after this one"),
+        ("before", EVENT_ID, "Only events before this one"),
+        ("from", TIME, "Only events at or after this time, in milliseconds since 1970"),
+        ("until", TIME, "Only events at or before this time"),
+        ("group", NAME, "Only events of this group"),
+        ("kind", r##"{"$ref": "#/components/schemas/EventKind"}"##, "Only events of this kind"),
+        ("by", r#"{"type": "string"}"#, "Only events with this author, in any case"),
+        ("people", r#"{"type": "boolean"}"#, "Only events that have an author"),
+        ("limit", COUNT, "Only the newest so many"),
+    ];
+}
+
+impl EventFilter {
+    fn takes(&self, event: &LoggedEvent) -> bool {
+        let author = || About::of(&event.text).by;
+        self.before.is_none_or(|before| event.id < before)
+            && (self.from.unwrap_or(0)..=self.until.unwrap_or(u64::MAX)).contains(&event.at.0)
+            && (self.group.is_none() || self.group == event.group)
+            && self.kind.is_none_or(|kind| kind == event.kind)
+            && (!self.people || author().is_some())
+            && (self.by.as_ref())
+                .is_none_or(|by| author().is_some_and(|it| it.eq_ignore_ascii_case(by.trim())))
+    }
+}
+
 /// `GET /v1/events`.
-pub(super) async fn list(Since(since): Since, seen: Seen) -> Result<Response, Problem> {
+pub(super) async fn list(Listing(filter, seen): Listing<EventFilter>) -> Result<Response, Problem> {
     let events = Arc::clone(seen.view().ledger.events());
     seen.answer(move |_, _| {
-        let since = since.unwrap_or_default();
+        let since = filter.since.unwrap_or_default();
+        let taken: Vec<_> = events.after(since).filter(|event| filter.takes(event)).collect();
+        let older = filter.limit.map_or(0, |limit| taken.len().saturating_sub(limit));
         Ok(EventsBody {
-            events: events.after(since).map(|event| event.shown()).collect(),
+            events: taken[older..].iter().map(|event| event.shown()).collect(),
             newest: events.newest(),
             gap: events.gap_after(since),
+            more: older > 0,
         })
     })
     .await
@@ -125,12 +176,7 @@ pub(super) async fn watch(
         shutdown: state.hub.shutdown(),
         _place: place,
     };
-    let headers = [
-        (header::CONTENT_TYPE, HeaderValue::from_static(MEDIA_TYPE)),
-        (header::CACHE_CONTROL, HeaderValue::from_static("no-store")),
-        (header::CONNECTION, HeaderValue::from_static("close")),
-    ];
-    Ok((headers, Body::from_stream(watcher.stream())).into_response())
+    Ok(event_stream(Body::from_stream(watcher.stream())))
 }
 
 /// Whether an event of this number can have been told by any node. This one may be behind the one that told it: a

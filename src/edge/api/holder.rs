@@ -3,7 +3,6 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use axum::Extension;
 use axum::body::Body;
 use axum::extract::State;
 use axum::http::HeaderMap;
@@ -13,12 +12,13 @@ use serde::{Deserialize, Serialize};
 
 use super::ApiState;
 use super::alarm::ReasonBody;
+use super::caller::Caller;
 use super::command::{command, reaches};
 use super::extract::{Named, json_body, reason};
 use super::limits::{BODY_BYTES, REPORT_BYTES};
 use super::problem::{Problem, ProblemKind};
 use crate::kernel::controller::Action;
-use crate::kernel::domain::{Epoch, GroupName, HolderName, HostName, PlaneName, Principal};
+use crate::kernel::domain::{Epoch, GroupName, HolderName, HostName, PlaneName};
 use crate::kernel::lease::{Holder, Renewal, Run, Unwell};
 use crate::kernel::ledger::RefusalReason;
 
@@ -102,7 +102,7 @@ impl From<BTreeMap<GroupName, RefusalReason>> for LeasesBody {
 
 /// A holder speaks for itself, and for groups in its token's scope.
 fn speaks<'a>(
-    principal: &Principal,
+    principal: &Caller,
     name: &str,
     holder: &Holder,
     groups: impl IntoIterator<Item = &'a GroupName>,
@@ -120,7 +120,7 @@ fn speaks<'a>(
 /// `PUT /v1/holders/{name}/register`.
 pub(super) async fn register(
     State(state): State<Arc<ApiState>>,
-    Extension(principal): Extension<Principal>,
+    principal: Caller,
     Named(name): Named,
     headers: HeaderMap,
     body: Body,
@@ -135,7 +135,7 @@ pub(super) async fn register(
 /// `PUT /v1/holders/{name}/renew`.
 pub(super) async fn renew(
     State(state): State<Arc<ApiState>>,
-    Extension(principal): Extension<Principal>,
+    principal: Caller,
     Named(name): Named,
     headers: HeaderMap,
     body: Body,
@@ -150,7 +150,7 @@ pub(super) async fn renew(
 /// `PUT /v1/holders/{name}/started`.
 pub(super) async fn started(
     State(state): State<Arc<ApiState>>,
-    Extension(principal): Extension<Principal>,
+    principal: Caller,
     Named(name): Named,
     headers: HeaderMap,
     body: Body,
@@ -164,7 +164,7 @@ pub(super) async fn started(
 /// `PUT /v1/holders/{name}/return`.
 pub(super) async fn give_back(
     State(state): State<Arc<ApiState>>,
-    Extension(principal): Extension<Principal>,
+    principal: Caller,
     Named(name): Named,
     headers: HeaderMap,
     body: Body,
@@ -178,7 +178,7 @@ pub(super) async fn give_back(
 /// `POST /v1/holders/{name}/remove`.
 pub(super) async fn remove(
     State(state): State<Arc<ApiState>>,
-    Extension(principal): Extension<Principal>,
+    principal: Caller,
     Named(name): Named,
     headers: HeaderMap,
     body: Body,

@@ -2,7 +2,6 @@
 
 use std::sync::Arc;
 
-use axum::Extension;
 use axum::body::Body;
 use axum::extract::State;
 use axum::http::HeaderMap;
@@ -11,13 +10,14 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::ApiState;
+use super::caller::Caller;
 use super::command::{accepted_loss, command, reaches_known};
 use super::extract::{Named, json_body, reason};
 use super::limits::BODY_BYTES;
 use super::problem::{Problem, ProblemKind};
 use super::read::no_such;
 use crate::kernel::controller::Action;
-use crate::kernel::domain::{Principal, SwitchoverId};
+use crate::kernel::domain::SwitchoverId;
 use crate::kernel::switchover::Intervention;
 
 /// Body of `POST /v1/switchovers/{id}/{retry|skip|abort|pause|resume}`.
@@ -36,7 +36,7 @@ macro_rules! handlers {
     ($($name:ident = $what:ident;)*) => {$(
         pub(super) async fn $name(
             State(state): State<Arc<ApiState>>,
-            Extension(principal): Extension<Principal>,
+            principal: Caller,
             Named(id): Named,
             headers: HeaderMap,
             body: Body,
@@ -56,7 +56,7 @@ handlers! {
 
 async fn intervene(
     state: &ApiState,
-    principal: &Principal,
+    principal: &Caller,
     id: &str,
     (headers, body): (&HeaderMap, Body),
     what: Intervention,

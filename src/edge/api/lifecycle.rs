@@ -3,7 +3,6 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use axum::Extension;
 use axum::body::Body;
 use axum::extract::State;
 use axum::http::{HeaderMap, HeaderValue, header};
@@ -12,6 +11,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::ApiState;
+use super::caller::Caller;
 use super::command::command;
 use super::extract::json_body;
 use super::limits::BODY_BYTES;
@@ -19,7 +19,7 @@ use super::operation::{Operation, get, of, put};
 use super::problem::{Problem, ProblemKind};
 use super::read::{Seen, internal};
 use crate::kernel::controller::{Action, UpgradeStatus};
-use crate::kernel::domain::{MemberName, Principal};
+use crate::kernel::domain::MemberName;
 use crate::kernel::ledger::{Backup, Ledger};
 
 /// Body of `POST /v1/upgrade/finish`.
@@ -81,7 +81,7 @@ pub(super) async fn upgrade(seen: Seen) -> Result<Response, Problem> {
 /// `POST /v1/upgrade/finish`.
 pub(super) async fn finish(
     State(state): State<Arc<ApiState>>,
-    Extension(principal): Extension<Principal>,
+    principal: Caller,
     headers: HeaderMap,
     body: Body,
 ) -> Result<Response, Problem> {

@@ -18,6 +18,13 @@ pub struct Limits {
     pub answer_bytes: usize,
     /// Watchers at once; a further one gets 503.
     pub watchers: usize,
+    /// Connections of consoles open at once. They count towards neither of the other limits of connections. One address may
+    /// have half of them. A further one gets 503.
+    pub console_connections: usize,
+    /// Requests of consoles being answered at once, in addition to the others; a further one gets 503.
+    pub console_requests: usize,
+    /// Consoles that follow the overview at once; a further one gets 503. They do not count as watchers.
+    pub consoles: usize,
     /// A TLS handshake must end within this time.
     pub handshake: Duration,
     /// The header of a request must arrive within this time. The time also counts from the previous answer, so an idle connection
@@ -52,6 +59,9 @@ impl Default for Limits {
             requests: 256,
             answer_bytes: 128 * 1024 * 1024,
             watchers: 256,
+            console_connections: 2_048,
+            console_requests: 256,
+            consoles: 512,
             handshake: Duration::from_secs(5),
             header: Duration::from_secs(10),
             body: Duration::from_secs(10),
@@ -102,3 +112,15 @@ pub const PEER_DEAD: Duration = Duration::from_secs(20);
 pub const ACCEPT_PAUSE: Duration = Duration::from_millis(50);
 /// Interval at which a repeated failure of `accept` is logged again.
 pub const ACCEPT_AGAIN: Duration = Duration::from_secs(60);
+/// Bytes of the body of a login; more get 413. Browsers store no cookie for a longer token.
+pub const LOGIN_BYTES: usize = 2_000;
+/// Time for which a browser keeps the console's cookie.
+pub const LOGIN_LASTS: Duration = Duration::from_secs(12 * 3600);
+/// Unused login links of one controller. One more replaces the oldest.
+pub const LOGIN_LINKS: usize = 64;
+/// Time for which a login link is valid.
+pub const LOGIN_LINK_LASTS: Duration = Duration::from_secs(10 * 60);
+/// Interval at which open consoles are told that their data is current.
+pub const OVERVIEW_TICK: Duration = Duration::from_secs(1);
+/// Shortest pause between two overviews that are sent to consoles.
+pub const OVERVIEW_PAUSE: Duration = Duration::from_millis(50);

@@ -6,12 +6,13 @@ use axum::body::Body;
 use axum::extract::State;
 use axum::http::HeaderMap;
 use axum::response::Response;
-use axum::{Extension, Router, routing};
+use axum::{Router, routing};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::ApiState;
 use super::alarm::ReasonBody;
+use super::caller::Caller;
 use super::command::command;
 use super::config::{checked, one_at_a_time};
 use super::extract::{json_body, reason};
@@ -20,7 +21,7 @@ use super::operation::{Operation, Shape, get, of, put};
 use super::problem::{Problem, ProblemKind};
 use super::read::Seen;
 use crate::kernel::controller::{Action, MemberChanges};
-use crate::kernel::domain::{MemberId, Principal};
+use crate::kernel::domain::MemberId;
 use crate::kernel::ledger::{MemberWish, NewFile};
 
 /// Body of `POST /v1/members/changes`.
@@ -130,7 +131,7 @@ async fn new_file(state: &ApiState, base: u64, text: String) -> Result<NewFile, 
 /// `POST /v1/members/changes`.
 async fn replace(
     State(state): State<Arc<ApiState>>,
-    Extension(principal): Extension<Principal>,
+    principal: Caller,
     headers: HeaderMap,
     body: Body,
 ) -> Result<Response, Problem> {
@@ -145,7 +146,7 @@ async fn replace(
 /// `POST /v1/members/move`.
 async fn relocate(
     State(state): State<Arc<ApiState>>,
-    Extension(principal): Extension<Principal>,
+    principal: Caller,
     headers: HeaderMap,
     body: Body,
 ) -> Result<Response, Problem> {
@@ -159,7 +160,7 @@ async fn relocate(
 /// `POST /v1/members/changes/promote`.
 async fn promote(
     State(state): State<Arc<ApiState>>,
-    Extension(principal): Extension<Principal>,
+    principal: Caller,
     headers: HeaderMap,
     body: Body,
 ) -> Result<Response, Problem> {
@@ -172,7 +173,7 @@ async fn promote(
 /// `POST /v1/members/changes/cancel`.
 async fn cancel(
     State(state): State<Arc<ApiState>>,
-    Extension(principal): Extension<Principal>,
+    principal: Caller,
     headers: HeaderMap,
     body: Body,
 ) -> Result<Response, Problem> {

@@ -3,16 +3,18 @@
 //! - Every node takes every request. Reads are linearizable; `?stale=true` answers from this node alone.
 //! - Errors are problem+json (RFC 9457) and say what to do next.
 //! - Everything is bounded: see [`Limits`] and the constants in `limits`.
-//! - `/healthz`, `/readyz` and `/metrics` need no token; everything else does.
+//! - `/healthz`, `/readyz`, `/metrics`, and the files and the login of the console need no token; everything else does.
 
 mod admit;
 mod alarm;
 mod audit;
 mod backend;
+mod caller;
 pub mod client;
 mod command;
 mod config;
 mod connection_limit;
+mod console;
 mod drill;
 mod evacuation;
 mod events;
@@ -21,6 +23,7 @@ mod holder;
 mod intervene;
 mod lifecycle;
 pub mod limits;
+mod listing;
 mod login_rate;
 mod member;
 mod openapi;
@@ -56,6 +59,7 @@ pub use alarm::ReasonBody;
 pub use backend::{Backend, Records, Shows};
 pub use command::{AcceptedBody, AskedBody, CertifyBody, DrainBody, FreezeBody, SwitchBody};
 pub use config::{ConfigBody, ConfigOrigin, ConfigWish, ConfiguredBody, ReadConfig};
+pub use console::{LoginLink, Whoami};
 pub use drill::{DrillBegun, DrillBody};
 pub use evacuation::{EvacuateBody, EvacuationBegun, EvacuationPlan};
 pub use events::EventsBody;
@@ -75,7 +79,7 @@ pub use shift::{ShiftBegun, ShiftBody};
 pub use token::{NewToken, TokenShown};
 pub use watch::RouteChange;
 
-use crate::edge::identity::{ApiTls, Current};
+use crate::edge::identity::{ApiTls, CompanyTls, Current};
 use crate::kernel::domain::{Principal, WallTime};
 
 /// From a token of this node's own file to its owner at this time, or why it is nobody's.
@@ -95,6 +99,8 @@ pub struct ApiSettings {
     pub listen: SocketAddr,
     /// The server's certificate. `None` serves plain HTTP: in tests only.
     pub tls: Option<Current<ApiTls>>,
+    /// A second certificate, for browsers.
+    pub company_tls: Option<Current<CompanyTls>>,
     /// Who may come in by this node's own file. Must compare in constant time.
     pub check_token: CheckToken,
     /// How tokens are hashed.
@@ -132,12 +138,14 @@ struct ApiState {
     /// What was shown of the configurations that are kept.
     shown: tokio::sync::Mutex<config::Shown>,
     hub: watch::Hub,
+    console: console::Console,
 }
 
 impl ApiState {
     fn new(settings: &ApiSettings, backend: Arc<dyn Backend>, shutdown: CancellationToken) -> Self {
         let limits = settings.limits;
         Self {
+            console: console::Console::start(Arc::clone(&backend), limits, shutdown.clone()),
             hub: watch::Hub::start(Arc::clone(&backend), limits, shutdown),
             backend,
             check_token: Arc::clone(&settings.check_token),
@@ -155,6 +163,7 @@ impl ApiState {
 
 fn router(state: &Arc<ApiState>) -> Router {
     routes()
+        .merge(console::routes())
         .fallback(no_such_path)
         .method_not_allowed_fallback(wrong_method)
         .layer(middleware::from_fn_with_state(Arc::clone(state), admit::admit))

@@ -7,11 +7,14 @@ use axum::response::{IntoResponse as _, Response};
 use schemars::generate::{SchemaGenerator, SchemaSettings};
 use serde_json::{Map, Value, json};
 
-use super::member;
+use super::events::EventFilter;
+use super::listing::{Newest, Parameters as _};
 use super::operation::Operation;
 use super::operations::OPERATIONS;
 use super::problem::Problem;
 use super::roles::{ROUTES, RouteRow};
+use super::{console, member};
+use crate::kernel::controller::GroupPage;
 
 /// The document.
 pub(super) fn document() -> Value {
@@ -49,9 +52,10 @@ pub(super) fn document() -> Value {
             "securitySchemes": {
                 "token": { "type": "http", "scheme": "bearer" },
                 "certificate": { "type": "mutualTLS" },
+                "cookie": { "type": "apiKey", "in": "cookie", "name": "__Host-biplane" },
             },
         },
-        "security": [{ "token": [] }, { "certificate": [] }],
+        "security": [{ "token": [] }, { "certificate": [] }, { "cookie": [] }],
     })
 }
 
@@ -86,7 +90,7 @@ fn operation(row: &RouteRow, told: &Operation, generator: &mut SchemaGenerator) 
         if let Some(body) = body {
             let schema = body(generator);
             answer["content"] = json!({ "application/json": { "schema": schema } });
-        } else if let Some(kind) = plain_kind(row.path) {
+        } else if let Some(kind) = plain_kind(row.path).filter(|_| *status == 200) {
             let shape = if kind == "application/json" { "object" } else { "string" };
             answer["content"] = json!({ kind: { "schema": { "type": shape } } });
         }
@@ -122,7 +126,9 @@ fn operation(row: &RouteRow, told: &Operation, generator: &mut SchemaGenerator) 
 fn plain_kind(path: &str) -> Option<&'static str> {
     match path {
         "/healthz" | "/readyz" | "/metrics" => Some("text/plain"),
-        "/v1/watch" | "/v1/events/watch" => Some("text/event-stream"),
+        "/v1/watch" | "/v1/events/watch" | "/v1/overview/watch" => Some("text/event-stream"),
+        "/" => Some("text/html"),
+        "/console/{file}" => Some("*/*"),
         "/v1/openapi.json" => Some("application/json"),
         _ => None,
     }
@@ -132,7 +138,7 @@ fn plain_kind(path: &str) -> Option<&'static str> {
 fn operation_id(row: &RouteRow) -> String {
     let words =
         row.path.split(['/', '{', '}', '.', '-']).filter(|word| !word.is_empty() && *word != "v1");
-    let mut id = row.method.to_lowercase();
+    let mut id = row.method.to_lowercase() + if row.path == "/" { "Console" } else { "" };
     for word in words {
         let (first, rest) = word.split_at(1);
         id.push_str(&first.to_uppercase());
@@ -151,10 +157,13 @@ fn problems(row: &RouteRow, told: &Operation) -> Vec<u16> {
         problems.extend([400, 401, 403, 429, 500, 503]);
     }
     if row.path.contains('{') {
-        problems.push(404);
+        problems.extend([400, 404]);
     }
     if row.path.ends_with("{id}") || row.path.ends_with("{group}") {
         problems.push(404);
+    }
+    if told.problems.contains(&504) {
+        problems.push(422);
     }
     if told.takes.is_some() {
         problems.extend([408, 413, 415, 422]);
@@ -184,8 +193,8 @@ fn parameters(row: &RouteRow, told: &Operation) -> Vec<Value> {
         let pattern = if switches { epoch } else { r#"^"[0-9]{1,18}"$"# };
         header("If-Match", "The ETag of the resource to change, in quotes", pattern);
     }
-    if switches {
-        let what = "1 to 128 visible ASCII characters: the same key is the same request";
+    if told.problems.contains(&504) && !row.path.ends_with("/renew") {
+        let what = "1 to 128 visible ASCII characters. A request with the key of an accepted one gets the same answer, and changes nothing";
         header("Idempotency-Key", what, "^[!-~]{1,128}$");
     }
     let reads = row.method == "GET" && !row.roles.is_empty();
@@ -194,18 +203,26 @@ fn parameters(row: &RouteRow, told: &Operation) -> Vec<Value> {
         let what = "The first entry to return";
         parameters
             .push(json!({ "name": "from", "in": "query", "description": what, "schema": schema }));
-    } else if reads && !matches!(row.path, "/v1/watch" | "/v1/events/watch" | "/v1/openapi.json") {
+    } else if reads
+        && !row.path.ends_with("/watch")
+        && !matches!(row.path, "/v1/whoami" | "/v1/openapi.json")
+    {
         let schema = json!({ "type": "boolean", "default": false });
         let what = "Answer from this node's own state, which may be old, without asking the others";
         parameters
             .push(json!({ "name": "stale", "in": "query", "description": what, "schema": schema }));
     }
-    if row.path.starts_with("/v1/events") {
-        let schema = json!({ "type": "string", "pattern": "^e[0-9]{1,18}-[0-9]{1,9}$" });
-        let what = "Only events after this one";
-        parameters
-            .push(json!({ "name": "since", "in": "query", "description": what, "schema": schema }));
-    }
+    let selecting = match (row.method, row.path) {
+        ("GET", "/v1/events") => EventFilter::ALL,
+        ("GET", "/v1/events/watch") => &EventFilter::ALL[..1],
+        ("GET", "/v1/switchovers" | "/v1/drills" | "/v1/shifts") => Newest::ALL,
+        ("GET", "/v1/overview") => GroupPage::ALL,
+        _ => &[],
+    };
+    parameters.extend(selecting.iter().map(|(name, schema, what)| {
+        let schema: Value = serde_json::from_str(schema).expect("a test renders the document");
+        json!({ "name": name, "in": "query", "description": what, "schema": schema })
+    }));
     parameters
 }
 
@@ -218,7 +235,11 @@ pub fn text() -> String {
 
 /// What is said of each route.
 fn operations() -> impl Iterator<Item = &'static Operation> {
-    OPERATIONS.iter().chain(super::lifecycle::OPERATIONS).chain(member::OPERATIONS)
+    OPERATIONS
+        .iter()
+        .chain(super::lifecycle::OPERATIONS)
+        .chain(member::OPERATIONS)
+        .chain(console::OPERATIONS)
 }
 
 /// `GET /v1/openapi.json`.

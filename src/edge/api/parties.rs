@@ -4,13 +4,13 @@ use std::fmt;
 use std::sync::Arc;
 
 use axum::extract::State;
-use axum::http::{HeaderMap, header};
+use axum::http::HeaderMap;
 use axum::response::Response;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::ApiState;
-use super::admit::Peer;
+use super::admit::{Peer, has_token};
 use super::operation::{Operation, get, of};
 use super::problem::Problem;
 use super::read::Seen;
@@ -115,7 +115,7 @@ impl Visit {
             let list = list.split(',').take(AUTHORITIES_MAX);
             list.map(|one| one.trim().to_owned().try_into().ok()).collect()
         });
-        let certified = peer.filter(|_| !headers.contains_key(header::AUTHORIZATION));
+        let certified = peer.filter(|_| !has_token(headers));
         let party = Party {
             trusts,
             signer: certified.and_then(|peer| peer.signer.clone()),

@@ -144,7 +144,7 @@ impl Problem {
     pub fn unknown_outcome(settle: &str) -> Self {
         let detail = "no answer in time: the change may or may not have happened";
         let next = format!(
-            "read GET {settle} to find out; you may repeat a switch with the same Idempotency-Key, and any other request unchanged"
+            "read GET {settle} to find out; you may repeat the request with the same Idempotency-Key"
         );
         Self { settle: Some(settle.into()), ..Self::new(ProblemKind::UnknownOutcome, detail, next) }
     }

@@ -14,6 +14,7 @@ use super::ApiState;
 use super::admit::sign;
 use super::backend::Shows;
 use super::extract::Named;
+use super::listing::{Listing, Newest};
 use super::problem::{Problem, ProblemKind};
 use crate::kernel::controller::{
     Action, Explanation, Response as Reply, ServiceStatus, SwitchoverRecord, View,
@@ -41,8 +42,6 @@ pub struct ServiceInGroup {
 struct ReadQuery {
     #[serde(default)]
     stale: bool,
-    /// Known to the events only.
-    since: Option<String>,
 }
 
 /// The state that a read is answered from.
@@ -62,24 +61,7 @@ impl FromRequestParts<Arc<ApiState>> for Seen {
                 let next = "the only parameter of a read is stale=true";
                 Problem::new(ProblemKind::Malformed, error.body_text(), next)
             })?;
-        if query.since.is_some() && !parts.uri.path().starts_with("/v1/events") {
-            let why = "the parameter `since` works only for events";
-            return Err(Problem::new(
-                ProblemKind::Malformed,
-                why,
-                "the only parameter of a read is stale=true",
-            ));
-        }
-        let view = if query.stale {
-            let principal = parts.extensions.get::<Principal>().cloned();
-            looked(state, principal.map_or_else(String::new, |p| p.name.to_string())).await?
-        } else {
-            let principal = parts.extensions.get::<Principal>().cloned();
-            let principal = principal.map_or_else(String::new, |p| p.name.to_string());
-            confirmed(state, principal, explained(parts.uri.path(), state)).await?
-        };
-        let shows = state.backend.shows(Arc::clone(&view));
-        Ok(Self { view, shows, now: state.backend.now(), stale: query.stale })
+        Self::read(state, parts, query.stale).await
     }
 }
 
@@ -132,6 +114,23 @@ fn explained(path: &str, state: &ApiState) -> Action {
 }
 
 impl Seen {
+    /// The state for this request: a confirmed one, or if `stale`, what this node knows.
+    pub(super) async fn read(
+        state: &ApiState,
+        parts: &Parts,
+        stale: bool,
+    ) -> Result<Self, Problem> {
+        let principal = parts.extensions.get::<Principal>();
+        let principal = principal.map_or_else(String::new, |it| it.name.to_string());
+        let view = if stale {
+            looked(state, principal).await?
+        } else {
+            confirmed(state, principal, explained(parts.uri.path(), state)).await?
+        };
+        let shows = state.backend.shows(Arc::clone(&view));
+        Ok(Self { view, shows, now: state.backend.now(), stale })
+    }
+
     /// The state itself.
     pub(super) const fn view(&self) -> &Arc<View> {
         &self.view
@@ -295,11 +294,13 @@ pub(super) async fn months(seen: Seen) -> Result<Response, Problem> {
     seen.answer(move |_, _| Ok(view.ledger.months().clone())).await
 }
 
-pub(super) async fn switchovers(seen: Seen) -> Result<Response, Problem> {
+pub(super) async fn switchovers(
+    Listing(newest, seen): Listing<Newest>,
+) -> Result<Response, Problem> {
     seen.render(|shows, _| {
         let mut json = Vec::new();
         serde_json::Serializer::new(&mut json)
-            .collect_seq(shows.switchovers())
+            .collect_seq(newest.of(shows.switchovers(), |record| &record.group))
             .map_err(unwritten)?;
         Ok((json, None))
     })

@@ -34,8 +34,10 @@ impl Leave {
         let peer = request.extensions().get::<Peer>().cloned();
         // Of all headers, only what says who asks.
         let mut headers = HeaderMap::new();
-        for value in request.headers().get_all(header::AUTHORIZATION) {
-            headers.append(header::AUTHORIZATION, value.clone());
+        for name in [header::AUTHORIZATION, header::COOKIE] {
+            for value in request.headers().get_all(&name) {
+                headers.append(&name, value.clone());
+            }
         }
         let visit = Some(Visit::of(&principal, request.headers(), peer.as_ref()));
         let visit = visit.filter(|visit| visit.party.kind != PartyKind::Client);

@@ -31,6 +31,15 @@ pub const ROUTES: &[RouteRow] = &[
     row("GET", "/healthz", OPEN),
     row("GET", "/readyz", OPEN),
     row("GET", "/metrics", OPEN),
+    row("GET", "/", OPEN),
+    row("GET", "/console/{file}", OPEN),
+    row("GET", "/v1/login", OPEN),
+    row("POST", "/v1/login", OPEN),
+    row("POST", "/v1/login/links", READ),
+    row("POST", "/v1/logout", OPEN),
+    row("GET", "/v1/whoami", FOLLOW),
+    row("GET", "/v1/overview", READ),
+    row("GET", "/v1/overview/watch", READ),
     row("GET", "/v1/openapi.json", FOLLOW),
     row("GET", "/v1/status", READ),
     row("GET", "/v1/groups", READ),
@@ -119,7 +128,7 @@ pub(super) fn knows(path: &str) -> bool {
     ROUTES.iter().any(|row| row.path == path)
 }
 
-/// Whether a path is open to everybody.
+/// Whether a route is open to everybody.
 pub(super) fn is_open(path: &str) -> bool {
     ROUTES.iter().any(|row| row.path == path && row.roles.is_empty())
 }

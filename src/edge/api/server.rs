@@ -6,6 +6,8 @@ use std::sync::Arc;
 use std::time::Instant;
 
 use axum::Router;
+use axum::http::header;
+use axum::response::{IntoResponse as _, Response};
 use hyper::Request;
 use hyper::body::Incoming;
 use hyper::server::conn::http1;
@@ -13,19 +15,21 @@ use hyper::service::service_fn;
 use hyper_util::rt::{TokioIo, TokioTimer};
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::{TcpListener, TcpStream};
-use tokio::sync::Semaphore;
 use tokio::task::{JoinHandle, JoinSet};
-use tokio_rustls::TlsAcceptor;
+use tokio_rustls::LazyConfigAcceptor;
+use tokio_rustls::server::TlsStream;
 use tokio_util::sync::CancellationToken;
 use tower::ServiceExt as _;
 
 use super::admit::{Peer, turned_away};
 use super::backend::Backend;
-use super::connection_limit::Crowd;
+use super::connection_limit::{Room, Seating};
+use super::console::is_console;
 use super::limits::{ACCEPT_AGAIN, ACCEPT_PAUSE, HEADER_BYTES, HEADER_COUNT, Limits, PEER_DEAD};
+use super::problem::{Problem, ProblemKind};
 use super::stall::StallGuard;
 use super::{ApiSettings, ApiState, CheckCertificate, router};
-use crate::edge::identity::{ApiTls, Current};
+use crate::edge::identity::{ApiTls, CompanyTls, Current};
 
 /// Listens and serves until `shutdown`; then connections get a short time to end.
 ///
@@ -53,13 +57,18 @@ pub(super) fn serve_on(
     let tls = settings.tls.clone();
     let router = router(&state);
     let check_certificate = Arc::clone(&settings.check_certificate);
-    let door = Door { tls, check_certificate, state, router, limits, shutdown };
+    let company = settings.company_tls.clone();
+    let most = limits.console_connections;
+    let consoles = Arc::new(Room::new(most, most.div_ceil(2)));
+    let door = Door { tls, company, check_certificate, state, router, consoles, limits, shutdown };
     tokio::spawn(door.run(listener))
 }
 
 #[derive(Clone)]
 struct Door {
     tls: Option<Current<ApiTls>>,
+    company: Option<Current<CompanyTls>>,
+    consoles: Arc<Room>,
     check_certificate: CheckCertificate,
     state: Arc<ApiState>,
     router: Router,
@@ -69,8 +78,7 @@ struct Door {
 
 impl Door {
     async fn run(self, listener: TcpListener) {
-        let room = Arc::new(Semaphore::new(self.limits.connections));
-        let crowd = Arc::new(Crowd::default());
+        let room = Room::new(self.limits.connections, self.limits.connections_per_address);
         let mut connections = JoinSet::new();
         let mut told: Option<Instant> = None;
         loop {
@@ -90,17 +98,8 @@ impl Door {
                     continue;
                 }
             };
-            let place = crowd.enter(from.ip(), self.limits.connections_per_address);
-            let permit = Arc::clone(&room).try_acquire_owned();
-            let (Some(place), Ok(permit)) = (place, permit) else {
-                metrics::counter!("biplane_api_connections_refused_total").increment(1);
-                continue;
-            };
-            let door = self.clone();
-            connections.spawn(async move {
-                door.connection(stream, from.ip()).await;
-                drop((permit, place));
-            });
+            let Some(seat) = room.enter(from.ip()) else { continue };
+            connections.spawn(self.clone().connection(stream, from.ip(), Seating::new(seat)));
         }
         drop(listener);
         let ended = async { while connections.join_next().await.is_some() {} };
@@ -108,16 +107,16 @@ impl Door {
         let _ = tokio::time::timeout(self.limits.shutdown_grace, ended).await;
     }
 
-    async fn connection(self, stream: TcpStream, address: IpAddr) {
+    async fn connection(self, stream: TcpStream, address: IpAddr, seat: Seating) {
         let socket = socket2::SockRef::from(&stream);
         // Comfort, not need: a socket without these options still works.
         let _ = socket.set_tcp_nodelay(true);
         let _ = socket.set_tcp_user_timeout(Some(PEER_DEAD));
         let stranger = Peer { address, certified: None, signer: None };
-        let Some(tls) = self.tls.clone() else { return self.http(stream, stranger).await };
+        let Some(tls) = self.tls.clone() else { return self.http(stream, stranger, seat).await };
         let mut reloads = tls.changes();
-        let acceptor = TlsAcceptor::from(tls.get().server);
-        let handshake = tokio::time::timeout(self.limits.handshake, acceptor.accept(stream));
+        let handshake = handshake(stream, tls.get(), self.company.as_ref().map(Current::get));
+        let handshake = tokio::time::timeout(self.limits.handshake, handshake);
         let result = tokio::select! {
             () = self.shutdown.cancelled() => return,
             result = handshake => result,
@@ -125,14 +124,14 @@ impl Door {
         match result {
             Ok(Ok(stream)) => {
                 let Some(chain) = stream.get_ref().1.peer_certificates().map(<[_]>::to_vec) else {
-                    return self.http(stream, stranger).await;
+                    return self.http(stream, stranger, seat).await;
                 };
                 let certified = (self.check_certificate)(&chain);
                 let signer = tls.get().trust.signer(&chain);
                 let distrusted =
                     async { while reloads.next().await.trust.signer(&chain).is_some() {} };
                 tokio::select! {
-                    () = self.http(stream, Peer { address, certified, signer }) => {}
+                    () = self.http(stream, Peer { address, certified, signer }, seat) => {}
                     () = distrusted => tracing::info!(
                         %address,
                         "a connection to the API was closed: ca.crt no longer has the authority of its certificate"
@@ -149,11 +148,17 @@ impl Door {
         }
     }
 
-    async fn http<S: AsyncRead + AsyncWrite + Unpin + Send + 'static>(self, stream: S, peer: Peer) {
-        let router = self.router;
+    async fn http<S>(self, stream: S, peer: Peer, seat: Seating)
+    where
+        S: AsyncRead + AsyncWrite + Unpin + Send + 'static,
+    {
+        let (router, consoles) = (self.router, self.consoles);
         let service = service_fn(move |mut request: Request<Incoming>| {
             request.extensions_mut().insert(peer.clone());
-            router.clone().oneshot(request)
+            let seated = !is_console(request.uri().path(), request.headers())
+                || seat.move_to(&consoles, peer.address);
+            let router = router.clone();
+            async move { if seated { router.oneshot(request).await } else { Ok(no_room()) } }
         });
         let io = TokioIo::new(StallGuard::new(stream, self.limits.write_stall));
         let connection = http1::Builder::new()
@@ -176,6 +181,24 @@ impl Door {
             tracing::debug!(%error, "a connection to the API broke");
         }
     }
+}
+
+/// Chooses the certificate by the name that the client asks for.
+async fn handshake(
+    stream: TcpStream,
+    own: ApiTls,
+    company: Option<CompanyTls>,
+) -> io::Result<TlsStream<TcpStream>> {
+    let start = LazyConfigAcceptor::new(rustls::server::Acceptor::default(), stream).await?;
+    let chosen = company.and_then(|it| it.for_name(start.client_hello().server_name()?, &own));
+    start.into_stream(chosen.unwrap_or(own.server)).await
+}
+
+/// The connection ends with this answer.
+fn no_room() -> Response {
+    let why = "this controller has no room for more connections of consoles";
+    let problem = Problem::new(ProblemKind::Busy, why, "open the console of another controller");
+    ([(header::CONNECTION, "close")], problem).into_response()
 }
 
 /// What is wrong with the certificate that a client showed, if that is why a handshake failed: a failed login.

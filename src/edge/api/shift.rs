@@ -2,7 +2,6 @@
 
 use std::sync::Arc;
 
-use axum::Extension;
 use axum::body::Body;
 use axum::extract::State;
 use axum::http::{HeaderMap, StatusCode};
@@ -12,13 +11,15 @@ use serde::{Deserialize, Serialize};
 
 use super::ApiState;
 use super::alarm::ReasonBody;
+use super::caller::Caller;
 use super::command::{accepted_at, command, reaches, reaches_known, rendered};
 use super::extract::{Named, json_body, reason, within};
 use super::limits::BODY_BYTES;
+use super::listing::{Listing, Newest};
 use super::problem::{Problem, ProblemKind};
 use super::read::{LAST, Seen, confirmed, no_such, no_such_group};
 use crate::kernel::controller::{Action, ShiftRequest};
-use crate::kernel::domain::{GroupName, Principal, ShiftId};
+use crate::kernel::domain::{GroupName, ShiftId};
 use crate::kernel::ledger::Steer;
 use crate::kernel::shift::limits;
 
@@ -66,9 +67,9 @@ pub struct ShiftBegun {
 }
 
 /// `GET /v1/shifts`.
-pub(super) async fn shifts(seen: Seen) -> Result<Response, Problem> {
+pub(super) async fn shifts(Listing(newest, seen): Listing<Newest>) -> Result<Response, Problem> {
     let view = Arc::clone(seen.view());
-    seen.answer(move |_, _| Ok(view.shifts())).await
+    seen.answer(move |_, _| Ok(Vec::from_iter(newest.of(view.shifts(), |it| &it.group)))).await
 }
 
 /// `GET /v1/shifts/{id}`; `last` is the newest.
@@ -90,7 +91,7 @@ fn none(id: &str) -> Problem {
 /// `POST /v1/shifts`.
 pub(super) async fn begin(
     State(state): State<Arc<ApiState>>,
-    Extension(principal): Extension<Principal>,
+    principal: Caller,
     headers: HeaderMap,
     body: Body,
 ) -> Result<Response, Problem> {
@@ -143,7 +144,7 @@ macro_rules! steers {
         #[doc = concat!("`POST /v1/shifts/{id}/", $path, "`.")]
         pub(super) async fn $name(
             State(state): State<Arc<ApiState>>,
-            Extension(principal): Extension<Principal>,
+            principal: Caller,
             Named(id): Named,
             headers: HeaderMap,
             body: Body,
@@ -162,7 +163,7 @@ steers! {
 
 async fn steer(
     state: &Arc<ApiState>,
-    principal: &Principal,
+    principal: &Caller,
     id: &str,
     what: Steer,
     (headers, body): (&HeaderMap, Body),

@@ -1,6 +1,6 @@
 //! Requests that a browser sends on behalf of another web site (cross-site request forgery).
 //!
-//! A browser adds a client certificate to every request by itself, also to one that a foreign page makes. A bearer token
+//! A browser adds a client certificate or the console's cookie to every request by itself, also to one that a foreign page makes. A bearer token
 //! is never added that way: whoever sends one means it.
 
 use axum::http::{HeaderMap, HeaderName, Method, header};
@@ -8,7 +8,7 @@ use axum::http::{HeaderMap, HeaderName, Method, header};
 use super::problem::{Problem, ProblemKind};
 
 /// Where the page stands that made the request, seen from its target (Fetch Metadata). Pages cannot set it.
-const FETCH_SITE: HeaderName = HeaderName::from_static("sec-fetch-site");
+pub(super) const FETCH_SITE: HeaderName = HeaderName::from_static("sec-fetch-site");
 
 /// Refuses a request that changes something, shows no token, and was made by a page of another site. Programs that are no
 /// browsers send neither `Sec-Fetch-Site` nor `Origin`, and pass.

@@ -3,7 +3,6 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use axum::Extension;
 use axum::body::Body;
 use axum::extract::State;
 use axum::http::HeaderMap;
@@ -12,13 +11,14 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::ApiState;
+use super::caller::Caller;
 use super::command::command;
 use super::extract::{Named, json_body};
 use super::limits::BODY_BYTES;
 use super::problem::{Problem, ProblemKind};
 use super::read::{Seen, no_such};
 use crate::kernel::controller::Action;
-use crate::kernel::domain::{AccessRole, GroupName, Principal, PrincipalName, WallTime};
+use crate::kernel::domain::{AccessRole, GroupName, PrincipalName, WallTime};
 use crate::kernel::ledger::{Done, TokenChange, TokenState};
 
 /// One token, as `GET /v1/tokens` shows it.
@@ -79,7 +79,7 @@ fn shown(token: &TokenState) -> TokenShown {
 /// `POST /v1/tokens`.
 pub(super) async fn create(
     State(state): State<Arc<ApiState>>,
-    Extension(principal): Extension<Principal>,
+    principal: Caller,
     headers: HeaderMap,
     body: Body,
 ) -> Result<Response, Problem> {
@@ -99,7 +99,7 @@ pub(super) async fn create(
 /// `DELETE /v1/tokens/{name}`.
 pub(super) async fn revoke(
     State(state): State<Arc<ApiState>>,
-    Extension(principal): Extension<Principal>,
+    principal: Caller,
     Named(name): Named,
 ) -> Result<Response, Problem> {
     let name = PrincipalName::new(&name).map_err(|_| no_such("token", &name, "/v1/tokens"))?;

@@ -4,6 +4,7 @@
 //! cluster's own authority, so one of another cluster or another member is nobody's.
 
 mod authority;
+mod company;
 mod current;
 mod own;
 mod pem;
@@ -15,6 +16,7 @@ mod trust;
 mod tests;
 
 pub use authority::{Authority, Issued, client_name, member_server_name, observer_name};
+pub use company::{CompanyFiles, CompanyTls};
 pub use current::{Changes, Current};
 pub use own::{OwnCertificate, OwnTls};
 pub use pem::certificate_ends;

@@ -66,10 +66,7 @@ impl OwnCertificate {
 
     /// Whether the certificate is for this DNS name or IP address.
     pub fn is_for(&self, name: &str) -> bool {
-        let leaf = self.chain.first().and_then(|leaf| EndEntityCert::try_from(leaf).ok());
-        let name = ServerName::try_from(name.trim_end_matches('.')).ok();
-        leaf.zip(name)
-            .is_some_and(|(leaf, name)| leaf.verify_is_valid_for_subject_name(&name).is_ok())
+        covers(&self.chain, name)
     }
 
     /// Checks that a peer with the same authorities accepts the certificate now: as a client, and as a server if it `serves`.
@@ -97,4 +94,11 @@ impl OwnCertificate {
             ),
         })
     }
+}
+
+/// Whether the first certificate is for this DNS name or IP address.
+pub(super) fn covers(chain: &[CertificateDer<'_>], name: &str) -> bool {
+    let leaf = chain.first().and_then(|leaf| EndEntityCert::try_from(leaf).ok());
+    let name = ServerName::try_from(name.trim_end_matches('.')).ok();
+    leaf.zip(name).is_some_and(|(leaf, name)| leaf.verify_is_valid_for_subject_name(&name).is_ok())
 }

@@ -49,6 +49,8 @@ pub struct ApiTls {
     pub server: Arc<ServerConfig>,
     /// The authorities whose client certificates it accepts.
     pub trust: Trust,
+    /// The certificate that it shows.
+    pub chain: Arc<[CertificateDer<'static>]>,
 }
 
 fn tls(error: impl std::fmt::Display) -> IdentityError {
@@ -57,7 +59,7 @@ fn tls(error: impl std::fmt::Display) -> IdentityError {
 
 type Own = (Vec<CertificateDer<'static>>, PrivateKeyDer<'static>);
 
-fn provider() -> Arc<rustls::crypto::CryptoProvider> {
+pub(super) fn provider() -> Arc<rustls::crypto::CryptoProvider> {
     Arc::new(rustls::crypto::ring::default_provider())
 }
 
@@ -103,7 +105,7 @@ pub(super) fn api_server(own: &OwnCertificate) -> Result<ApiTls, IdentityError> 
         .with_single_cert(chain.clone(), key.clone_key())
         .map_err(tls)?;
     server.alpn_protocols = vec![b"http/1.1".to_vec()];
-    Ok(ApiTls { server: Arc::new(server), trust: trust.clone() })
+    Ok(ApiTls { server: Arc::new(server), trust: trust.clone(), chain: chain.as_slice().into() })
 }
 
 /// TLS of the API's clients: the cluster's authority and nobody else's.

@@ -83,6 +83,8 @@ metrics_table! {
         "Always 1; the label says which version runs.";
     COMMIT_SECONDS = "biplane_commit_seconds", Histogram, "seconds", "",
         "Time from a leader's proposal until its entry was committed and applied there.";
+    CONSOLES = "biplane_consoles", Gauge, "consoles", "",
+        "Open consoles that this node serves.";
     DNS_ANSWERS = "biplane_dns_answers_total", Counter, "answers", "rcode",
         "Answers that the DNS server gave.";
     DNS_DROPPED = "biplane_dns_dropped_total", Counter, "messages", "",

@@ -68,8 +68,11 @@ fn status(groups: usize) -> Status {
         drained: None,
         drained_by: None,
     };
-    let on =
-        |verdict: &str| ServiceOnPlane { verdict: verdict.to_owned(), reports: BTreeMap::new() };
+    let on = |verdict: &str| ServiceOnPlane {
+        verdict: verdict.to_owned(),
+        since: None,
+        reports: BTreeMap::new(),
+    };
     let group = |number: usize| GroupStatus {
         reasons: Reasons::default(),
         name: GroupName::new(&format!("g{number}")).unwrap(),

@@ -118,6 +118,16 @@ pub struct ClientRequest {
     pub principal: String,
     /// What for.
     pub action: Action,
+    /// Its idempotency key. A switch has its own in [`SwitchRequest`].
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub key: Option<String>,
+}
+
+impl ClientRequest {
+    /// A request without an idempotency key.
+    pub const fn new(id: RequestId, principal: String, action: Action) -> Self {
+        Self { id, principal, action, key: None }
+    }
 }
 
 /// What a client may ask.

@@ -217,3 +217,15 @@ pub const LEARNER_STEADY: Duration = Duration::from_secs(5);
 pub const LEARNER_PATIENCE: Duration = Duration::from_secs(5 * 60);
 /// A replacement of a controller that has not ended after this time raises an alarm.
 pub const REPLACEMENT_RESTS: Duration = Duration::from_secs(24 * 3600);
+/// Interval at which the leader tells whom verifications wait for.
+pub const AWAITED_EVERY: Duration = Duration::from_millis(500);
+/// Most verifications of which it tells that: the oldest.
+pub const AWAITED_TOLD: usize = 64;
+/// Most groups on one page of the overview.
+pub const OVERVIEW_GROUPS: usize = 50;
+/// Most warnings, gateways, approval requests, alarms and events in the overview, each.
+pub const OVERVIEW_ITEMS: usize = 12;
+/// Most switchovers in the overview.
+pub const OVERVIEW_SWITCHOVERS: usize = 6;
+/// Time for which a switchover stays in the overview after it has ended.
+pub const OVERVIEW_RECENT: Duration = Duration::from_secs(10 * 60);

@@ -71,11 +71,15 @@ pub use output::{
 };
 pub use shift::shown::{ShiftPlan, ShiftReport, SoFar};
 pub(crate) use sink::Sink;
+pub use switchover::awaited::AwaitedShown;
 pub use upkeep_report::{BackupTrouble, UpkeepReport};
 pub use versions::{Raise, UpgradeShown};
 pub use view::leases::{FenceStatus, FencingRecord, HolderStatus, LeaseStatus, UnreturnedStatus};
 pub use view::members::{MemberChanges, ReplacementStatus};
 pub use view::names::NameTable;
+pub use view::overview::{
+    Counts, GatewayRow, GoalsShown, GroupOrder, GroupPage, GroupRow, OpenAsk, Overview, PlaneHealth,
+};
 pub use view::published::{GatewaysShown, MemberCard, RouteEntry, RouteTable, View};
 pub use view::status::{
     DecisionRecord, Explanation, GatewayStatus, GroupStatus, GuardStatus, HandoverRecord,
@@ -83,7 +87,7 @@ pub use view::status::{
     QuestionStatus, ServiceOnPlane, ServiceStatus, Status, StepRecord, SwitchoverRecord,
 };
 pub use view::upgrade::UpgradeStatus;
-pub use view::waiting::{AlarmStatus, AskStatus, CertifiesStatus};
+pub use view::waiting::{AlarmStatus, AskStatus, CertifiesStatus, ProposalStatus};
 
 use std::collections::VecDeque;
 use std::sync::Arc;

@@ -132,6 +132,7 @@ impl Controller {
             }
             PeerMessage::Credentials(told) => self.soft.credentials.on_report(&self.cx, from, told),
             PeerMessage::Upkeep(told) => self.soft.upkeep.on_report(&self.cx, from, told),
+            PeerMessage::Awaited(told) => self.soft.awaited.on_told(&mut self.out, told),
             PeerMessage::Hint(hint) => self.on_hint(&hint),
             // Members tell each other neither.
             PeerMessage::Present(_) | PeerMessage::Brief(_) => {}

@@ -8,6 +8,7 @@ use serde::{Deserialize, Serialize};
 
 use super::credential_report::CredentialReport;
 use super::input::{DataPlaneHint, GatewayReport};
+use super::switchover::awaited::AwaitedShown;
 use super::upkeep_report::UpkeepReport;
 use crate::kernel::domain::{Epoch, GatewayName, GroupName, Incarnation, QuestionId, ServiceName};
 use crate::kernel::lease::Holder;
@@ -61,6 +62,8 @@ pub(super) enum PeerMessage {
     Credentials(CredentialReport),
     /// What this member knows about its backups and about old controllers: to everybody who knows ruleset 9.
     Upkeep(UpkeepReport),
+    /// From the leader: whom verifications wait for. Since ruleset 10.
+    Awaited(AwaitedShown),
 }
 
 /// What members pass on of a [`GatewayReport`]: what it counted travels by itself, for older members.
@@ -295,7 +298,7 @@ mod tests {
     #[test]
     fn forwarded_commands_are_cut_into_frames_by_number_and_by_size() {
         let freeze = |reason: usize| Command::Freeze {
-            request: RequestKey { member: MemberId(1), incarnation: Incarnation(1), counter: 1 },
+            request: RequestKey::new(MemberId(1), Incarnation(1), 1),
             by: String::new(),
             groups: BTreeSet::new(),
             on: true,

@@ -66,6 +66,7 @@ impl Controller {
             cut_off_since: self.publishing.cut_off_since(),
             heard: self.soft.peers.heard().clone(),
             started: self.cx.started,
+            made: self.cx.now,
             wall: self.cx.wall_now(),
             cards: self.soft.cards.shown(&self.cx),
             cluster: self.cx.ledger.config().cloned(),
@@ -91,6 +92,7 @@ impl Controller {
                 .collect(),
             applied_by: self.soft.peers.applied().clone(),
             warnings,
+            awaited: self.soft.awaited.shown(),
             upgrade: self.soft.raising.shown(
                 &self.cx,
                 &self.soft.peers,

@@ -17,6 +17,7 @@ use super::member::upkeep::Upkeep;
 use super::observer::turn::LocalObserver;
 use super::observer::unmade::Unmade;
 use super::shift::compare::Shifting;
+use super::switchover::awaited::Awaited;
 use super::switchover::losses::Losses;
 use crate::kernel::domain::WallTime;
 use crate::kernel::ledger::RULESET;
@@ -41,6 +42,8 @@ pub(crate) struct SoftState {
     pub(crate) upkeep: Upkeep,
     #[serde(default)]
     pub(crate) raising: Raising,
+    #[serde(default)]
+    pub(crate) awaited: Awaited,
 }
 
 impl SoftState {
@@ -60,6 +63,7 @@ impl SoftState {
             shifting: Shifting::default(),
             upkeep: Upkeep::default(),
             raising: Raising::default(),
+            awaited: Awaited::default(),
         }
     }
 }

@@ -12,6 +12,7 @@ use super::freeze::apply::thaw_the_expired;
 use super::freeze::drain::expire_drains;
 use super::outage::track::look_at_planes;
 use super::question::apply::{close_questions, time_for_many};
+use super::question::changes::note_verdicts;
 use super::shift::apply::follow_shifts;
 use super::state::{Entry, Ledger};
 use super::switchover::failback::send_home;
@@ -56,6 +57,7 @@ fn apply_envelope(
     envelope: Envelope,
     unknown: Vec<(usize, String)>,
 ) {
+    let ruleset = ledger.ruleset();
     ledger.time = ledger.time.max(envelope.at);
     ledger.wall = ledger.wall.max(envelope.wall);
     #[cfg(any(feature = "mutants", debug_assertions))]
@@ -69,6 +71,7 @@ fn apply_envelope(
     for command in envelope.commands {
         apply_command(ledger, entry, command);
     }
+    note_verdicts(ledger, entry, ruleset);
     if !ledger.drills().live.is_empty() {
         follow_drills(ledger, entry);
     }

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
+use super::event_about::About;
 use super::limits;
 use super::named::named;
 use super::store::store;
@@ -45,6 +46,8 @@ named! {
         Shift = "shift",
         /// A controller joins, leaves or moves.
         Member = "member",
+        /// The verdict on a service changed.
+        Health = "health",
     }
 }
 
@@ -65,12 +68,16 @@ pub struct LoggedEvent {
     /// The structured form of the text fields.
     #[serde(default, skip_serializing_if = "Reasons::is_empty")]
     pub reasons: Reasons,
+    /// The names and ids in it. It is always absent in the replicated state.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub about: Option<Box<About>>,
 }
 
 impl LoggedEvent {
     /// The record as the API shows it: every reason is text, and its structured form is in `reasons`.
     pub fn shown(&self) -> Self {
         let mut shown = self.clone();
+        shown.about = self.text.kind().map(|_| Box::new(About::of(&self.text)));
         shown.reasons.render("text", &mut shown.text);
         shown
     }

@@ -110,6 +110,7 @@ layout! {
     optional unreturned = ledger.leases.unreturned(), unless unreturned.is_empty();
     required drained = ledger.freezes.drained();
     required flaps = ledger.votes.flaps();
+    optional verdicts = ledger.votes.standing(), unless verdicts.is_empty();
     required serials = ledger.routing.serials();
     optional restores = ledger.routing.restores(), unless restores.is_empty();
     required settled = &ledger.settled;
@@ -128,7 +129,7 @@ layout! {
         outages: OutageStore::restore(months),
         alarms: AlarmStore::restore(alarms),
         freezes: FreezeStore::restore(freeze_windows, drains, drained),
-        votes: VoteStore::restore(observers, flaps, questions, Vec::new()),
+        votes: VoteStore::restore(observers, flaps, verdicts, questions, Vec::new()),
         switchovers: SwitchoverStore::restore(switchovers),
         leases: LeaseStore::restore(tenures, unreturned),
         groups: GroupStore::restore(groups),

@@ -17,6 +17,7 @@ mod drill;
 mod envelope;
 mod evacuation;
 mod event;
+mod event_about;
 mod facts;
 mod freeze;
 mod gateway;
@@ -59,7 +60,7 @@ pub use alarm::state::{Alarm, Alarms, Condition, Notice, Phase};
 pub use approval::apply::denied_ask;
 pub use approval::ask::{Ask, AskState, Certifies};
 pub use audit::{Audit, AuditHead, AuditLine, AuditLink, AuditPage, AuditRecord};
-pub use author::{Done, RequestKey};
+pub use author::{ClientKey, Done, RequestKey};
 pub use command::{Command, ConfigCommand};
 pub use drill::command::DrillCommand;
 pub use drill::obstacles::{against_drill, drill_obstacles};
@@ -70,6 +71,7 @@ pub use envelope::{Envelope, FORMAT, RULESET};
 pub use evacuation::command::{AbortEvacuationCommand, EvacuateCommand, Evacuation, Evacuations};
 pub use evacuation::leaving::{against_evacuation, evacuation_plan};
 pub use event::{EventKind, Events, LoggedEvent};
+pub use event_about::About;
 pub use facts::{member_sites, unstable, unstable_planes};
 pub use freeze::apply::{calendars, freeze_begun};
 pub use freeze::placed::{CALENDAR, Placed, PlacedBy};
@@ -86,8 +88,10 @@ pub use outage::month::{Month, Months};
 pub use outage::months::seen_within_ms;
 pub use outcome::{Applied, Outcome, RefusalReason, Refused};
 pub use question::apply::time_for_many;
+pub use question::changes::verdict_since;
 pub use question::state::{Ballot, ObserverState, Question};
-pub use question::verdicts::{Evidence, votes_on_health};
+pub use question::verdicts::{Evidence, verdicts, votes_on_health};
+pub use request_outcomes::outcome_of_key;
 pub use restore::apply::{Restore, RestoreError, first_member_id};
 pub use restore::backup::{Backup, BackupError, BackupHeader};
 pub use restore::reads::lineage_of;
@@ -105,8 +109,9 @@ pub use shift::apply::against_shift;
 pub use shift::command::{ShiftCommand, Steer, SteerCommand};
 pub use shift::state::Shifts;
 pub use since::{
-    ALARMS_SINCE, DRILLS_SINCE, GUARDS_SINCE, KINDS_SINCE, LEASES_SINCE, MEMBERS_SINCE,
-    MONTHS_SINCE, REASONS_SINCE, RECONFIGURE_SINCE, RESTORE_SINCE, TOKENS_SINCE, WATCHED_SINCE,
+    ALARMS_SINCE, DRILLS_SINCE, GUARDS_SINCE, HEALTH_SINCE, KEYS_SINCE, KINDS_SINCE, LEASES_SINCE,
+    MEMBERS_SINCE, MONTHS_SINCE, REASONS_SINCE, RECONFIGURE_SINCE, RESTORE_SINCE, TOKENS_SINCE,
+    WATCHED_SINCE,
 };
 pub use snapshot::SnapshotError;
 pub use state::Ledger;
@@ -156,6 +161,12 @@ pub mod limits {
     pub const CHANGES_SHOWN: usize = 1_000;
     /// Most events that are kept for clients that follow them. The oldest are removed first.
     pub const EVENTS_KEPT: usize = 2_000;
+    /// Most changes of verdicts in one entry that have an event each. More share one event for each plane and verdict.
+    pub const VERDICTS_TOLD: usize = 8;
+    /// Most changes of one verdict that have an event until it is stable again. One more event says that it flaps.
+    pub const VERDICT_CHANGES_TOLD: u8 = 8;
+    /// A verdict that has not changed for this time is stable.
+    pub const VERDICT_STABLE: Duration = Duration::from_secs(5 * 60);
     /// Most by which a gateway that follows a newer epoch can raise the epoch of the cluster.
     pub const EPOCHS_RAISED: u64 = 1_000_000;
     /// Most closed approval requests that are kept for the people who asked or answered. The oldest are removed first.

@@ -4,8 +4,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
 
-use super::{Outcome, RequestKey, limits};
-use crate::kernel::domain::{LedgerTime, SwitchoverId, pairs};
+use super::{ClientKey, Ledger, Outcome, RefusalReason, RequestKey, limits};
+use crate::kernel::domain::{Incarnation, LedgerTime, MemberId, SwitchoverId, pairs};
 use crate::kernel::mutants::{self, Mutant};
 
 /// A principal and the idempotency key that it gave.
@@ -42,6 +42,21 @@ impl From<Written> for Settled {
         let keys_by_age = keys.iter().map(|(key, (at, _, _))| (*at, key.clone())).collect();
         Self { requests, keys, requests_by_age, keys_by_age }
     }
+}
+
+/// What an earlier request with this idempotency key did, or a refusal if that one asked for something else. A request that was
+/// refused did nothing, so it does not use its key up.
+pub fn outcome_of_key(ledger: &Ledger, client: ClientKey) -> Option<Outcome> {
+    let lowest = RequestKey::new(MemberId(0), Incarnation(0), 0);
+    let lowest = RequestKey { client: Some(ClientKey { body: 0, ..client }), ..lowest };
+    let (earlier, (_, outcome)) = (ledger.settled.requests.range(lowest..))
+        .take_while(|(request, _)| request.client.is_some_and(|it| it.key == client.key))
+        .find(|(_, (_, outcome))| !matches!(outcome, Outcome::Refused(_)))?;
+    Some(if earlier.client == Some(client) {
+        outcome.clone()
+    } else {
+        Outcome::Refused(RefusalReason::KeyReused(String::new()))
+    })
 }
 
 impl Settled {
@@ -86,7 +101,7 @@ impl Settled {
         self.keys_by_age.insert((at, given));
     }
 
-    /// Forgets the requests of members. The idempotency keys of clients stay.
+    /// Forgets the requests of members. The idempotency keys of switches stay.
     pub(super) fn forget_requests(&mut self) {
         self.requests.clear();
         self.requests_by_age.clear();

@@ -53,3 +53,9 @@ pub const REASONS_SINCE: u32 = 9;
 
 /// The ruleset from which on the state records restores, and has alarms about them, about backups and about upgrades.
 pub const RESTORE_SINCE: u32 = 9;
+
+/// The ruleset from which on the state records since when verdicts stand, and events tell of their changes.
+pub const HEALTH_SINCE: u32 = 10;
+
+/// The ruleset from which on every command can have an idempotency key.
+pub const KEYS_SINCE: u32 = 10;

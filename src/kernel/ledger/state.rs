@@ -104,7 +104,15 @@ impl Ledger {
         let id = EventId { index: entry.index, nth: entry.told };
         entry.told += 1;
         let (text, reasons) = (self.form().of(text), Reasons::default());
-        self.events.push(LoggedEvent { id, at: self.wall, kind, group, text, reasons });
+        self.events.push(LoggedEvent {
+            id,
+            at: self.wall,
+            kind,
+            group,
+            text,
+            reasons,
+            about: None,
+        });
         Some(id)
     }
 

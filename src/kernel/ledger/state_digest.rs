@@ -33,7 +33,7 @@ impl Ledger {
         let (months,) = self.outages.parts();
         let (alarms,) = self.alarms.parts();
         let (freeze_windows, drains, drained) = self.freezes.parts();
-        let (observers, flaps, questions, _open) = self.votes.parts();
+        let (observers, flaps, verdicts, questions, _open) = self.votes.parts();
         let (switchovers,) = self.switchovers.parts();
         let (tenures, unreturned) = self.leases.parts();
         let (groups,) = self.groups.parts();
@@ -65,6 +65,9 @@ impl Ledger {
         at.shared(15, flaps);
         at.shared(16, settled);
         at.shared(17, months);
+        if !verdicts.is_empty() {
+            at.shared(18, verdicts);
+        }
     }
 }
 

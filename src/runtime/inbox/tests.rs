@@ -15,7 +15,7 @@ fn frame(bytes: usize) -> Input {
 }
 
 fn request(id: u64) -> ClientRequest {
-    ClientRequest { id: RequestId(id), principal: "ann".to_owned(), action: Action::Read }
+    ClientRequest::new(RequestId(id), "ann".to_owned(), Action::Read)
 }
 
 fn hint(route: &str) -> DataPlaneHint {

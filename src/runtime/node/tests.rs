@@ -193,6 +193,7 @@ impl World {
             audit_mib: 8,
             journal_mib: 1,
             backup: None,
+            console: None,
             raise: crate::kernel::controller::Raise::AtOnce,
             log: log(),
         }

@@ -171,6 +171,8 @@ fn digest_view(into: &mut Digest, states: &mut States, view: &View) {
         applied_by,
         warnings,
         upgrade: _,
+        awaited: _,
+        made: _,
     } = view;
     into.value_of(&(member, applied, term, leader, in_quorum));
     states.digest_shared(into, States::OTHERS, routes);

@@ -107,7 +107,7 @@ impl Holders {
             return None;
         }
         let principal = "agent".to_owned();
-        let request = ClientRequest { id, principal, action };
+        let request = ClientRequest::new(id, principal, action);
         Some(Input::Request(request))
     }
 

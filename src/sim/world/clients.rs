@@ -110,7 +110,7 @@ impl Clients {
         self.requests.insert(id, goals.taken(env, processes, op, node));
         env.note(Note::Client(self.history[op].serial, "arrives"));
         draw_request(env, &self.history[op], node);
-        let request = ClientRequest { id, principal, action };
+        let request = ClientRequest::new(id, principal, action);
         Some(Input::Request(request))
     }
 

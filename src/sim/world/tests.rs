@@ -273,11 +273,7 @@ fn a_move_of_a_frozen_group_or_to_a_bad_plane_or_without_any_cause_is_found() {
     let mut world = moved();
     let view = view_of(&world, 0);
     assert_eq!(show(plain("hold").as_mut(), &world, &view), Ok(()));
-    let request = RequestKey {
-        member: MemberId(1),
-        incarnation: crate::kernel::domain::Incarnation(1),
-        counter: 1,
-    };
+    let request = RequestKey::new(MemberId(1), crate::kernel::domain::Incarnation(1), 1);
     let envelope = world.env.book.chain.iter().find_map(|entry| entry.envelope.clone());
     let mut envelope = envelope.expect("an entry with commands");
     envelope.commands = vec![Command::Freeze {

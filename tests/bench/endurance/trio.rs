@@ -204,7 +204,7 @@ impl Trio {
         self.requests += 1;
         let id = RequestId(self.requests);
         self.asked.insert(id, (node, number));
-        let request = ClientRequest { id, principal: "operator".to_owned(), action };
+        let request = ClientRequest::new(id, "operator".to_owned(), action);
         self.put(node, HOP, Input::Request(request));
     }
 

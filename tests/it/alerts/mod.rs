@@ -1,5 +1,6 @@
 //! `docs/alerts.yml`: what it names exists, every kind of alarm has a rule, and Prometheus' own tool agrees.
 
+mod dashboard;
 mod drills;
 mod fake;
 mod fired;

@@ -94,6 +94,7 @@ fn fixed(name: &str) -> Option<u64> {
         "api connections" => api.connections,
         "api connections of an address" => api.connections_per_address,
         "api watchers" => api.watchers,
+        "consoles" => api.consoles,
         "body" => probe::limits::BODY_BYTES,
         "configuration" => consensus::limits::PROPOSAL_BYTES,
         "configurations kept" => ledger::limits::CONFIGS_KEPT,

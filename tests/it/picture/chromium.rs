@@ -25,6 +25,8 @@ pub(crate) struct Tab {
     answers: Receiver<Value>,
     session: Option<String>,
     last: u64,
+    /// What the page has logged as errors.
+    errors: Vec<Value>,
     _profile: tempfile::TempDir,
 }
 
@@ -67,8 +69,9 @@ impl Tab {
                 }
             }
         });
+        let (session, errors) = (None, Vec::new());
         let mut tab =
-            Self { browser, commands, answers, session: None, last: 0, _profile: profile };
+            Self { browser, commands, answers, session, last: 0, errors, _profile: profile };
         let blank = json!({ "url": "about:blank" });
         let target = tab.call("Target.createTarget", blank)["targetId"].clone();
         let attached = json!({ "targetId": target, "flatten": true });
@@ -83,6 +86,23 @@ impl Tab {
 
     /// Calls a method and waits for its answer.
     pub(crate) fn call(&mut self, method: &str, params: Value) -> Value {
+        self.try_call(method, params).unwrap_or_else(|error| panic!("{error}"))
+    }
+
+    /// From here on, notes errors of scripts, requests and the content security policy.
+    pub(crate) fn watch_errors(&mut self) {
+        self.call("Log.enable", json!({}));
+        self.call("Runtime.enable", json!({}));
+    }
+
+    /// The errors since the last call.
+    pub(crate) fn errors(&mut self) -> Vec<Value> {
+        self.value("0");
+        std::mem::take(&mut self.errors)
+    }
+
+    /// The same as [`Self::call`], for a method that the browser may refuse.
+    pub(crate) fn try_call(&mut self, method: &str, params: Value) -> Result<Value, String> {
         self.last += 1;
         let mut command = json!({ "id": self.last, "method": method, "params": params });
         if let Some(session) = &self.session {
@@ -95,8 +115,19 @@ impl Tab {
             let answer = self.answers.recv_timeout(PATIENCE);
             let answer = answer.unwrap_or_else(|error| panic!("{method}: {error}"));
             if answer["id"] == self.last {
-                assert!(answer["error"].is_null(), "{method}: {answer}");
-                return answer["result"].clone();
+                let refused = !answer["error"].is_null();
+                return if refused {
+                    Err(format!("{method}: {answer}"))
+                } else {
+                    Ok(answer["result"].clone())
+                };
+            }
+            let event = &answer["params"];
+            if answer["method"] == "Runtime.exceptionThrown"
+                || event["entry"]["level"] == "error"
+                || event["type"] == "error"
+            {
+                self.errors.push(event.clone());
             }
         }
     }

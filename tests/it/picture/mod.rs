@@ -1,6 +1,6 @@
 //! The page of `biplane simulate --trace FILE.html`, in a browser: it is looked at, clicked, searched and zoomed.
 
-mod chromium;
+pub(crate) mod chromium;
 mod reports;
 
 use std::path::Path;

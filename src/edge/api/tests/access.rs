@@ -40,7 +40,11 @@ async fn each_route_is_for_the_roles_of_its_row_and_no_other() {
 
 #[test]
 fn the_router_has_the_routes_of_the_table_and_no_other() {
-    let router = concat!(include_str!("../mod.rs"), include_str!("../member.rs"));
+    let router = concat!(
+        include_str!("../mod.rs"),
+        include_str!("../member.rs"),
+        include_str!("../console/mod.rs")
+    );
     let mut routed = Vec::new();
     for line in router.lines().filter_map(|line| line.trim().strip_prefix(".route(\"")) {
         let (path, handlers) = line.split_once("\", ").expect("a path, then handlers");
@@ -114,7 +118,7 @@ fn view_with_tokens() -> Arc<View> {
         ("viewer", TokenChange::Revoke {}),
     ];
     let commands = changes.into_iter().zip(1..).map(|((whose, change), counter)| Command::Token {
-        request: RequestKey { member: MemberId(1), incarnation: Incarnation(1), counter },
+        request: RequestKey::new(MemberId(1), Incarnation(1), counter),
         by: "ann".to_owned(),
         name: name(whose),
         change,

@@ -27,8 +27,7 @@ fn ledger(events: u64) -> Ledger {
     };
     log(1, Command::Raise { ruleset: RULESET });
     for number in 0..events {
-        let request =
-            RequestKey { member: MemberId(1), incarnation: Incarnation(1), counter: number };
+        let request = RequestKey::new(MemberId(1), Incarnation(1), number);
         // The same few names again and again: a name that is revoked can be revoked again.
         let name = PrincipalName::new(&format!("t{}", number % 9)).unwrap();
         let change = TokenChange::Revoke {};
@@ -54,6 +53,24 @@ fn id(index: u64) -> EventId {
 }
 
 #[tokio::test]
+async fn events_are_filtered_and_paged_backwards() {
+    let server = start(&node(5), Limits::default()).await;
+    let listed = async |query: &str| {
+        let answer = get(server.address, &format!("/v1/events?{query}")).await;
+        let body: EventsBody = serde_json::from_str(&answer.body).unwrap();
+        (body.events.iter().map(|event| event.id.index).collect::<Vec<_>>(), body.more)
+    };
+    assert_eq!(listed("limit=2&by=Ann&people=true").await, (vec![5, 6], true));
+    assert_eq!(listed("limit=2&before=e4-0&kind=token&from=5&until=5").await, (vec![2, 3], false));
+    for none in ["by=bob", "kind=health", "group=shop", "from=6", "until=4"] {
+        assert_eq!(listed(none).await, (Vec::new(), false), "{none}");
+    }
+    for wrong in ["kind=x", "limit=-1", "group=%3C", "stale=maybe", "limit=1&limit=2"] {
+        get(server.address, &format!("/v1/events?{wrong}")).await.problem(400);
+    }
+}
+
+#[tokio::test]
 async fn events_are_listed_from_where_one_was() {
     let server = start(&node(5), Limits::default()).await;
     let all: EventsBody =
@@ -64,7 +81,7 @@ async fn events_are_listed_from_where_one_was() {
     let some: EventsBody = serde_json::from_str(&some.body).unwrap();
     assert_eq!(some.events.iter().map(|event| event.id).collect::<Vec<_>>(), [id(5), id(6)]);
     get(server.address, "/v1/events?since=4").await.problem(400);
-    get(server.address, "/v1/events?until=4").await.problem(400);
+    get(server.address, "/v1/events?after=4").await.problem(400);
     get(server.address, "/v1/status?since=e4-0").await.problem(400);
 }
 

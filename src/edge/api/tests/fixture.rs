@@ -202,6 +202,8 @@ impl Shows for Shown {
                 drained_by: None,
             }],
             members: vec![MemberStatus {
+                api: None,
+                dns: None,
                 kind: "controller".to_owned(),
                 id: MemberId(1),
                 name: MemberName::new("a").unwrap(),
@@ -376,6 +378,8 @@ pub(super) fn view(applied: u64, in_quorum: bool) -> Arc<View> {
         },
     };
     Arc::new(View {
+        awaited: Arc::default(),
+        made: Moment::ZERO,
         upgrade: UpgradeShown::default(),
         member: MemberId(1),
         applied,
@@ -443,8 +447,11 @@ pub(in super::super) fn settings(
     tls: Option<Arc<rustls::ServerConfig>>,
 ) -> ApiSettings {
     ApiSettings {
+        company_tls: None,
         listen,
-        tls: tls.map(|server| Current::new(ApiTls { server, trust: Trust::default() })),
+        tls: tls.map(|server| {
+            Current::new(ApiTls { chain: Arc::default(), server, trust: Trust::default() })
+        }),
         check_token: Arc::new(check_token),
         hash_token: str::to_owned,
         check_certificate: Arc::new(|_| None),

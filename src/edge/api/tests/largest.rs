@@ -31,7 +31,7 @@ fn envelope(command: Command) -> Vec<u8> {
 
 fn configures(text: String, base: u64) -> Command {
     let cluster = view(1, true).cluster.clone().expect("the fixture's view has settings");
-    let request = RequestKey { member: MemberId(1), incarnation: Incarnation(1), counter: base };
+    let request = RequestKey::new(MemberId(1), Incarnation(1), base);
     let cluster = Box::new(cluster.as_ref().clone());
     let (by, reason) = ("ann".to_owned(), String::new());
     Command::Reconfigure(ConfigCommand { request, by, reason, base, text, cluster })

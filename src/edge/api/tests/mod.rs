@@ -5,6 +5,7 @@ mod bounds;
 mod client;
 mod commands;
 mod config;
+mod console;
 mod events;
 pub(super) mod fixture;
 mod hostile;

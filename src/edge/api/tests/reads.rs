@@ -114,7 +114,7 @@ async fn what_does_not_exist_is_named() {
         ("/v1/switchovers/9-9", "9-9"),
         ("/v1/explain/ghost", "ghost"),
         ("/v1/nothing", "/v1/nothing"),
-        ("/", "/"),
+        ("/index.html", "/index.html"),
         ("/v1/groups/%2e%2e%2fetc", "../etc"),
     ] {
         let problem = get(server.address, path).await.problem(404);
@@ -167,7 +167,7 @@ async fn only_health_and_metrics_are_open() {
         let answer = answer(&raw(server.address, bare(path, "").as_bytes()).await);
         assert_eq!((answer.status, answer.body.as_str()), (200, body), "{path}");
     }
-    for path in ["/v1/status", "/v1/watch", "/v1/nothing", "/", "//healthz", "/healthz/"] {
+    for path in ["/v1/status", "/v1/watch", "/v1/nothing", "/index.html", "//healthz", "/healthz/"] {
         for auth in [
             "",
             "authorization: Bearer wrong\r\n",

@@ -218,11 +218,16 @@ impl Watcher {
 /// The handler.
 pub(super) async fn watch(State(state): State<Arc<ApiState>>) -> Result<Response, Problem> {
     let watcher = state.hub.join(&state).await?;
+    Ok(event_stream(Body::from_stream(watcher.stream())))
+}
+
+/// An answer of server-sent events.
+pub(super) fn event_stream(events: Body) -> Response {
     let headers = [
         (header::CONTENT_TYPE, HeaderValue::from_static(MEDIA_TYPE)),
         (header::CACHE_CONTROL, HeaderValue::from_static("no-store")),
         // Nothing follows a watch: its place is free as soon as it ends.
         (header::CONNECTION, HeaderValue::from_static("close")),
     ];
-    Ok((headers, Body::from_stream(watcher.stream())).into_response())
+    (headers, events).into_response()
 }

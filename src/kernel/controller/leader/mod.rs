@@ -123,6 +123,9 @@ impl Leader {
         self.drive_switchovers(cx, out, soft);
         self.devices.ask(cx, out, &soft.waits);
         self.verifying.verify(cx, out, &soft.peers, &soft.gateways, &mut self.steps);
+        if soft.awaited.is_due(cx) {
+            soft.awaited.tell(cx, out, self.verifying.awaited(cx, &soft.peers, &soft.gateways));
+        }
         if soft.raising.is_due(cx, &soft.peers) {
             soft.agreement.raise_ruleset(cx, out, &soft.peers);
         }

@@ -19,8 +19,9 @@ use crate::kernel::controller::{Context, RequestId, Sink};
 use crate::kernel::domain::bits::hex;
 use crate::kernel::domain::{Moment, pairs};
 use crate::kernel::ledger::{
-    AbortEvacuationCommand, By, Command, EvacuateCommand, InterveneCommand, Ledger, MemberCommand,
-    Move, Outcome, RefusalReason, RequestKey, SteerCommand, SwitchCommand, UpgradeCommand,
+    AbortEvacuationCommand, By, ClientKey, Command, EvacuateCommand, InterveneCommand, KEYS_SINCE,
+    Ledger, MemberCommand, Move, Outcome, RefusalReason, RequestKey, SteerCommand, SwitchCommand,
+    UpgradeCommand, outcome_of_key,
 };
 use crate::kernel::switchover::Kind;
 
@@ -29,6 +30,8 @@ use crate::kernel::switchover::Kind;
 struct Pending {
     principal: String,
     action: Action,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    client: Option<ClientKey>,
     deadline: Moment,
     /// Once it has become a command: its key, the command, and when to send it again.
     sent: Option<(RequestKey, Command, Moment)>,
@@ -79,9 +82,11 @@ impl Requests {
         request: ClientRequest,
         deadline: Moment,
     ) {
-        let ClientRequest { id, principal, action } = request;
-        let direct = self.command_of(cx, &principal, &action);
-        self.pending.insert(id, Pending { principal, action, deadline, sent: None, risked: false });
+        let client = client_key(&cx.ledger, &request);
+        let ClientRequest { id, principal, action, key: _ } = request;
+        let direct = self.command_of(cx, &principal, &action, client);
+        let pending = Pending { principal, action, client, deadline, sent: None, risked: false };
+        self.pending.insert(id, pending);
         match direct {
             Some((key, command)) => self.submit(cx, out, leader_at, id, key, command),
             None => reads.add(id),
@@ -94,16 +99,18 @@ impl Requests {
         cx: &Context,
         principal: &str,
         action: &Action,
+        client: Option<ClientKey>,
     ) -> Option<(RequestKey, Command)> {
-        let request =
-            RequestKey { member: cx.me, incarnation: cx.incarnation, counter: self.counter + 1 };
+        let request = RequestKey::new(cx.me, cx.incarnation, self.counter + 1);
+        let request = RequestKey { client, ..request };
         let command = direct_command(request, principal.to_owned(), action)?;
-        Some((self.next_key(cx), command))
+        self.counter += 1;
+        Some((request, command))
     }
 
     const fn next_key(&mut self, cx: &Context) -> RequestKey {
         self.counter += 1;
-        RequestKey { member: cx.me, incarnation: cx.incarnation, counter: self.counter }
+        RequestKey::new(cx.me, cx.incarnation, self.counter)
     }
 
     fn submit(
@@ -185,12 +192,16 @@ impl Requests {
         id: RequestId,
         wish: &ConfigRequest,
     ) {
-        let Some(by) = self.pending.get(&id).map(|it| it.principal.clone()) else { return };
+        let Some(pending) = self.pending.get(&id) else { return };
+        let (by, client) = (pending.principal.clone(), pending.client);
+        if let Some(outcome) = client.and_then(|client| outcome_of_key(&cx.ledger, client)) {
+            return self.reply(out, id, response_to(&cx.ledger, &outcome));
+        }
         let Some(config) = cx.ledger.config() else {
             let refusal = refusal(&cx.ledger, &RefusalReason::NotConfigured);
             return self.reply(out, id, Response::Refused(refusal));
         };
-        let key = self.next_key(cx);
+        let key = RequestKey { client, ..self.next_key(cx) };
         match configure_command(&cx.ledger, config, key, by, wish) {
             ControlFlow::Continue(command) => self.submit(cx, out, leader_at, id, key, command),
             ControlFlow::Break(response) => self.reply(out, id, response),
@@ -206,22 +217,7 @@ impl Requests {
         outcome: &Outcome,
     ) {
         let Some(id) = self.by_key.get(&key).copied() else { return };
-        let response = match outcome {
-            Outcome::Switchover(switchover, repeated) => {
-                Response::Accepted { switchover: switchover.to_string(), repeated: *repeated }
-            }
-            Outcome::Configured(version) => {
-                Response::Configured { version: *version, changed: true }
-            }
-            Outcome::Done {} => Response::Done,
-            Outcome::Asked(ask) => Response::Asked { ask: *ask },
-            Outcome::Drill(drill) => Response::Drill { drill: *drill },
-            Outcome::Evacuation(id) => Response::Evacuation { evacuation: *id },
-            Outcome::Shift(shift) => Response::Shift { shift: *shift },
-            Outcome::Leases { refused } => Response::Leases { refused: refused.clone() },
-            Outcome::Refused(reason) => Response::Refused(refusal(ledger, reason)),
-        };
-        self.reply(out, id, response);
+        self.reply(out, id, response_to(ledger, outcome));
     }
 
     /// The ledger came as a snapshot: requests may have been settled in what was skipped.
@@ -277,6 +273,43 @@ impl Requests {
             self.by_key.remove(&key);
         }
         out.push(Output::Reply { id, response });
+    }
+}
+
+/// The answer to a request that repeats one which this member has seen done.
+pub(crate) fn repeated(ledger: &Ledger, request: &ClientRequest) -> Option<Response> {
+    let outcome = outcome_of_key(ledger, client_key(ledger, request)?)?;
+    Some(response_to(ledger, &outcome))
+}
+
+/// Older rulesets ignore the key, and so do reads and dry runs.
+fn client_key(ledger: &Ledger, request: &ClientRequest) -> Option<ClientKey> {
+    let key = request.key.as_ref().filter(|_| ledger.ruleset() >= KEYS_SINCE)?;
+    let body = match &request.action {
+        Action::Look | Action::Read | Action::Explain(_) | Action::Renew(_) | Action::Switch(_) => {
+            return None;
+        }
+        Action::Configure(wish) if wish.dry_run => return None,
+        // As for a switch, what a request is based on is not what it asks for.
+        Action::Configure(wish) => serde_json::to_vec(&(&wish.text, &wish.reason)),
+        action => serde_json::to_vec(action),
+    };
+    Some(ClientKey::new(&request.principal, key, &body.expect("names and words are all JSON")))
+}
+
+fn response_to(ledger: &Ledger, outcome: &Outcome) -> Response {
+    match outcome {
+        Outcome::Switchover(switchover, repeated) => {
+            Response::Accepted { switchover: switchover.to_string(), repeated: *repeated }
+        }
+        Outcome::Configured(version) => Response::Configured { version: *version, changed: true },
+        Outcome::Done {} => Response::Done,
+        Outcome::Asked(ask) => Response::Asked { ask: *ask },
+        Outcome::Drill(drill) => Response::Drill { drill: *drill },
+        Outcome::Evacuation(id) => Response::Evacuation { evacuation: *id },
+        Outcome::Shift(shift) => Response::Shift { shift: *shift },
+        Outcome::Leases { refused } => Response::Leases { refused: refused.clone() },
+        Outcome::Refused(reason) => Response::Refused(refusal(ledger, reason)),
     }
 }
 

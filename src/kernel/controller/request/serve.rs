@@ -4,6 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use super::action::needs;
+use super::clients::repeated;
 use super::refusals::all_know;
 use crate::kernel::controller::gateway::silent::gateway_lives;
 use crate::kernel::controller::lease::holders::{answer_renewals, too_many_groups};
@@ -18,6 +19,9 @@ impl Controller {
         if *action == Action::Look {
             let view = Arc::new(self.view_with_probes());
             return self.requests.reply(&mut self.out, id, Response::Read(view));
+        }
+        if let Some(response) = repeated(&self.cx.ledger, &request) {
+            return self.requests.reply(&mut self.out, id, response);
         }
         if let Some(refusal) = self.why_not_admitted(action) {
             return self.requests.reply(&mut self.out, id, Response::Refused(refusal));

@@ -1,6 +1,7 @@
 //! Switchovers, at the leader: when to decide, each step, and whether the world followed.
 
 pub(super) mod approvals;
+pub(super) mod awaited;
 pub(super) mod decide;
 pub(super) mod dns_behind;
 pub(super) mod drive;

@@ -15,6 +15,7 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
+use super::awaited::AwaitedShown;
 use super::followers::{Followers, followers};
 use super::steps::Steps;
 use crate::kernel::controller::gateway::registry::Gateways;
@@ -213,6 +214,17 @@ impl Verifying {
         if all {
             self.round = Some(cx.now + limits::VERIFY_PAUSE);
         }
+    }
+
+    /// Whom the oldest verifications wait for, of those that did not succeed at once.
+    pub(crate) fn awaited(&self, cx: &Context, peers: &Peers, gateways: &Gateways) -> AwaitedShown {
+        let of = |(id, running): (&SwitchoverId, &Verification)| {
+            running.started.filter(|at| cx.now.since(*at) >= limits::VERIFY_LINGERS)?;
+            let (config, switchover) = (cx.ledger.config()?, cx.ledger.switchovers().get(id)?);
+            let missing = standing(cx, peers, gateways, config, switchover, running).missing;
+            Some((*id, missing.iter().map(ToString::to_string).collect()))
+        };
+        self.running.iter().take(limits::AWAITED_TOLD).filter_map(of).collect()
     }
 
     fn verify_one(

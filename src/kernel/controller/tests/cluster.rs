@@ -403,7 +403,7 @@ impl Trio {
     pub(super) fn ask_action_by(&mut self, who: &str, at: u64, action: Action) -> Response {
         self.next_request += 1;
         let id = self.next_request;
-        let request = ClientRequest { id: RequestId(id), principal: who.to_owned(), action };
+        let request = ClientRequest::new(RequestId(id), who.to_owned(), action);
         self.inputs.push_back((MemberId(at), Input::Request(request)));
         self.run_until("a reply", |t| t.replies.contains_key(&id));
         self.replies.remove(&id).expect("it was just seen")

@@ -30,7 +30,7 @@ fn a_switchover_goes_on_whenever_the_configuration_changes_under_it() {
         let leader = trio.leader().expect("steady");
         let at = |number, action| {
             let principal = "operator".to_owned();
-            Input::Request(ClientRequest { id: RequestId(number), principal, action })
+            Input::Request(ClientRequest::new(RequestId(number), principal, action))
         };
         let moved = switch("shop", Some("west"), SwitchKind::Planned);
         trio.feed(leader, at(1_000, Action::Switch(moved)));

@@ -110,11 +110,7 @@ impl Fixture {
     }
 
     pub(crate) fn key(&self) -> RequestKey {
-        RequestKey {
-            member: self.cx.me,
-            incarnation: Incarnation(1),
-            counter: self.cx.ledger.index(),
-        }
+        RequestKey::new(self.cx.me, Incarnation(1), self.cx.ledger.index())
     }
 
     /// All observers report this of east and west, and vote so if a question is open.

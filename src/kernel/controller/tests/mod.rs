@@ -15,6 +15,7 @@ mod gateways;
 mod hooks;
 mod leases;
 mod lost_gateways;
+mod overview;
 mod repaired;
 mod scheduling;
 mod settings;

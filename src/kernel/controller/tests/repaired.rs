@@ -264,7 +264,7 @@ fn so_many_requests_are_under_way_and_one_more_is_not_taken() {
     let mut refused = Vec::new();
     for id in 0..=last.0 {
         let principal = "operator".to_owned();
-        let request = ClientRequest { id: RequestId(id), principal, action: Action::Read };
+        let request = ClientRequest::new(RequestId(id), principal, Action::Read);
         controller.handle(now, Input::Request(request));
         while let Some(output) = controller.poll() {
             if let Output::Reply { id, .. } = output {

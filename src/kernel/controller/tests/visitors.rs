@@ -243,7 +243,7 @@ fn words_that_are_lost_doubled_or_overtaken_end_where_they_should() {
 fn an_observer_that_speaks_as_a_member_or_for_another_is_turned_away() {
     let mut trio = Trio::with_observers();
     let leader = trio.leader().expect("one leads");
-    let request = RequestKey { member: ONE, incarnation: Incarnation(1), counter: 1 };
+    let request = RequestKey::new(ONE, Incarnation(1), 1);
     let epoch = trio.view(1).routes[&group("shop")].epoch;
     let switch = Command::Switch(SwitchCommand {
         request,

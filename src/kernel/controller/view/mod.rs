@@ -6,6 +6,7 @@ pub(super) mod guards;
 pub(super) mod leases;
 pub(super) mod members;
 pub(super) mod names;
+pub(super) mod overview;
 pub(super) mod published;
 pub(super) mod show;
 pub(super) mod status;

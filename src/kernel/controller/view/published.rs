@@ -8,6 +8,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::kernel::controller::lease::heard::HoldersHeard;
 use crate::kernel::controller::shift::shown::SoFar;
+use crate::kernel::controller::switchover::awaited::AwaitedShown;
 use crate::kernel::controller::versions::UpgradeShown;
 use crate::kernel::domain::{
     Endpoint, Epoch, GatewayName, GroupName, MemberId, Moment, PlaneName, Route, ServiceName,
@@ -41,6 +42,8 @@ pub struct View {
     pub heard: BTreeMap<MemberId, Moment>,
     /// When this process started.
     pub started: Moment,
+    /// When the view was made.
+    pub made: Moment,
     /// This node's wall clock when the view was made.
     pub wall: WallTime,
     /// What the members told of themselves.
@@ -71,6 +74,8 @@ pub struct View {
     pub warnings: Vec<String>,
     /// What it knows about the versions of the members.
     pub upgrade: UpgradeShown,
+    /// Whom verifications wait for, as the leader said last.
+    pub awaited: Arc<AwaitedShown>,
 }
 
 /// What a member told of itself.

@@ -1,5 +1,6 @@
 //! The view as `status`, `explain` and records: pure renderings of what the ledger holds.
 
+mod overview;
 mod records;
 
 use std::collections::BTreeMap;
@@ -32,6 +33,25 @@ const OBSERVER: &str = "observer";
 impl View {
     /// `GET /v1/status`, as of `now` on this node's clock.
     pub fn status(&self, now: Moment) -> Status {
+        let mut status = Status { gateways: self.gateway_statuses(now), ..self.summary(now) };
+        let Some(config) = &self.cluster else { return status };
+        status.groups = config
+            .groups
+            .keys()
+            .filter_map(|group| self.group_status(config, group, now))
+            .collect();
+        status.warnings.extend(unseen(&status.groups));
+        status.warnings.extend(self.stuck());
+        status.warnings.extend(self.waiting());
+        status.warnings.extend(self.drilling());
+        status.warnings.extend(self.shifting());
+        status.warnings.extend(self.evacuating());
+        status.warnings.extend(self.obstacles(now));
+        status
+    }
+
+    /// The status without groups and gateways, and with only the warnings about controllers.
+    fn summary(&self, now: Moment) -> Status {
         let ledger = &self.ledger;
         let name = |id: MemberId| self.member_name(id);
         let mut status = Status {
@@ -51,7 +71,7 @@ impl View {
             alarms: self.alarms_by_kind(),
             open_questions: ledger.open_questions().count(),
             groups: Vec::new(),
-            gateways: self.gateway_statuses(now),
+            gateways: Vec::new(),
         };
         if !self.in_quorum {
             let warned = |of: &str| self.warnings.iter().any(|warning| warning == of);
@@ -76,27 +96,21 @@ impl View {
         }
         status.planes = config.planes.iter().map(|plane| plane_status(ledger, plane)).collect();
         status.members = self.member_statuses(config, now, &mut status.warnings);
-        status.groups = config
-            .groups
-            .keys()
-            .filter_map(|group| self.group_status(config, group, now))
-            .collect();
         status.warnings.extend(self.replacement(now).map(|it| {
             format!("controller {} is joining ({}): {}", it.name, it.step.as_str(), it.waits_for)
         }));
-        status.warnings.extend(unseen(&status.groups));
-        status.warnings.extend(self.stuck());
-        status.warnings.extend(self.waiting());
-        status.warnings.extend(self.drilling());
-        status.warnings.extend(self.shifting());
-        status.warnings.extend(self.evacuating());
-        status.warnings.extend(self.upgrading(now));
+        status
+    }
+
+    /// An unfinished upgrade, and what suspends automatic failover, in words.
+    fn obstacles(&self, now: Moment) -> Vec<String> {
+        let mut warnings = Vec::from_iter(self.upgrading(now));
         if self.ledger.drained().len() > 1 {
             let text = "both planes are excluded as targets, so there is no automatic failover (`biplane undrain`)";
-            status.warnings.push(text.to_owned());
+            warnings.push(text.to_owned());
         }
-        status.warnings.extend(self.forbidding());
-        status
+        warnings.extend(self.forbidding());
+        warnings
     }
 
     /// What both planes use and is down, and rules that are broken, in words.
@@ -144,7 +158,8 @@ impl View {
     ) -> Vec<MemberStatus> {
         let mut members = Vec::new();
         for (id, name, site) in config.all_observers() {
-            let kind = config.members.get(&id).map_or(OBSERVER, |member| member.role.as_str());
+            let member = config.members.get(&id);
+            let kind = member.map_or(OBSERVER, |member| member.role.as_str());
             warnings.extend(self.member_warning(config, id, now));
             let card = self.cards.get(&id);
             let days = card.and_then(|card| days_left(self.wall, card.certificate_until?));
@@ -174,6 +189,8 @@ impl View {
                 clock_ms: card.map(|card| card.clock_ms),
                 lag: self.applied_by.get(&id).map(|applied| self.applied.saturating_sub(*applied)),
                 certificate_days: days,
+                api: member.and_then(|it| it.api_address.as_ref()).map(ToString::to_string),
+                dns: member.and_then(|it| it.dns_address.as_ref()).map(ToString::to_string),
             });
         }
         members
@@ -323,6 +340,7 @@ impl View {
         let service = config.services.get(name)?;
         let on_plane = |plane: usize| ServiceOnPlane {
             verdict: self.ledger.verdict(name, plane, Evidence::Reports).to_string(),
+            since: ledger::verdict_since(&self.ledger, name, plane),
             reports: config
                 .all_observers()
                 .map(|(id, observer, _)| {

@@ -104,6 +104,12 @@ pub struct MemberStatus {
     /// For how many whole days its certificate is good; negative when it has ended.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub certificate_days: Option<i64>,
+    /// The address of its API and console, as `HOST:PORT`. Witnesses and observers have none.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub api: Option<String>,
+    /// The address of its DNS server.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub dns: Option<String>,
 }
 
 /// One group.
@@ -198,6 +204,9 @@ pub struct ServiceStatus {
 pub struct ServiceOnPlane {
     /// What the quorum says: `up`, `degraded`, `down`, `partial`, `no-data`.
     pub verdict: String,
+    /// Since when, by the wall clock of the leader. Absent if the verdict is older than ruleset 10, or there never was one.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub since: Option<WallTime>,
     /// What each observer says.
     pub reports: BTreeMap<MemberName, HealthState>,
 }
@@ -309,6 +318,9 @@ pub struct HandoverRecord {
     /// How much of what the source wrote somebody was ready to lose: a span of time like `12s`, or `any`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub accepted_loss: Option<String>,
+    /// While it is being verified: who does not show the new epoch yet. Empty at first, and below ruleset 10.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub waiting_for: Vec<String>,
 }
 
 /// What a switchover cost its users.

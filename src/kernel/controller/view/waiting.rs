@@ -9,7 +9,7 @@ use super::published::View;
 use crate::kernel::domain::{
     AlarmId, AskId, Epoch, GroupName, LedgerTime, PlaneName, Reasons, SwitchoverId, WallTime,
 };
-use crate::kernel::ledger::{Alarm, AlarmKind, Ask, AskState, Certifies, Done};
+use crate::kernel::ledger::{Alarm, AlarmKind, Ask, AskState, Certifies, Done, Proposal};
 
 /// One ask: `GET /v1/asks`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
@@ -30,6 +30,9 @@ pub struct AskStatus {
     /// Who wants the group to be moved, where another person has to approve of it; else observers have the last word.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub proposed_by: Option<String>,
+    /// What that person has asked for.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub proposal: Option<ProposalStatus>,
     /// When it was asked.
     pub at: WallTime,
     /// `open`, `approved`, `denied`, `switched`, `certified`, `over`.
@@ -49,6 +52,19 @@ pub struct AskStatus {
     /// The structured form of the text fields.
     #[serde(default, skip_serializing_if = "Reasons::is_empty")]
     pub reasons: Reasons,
+}
+
+/// The options of a proposed switch, as in the body of `POST /v1/groups/{name}/propose`.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub struct ProposalStatus {
+    /// `planned` or `forced`.
+    pub kind: String,
+    /// How much data may be lost.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub accept_loss: Option<String>,
+    /// The safety rules that it overrides.
+    #[serde(default, rename = "override", skip_serializing_if = "Vec::is_empty")]
+    pub overrides: Vec<String>,
 }
 
 /// That nobody acts any more on any host of a plane that is fenced.
@@ -163,6 +179,11 @@ fn ask_status(ask: &Ask, now: LedgerTime) -> AskStatus {
             fence: *fence,
         }),
         proposed_by: ask.proposes.as_ref().map(|proposal| proposal.switch.by.clone()),
+        proposal: ask.proposes.as_deref().map(|Proposal { switch, .. }| ProposalStatus {
+            kind: switch.kind.to_string(),
+            accept_loss: switch.accept_loss.map(|loss| loss.to_string()),
+            overrides: switch.overrides.iter().map(ToString::to_string).collect(),
+        }),
         at: ask.at,
         state: ask.state.word().to_owned(),
         left_ms,

@@ -9,7 +9,7 @@ use crate::kernel::domain::{
     GroupName, Incarnation, LedgerTime, MemberId, QuestionId, Reason, ServiceName, StatePair,
     WallTime,
 };
-use crate::kernel::health::Service;
+use crate::kernel::health::{Service, Verdict};
 use crate::kernel::ledger::store::store;
 use crate::kernel::ledger::{Cluster, limits};
 use crate::kernel::mutants::{self, Mutant};
@@ -64,12 +64,25 @@ pub struct Question {
     pub ballots: BTreeMap<MemberId, Arc<Ballot>>,
 }
 
+/// The verdict on one service on one plane, as the last entry left it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Standing {
+    pub(super) is: Verdict,
+    /// Absent if it is older than the ruleset that records it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) since: Option<WallTime>,
+    /// Changes since the verdict was last stable.
+    pub(super) changes: u8,
+}
+
 store! {
     /// What observers have reported and voted.
     VoteStore {
         pub(super) observers: BTreeMap<MemberId, ObserverState>,
         /// When each service went down, for each plane.
         pub(super) flaps: Arc<BTreeMap<ServiceName, [Vec<LedgerTime>; 2]>>,
+        /// The verdicts of each service that has had one, for each plane. Since ruleset 10.
+        pub(super) standing: Arc<BTreeMap<ServiceName, [Standing; 2]>>,
         pub(super) questions: Arc<BTreeMap<QuestionId, Arc<Question>>>,
         /// The open questions, oldest first. Derived from `questions`.
         pub(super) open: Vec<QuestionId>,

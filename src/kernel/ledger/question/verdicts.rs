@@ -89,7 +89,7 @@ fn voices(
 }
 
 /// What the quorum says of a service on both planes, by the live reports.
-pub(crate) fn verdicts(ledger: &Ledger, service: &ServiceName) -> [Verdict; 2] {
+pub fn verdicts(ledger: &Ledger, service: &ServiceName) -> [Verdict; 2] {
     let Some(config) = ledger.config() else { return [Verdict::NoData; 2] };
     let voices =
         config.all_observers().map(|(id, ..)| voices(ledger, id, service, Evidence::Reports));

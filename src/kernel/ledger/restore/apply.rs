@@ -204,7 +204,7 @@ fn end_operations(ledger: &mut Ledger, entry: &mut Entry) {
     for id in ledger.shifts().live.clone().into_values() {
         end_shift(ledger, entry, id, Verdict::Interrupted, why());
     }
-    let request = RequestKey { member: MemberId(0), incarnation: Incarnation(0), counter: 0 };
+    let request = RequestKey::new(MemberId(0), Incarnation(0), 0);
     let (by, reason) = (RESTORE.to_owned(), String::new());
     // It is refused where there is no evacuation.
     abort_evacuation(ledger, AbortEvacuationCommand { request, by, reason });

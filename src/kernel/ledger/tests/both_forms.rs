@@ -31,7 +31,10 @@ impl BothForms {
         {
             return;
         }
-        let entry = String::from_utf8_lossy(bytes).replace(r#""ruleset":9"#, r#""ruleset":8"#);
+        let entry = String::from_utf8_lossy(bytes);
+        let entry = (REASONS_SINCE..=RULESET).fold(entry.into_owned(), |entry, newer| {
+            entry.replace(&format!(r#""ruleset":{newer}"#), r#""ruleset":8"#)
+        });
         let commands = read_json(entry.as_bytes()).unwrap_or_default();
         strings(&commands, &mut |text| _ = self.given.insert(text.to_owned()));
         let mut just_raised = Ledger { ruleset: REASONS_SINCE, ..self.legacy.clone() };

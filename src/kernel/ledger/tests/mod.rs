@@ -29,6 +29,7 @@ mod ratify;
 mod requests;
 mod restores;
 mod rules;
+mod ruleset_10;
 mod ruleset_9;
 mod schedules;
 mod settings;
@@ -78,7 +79,7 @@ fn states(text: &str) -> BTreeMap<ServiceName, StatePair> {
 }
 
 fn key(member: u64, counter: u64) -> RequestKey {
-    RequestKey { member: MemberId(member), incarnation: Incarnation(1), counter }
+    RequestKey::new(MemberId(member), Incarnation(1), counter)
 }
 
 /// A ledger, and what a leader would add to each entry.

@@ -20,8 +20,7 @@ fn one_round_serves_all_renewals_that_wait() {
         for id in first..first + 40 {
             let renewal = east.hold.renew(epoch, trio.now).expect("it may hold it");
             let action = Action::Renew([renewal].into());
-            let request =
-                ClientRequest { id: RequestId(id), principal: "agent".to_owned(), action };
+            let request = ClientRequest::new(RequestId(id), "agent".to_owned(), action);
             trio.inputs.push_back((asked, Input::Request(request)));
         }
         let granted = |trio: &Trio, id: u64| {

@@ -13,7 +13,7 @@ use crate::kernel::domain::{
 };
 use crate::kernel::ledger;
 use crate::kernel::switchover::Delay;
-use crate::kernel::switchover::{Hook, HookNote, Switchover};
+use crate::kernel::switchover::{Hook, HookNote, State, Switchover};
 
 impl View {
     /// The switchovers that the ledger still holds, newest first.
@@ -70,6 +70,9 @@ impl View {
                     .collect(),
                 known_lag: s.handover.known_lag.as_ref().map(LagStatus::from),
                 accepted_loss: s.handover.accepted_loss.map(|loss| loss.to_string()),
+                waiting_for: (self.awaited.get(&s.id).filter(|_| s.state == State::Verifying))
+                    .cloned()
+                    .unwrap_or_default(),
             },
             drill: s.drill,
             shift: s.shift,

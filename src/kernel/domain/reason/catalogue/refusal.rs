@@ -12,7 +12,8 @@ catalogue! {
     evacuating(evacuation) = "{evacuation} goes on: one plane is left at a time"
         => "{evacuation} is in progress: only one plane can be evacuated at a time";
     group_kind_locked(group, why) = "the kind of group `{group}` cannot be changed now: {why}";
-    key_reused(key) = "the idempotency key `{key}` was used for another request";
+    key_reused(key) = "the idempotency key `{key}` was used for another request"
+        => "the idempotency key[ `{key}`] was used for another request";
     lease_again() = "this very process was removed or followed by another one: start it again, then register"
         => "this process was removed or replaced: restart it, so that it registers again";
     lease_done() = "that fence is done already" => "that fence is already complete";

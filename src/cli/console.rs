@@ -1,0 +1,27 @@
+//! `biplane console`: a link that opens the web console, logged in.
+
+use super::exit::{Exit, Failure};
+use super::reach::Reach;
+use super::{Context, block_on, print, print_json, say};
+use crate::edge::api::LoginLink;
+
+/// Asks any controller for a one-time link. Returns it, and the minutes for which it is valid.
+pub(super) async fn link(reach: &Reach) -> Result<(String, u64), Failure> {
+    // With a key the client may try the next controller. A link that nobody receives just expires.
+    let asked = reach.client.post_json::<_, LoginLink>("/v1/login/links", &(), Some("link"));
+    let answer = asked.await?;
+    let LoginLink { path, valid_ms, .. } = answer.body;
+    Ok((format!("https://{}{path}", answer.controller), valid_ms / 60_000))
+}
+
+pub(super) fn run(context: &Context) -> Result<Exit, Failure> {
+    let reach = Reach::open(&context.shared)?;
+    let (url, minutes) = block_on(link(&reach))??;
+    if context.shared.json {
+        print_json(&serde_json::json!({ "url": url, "valid_minutes": minutes }))?;
+    } else {
+        print(&format!("{url}\n"));
+        say(&format!("This link logs in with your token, once, within {minutes} minutes."));
+    }
+    Ok(Exit::Done)
+}

@@ -1,0 +1,80 @@
+//! The console's files, embedded in the binary. They hold no data, so they need no login.
+
+use std::sync::LazyLock;
+
+use axum::http::{HeaderMap, StatusCode, header};
+use axum::response::{IntoResponse as _, Response};
+use sha2::{Digest as _, Sha256};
+
+use crate::edge::api::extract::Named;
+use crate::edge::api::problem::{Problem, ProblemKind};
+use crate::kernel::domain::bits::hex;
+
+macro_rules! files {
+    ($($name:literal)*) => { &[$(($name, include_str!(concat!("page/", $name)))),*] };
+}
+
+const PAGE: &str = include_str!("page/index.html");
+const FILES: &[(&str, &str)] = files!(
+    "actions.js" "api.js" "audit.js" "cluster.js" "confirm.js" "dom.js" "format.js" "group.js" "history.js" "icon.svg"
+    "live.js" "login.js" "main.js" "now.js" "parts.js" "practice.js" "settings.js" "style.css" "switchover.js" "wall.js"
+);
+
+/// One tag for all files: after an upgrade, browsers load all of them again.
+static TAG: LazyLock<String> = LazyLock::new(|| {
+    let texts = FILES.iter().map(|(_, text)| *text).chain([PAGE]);
+    let hash = texts.fold(Sha256::new(), Sha256::chain_update).finalize();
+    format!("\"{}\"", hex(&hash[..12]))
+});
+
+/// `GET /`.
+pub(super) async fn page(headers: HeaderMap) -> Response {
+    answer(&headers, "text/html; charset=utf-8", PAGE)
+}
+
+/// `GET /console/{file}`.
+pub(super) async fn file(Named(name): Named, headers: HeaderMap) -> Result<Response, Problem> {
+    let (name, text) = FILES.iter().find(|(known, _)| *known == name).ok_or_else(|| {
+        Problem::new(ProblemKind::NotFound, "the console has no such file", "reload the page")
+    })?;
+    let kind = match name.rsplit('.').next() {
+        Some("css") => "text/css; charset=utf-8",
+        Some("svg") => "image/svg+xml",
+        _ => "text/javascript; charset=utf-8",
+    };
+    Ok(answer(&headers, kind, text))
+}
+
+fn answer(request: &HeaderMap, kind: &'static str, text: &'static str) -> Response {
+    let caching = [(header::ETAG, TAG.as_str()), (header::CACHE_CONTROL, "no-cache")];
+    if request.get(header::IF_NONE_MATCH).is_some_and(|known| *known == *TAG) {
+        return (StatusCode::NOT_MODIFIED, caching).into_response();
+    }
+    (caching, [(header::CONTENT_TYPE, kind)], text).into_response()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn every_file_of_the_page_is_embedded_and_preloaded() {
+        let folder = concat!(env!("CARGO_MANIFEST_DIR"), "/api/console/page");
+        for entry in std::fs::read_dir(folder).unwrap() {
+            let name = entry.unwrap().file_name().into_string().unwrap();
+            let embedded = FILES.iter().any(|(known, _)| *known == name);
+            let named = PAGE.contains(&format!("\"/console/{name}\""));
+            assert!(name == "index.html" || (embedded && named), "{name}");
+        }
+    }
+
+    #[test]
+    fn script_and_style_stay_small_and_make_no_markup_from_text() {
+        let lines = || FILES.iter().flat_map(|(_, text)| text.lines());
+        assert!(lines().count() <= 2_500, "{} lines", lines().count());
+        for line in lines() {
+            assert!(line.chars().count() <= 140, "too long: {line}");
+            assert!(!line.contains("HTML"), "text must stay text: {line}");
+        }
+    }
+}

@@ -1,0 +1,130 @@
+//! Login, logout and `whoami`.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+use std::time::Instant;
+
+use axum::Extension;
+use axum::body::Body;
+use axum::extract::State;
+use axum::http::{HeaderMap, StatusCode, header};
+use axum::response::{IntoResponse as _, Response};
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+
+use super::cookie;
+use crate::edge::api::ApiState;
+use crate::edge::api::admit::{Peer, authenticate, has_token, know_state, owner_of, turned_away};
+use crate::edge::api::command::rendered;
+use crate::edge::api::extract::json_body;
+use crate::edge::api::limits::LOGIN_BYTES;
+use crate::edge::api::problem::{Problem, ProblemKind};
+use crate::edge::api::site::refuse_foreign;
+use crate::kernel::domain::{AccessRole, GroupName, Principal, PrincipalName, WallTime};
+
+/// Body of `POST /v1/login`.
+#[derive(Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields, rename_all = "lowercase")]
+pub(super) enum LoginBody {
+    /// An API token of a viewer, operator or admin.
+    Token(String),
+    /// A code from `POST /v1/login/links`.
+    Code(String),
+}
+
+/// `GET /v1/whoami`.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub struct Whoami {
+    /// The name in records and events.
+    pub name: PrincipalName,
+    /// What it may do.
+    pub role: AccessRole,
+    /// The groups that it may act on; all when empty.
+    pub groups: BTreeSet<GroupName>,
+    /// When it expires. Null if never, and for tokens in a controller's own file.
+    pub expires: Option<WallTime>,
+    /// Whether a client certificate logged it in. There is no logout then.
+    pub certificate: bool,
+}
+
+fn shown(state: &ApiState, principal: Principal, certified: Option<&Peer>) -> Whoami {
+    let Principal { name, role, groups } = principal;
+    let expires = match certified {
+        Some(peer) => peer.certified.as_ref().and_then(|(_, until)| *until),
+        None => (state.backend.view().borrow().as_ref())
+            .and_then(|view| view.ledger.tokens().get(&name)?.expires),
+    };
+    Whoami { name, role, groups, expires, certificate: certified.is_some() }
+}
+
+/// `GET /v1/whoami`.
+pub(super) async fn whoami(
+    State(state): State<Arc<ApiState>>,
+    Extension(principal): Extension<Principal>,
+    Extension(peer): Extension<Peer>,
+    headers: HeaderMap,
+) -> Result<Response, Problem> {
+    rendered(StatusCode::OK, &shown(&state, principal, (!has_token(&headers)).then_some(&peer)))
+}
+
+/// `GET /v1/login`. Opening the page is not a failed login.
+pub(super) async fn state(
+    State(state): State<Arc<ApiState>>,
+    Extension(peer): Extension<Peer>,
+    headers: HeaderMap,
+) -> Result<Response, Problem> {
+    if !has_token(&headers) && peer.certified.is_none() {
+        return Ok(StatusCode::NO_CONTENT.into_response());
+    }
+    know_state(&state).await?;
+    let principal = authenticate(&state, &headers, Some(&peer));
+    let principal = principal.map_err(|why| turned_away(&state, Some(&peer), why))?;
+    // A screen on the wall stays logged in. Those who can change something log in again.
+    let renewed = cookie::token(&headers).filter(|_| principal.role == AccessRole::Viewer);
+    let renewed = renewed.filter(|_| !headers.contains_key(header::AUTHORIZATION));
+    let mut response = whoami(State(state), Extension(principal), Extension(peer), headers).await?;
+    response.headers_mut().extend(renewed.map(|token| (header::SET_COOKIE, cookie::set(&token))));
+    Ok(response)
+}
+
+/// `POST /v1/login`.
+pub(super) async fn login(
+    State(state): State<Arc<ApiState>>,
+    Extension(peer): Extension<Peer>,
+    headers: HeaderMap,
+    body: Body,
+) -> Result<Response, Problem> {
+    let body = json_body(&headers, body, LOGIN_BYTES, state.limits.body).await?;
+    refuse_foreign(&axum::http::Method::POST, &headers)?;
+    know_state(&state).await?;
+    let refuse = |why: String, next: &str| {
+        let problem = turned_away(&state, Some(&peer), why);
+        if problem.status == 401 { Problem { next: next.to_owned(), ..problem } } else { problem }
+    };
+    let token = match body {
+        // People paste it from files and messages.
+        LoginBody::Token(token) => token.trim_start_matches('\u{feff}').trim().to_owned(),
+        LoginBody::Code(code) => {
+            state.console.links.redeem(&code, Instant::now()).ok_or_else(|| {
+                let why = "this link was already used, has expired, or is for another controller";
+                refuse(why.to_owned(), "run `biplane console` for a new link, or enter a token")
+            })?
+        }
+    };
+    let next = "check the token, or ask an admin for one: `biplane token create`";
+    let principal = owner_of(&state, &token).map_err(|why| refuse(why, next))?;
+    if principal.role == AccessRole::Gateway {
+        let why = format!("`{}` is a token for gateways, and opens no console", principal.name);
+        let next = "use the token of a viewer, an operator or an admin";
+        return Err(Problem::new(ProblemKind::Forbidden, why, next));
+    }
+    let mut response = rendered(StatusCode::OK, &shown(&state, principal, None))?;
+    response.headers_mut().insert(header::SET_COOKIE, cookie::set(&token));
+    Ok(response)
+}
+
+/// `POST /v1/logout`.
+pub(super) async fn logout(headers: HeaderMap) -> Result<Response, Problem> {
+    refuse_foreign(&axum::http::Method::POST, &headers)?;
+    Ok((StatusCode::NO_CONTENT, [(header::SET_COOKIE, cookie::clear())]).into_response())
+}

@@ -1,0 +1,247 @@
+// The actions on groups, planes and what is under way. `confirm.js` says what an action consists of.
+
+import { send } from "./api.js";
+import { commandLine, count, items, parseSpan, span, spanWord } from "./format.js";
+import { live } from "./live.js";
+
+export const otherPlane = name => live.overview.planes.find(plane => plane.name !== name).name;
+
+const dryRun = request => send({ ...request, body: { ...request.body, dry_run: true }, patience: 8000 });
+const routePlan = plan => ({ ...plan, basis: plan.epoch, heading: `Dry run at epoch ${plan.epoch}` });
+
+/** An action that sends only a reason. */
+function simple(path, words, done, rest, body = {}, options = {}) {
+  return {
+    request: ({ reason }) => ({ path, body: { ...body, reason } }),
+    command: ({ reason }) => commandLine(words, { ...options, reason }),
+    done: () => done,
+    ...rest,
+  };
+}
+
+function stillOpen(ask) {
+  return live.overview.asks.some(it => it.ask.id === ask.id) ? null : "This request was answered, or has ended.";
+}
+
+export function approve(ask) {
+  const { id, group, to, base, certifies, proposal } = ask;
+  const author = certifies?.by ?? ask.proposed_by;
+  const risky = certifies || proposal?.kind === "forced" || proposal?.override;
+  const verb = certifies ? `Confirm that ${certifies.plane} has stopped` : `${author ? "Switch" : "Fail over"} to ${to}`;
+  const done = certifies ? `Confirmed. ${group} can start on ${to}.` : `Approved. Biplane checks ${to} again, then moves ${group}.`;
+  return simple(`/v1/asks/${id}/approve`, ["approve", id], done, {
+    group, verb, main: true, advisory: true,
+    title: certifies ? `Has ${group} stopped on every host of ${certifies.plane}?`
+      : `${author ? "Switch" : "Fail over"} ${group} to ${to}?`,
+    effects: [
+      certifies && `${group} then starts on ${to}. If it still runs on ${certifies.plane}, both planes write at once.`,
+      !author && "The observers vote once more. If the active plane has recovered, nothing moves.",
+      proposal?.kind === "forced" && "This switch is forced: it skips all prechecks.",
+      proposal?.override && `It ignores these safety rules: ${proposal.override.join(", ")}.`,
+      proposal?.accept_loss && `It accepts the loss of recent data: ${proposal.accept_loss}.`,
+    ],
+    barred: () => stillOpen(ask) ?? (author === live.who.name ? "You requested this, so another person must approve it." : null),
+    plan: !certifies && (() => dryRun({ path: `/v1/groups/${group}/propose`, match: base, body: { to, ...proposal } }).then(routePlan)),
+    typed: () => risky && group,
+  });
+}
+
+export function deny(ask, plane) {
+  const { id, group } = ask;
+  return simple(`/v1/asks/${id}/deny`, ["deny", id], `Denied. ${group} stays on ${plane}.`, {
+    group, verb: ask.certifies ? "Deny" : `Stay on ${plane}`, title: `Deny the request for ${group}?`,
+    effects: [`Its users stay on ${plane}. You can still switch ${group} by hand.`],
+    barred: () => stillOpen(ask),
+  });
+}
+
+export function acknowledge({ id, kind, group, text }) {
+  const effects = {
+    budget: "This also lets groups fail over automatically again.",
+    unstable: "This also accepts the plane as a failover target again.",
+  };
+  return simple(`/v1/alarms/${id}/ack`, ["ack", id], "The alarm is acknowledged.", {
+    group, verb: "Acknowledge", about: `alarm ${id}`, title: "Acknowledge this alarm?",
+    effects: [text, "Others will see that you are looking after it.", effects[kind]],
+  });
+}
+
+export function switchTo({ name, plane, exclusive }, to = otherPlane(plane)) {
+  const request = (values, plan) => ({
+    path: `/v1/groups/${name}/${values.approval ? "propose" : "switch"}`,
+    match: plan?.epoch,
+    body: {
+      to, kind: values.forced ? "forced" : "planned", override: items(values.rules), reason: values.reason,
+      accept_loss: values.loss?.trim() || undefined,
+    },
+  });
+  return {
+    group: name, verb: `Switch to ${to}`, title: `Switch ${name} to ${to}?`, main: true, request,
+    fields: [
+      { name: "approval", type: "checkbox", label: "Ask a second person to approve" },
+      { name: "forced", type: "checkbox", label: "Force it", hint: "(skips the prechecks)", more: true },
+      { name: "rules", label: "Safety rules to ignore", hint: "(their names)", more: true },
+      ...(exclusive ? [{ name: "loss", label: "Data loss to accept", hint: "(when forced: 12s, 2m or any)", more: true }] : []),
+    ],
+    plan: values => dryRun(request(values)).then(routePlan),
+    typed: values => (values.forced || values.rules.trim()) && name,
+    command: (values, plan) => commandLine(["switch", name], {
+      to, epoch: plan?.epoch, forced: values.forced, override: items(values.rules), "accept-loss": values.loss?.trim(),
+      "with-approval": values.approval, reason: values.reason,
+    }),
+    done: answer => (answer.ask ? { message: "The request waits for a second person.", go: "#/" }
+      : { message: `The switchover of ${name} has started.`, go: `#/switchover/${answer.switchover}` }),
+  };
+}
+
+export function certify(name, { plane, index }) {
+  const options = { "certify-fenced": plane, fence: index };
+  return simple(`/v1/groups/${name}/certify-fenced`, ["switch", name], "The request waits for a second person.", {
+    group: name, verb: `Confirm that ${plane} has stopped`, title: `Has ${name} stopped on every host of ${plane}?`,
+    effects: [`When a second person approves, the switchover continues. If ${name} still runs on ${plane}, both planes write at once.`],
+    typed: () => name,
+  }, { plane, fence: index }, options);
+}
+
+/** An action that lasts for a time, or until somebody ends it. */
+function lasting(path, words, rest, options = {}) {
+  return {
+    fields: [{ name: "time", label: "For how long", hint: "(such as 30m or 8h; empty: until you end it)" }],
+    request: ({ time, reason }) => ({ path, body: { on: true, for_ms: parseSpan(time, "For how long"), reason } }),
+    command: ({ time, reason }) => commandLine(words, { ...options, for: time.trim() && spanWord(parseSpan(time, "Time")), reason }),
+    ...rest,
+  };
+}
+
+/** Of one group, or without a name of all groups. */
+export function freeze(name) {
+  const what = name ?? "all groups";
+  return lasting(name ? `/v1/groups/${name}/freeze` : "/v1/freeze", name ? ["freeze", name] : ["freeze"], {
+    group: name, verb: `Freeze ${what}`, title: `Freeze ${what}?`, done: () => `Automatic failover of ${what} is off.`,
+    effects: ["There is no automatic failover while a group is frozen. You can still switch by hand."],
+  }, { all: !name });
+}
+
+export function thaw(name) {
+  const what = name ?? "all groups";
+  return simple(name ? `/v1/groups/${name}/freeze` : "/v1/freeze", name ? ["thaw", name] : ["thaw"], `You have thawed ${what}.`, {
+    group: name, verb: `Thaw ${what}`, title: `Thaw ${what}?`,
+    effects: ["Automatic failover resumes. A group whose active plane is down may move at once."],
+  }, { on: false }, { all: !name });
+}
+
+export function drain(plane) {
+  return lasting(`/v1/planes/${plane}/drain`, ["drain", plane], {
+    verb: `Exclude ${plane}`, title: `Exclude ${plane} as a target?`, done: () => `${plane} is excluded as a target.`,
+    effects: [`No group fails over to ${plane}. Groups that are on it stay there.`],
+  });
+}
+
+export function undrain(plane) {
+  return simple(`/v1/planes/${plane}/drain`, ["undrain", plane], `${plane} is a target again.`, {
+    verb: `Allow ${plane}`, title: `Allow ${plane} as a target again?`, effects: [`Groups can fail over to ${plane} again.`],
+  }, { on: false });
+}
+
+export function evacuate(plane) {
+  const path = `/v1/planes/${plane}/evacuate`;
+  const some = names => names.slice(0, 10).join(", ") + (names.length > 10 ? ` and ${names.length - 10} more` : "");
+  return simple(path, ["evacuate", plane], `The evacuation of ${plane} has started.`, {
+    verb: `Evacuate ${plane}`, title: `Move every group away from ${plane}?`, typed: () => plane,
+    plan: () => dryRun({ path }).then(({ leave, stay, obstacles = [], warnings = [] }) => ({
+      basis: leave.join(), obstacles,
+      steps: [`exclude ${plane} as a target`, `switch ${count(leave.length, "group")} to ${otherPlane(plane)}: ${some(leave) || "none"}`],
+      warnings: [...Object.entries(stay).map(([group, why]) => `${group} stays: ${why}`), ...warnings].slice(0, 20),
+    })),
+  });
+}
+
+export const abortEvacuation = () => simple("/v1/evacuations/abort", ["evacuate"], "The evacuation starts no more switchovers.", {
+  verb: "Abort the evacuation", title: "Abort the evacuation?", effects: ["Running switchovers finish. No others start."],
+}, {}, { abort: true });
+
+export const removeGateway = name => simple(`/v1/gateways/${name}/remove`, ["gateway", "remove", name], `${name} is removed.`, {
+  verb: "Remove", about: `gateway ${name}`, title: `Remove gateway ${name}?`,
+  effects: ["Switchovers no longer wait for it, and its alarms end. If it starts again, the cluster accepts it."],
+});
+
+/** What the state of a switchover allows. */
+export function interventions({ id, group, from, to, state, stuck_in: stuckIn }) {
+  const at = (...states) => states.includes(stuckIn ?? state);
+  const of = (word, verb, effect, rest) => simple(`/v1/switchovers/${id}/${word}`, ["switchover", word, id], `${id}: ${word} accepted.`, {
+    group, verb, about: id, title: `${verb}: ${group} to ${to}?`, effects: [effect], ...rest,
+  });
+  const skipData = {
+    fields: [{ name: "loss", label: "Data loss to accept", hint: "(12s, 2m or any)" }],
+    request: ({ loss, reason }) => ({ path: `/v1/switchovers/${id}/skip`, body: { accept_loss: loss.trim() || undefined, reason } }),
+    command: ({ loss, reason }) => commandLine(["switchover", "skip", id], { "accept-loss": loss.trim(), reason }),
+  };
+  return [
+    stuckIn && at("activating", "verifying") && of("retry", "Retry", "Biplane tries the step again.", { main: true }),
+    at("paused") && of("resume", "Resume", "The switchover continues.", { main: true }),
+    !stuckIn && at("prechecking", "preparing") && of("pause", "Pause", "It waits until somebody resumes or aborts it."),
+    at("preparing", "fencing", "activating", "verifying") && of("skip", "Skip this step",
+      "It continues without what it waits for, and the record says so. The end of leases cannot be skipped.",
+      { typed: () => group, ...(at("fencing") && skipData) }),
+    at("prechecking", "preparing", "paused", "fencing", "verifying") && of("abort", "Abort", `Users stay on ${from}, or go back there.`),
+  ];
+}
+
+export function startDrill({ group, kind, stay, goal }) {
+  const times = () => ({ stay_ms: parseSpan(stay, "Stay"), goal_ms: parseSpan(goal, "Goal") });
+  const request = ({ reason }) => ({ path: "/v1/drills", body: { group, kind, ...times(), reason } });
+  const word = ms => ms !== undefined && spanWord(ms);
+  return {
+    group, verb: "Start the drill", title: `Start a drill of ${group}?`, request,
+    effects: [["switch", "outage"].includes(kind) && "This moves real users."],
+    plan: values => dryRun(request(values)).then(plan => ({ ...plan, basis: plan.home })),
+    command: ({ reason }) => commandLine(["drill", "start", group], {
+      kind, stay: word(times().stay_ms), goal: word(times().goal_ms), reason,
+    }),
+    done: answer => `Drill ${answer.drill} has started.`,
+  };
+}
+
+export const abortDrill = ({ id, group, home }) => simple(`/v1/drills/${id}/abort`, ["drill", "abort", id], `Drill ${id} is aborted.`, {
+  group, verb: "Abort the drill", about: id, title: `Abort the drill of ${group}?`,
+  effects: [`${group} stays on ${home}, or returns there at once.`],
+});
+
+export function startShift({ group, kind, steps, bake }) {
+  const trial = kind === "trial";
+  const given = () => {
+    const shares = items(steps.replaceAll("%", "")).map(Number);
+    if (!shares.every(share => Number.isInteger(share) && share > 0 && share < 100)) {
+      throw new Error("Steps: write whole percentages from 1 to 99, such as 5, 25, 50.");
+    }
+    return { steps: shares.length ? shares : undefined, bake_ms: parseSpan(bake, "Time at each step") };
+  };
+  const request = ({ reason }) => ({ path: "/v1/shifts", body: { group, trial, ...given(), reason } });
+  return {
+    group, verb: "Start the shift", title: `Start a gradual shift of ${group}?`, request,
+    effects: ["This moves real users. They go back if the new plane does worse.",
+      bake.trim() && /^\d+\s*[a-z]+$/i.test(bake.trim()) && `Each step lasts at least ${bake.trim()}.`],
+    plan: async values => {
+      const { home, to, steps: shares, obstacles } = await dryRun(request(values));
+      const last = trial ? `send all users back to ${home}` : `switch all users to ${to}`;
+      return { basis: home, obstacles, steps: [...shares.map(share => `send ${share} % of the users to ${to}, and compare`), last] };
+    },
+    command: ({ reason }) => commandLine(["shift", "start", group], {
+      steps: given().steps?.join(), bake: given().bake_ms && spanWord(given().bake_ms), trial, reason,
+    }),
+    done: answer => `Shift ${answer.shift} has started.`,
+  };
+}
+
+export function steering({ id, group, state, home, bake_ms: bake }) {
+  const of = (path, word, verb, effect, options) => simple(`/v1/shifts/${id}/${path}`, ["shift", word, id], `${id}: ${path} accepted.`, {
+    group, verb, about: id, title: `${verb}: the shift of ${group}?`, effects: [effect],
+  }, {}, options);
+  const steerable = state === "comparing" || state === "paused";
+  return [
+    state === "comparing" && of("pause", "pause", "Pause", "Users stay where they are until somebody resumes it."),
+    state === "paused" && of("resume", "resume", "Resume", `It compares the planes again. A step lasts ${span(bake)}.`),
+    steerable && of("skip", "resume", "Next step", "It takes the next step without comparing the planes.", { next: true }),
+    steerable && of("abort", "abort", "Roll back", `All users return to ${home}, one step at a time.`),
+  ];
+}

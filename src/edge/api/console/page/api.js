@@ -1,0 +1,56 @@
+// Requests to the controller that served this page. The browser adds the login cookie.
+
+import { stop } from "./format.js";
+
+/** The controller refused a request, or did not answer: then `status` is 0. */
+export class Problem extends Error {
+  constructor(status, { detail, next }) {
+    super(next ? `${stop(detail)} Next: ${stop(next)}` : stop(detail));
+    Object.assign(this, { status, detail });
+  }
+}
+
+/** Throws the problem in an answer, if it has one. */
+export async function check(answer) {
+  if (answer.ok) return answer;
+  const said = await answer.json().catch(() => null);
+  throw new Problem(answer.status, said?.detail ? said : { detail: `The controller answered with status ${answer.status}` });
+}
+
+/** Sends a request and returns its JSON. `match` is the entity tag that must still hold, `key` the idempotency key. */
+export async function send({ method = "POST", path, body, match, key, patience = 35000 }) {
+  const headers = {};
+  if (body) headers["Content-Type"] = "application/json";
+  if (match) headers["If-Match"] = `"${match}"`;
+  if (key) headers["Idempotency-Key"] = key;
+  try {
+    const options = { method, headers, body: body && JSON.stringify(body), signal: AbortSignal.timeout(patience) };
+    const answer = await check(await fetch(path, options));
+    return answer.status === 204 ? null : await answer.json();
+  } catch (error) {
+    throw error instanceof Problem ? error : new Problem(0, { detail: "The controller did not answer" });
+  }
+}
+
+export const get = path => send({ method: "GET", path, patience: 8000 });
+
+/** A path with parameters. Empty ones are left out. */
+export function query(path, parameters) {
+  const given = new URLSearchParams(Object.entries(parameters).filter(([, value]) => value)).toString();
+  return given ? `${path}${path.includes("?") ? "&" : "?"}${given}` : path;
+}
+
+/** Calls `take(name, data)` for each server-sent event, until the stream ends. Unlike EventSource, it says why it was refused. */
+export async function stream(path, signal, take) {
+  const answer = await check(await fetch(path, { signal }));
+  const reader = answer.body.pipeThrough(new TextDecoderStream()).getReader();
+  let rest = "";
+  for (let piece = await reader.read(); !piece.done; piece = await reader.read()) {
+    const events = (rest + piece.value).split("\n\n");
+    rest = events.pop();
+    for (const event of events) {
+      const [, name, data] = /^event: (\w+)\ndata: (.*)$/s.exec(event) ?? [];
+      if (name) take(name, JSON.parse(data));
+    }
+  }
+}

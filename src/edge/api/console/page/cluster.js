@@ -1,0 +1,80 @@
+// The cluster itself: controllers, gateways, planes and certificates. `settings.js` adds the configuration and the tokens.
+
+import { abortEvacuation, drain, evacuate, freeze, removeGateway, thaw, undrain } from "./actions.js";
+import { buttons } from "./confirm.js";
+import { h } from "./dom.js";
+import { count, day, span } from "./format.js";
+import { live, now, read } from "./live.js";
+import { following, roleOf } from "./now.js";
+import { bad, heading, loaded, moving, prose, section, table, when } from "./parts.js";
+import { configuration, tokens } from "./settings.js";
+
+/** The same view at another controller. */
+export const consoleLink = ({ api }, words) => h("a", { href: `https://${api}/${location.hash}` }, words);
+
+function controllers() {
+  const measured = read("/v1/members", { every: 10000 }).data ?? [];
+  return section("Controllers and observers",
+    table(["Name", "Site", "Role", "Console", "Clock", "Log"], live.overview.members, it => it.id, member => {
+      const { clock_ms: ahead, lag } = (member.role !== "lost" && measured.find(it => it.id === member.id)) || {};
+      return [
+        member.name, member.site, roleOf(member),
+        member.name === live.overview.node ? "this page" : member.api && consoleLink(member, member.api),
+        ahead != null && (ahead ? `${span(Math.abs(ahead))} ${ahead > 0 ? "ahead" : "behind"}` : "in step"),
+        lag != null && (lag ? `${count(lag, "entry", "entries")} behind` : "up to date"),
+      ];
+    }));
+}
+
+function gateways() {
+  const { gateways: rows, counts } = live.overview;
+  return section("Gateways",
+    table(["Name", "Routes"], rows, it => it.name, it => [it.name, [following(it), it.silent && buttons(removeGateway(it.name))]],
+      "No gateway has reported."),
+    counts.gateways > rows.length && h("p.soft", `${counts.gateways - rows.length} more: `, h("code", "biplane status")));
+}
+
+function planes() {
+  const running = read("/v1/evacuations").data?.find(it => !it.ended);
+  const plane = ({ name, site, drained, drained_by: by }) => h("div.card", { key: name },
+    h("div.head", h("h3", name), h("p.small.soft", `site ${site}`)),
+    h("p", drained == null ? "It is allowed as a target." : bad(`Excluded as a target${by ? ` by ${by.by}` : ""}`,
+      by?.until && ` until ${when(by.until)}`, drained && `: ${drained}`)),
+    running?.plane === name && h("p", moving(`Evacuating: ${count(running.moved?.length ?? 0, "group")} moved so far.`)),
+    buttons(drained == null ? drain(name) : undrain(name), running?.plane === name ? abortEvacuation() : evacuate(name)));
+  return section("Planes", h("div.halves", live.overview.planes.map(plane)),
+    buttons(freeze(), live.overview.counts.frozen > 0 && thaw()));
+}
+
+/** Milliseconds before the end of a certificate or token from which it is marked. */
+const SOON = 30 * 86400000;
+
+export function expiry(at) {
+  if (at == null) return h("span.soft", "not known");
+  if (at <= now()) return bad(`expired on ${day(at)}`);
+  return at - now() < SOON ? bad(`${day(at)}, in ${span(at - now())}`) : day(at);
+}
+
+function certificates({ parties }) {
+  const rows = [...parties].sort((one, other) => (one.expires ?? 9e15) - (other.expires ?? 9e15)).slice(0, 50);
+  const short = prints => h("code", [prints].flat().map(it => it.slice(0, 12)).join(", "));
+  return [
+    table(["Name", "Kind", "Logs in with", "Expires", "Trusts CA"], rows, it => `${it.kind}/${it.name}`, it => [
+      it.name, it.kind, [it.signer ? ["certificate of CA ", short(it.signer)] : it.age_ms == null ? "not heard" : "token",
+        it.fault && h("p", bad(prose(it.fault)))], expiry(it.expires), it.trusts && short(it.trusts),
+    ]),
+    h("p.small.soft", `As controller ${live.overview.node} knows them, the first to expire on top. For all controllers: `,
+      h("code", "biplane certificate list")),
+  ];
+}
+
+export function clusterView() {
+  const { cluster, members, config_version: version } = live.overview;
+  const voters = members.filter(it => it.kind !== "observer");
+  return [
+    heading(`Cluster ${cluster}`, `${count(voters.length, "controller")}, configuration ${version}.`),
+    controllers(), gateways(), planes(),
+    section("Certificates", loaded(read("/v1/certificates", { every: 30000, fixed: true }), certificates)),
+    configuration(), tokens(expiry),
+  ];
+}

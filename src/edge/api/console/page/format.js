@@ -1,0 +1,63 @@
+// Numbers, times and commands as text. All times are UTC, as on the command line.
+
+const iso = ms => new Date(ms).toISOString();
+
+/** `2026-03-01`. */
+export const day = ms => iso(ms).slice(0, 10);
+/** `03:14:07`. */
+export const clock = ms => iso(ms).slice(11, 19);
+/** `03:14:07.215`. */
+export const exact = ms => iso(ms).slice(11, 23);
+/** `2026-03-01 03:14:07 UTC`. */
+export const moment = ms => `${day(ms)} ${clock(ms)} UTC`;
+
+/** A duration in its largest units: `215 ms`, `3.4 s`, `13 min 37 s`, `9 days`. */
+export function span(ms) {
+  const s = Math.floor(ms / 1000);
+  const two = (large, unit, small, smaller) => `${large} ${unit}${small ? ` ${small} ${smaller}` : ""}`;
+  if (ms < 1000) return `${Math.round(ms)} ms`;
+  if (s < 60) return `${Math.ceil(ms / 100) / 10} s`;
+  if (s < 3600) return two(Math.floor(s / 60), "min", s % 60, "s");
+  if (s < 172800) return two(Math.floor(s / 3600), "h", Math.floor(s / 60) % 60, "min");
+  return count(Math.floor(s / 86400), "day");
+}
+
+/** A duration that is redrawn every second. */
+export const seconds = ms => (ms < 1000 ? "0 s" : span(Math.floor(ms / 1000) * 1000));
+
+/** `1 group`, `10,000 groups`. */
+export const count = (number, one, many = `${one}s`) => `${number.toLocaleString("en")} ${number === 1 ? one : many}`;
+
+/** Ends a clause with a full stop. Its first word may be a name, so its case stays. */
+export const stop = text => (/[.?!]$/.test(text) ? text : `${text}.`);
+
+const UNITS = { ms: 1, s: 1000, m: 60000, min: 60000, h: 3600000, d: 86400000 };
+
+/** Milliseconds of a time such as `30m`; undefined for an empty text. Throws if it is not a time. */
+export function parseSpan(text, label) {
+  if (!text.trim()) return undefined;
+  const [, number, unit] = /^(\d{1,9})\s*(ms|s|min|m|h|d)$/.exec(text.trim().toLowerCase()) ?? [];
+  if (!unit) throw new Error(`${label}: "${text}" is not a time. Write a whole number and a unit, such as 30s, 10m or 2h.`);
+  return number * UNITS[unit];
+}
+
+/** Milliseconds as the command line takes them. */
+export function spanWord(ms) {
+  const unit = ["h", "m", "s", "ms"].find(name => ms % UNITS[name] === 0);
+  return `${ms / UNITS[unit]}${unit}`;
+}
+
+/** The items of a list that is separated by commas or blanks. */
+export const items = text => text.toLowerCase().split(/[\s,]+/).filter(Boolean);
+
+const quote = word => (/^[\w.,:=@%/+-]+$/.test(word) ? word : `'${word.replaceAll("'", "'\\''")}'`);
+
+/** A command line that a POSIX shell reads as these words. An option is left out if its value is empty or false. */
+export function commandLine(words, options = {}) {
+  const flags = Object.entries(options).flatMap(([name, values]) => [values].flat().flatMap(value => {
+    if (value === true) return [`--${name}`];
+    if (!value) return [];
+    return String(value).startsWith("-") ? [`--${name}=${value}`] : [`--${name}`, String(value)];
+  }));
+  return ["biplane", ...words, ...flags].map(quote).join(" ");
+}

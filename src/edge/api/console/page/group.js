@@ -1,0 +1,101 @@
+// One group: why it is where it is, what each observer sees, and what would move it.
+
+import { certify, freeze, otherPlane, switchTo, thaw } from "./actions.js";
+import { query } from "./api.js";
+import { buttons } from "./confirm.js";
+import { h } from "./dom.js";
+import { count, span, stop } from "./format.js";
+import { switchoverTable } from "./history.js";
+import { live, read } from "./live.js";
+import { askCard, frozenWords } from "./now.js";
+import { bad, condition, good, heading, loaded, planes, prose, section, table, timeline, verdict, when } from "./parts.js";
+import { card, hasEnded } from "./switchover.js";
+
+const GUARDS = {
+  source: "Active plane has failed", target: "Target is healthy", drain: "Target is allowed", flap: "Target is stable",
+  freeze: "Not frozen", dwell: "Cooldown is over", budget: "Within the budget", "in-flight": "No other switchover",
+  sites: "Votes from enough sites", mode: "Mode allows it", rules: "Safety rules allow it", trial: "Last trial",
+};
+const MODES = {
+  auto: "It fails over automatically.",
+  ask: "A failover needs approval.",
+  observe: "It is only observed, and never fails over by itself.",
+};
+
+/** What one observer says of one service on one plane, with the newest sample of each check. */
+function sighting(name, observer, service, plane) {
+  const checks = Object.entries(observer.checks?.[service]?.[plane] ?? {});
+  const sample = ({ samples: [last] }) => (last ? last.error ?? `passed in ${span(Math.max(1, last.took_us / 1000))}` : "no sample yet");
+  return h("li.small", `${name}: `, verdict(observer.reports[service]?.[plane]), observer.why && ` (not counted: ${observer.why})`,
+    checks.map(([check, seen]) => h("span.soft.sample", `${check}: ${sample(seen)}`)));
+}
+
+function services({ group, observers }) {
+  const names = live.overview.planes.map(plane => plane.name);
+  const troubled = service => Object.values(service.planes).some(it => it.verdict !== "up");
+  const sorted = [...group.services].sort((one, other) => troubled(other) - troubled(one));
+  return section("Services, and what each observer sees",
+    table(["Service", ...names], sorted.slice(0, 50), it => it.name, ({ name, critical, planes: on }) => [
+      [name, !critical && h("span.small.soft", " (not critical)")],
+      ...names.map(plane => [
+        verdict(on[plane].verdict), on[plane].since && h("span.small.soft", ` since ${when(on[plane].since)}`),
+        h("ul", Object.entries(observers).map(([observer, seen]) => sighting(observer, seen, name, plane))),
+      ]),
+    ]),
+    sorted.length > 50 && h("p.soft", `${sorted.length - 50} more: `, h("code", `biplane explain ${group.name}`)));
+}
+
+function lease({ name, lease: { plane, fence, holders }, lag }) {
+  const waits = fence?.wait_ms ? `at most ${span(fence.wait_ms)}` : "until they do, or two people confirm it";
+  const state = it => (it.trouble ? bad(it.trouble) : it.standing !== "live" ? it.standing : it.acts ? "running" : "standing by");
+  return section("Lease",
+    h("p", plane ? `${name} runs on one plane at a time, now on ${plane}.`
+      : `${name} runs nowhere: Biplane waits for ${count(fence?.left ?? 0, "holder")} on ${fence?.plane} to stop, ${waits}.`,
+    lag && ` ${lag.plane} is ${span(lag.lag_ms)} behind.`),
+    table(["Holder", "Host", "Plane", "State"], holders, it => `${it.name}/${it.plane}`, it => [it.name, it.host, it.plane, state(it)],
+      "No agent or gateway is registered."),
+    fence && buttons(certify(name, fence)));
+}
+
+function details(explained, name) {
+  const { group, guards, would_switch_if: conditions } = explained;
+  return [
+    group.lease && lease(group),
+    services(explained),
+    section("What a failover needs",
+      conditions.length > 0 && [h("p", "It fails over when all of this is true:"),
+        h("ol.numbered", conditions.map(it => h("li", prose(it))))],
+      table(["Condition", "Met", "Now"], guards, it => it.guard, ({ guard, open, value }) => [
+        GUARDS[guard] ?? guard, open ? good("yes") : guard === "source" ? "no" : bad("no"), prose(value)])),
+    section("Last switchovers", loaded(read(query("/v1/switchovers", { group: name, limit: 5 })), switchoverTable)),
+    section("Events", loaded(read(query("/v1/events", { group: name, limit: 15 })), ({ events }) => timeline([...events].reverse()))),
+  ];
+}
+
+/** The row of this group, from the stream if it is there. */
+function rowOf(name) {
+  const own = rows => rows?.find(it => it.name === name);
+  return own(live.overview.groups) ?? own(read(query("/v1/overview", { search: name })).data?.groups);
+}
+
+export function groupView(name) {
+  const explained = read(`/v1/explain/${encodeURIComponent(name)}`, { every: 5000 });
+  const row = rowOf(name);
+  if (!row || explained.error?.status === 404) return [heading(name), loaded({ error: explained.error })];
+  const { asks, switchovers } = live.overview;
+  const ask = asks.find(it => it.ask.group === name);
+  const running = switchovers.filter(it => it.group === name && !hasEnded(it));
+  // After an aborted switchover an exclusive group may run nowhere. A switch to its own plane starts it again.
+  const closed = explained.data?.group.lease && !explained.data.group.lease.plane && running.length === 0;
+  return [
+    heading(condition(row), [
+      `Epoch ${row.epoch}. ${MODES[row.mode] ?? ""} `, row.frozen != null && `${stop(frozenWords(row))} `,
+      (row.unhealthy || row.decision !== "stay") && ["Why it has not moved: ", prose(stop(row.because))],
+    ]),
+    ask ? askCard(ask) : planes(row),
+    buttons({ ...switchTo(row, otherPlane(row.plane)), main: !ask }, closed && switchTo(row, row.plane),
+      row.frozen == null ? freeze(name) : thaw(name)),
+    running.map(card),
+    loaded(explained, data => details(data, name)),
+  ];
+}

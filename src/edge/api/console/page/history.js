@@ -1,0 +1,62 @@
+// Switchovers and outages, against the recovery goals.
+
+import { query } from "./api.js";
+import { field } from "./confirm.js";
+import { h } from "./dom.js";
+import { moment, span } from "./format.js";
+import { live, read, redraw } from "./live.js";
+import { bad, good, groupLink, heading, loaded, moving, section, switchoverLink, table } from "./parts.js";
+import { againstGoal, hasEnded, isOutage, stages } from "./switchover.js";
+
+function result(record) {
+  const recovered = stages(record).find(it => it.name === "Recovered");
+  if (recovered) return againstGoal(recovered);
+  if (record.state === "stuck") return bad("stuck");
+  return hasEnded(record) ? (record.state === "undone" ? bad("rolled back") : "replaced") : moving(record.state);
+}
+
+function kind(record) {
+  if (record.drill) return "drill";
+  if (record.kind === "automatic") return "automatic failover";
+  return `${isOutage(record) ? "failover" : record.kind}, by ${record.by}`;
+}
+
+export function switchoverTable(records) {
+  return table(["When", "Group", "Move", "Kind", "Recovery time", "Lost connections"], records, it => it.id, it => [
+    switchoverLink(it.id, moment(it.steps[0].wall)), groupLink(it.group), `${it.from} to ${it.to}`, kind(it), result(it),
+    it.connections_lost ?? "not counted",
+  ], "No switchovers yet.");
+}
+
+function months(all) {
+  const share = (met, outages) => (met === outages ? good : bad)(`${met} of ${outages}`);
+  const columns = ["Month", "Outages", "Detected in time", "Located in time", "Recovered in time", "Longest"];
+  return table(columns, Object.entries(all).reverse(), ([month]) => month, ([month, it]) => [
+    month, it.outages, ...[it.detected_in_time, it.located_in_time, it.recovered_in_time].map(met => share(met, it.outages)),
+    span(it.longest_ms),
+  ], "No outages yet.");
+}
+
+const filter = { group: "", limit: 50 };
+
+export function historyView() {
+  const { detect_ms: detect, locate_ms: locate, recover_ms: recover } = live.overview.goals;
+  const change = values => {
+    Object.assign(filter, values);
+    redraw();
+  };
+  const named = /^([a-z0-9]([a-z0-9-]*[a-z0-9])?)?$/.test(filter.group);
+  return [
+    heading("History",
+      `Goals: detect a failure within ${span(detect)}, locate it within ${span(locate)}, recover within ${span(recover)}.`),
+    section("Outages by month", loaded(read("/v1/months"), months)),
+    section("Switchovers",
+      h("div.filters", field({ name: "group", label: "Group", hint: "(its whole name)", type: "search", value: filter.group },
+        group => change({ group: group.trim().toLowerCase(), limit: 50 }))),
+      loaded(named ? read(query("/v1/switchovers", filter)) : { data: [] }, records => [
+        switchoverTable(records),
+        records.length === filter.limit && h("div.actions",
+          h("button", { type: "button", onclick: () => change({ limit: filter.limit * 2 }) }, "Show older ones")),
+      ])),
+  ];
+}

@@ -1,0 +1,136 @@
+// What the page knows, and how old that is: one stream for the overview, and reads for what else a view shows.
+
+import { get, query, stream } from "./api.js";
+
+/** The controller ticks every second. After this many milliseconds without a tick, the page is not live. */
+const LATE = 3000;
+/** A silent stream is opened again after this many milliseconds. */
+const SILENT = 6000;
+/** Shortest time between two reads of one path, in milliseconds. */
+const READ_GAP = 500;
+
+export const live = {
+  /** The answer of `whoami`; null after a logout, undefined while that is not known. */
+  who: undefined,
+  overview: null,
+  tick: null,
+  /** Counts the overviews. */
+  changes: 0,
+  /** When the last tick arrived, by `performance.now`. */
+  heard: -Infinity,
+  /** Why the stream or the login was refused. */
+  refusal: "",
+};
+
+let draw = () => {};
+let drawing = false;
+
+export function onRedraw(listener) {
+  draw = listener;
+}
+
+/** Draws the page again, once for all calls of this turn. */
+export function redraw() {
+  if (drawing) return;
+  drawing = true;
+  queueMicrotask(() => {
+    drawing = false;
+    used = new Set();
+    draw();
+    for (const path of reads.keys()) if (!used.has(path)) reads.delete(path);
+  });
+}
+
+export const silence = () => performance.now() - live.heard;
+export const isLive = () => silence() < LATE;
+/** Whether the page shows what the cluster has agreed now. */
+export const isCurrent = () => isLive() && live.overview.quorum;
+/** The controller's clock, which the browser's may differ from. */
+export const now = () => live.tick.now + silence();
+
+export function loggedIn(who) {
+  Object.assign(live, { who, refusal: "" });
+  follow();
+  redraw();
+}
+
+export function loggedOut(why = "") {
+  Object.assign(live, { who: null, overview: null, heard: -Infinity, refusal: why });
+  connection?.abort();
+  redraw();
+}
+
+/** Whether this error ends the login. If so, the login form is shown. */
+export function endsLogin(error) {
+  if (error.status !== 401 && error.status !== 429) return false;
+  const expired = error.detail.includes("no Authorization header");
+  if (live.who) loggedOut(expired ? "Your login has ended. Log in again." : `You were logged out: ${error.detail}.`);
+  return true;
+}
+
+let connection = null;
+
+/** Keeps the stream open while somebody is logged in and looks. Browsers allow only six connections to one server. */
+async function follow() {
+  if (connection || !live.who || document.hidden) return;
+  const own = (connection = new AbortController());
+  let watchdog = setTimeout(() => own.abort(), SILENT);
+  let overview = null;
+  try {
+    await stream("/v1/overview/watch", own.signal, (name, data) => {
+      if (name === "overview") overview = data;
+      if (name !== "tick" || own.signal.aborted) return;
+      clearTimeout(watchdog);
+      watchdog = setTimeout(() => own.abort(), SILENT);
+      live.changes += overview === live.overview ? 0 : 1;
+      Object.assign(live, { overview, tick: data, heard: performance.now(), refusal: "" });
+      redraw();
+    });
+  } catch (error) {
+    if (error.status && !endsLogin(error)) live.refusal = error.message;
+  }
+  clearTimeout(watchdog);
+  connection = null;
+  redraw();
+  setTimeout(follow, overview ? 100 : 1000);
+}
+
+document.addEventListener("visibilitychange", () => {
+  if (document.hidden) connection?.abort();
+  else follow();
+  redraw();
+});
+
+const reads = new Map();
+let used = new Set();
+
+/**
+ * What a path last answered, as `{ data, error }`; both are undefined at first. Call it while drawing.
+ * It is read again after each change of the overview, unless it is `fixed`, and at least every `every` milliseconds.
+ */
+export function read(path, { every = Infinity, fixed = false } = {}) {
+  used.add(path);
+  if (!reads.has(path)) reads.set(path, { at: -Infinity });
+  const entry = reads.get(path);
+  const age = performance.now() - entry.at;
+  const outdated = !entry.data || (!fixed && entry.changes !== live.changes) || age > every;
+  if (!entry.busy && isLive() && (entry.error ? age > LATE : outdated && age > READ_GAP)) refresh(path, entry);
+  return entry;
+}
+
+async function refresh(path, entry) {
+  Object.assign(entry, { busy: true, began: performance.now(), changes: live.changes });
+  try {
+    Object.assign(entry, { data: await get(query(path, { stale: !live.overview.quorum })), error: undefined });
+  } catch (error) {
+    if (!endsLogin(error)) entry.error = error;
+  }
+  Object.assign(entry, { busy: false, at: performance.now() });
+  redraw();
+  setTimeout(redraw, READ_GAP + 10);
+}
+
+/** Whether the view shows an answer that could not be renewed. */
+export function showsOldAnswer() {
+  return [...used].map(path => reads.get(path)).some(it => it.data && (it.error || (it.busy && performance.now() - it.began > LATE)));
+}

@@ -1,0 +1,111 @@
+// The frame around the views: navigation, and whether the page is live.
+
+import { auditView } from "./audit.js";
+import { clusterView, consoleLink } from "./cluster.js";
+import { overlay, showDialog } from "./confirm.js";
+import { h, render } from "./dom.js";
+import { clock, seconds } from "./format.js";
+import { groupView } from "./group.js";
+import { historyView } from "./history.js";
+import { isCurrent, isLive, live, onRedraw, redraw, silence } from "./live.js";
+import { logOut, loginView, renew, start } from "./login.js";
+import { groupsView, nowView } from "./now.js";
+import { bad, heading, prose } from "./parts.js";
+import { practiceView } from "./practice.js";
+import { forgetSettings } from "./settings.js";
+import { switchoverView } from "./switchover.js";
+import { wallView } from "./wall.js";
+
+/** By the first word of the address: the view, and its tab. */
+const VIEWS = new Map([
+  ["", [nowView, "Now"]],
+  ["groups", [groupsView, "Groups"]],
+  ["group", [groupView, "Groups"]],
+  ["practice", [practiceView, "Practice"]],
+  ["history", [historyView, "History"]],
+  ["switchover", [switchoverView, "History"]],
+  ["audit", [auditView, "Audit"]],
+  ["cluster", [clusterView, "Cluster"]],
+  ["wall", [wallView, "Wall"]],
+]);
+const TABS = ["", "groups", "practice", "history", "audit", "cluster"];
+const lost = () => heading("There is no such page", h("a", { href: "#/" }, "Go to the current state"));
+
+function top(tab) {
+  const { cluster, members, quorum } = live.overview;
+  const voters = members.filter(it => it.kind !== "observer");
+  const reached = voters.filter(it => it.role === "leader" || it.role === "follower").length;
+  const link = word => h("li", h("a", { href: `#/${word}`, "aria-current": VIEWS.get(word)[1] === tab && "page" }, VIEWS.get(word)[1]));
+  const skip = event => (event.preventDefault(), document.querySelector("h1").focus());
+  return h("header.top", h("div",
+    h("a.skip", { href: "#/", onclick: skip }, "Skip to the content"),
+    h("b.name", cluster || "Biplane"),
+    h("nav", { "aria-label": "Views" }, h("ul", TABS.map(link))),
+    h("p.fresh.small", isLive() ? (quorum ? h("b", "Live") : bad("No quorum")) : bad("Not live"), ` ${clock(live.tick.now)} UTC`,
+      h("span.soft", isLive() && `${reached} of ${voters.length} controllers · `, live.who.name))));
+}
+
+/** Says why the data is old, and where else to look. */
+function outage() {
+  const { node, members, warnings } = live.overview;
+  const missing = members.filter(it => it.kind !== "observer" && (it.role === "lost" || it.role === "apart")).map(it => it.name);
+  const [title, text] = isLive()
+    ? ["No quorum: nothing can be switched", `Controller ${node} has been cut off for ${seconds(live.tick.cut_off_ms ?? 0)}. ${
+      missing.length ? `It is missing: ${missing.join(", ")}.` : ""} DNS and gateways keep the routes that they have.`]
+    : [`Not live: controller ${node} does not answer`, `The last update came ${seconds(silence())} ago. The page keeps trying. ${
+      live.refusal || "The other controllers may still be working."}`];
+  return h("section.card.urgent.outage",
+    h("h2", { role: "alert" }, bad(title)), h("p", text),
+    isLive() && warnings.slice(0, 1).map(warning => h("p.small", prose(warning))),
+    h("p.links", members.filter(it => it.api && it.name !== node).map(it => consoleLink(it, `Open controller ${it.name}`))));
+}
+
+function frame(word, name) {
+  const [view, tab] = VIEWS.get(word) ?? [lost];
+  const { counts, cluster } = live.overview;
+  document.title = [!isCurrent() ? "Not current" : counts.asks && `(${counts.asks}) Approval needed`, tab, cluster, "Biplane"]
+    .filter(Boolean).join(" · ");
+  if (view === wallView) return view();
+  return [
+    top(tab),
+    h("main.stack.wide", !isCurrent() && outage(), h("div.stack.wide", { key: location.hash, class: !isCurrent() && "old" }, view(name))),
+    h("footer.small", h("span.soft", `Logged in as ${live.who.name}, with the role ${live.who.role}`),
+      h("a", { href: "#/wall" }, "Wall view"),
+      !live.who.certificate && h("button", { type: "button", onclick: logOut }, "Log out")),
+  ];
+}
+
+function page() {
+  if (live.who === null) {
+    forgetSettings();
+    document.title = "Log in · Biplane";
+    return loginView();
+  }
+  if (!live.overview) return h("main.login", heading("Connecting…", live.refusal));
+  const [, word = "", name = ""] = location.hash.split("/");
+  // Unlike decodeURIComponent, this does not throw on a broken escape.
+  return frame(word, new URLSearchParams(`name=${name}`).get("name").toLowerCase());
+}
+
+let navigated = false;
+
+onRedraw(() => {
+  render(document.getElementById("page"), page(), overlay());
+  showDialog();
+  // A screen reader starts at the new title, and so does the keyboard.
+  if (navigated) document.querySelector("h1")?.focus({ preventScroll: true });
+  navigated = false;
+});
+
+addEventListener("hashchange", () => {
+  if (location.hash.startsWith("#login=")) return start();
+  document.querySelector("dialog")?.close();
+  navigated = true;
+  scrollTo(0, 0);
+  redraw();
+});
+document.addEventListener("visibilitychange", renew);
+setInterval(renew, 600000);
+// Clocks run on, and data ages, also when nothing arrives.
+setInterval(() => document.hidden || redraw(), 500);
+start();

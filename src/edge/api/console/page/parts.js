@@ -1,0 +1,120 @@
+// Pieces that several views share. Orange means unhealthy and blue means under way; each state also has a shape and a word.
+
+import { h } from "./dom.js";
+import { clock, count, day, exact, moment, seconds } from "./format.js";
+import { live, now } from "./live.js";
+
+const SHAPES = {
+  up: "M8 3a5 5 0 1 0 0 10A5 5 0 1 0 8 3",
+  down: "M3 3l10 10M13 3L3 13",
+  warn: "M8 2l6.5 12h-13zM8 7v2.5",
+  unknown: "M3 8h10",
+  done: "M2.5 8.5l3.5 4L13.5 4",
+  wait: "M8 2a6 6 0 1 1-6 6",
+  right: "M1 8h14M10 3l5 5-5 5",
+  left: "M15 8H1M6 3L1 8l5 5",
+};
+
+export const sign = shape => h("svg.sign", { viewBox: "0 0 16 16", "aria-hidden": "true" }, h("path", { d: SHAPES[shape] }));
+export const marked = (tone, shape, ...words) => h("span.state", { class: tone }, sign(shape), words);
+export const good = (...words) => marked("fine", "done", words);
+export const bad = (...words) => marked("wrong", "down", words);
+export const moving = (...words) => marked("moving", "wait", words);
+
+const VERDICTS = {
+  up: ["fine", "up", "up"],
+  down: ["wrong", "down", "down"],
+  degraded: ["wrong", "warn", "degraded"],
+  slow: ["wrong", "warn", "slow"],
+  partial: ["wrong", "warn", "disputed"],
+};
+
+export const verdict = word => marked(...(VERDICTS[word] ?? ["wrong", "unknown", "unknown"]));
+
+/** "shop is down on east", for a row of the overview. */
+export function condition({ name, plane, health, unhealthy }) {
+  const word = health[plane].verdict;
+  if (word === "partial") return `Observers disagree about ${name} on ${plane}`;
+  if (word === "no-data") return `The health of ${name} on ${plane} is unknown`;
+  if (word === "up") return unhealthy ? `${name} may not be running on ${plane}` : `${name} is healthy on ${plane}`;
+  return `${name} is ${word} on ${plane}`;
+}
+
+/** The time of day, with the date if it is not today. */
+export const when = ms => (day(ms) === day(now()) ? `${clock(ms)} UTC` : moment(ms));
+export const ago = ms => `${seconds(Math.max(0, now() - ms))} ago`;
+
+export const groupLink = name => h("a", { href: `#/group/${name}` }, name);
+export const switchoverLink = (id, words = id) => h("a", { href: `#/switchover/${id}` }, words);
+
+/** A sentence of the API. It sets commands between backticks. */
+export const prose = text => text.split(/`([^`]+)`/).map((piece, place) => (place % 2 ? h("code", piece) : piece));
+
+export const section = (title, ...children) => h("section.stack", h("h2", title), children);
+export const heading = (title, ...below) => h("header.say", h("h1", { tabindex: "-1" }, title), below.map(it => it && h("p.soft", it)));
+
+/** Draws an answer of `read`, or says why there is none. */
+export function loaded({ data, error }, draw) {
+  return [error && h("p.notice", { role: "alert" }, prose(error.message)), data ? draw(data) : !error && h("p.soft", "Loading…")];
+}
+
+/** A table whose rows become cards on a phone. `cells(item)` begins with the cell that names the row. */
+export function table(columns, list, key, cells, empty) {
+  if (list.length === 0) return h("p.soft", empty);
+  const row = item => h("tr", { key: key(item) }, cells(item).map((cell, place) => (
+    place === 0 ? h("th", { scope: "row" }, cell) : h("td", { "data-label": columns[place] }, cell))));
+  return h("table", h("thead", h("tr", columns.map(name => h("th", { scope: "col" }, name)))), h("tbody", list.map(row)));
+}
+
+/** The tag that says where the users of a group are. */
+export function usersTag({ plane, share }, on) {
+  const percent = on === plane ? 100 - share : share;
+  return percent > 0 && h("span.tag", percent < 100 ? `${percent} % of users` : "users");
+}
+
+function evidence({ verdict: word, worst, votes, services, up }) {
+  const observers = live.overview.members.length;
+  if (word === "up") return services === 1 ? "Its critical service is up." : `All ${services} critical services are up.`;
+  const others = services > 1 ? ` ${up} of ${count(services, "critical service")} up.` : "";
+  if (word === "no-data") return `Too few observers can check ${worst ?? "it"}.${others}`;
+  return `${votes} of ${count(observers, "observer")} report ${worst} as unhealthy.${others}`;
+}
+
+/** Both planes of a group, each always in the same place. `to` adds an arrow. */
+export function planes(row, to) {
+  const [first, second] = live.overview.planes.map(({ name, drained }) => {
+    const health = row.health[name];
+    return h("div.plane", { class: name === row.plane && "active" },
+      h("p.head", h("b", name), usersTag(row, name)),
+      h("p", verdict(health.verdict), health.since && h("span.small", ` since ${when(health.since)}`)),
+      h("p.small", evidence(health)),
+      drained != null && h("p.small.wrong", "Excluded as a target."));
+  });
+  return h("div.planes", first, h("div.way", to && sign(to === live.overview.planes[0].name ? "left" : "right")), second);
+}
+
+function tone({ kind, about, reasons }) {
+  if (kind === "switchover" || kind === "route") return "moving";
+  const raised = ["alarm_raised", "approval_requested"].includes(reasons?.text?.kind);
+  return raised || (kind === "health" && about?.verdict !== "up") ? "wrong" : null;
+}
+
+const NOUNS = { s: "Switchover", p: "Approval request", a: "Alarm", d: "Drill", g: "Shift", v: "Evacuation" };
+
+/** An event for a timeline: with its group, and with a noun in place of the id that it begins with. */
+export function eventWords({ group, text }) {
+  const words = text.replace(/^([spadgv])\d+-\d+/, (_, letter) => NOUNS[letter]);
+  return group && !words.includes(group) ? `${group}: ${words}` : words;
+}
+
+/** Whether it only repeats the event of an approval request or a failover. */
+export const isEcho = ({ kind, text }) => kind === "alarm" && /^\S+ (ask|failover)\b/.test(text);
+
+/** Events along a line. */
+export function timeline(all, precise) {
+  const events = all.filter(event => !isEcho(event));
+  if (events.length === 0) return h("p.soft", "No events.");
+  return h("ol.timeline.small", events.map(event => h("li", { key: event.id, "data-tone": tone(event) },
+    h("time.soft", precise ? `${exact(event.at)} UTC` : when(event.at)),
+    prose(eventWords(event)))));
+}

@@ -1,0 +1,132 @@
+// Drills and gradual shifts: those that are running, a form for the next one, and a calendar.
+
+import { abortDrill, startDrill, startShift, steering } from "./actions.js";
+import { buttons, field, open, whyNot } from "./confirm.js";
+import { h } from "./dom.js";
+import { clock, day, moment, span, stop } from "./format.js";
+import { live, now, read, redraw } from "./live.js";
+import { ago, bad, good, groupLink, heading, loaded, moving, prose, section, switchoverLink, table } from "./parts.js";
+
+const KINDS = {
+  switch: "Drill: switch and come back",
+  outage: "Drill: rehearse an outage",
+  controllers: "Drill: change the leading controller",
+  "dry-run": "Drill: only check",
+  shift: "Gradual shift to the other plane",
+  trial: "Gradual shift as a trial, then come back",
+};
+
+function drillCard(listed) {
+  const drill = read(`/v1/drills/${listed.id}`, { every: 5000 }).data ?? listed;
+  const { id, group, state, home, to, left_ms: left, waits_for: waits, took_ms: took, by } = drill;
+  const doing = { leaving: `is moving to ${to}`, away: `is on ${to}`, returning: `is returning to ${home}` }[state] ?? "has ended";
+  return h("section.card.running", { key: id },
+    h("div.head", h("h2", moving(`Drill: ${group} ${doing}`)), h("p.small.soft", `${id}, by ${by}`)),
+    h("p", took != null && `Users were served there after ${span(took)}. `, left != null && `It stays for ${span(drill.stay_ms)} in all. `,
+      waits && ["It waits: ", prose(stop(waits))]),
+    buttons(abortDrill(drill)));
+}
+
+function shiftCard(listed) {
+  const shift = read(`/v1/shifts/${listed.id}`, { every: 2000 }).data ?? listed;
+  const { id, group, state, home, to, paused, rungs, steps, so_far: soFar, by } = shift;
+  const share = rungs.at(-1)?.share ?? 0;
+  const names = live.overview.planes.map(plane => plane.name);
+  const time = us => (us == null ? "no answers yet" : `${(us / 1000).toFixed(1)} ms`);
+  const rows = soFar && [
+    ["Answered", it => `${it.answered} of ${soFar.wanted} needed`], ["Failed", it => it.failed],
+    ["Median", it => time(it.answered ? it.half_us : null)], ["99th percentile", it => time(it.answered ? it.most_us : null)],
+  ];
+  return h("section.card", { key: id, class: paused ? "urgent" : "running" },
+    h("div.head", h("h2", moving(`Shift: ${share} % of ${group} on ${to}`)), h("p.small.soft", `${id}, by ${by}`)),
+    h("p", `Steps: ${steps.join(" %, ")} %. `, paused ? ["It is paused: ", prose(stop(paused))] : `It is ${state}.`),
+    rows && table(["Connections", ...names], rows, ([name]) => name, ([name, of]) => [
+      name, ...names.map(plane => of(plane === home ? soFar.home : soFar.to))]),
+    buttons(...steering(shift)));
+}
+
+const wish = { group: "", kind: "switch", stay: "1m", goal: "", steps: "1, 5, 25, 50", bake: "5m" };
+
+function form(rows) {
+  const input = (name, label, rest) => field({ name, label, value: wish[name], ...rest }, value => {
+    wish[name] = value;
+    redraw();
+  });
+  const group = wish.group.trim().toLowerCase();
+  const shifts = wish.kind === "shift" || wish.kind === "trial";
+  const action = (shifts ? startShift : startDrill)({ ...wish, group });
+  const why = whyNot({ group: group || live.who.groups[0] }) ?? (group ? null : "Choose a group first.");
+  const few = live.overview.counts.groups === rows.length;
+  const options = few && { "": "Choose a group", ...Object.fromEntries(rows.map(it => [it.name, it.name]).sort()) };
+  return h("form.card", { onsubmit: event => (event.preventDefault(), why || open(action)) },
+    h("h2", "Start a drill or a shift"),
+    h("div.filters",
+      input("group", "Group", options ? { options } : { hint: "(its whole name)" }),
+      input("kind", "What to practise", { options: KINDS }),
+      shifts ? [input("steps", "Steps", { hint: "(% of users)" }), input("bake", "Time at each step")]
+        : [input("stay", "Stay", { hint: "(on the other plane)" }), input("goal", "Goal", { hint: "(optional, such as 5s)" })]),
+    h("div.actions", h("button.main", { type: "submit", disabled: !!why, title: why }, "Show the plan…"), why && h("p.why.small", why)));
+}
+
+const outcome = ({ verdict }) => (!verdict ? moving : verdict === "succeeded" ? good : bad)(verdict ?? "running");
+
+/** Months from the current one. */
+let offset = 0;
+
+function calendar(rows, runs) {
+  const today = new Date(now());
+  const first = Date.UTC(today.getUTCFullYear(), today.getUTCMonth() + offset, 1);
+  const blanks = (new Date(first).getUTCDay() + 6) % 7;
+  const days = Array.from({ length: 31 }, (_, place) => first + place * 86400000)
+    .filter(at => day(at).slice(0, 7) === day(first).slice(0, 7));
+  const entries = [
+    ...[...runs].reverse().map(it => ({ at: it.began.wall, shown: [it.group, " ", outcome(it)] })),
+    ...rows.filter(it => it.next_drill).map(({ name, next_drill: { at } }) => ({ at, shown: `${name} at ${clock(at).slice(0, 5)} UTC` })),
+  ];
+  const named = (at, options) => new Date(at).toLocaleDateString("en", { ...options, timeZone: "UTC" });
+  const turn = by => () => {
+    offset += by;
+    redraw();
+  };
+  const cell = at => {
+    const own = entries.filter(it => day(it.at) === day(at));
+    return h("li", { key: at, class: own.length === 0 && "empty", "aria-current": day(at) === day(now()) && "date" },
+      h("time.soft", `${named(at, { weekday: "short" })} ${new Date(at).getUTCDate()}`),
+      own.slice(0, 4).map(it => h("p", it.shown)), own.length > 4 && h("p.soft", `${own.length - 4} more`));
+  };
+  return section(`Calendar: ${named(first, { month: "long", year: "numeric" })}`,
+    h("div.actions.pair",
+      h("button", { type: "button", onclick: turn(-1) }, "Previous month"),
+      h("button", { type: "button", onclick: turn(1) }, "Next month")),
+    h("ol.calendar.small", Array.from({ length: blanks }, () => h("li.empty.blank", { "aria-hidden": "true" })), days.map(cell)),
+    h("p.small.soft", "It shows past runs, and the next scheduled drill of each group."));
+}
+
+function readiness(rows) {
+  return section("Next and last drills",
+    table(["Group", "Next drill", "Last success"], rows, it => it.name, ({ name, next_drill: next, drilled, drill_overdue: overdue }) => {
+      const last = drilled ? ago(drilled) : "never";
+      return [groupLink(name), next?.local ?? h("span.soft", "not scheduled"), overdue ? bad(`${last}: overdue`) : good(last)];
+    }, "There are no groups."),
+    live.overview.counts.groups > rows.length && h("p.small.soft", `These are the ${rows.length} groups whose drill is due first.`));
+}
+
+function results(runs) {
+  return section("Results", table(["When", "Group", "What", "Result", "Details"], runs.slice(0, 20), it => it.id, it => [
+    moment(it.began.wall), groupLink(it.group), `${it.kind ? `${it.kind} drill` : it.trial ? "trial shift" : "shift"}, by ${it.by}`,
+    outcome(it), [prose(it.why ?? ""), (it.away ?? it.switchover) && [" ", switchoverLink(it.away ?? it.switchover, "Timeline")]],
+  ], "No drills or shifts yet."));
+}
+
+export function practiceView() {
+  const [due, drills, shifts] = ["/v1/overview?order=drill", "/v1/drills?limit=300", "/v1/shifts?limit=100"].map(path => read(path));
+  const running = list => (list.data ?? []).filter(it => it.state !== "ended");
+  const runs = [...(drills.data ?? []), ...(shifts.data ?? [])].sort((one, other) => other.began.wall - one.began.wall);
+  return [
+    heading("Practice", "A drill proves that a group can fail over. A gradual shift moves its users in steps."),
+    loaded(due, ({ groups }) => [
+      form(groups), running(drills).map(drillCard), running(shifts).map(shiftCard), calendar(groups, runs), readiness(groups),
+    ]),
+    loaded({ data: drills.data && shifts.data, error: drills.error ?? shifts.error }, () => results(runs)),
+  ];
+}

@@ -1,0 +1,151 @@
+// One switchover: as a card while it is recent, and as an incident that can be shared.
+
+import { interventions } from "./actions.js";
+import { query } from "./api.js";
+import { buttons, tell } from "./confirm.js";
+import { h } from "./dom.js";
+import { count, exact, moment, seconds, span, stop } from "./format.js";
+import { isCurrent, live, now, read } from "./live.js";
+import {
+  ago, bad, eventWords, good, groupLink, heading, isEcho, loaded, moving, prose, section, switchoverLink, table, timeline,
+} from "./parts.js";
+
+export const hasEnded = ({ state }) => ["done", "undone", "overtaken"].includes(state);
+const step = (record, ...names) => record.steps.find(it => names.includes(it.step));
+/** Whether a plane had really failed. */
+export const isOutage = record => !record.drill && (["automatic", "approved"].includes(record.kind) || !!step(record, "detected"));
+
+export function title(record) {
+  const { group, from, to, state } = record;
+  if (state === "done") return `${group} ${isOutage(record) ? "failed over" : "switched"} from ${from} to ${to}`;
+  if (state === "undone") return `${group} did not move to ${to}`;
+  if (state === "overtaken") return `The move of ${group} to ${to} was replaced by another`;
+  if (state === "undoing") return `${group} is going back to ${from}`;
+  if (state === "stuck" || state === "paused") return `The move of ${group} to ${to} is ${state}`;
+  return `${group} is moving from ${from} to ${to}`;
+}
+
+/** The stages as `biplane report` counts them: a failure may have begun one check interval before it was detected. */
+export function stages(record) {
+  const [outage, first, goals] = [isOutage(record), record.steps[0], live.overview.goals];
+  const before = outage ? record.seen_within_ms ?? 0 : 0;
+  return [
+    ["Detected", outage && first, goals.detect_ms],
+    ["Located", outage && (step(record, "located") ?? step(record, "decided")), goals.locate_ms],
+    ["Decided", step(record, "decided")],
+    ["Switched", step(record, "routed", "verifying")],
+    ["Recovered", record.state === "done" && step(record, "verified", "accepted"), goals.recover_ms],
+  ].filter(([, at]) => at).map(([name, at, goal]) => ({ name, wall: at.wall, ms: before + at.at - first.at, goal: outage && goal }));
+}
+
+export function againstGoal({ ms, goal }) {
+  if (!goal) return span(ms);
+  return ms <= goal ? good(`${span(ms)}, goal ${span(goal)}`) : bad(`${span(ms)}, missed the goal of ${span(goal)}`);
+}
+
+const WAITS = {
+  prechecking: "Checking the target", preparing: "Running the hook", fencing: "Stopping the old plane",
+  activating: "Starting the new plane", routing: "Changing the route", verifying: "Verifying", undoing: "Rolling back",
+};
+const STRIP = {
+  detected: "Failure detected", decided: "Decided", fenced: "Old plane stopped", routed: "Users moved", verified: "Verified",
+  accepted: "Not verified", abandoned: "Aborted", undone: "Rolled back",
+};
+
+function strip(record) {
+  const taken = record.steps.filter(it => STRIP[it.step]);
+  const last = record.steps.at(-1);
+  const waits = WAITS[record.stuck_in ?? record.state];
+  return h("ol.strip",
+    taken.map((it, place) => h("li", h("b", STRIP[it.step]),
+      h("span.small.soft", place ? `+${span(it.at - taken[place - 1].at)}` : `${exact(it.wall)} UTC`))),
+    waits && h("li.current", h("b", { class: record.stuck_in ? "wrong" : "moving" }, waits),
+      isCurrent() && h("span.small.soft", `${record.stuck_in ? "stuck " : ""}for ${seconds(now() - last.wall)}`)));
+}
+
+/** What happened, in sentences that can be read out to a colleague. */
+export function summary(record) {
+  const { group, from, to, by, cause, kind, state, outcome, drill, converging, connections_lost: lost, delayed, skipped } = record;
+  const recovered = stages(record).find(it => it.name === "Recovered");
+  const failed = Object.values(record.ballots).flatMap(services => Object.keys(services)
+    .filter(service => ["down", "degraded"].includes(services[service][from])));
+  const what = [...new Set(failed)].join(", ") || group;
+  const within = recovered && `${span(recovered.ms)}${isOutage(record) ? " of the failure" : ""}`;
+  return [
+    isOutage(record) && `${what} failed on ${from} at ${moment(record.steps[0].wall)}.`,
+    drill ? `This was drill ${drill}: nothing had failed.`
+      : kind === "automatic" ? `Biplane decided by quorum to move ${group} to ${to}.`
+      : kind === "approved" ? `${by} approved the failover to ${to}.`
+      : `${by} started a ${kind} switchover to ${to}${cause ? ` (${cause})` : ""}.`,
+    delayed && `It was held back for ${span(delayed.ms)}: ${stop(delayed.why)}`,
+    within && (kind === "forced" || step(record, "accepted") ? `Users were sent there within ${within}, without all checks.`
+      : converging.length ? `Users were sent there within ${within}.` : `Users were served there within ${within}.`),
+    state !== "done" && outcome && `${hasEnded(record) ? "Why" : "Now"}: ${stop(outcome)}`,
+    converging.length > 0 && `These had not confirmed the new route yet: ${converging.join(", ")}.`,
+    skipped.length > 0 && `Skipped: ${skipped.join("; ")}.`,
+    lost != null && (lost ? `Gateways lost ${count(lost, "connection")}.` : "Gateways lost no connection."),
+  ].filter(Boolean);
+}
+
+function progress(record) {
+  return [
+    strip(record),
+    record.waiting_for && h("p", moving("Waiting for "), record.waiting_for.join(", "), "."),
+    h("p", prose(summary(record).join(" "))),
+    buttons(...interventions(record)),
+  ];
+}
+
+export function card(record) {
+  const needsPerson = record.state === "stuck" || record.state === "paused";
+  const mark = needsPerson || record.state === "undone" ? bad : hasEnded(record) ? good : moving;
+  return h("section.card", { key: record.id, class: needsPerson ? "urgent" : !hasEnded(record) && "running" },
+    h("div.head", h("h2", mark(title(record))), h("p.small.soft", ago(record.steps.at(-1).wall))),
+    progress(record),
+    h("p.links.small", switchoverLink(record.id, "Timeline to share"), groupLink(record.group)));
+}
+
+async function share(text) {
+  try {
+    if (navigator.share && matchMedia("(pointer: coarse)").matches) return await navigator.share({ text });
+    await navigator.clipboard.writeText(text);
+    tell("The summary, the timeline and the link are on the clipboard.");
+  } catch (error) {
+    if (error.name !== "AbortError") tell("The browser did not allow copying. Select the text, or send this page's address.");
+  }
+}
+
+/** Milliseconds before and after a switchover whose events belong to its timeline. */
+const AROUND = 120000;
+
+function incident(record) {
+  const range = { from: record.steps[0].wall - AROUND, until: hasEnded(record) && record.steps.at(-1).wall + AROUND, limit: 100 };
+  const own = read(query("/v1/events", { ...range, group: record.group }));
+  const wide = read(query("/v1/events", { ...range, kind: "health" })).data?.events.filter(event => !event.group) ?? [];
+  const steps = record.steps.filter(it => ["detected", "fenced", "leader-changed"].includes(it.step)).map((it, place) => (
+    { id: `step-${place}`, at: it.wall, text: STRIP[it.step] ?? "Another controller became the leader" }));
+  const events = [...steps, ...wide, ...(own.data?.events ?? [])].sort((one, other) => one.at - other.at);
+  const text = () => [
+    `${title(record)} (cluster ${live.overview.cluster}, ${record.id})`, summary(record).join(" "),
+    events.filter(event => !isEcho(event)).map(event => `${exact(event.at)} UTC  ${eventWords(event)}`).join("\n"),
+    `${location.origin}/#/switchover/${record.id}`,
+  ].join("\n\n");
+  return [
+    heading(title(record), ["Switchover ", record.id, " of ", groupLink(record.group), `, ${moment(record.steps[0].wall)}`]),
+    h("section.card", { "aria-label": "Summary" }, progress(record),
+      h("div.actions", h("button", { type: "button", disabled: !own.data, onclick: () => share(text()) }, "Share this incident"))),
+    section(isOutage(record) ? "Time since the failure, at most" : "Time since the start",
+      table(["Stage", "At", "After"], stages(record), it => it.name, it => [it.name, `${exact(it.wall)} UTC`, againstGoal(it)])),
+    record.hooks && section("Hooks", table(["Hook", "Result"], record.hooks, it => it.hook, it => [
+      it.hook, (it.passed ? good : bad)(it.text || (it.passed ? "passed" : "failed"))])),
+    section("Timeline", loaded(own, () => timeline(events, true))),
+    h("p.command.small", h("span.soft", "As a report: "), h("code", `biplane report ${record.id} --format md`)),
+  ];
+}
+
+export function switchoverView(id) {
+  const found = read(`/v1/switchovers/${encodeURIComponent(id)}`);
+  // The stream is ahead of a read.
+  const record = live.overview.switchovers.find(it => it.id === id) ?? found.data;
+  return record ? incident(record) : [heading(`Switchover ${id}`), loaded(found)];
+}

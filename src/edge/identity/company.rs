@@ -1,0 +1,70 @@
+//! A certificate from the company's own authority, which browsers already trust.
+
+use std::path::PathBuf;
+use std::sync::Arc;
+
+use rustls::ServerConfig;
+use rustls::pki_types::CertificateDer;
+
+use super::own::covers;
+use super::pem::{certificate_ends, certificates, key};
+use super::tls::{ApiTls, provider};
+use crate::kernel::domain::WallTime;
+
+/// `[console]` of `node.toml`.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct CompanyFiles {
+    /// The certificate, followed by its intermediates.
+    pub certificate: PathBuf,
+    /// Its key.
+    pub key: PathBuf,
+}
+
+/// TLS of the API for the names in that certificate. It asks for no client certificate.
+#[derive(Clone, Debug)]
+pub struct CompanyTls {
+    server: Arc<ServerConfig>,
+    chain: Vec<CertificateDer<'static>>,
+}
+
+impl PartialEq for CompanyTls {
+    fn eq(&self, other: &Self) -> bool {
+        self.chain == other.chain
+    }
+}
+
+impl CompanyTls {
+    /// Reads the files.
+    ///
+    /// # Errors
+    /// A file cannot be read, or the key is not that of the certificate: in words, with what to do.
+    pub fn read(files: &CompanyFiles) -> Result<Self, String> {
+        let unusable = |why: String| format!("{why}: correct [console] in node.toml");
+        let unreadable = |error| match error {
+            super::IdentityError::File { file, why } => unusable(format!("{file}: {why}")),
+            other => other.to_string(),
+        };
+        let chain = certificates(&files.certificate).map_err(unreadable)?;
+        let own_key = key(&files.key).map_err(unreadable)?;
+        let server = ServerConfig::builder_with_provider(provider())
+            .with_safe_default_protocol_versions()
+            .and_then(|it| it.with_no_client_auth().with_single_cert(chain.clone(), own_key));
+        let mut server = server.map_err(|error| {
+            let (key, certificate) = (files.key.display(), files.certificate.display());
+            unusable(format!("{key} cannot be used with {certificate} ({error})"))
+        })?;
+        server.alpn_protocols = vec![b"http/1.1".to_vec()];
+        Ok(Self { server: Arc::new(server), chain })
+    }
+
+    /// When the certificate expires, if that can be read.
+    pub fn until(&self) -> Option<WallTime> {
+        self.chain.first().and_then(certificate_ends)
+    }
+
+    /// The settings for a client that asks for this name. Names that the controller's own certificate has too are left to that
+    /// one: gateways, agents and the command line trust only the cluster's authority.
+    pub fn for_name(&self, name: &str, own: &ApiTls) -> Option<Arc<ServerConfig>> {
+        (covers(&self.chain, name) && !covers(&own.chain, name)).then(|| Arc::clone(&self.server))
+    }
+}

@@ -1,0 +1,242 @@
+//! Makes the overview. Every group is ranked, and only those on the page are rendered.
+
+use std::cmp::Reverse;
+
+use super::millis;
+use crate::kernel::controller::drill::next::next_drill;
+use crate::kernel::controller::lease::heard::Listener;
+use crate::kernel::controller::view::overview::{
+    Counts, GatewayRow, GoalsShown, GroupOrder, GroupPage, GroupRow, OpenAsk, Overview, PlaneHealth,
+};
+use crate::kernel::controller::{AlarmStatus, MemberStatus, SwitchoverRecord, View, limits};
+use crate::kernel::domain::{GroupName, HealthState, Moment, ServiceName, WallTime};
+use crate::kernel::health::Verdict;
+use crate::kernel::ledger::{self, Ask, AskState, Cluster, Evidence, GroupState};
+use crate::kernel::switchover::{State, Switchover};
+
+/// From the worst to the best.
+const VERDICTS: [Verdict; 5] =
+    [Verdict::Down, Verdict::Degraded, Verdict::Partial, Verdict::NoData, Verdict::Up];
+
+impl View {
+    /// `GET /v1/overview`, as of `now` on this node's clock.
+    pub fn overview(&self, now: Moment, page: &GroupPage) -> Overview {
+        let status = self.summary(now);
+        let mut overview = Overview {
+            cluster: status.cluster,
+            node: status.node,
+            quorum: status.quorum,
+            config_version: status.config_version,
+            goals: GoalsShown::default(),
+            warnings: status.warnings,
+            planes: status.planes,
+            members: (status.members.into_iter())
+                .map(|member| MemberStatus { clock_ms: None, lag: None, ..member })
+                .collect(),
+            gateways: Vec::new(),
+            counts: Counts::default(),
+            asks: Vec::new(),
+            alarms: Vec::new(),
+            switchovers: Vec::new(),
+            groups: Vec::new(),
+            events: (self.ledger.events().kept.iter().rev().take(limits::OVERVIEW_ITEMS))
+                .map(|event| event.shown())
+                .collect(),
+        };
+        let Some(config) = &self.cluster else { return overview };
+        let (goals, counts) = (&config.goals, &mut overview.counts);
+        overview.goals = GoalsShown {
+            detect_ms: millis(goals.detect),
+            locate_ms: millis(goals.locate),
+            recover_ms: millis(goals.recover),
+        };
+        overview.warnings.extend(self.evacuating().into_iter().chain(self.obstacles(now)));
+        overview.warnings.truncate(limits::OVERVIEW_ITEMS);
+        let survey = Survey { view: self, config, now };
+        overview.gateways = survey.gateways(counts);
+        overview.asks = survey.asks(counts);
+        overview.alarms = survey.alarms(counts);
+        overview.switchovers = survey.switchovers(counts);
+        overview.groups = survey.groups(page, counts);
+        overview
+    }
+}
+
+/// A configured view at one moment.
+struct Survey<'a> {
+    view: &'a View,
+    config: &'a Cluster,
+    now: Moment,
+}
+
+impl Survey<'_> {
+    fn gateways(&self, counts: &mut Counts) -> Vec<GatewayRow> {
+        let View { gateways, routes, .. } = self.view;
+        let rows = gateways.iter().map(|(name, (groups, at))| GatewayRow {
+            name: name.clone(),
+            silent: self.now.since(*at) > limits::GATEWAY_LOST,
+            behind: (groups.iter())
+                .filter(|(group, epoch)| routes.get(*group).is_some_and(|it| it.epoch > **epoch))
+                .count(),
+        });
+        let (good, bad): (Vec<_>, Vec<_>) = rows.partition(|row| !row.silent && row.behind == 0);
+        counts.gateways = gateways.len();
+        bad.into_iter().chain(good).take(limits::OVERVIEW_ITEMS).collect()
+    }
+
+    fn asks(&self, counts: &mut Counts) -> Vec<OpenAsk> {
+        let ledger = &self.view.ledger;
+        let open = || ledger.asks().values().filter(|ask| ask.state == AskState::Open {});
+        counts.asks = open().count();
+        let shown = |ask: &Ask| {
+            let mut status = self.view.ask(ask.id)?;
+            let expires = ledger.wall().0.saturating_add(status.left_ms.take()?);
+            let expires = WallTime(expires / 1_000 * 1_000);
+            Some(OpenAsk { ask: status, expires, group: self.row(&ask.group)? })
+        };
+        open().filter_map(|ask| shown(ask)).take(limits::OVERVIEW_ITEMS).collect()
+    }
+
+    fn alarms(&self, counts: &mut Counts) -> Vec<AlarmStatus> {
+        let (seen, unseen): (Vec<_>, Vec<_>) =
+            self.view.alarms().into_iter().rev().partition(|alarm| alarm.acknowledged.is_some());
+        counts.alarms = seen.len() + unseen.len();
+        unseen.into_iter().chain(seen).take(limits::OVERVIEW_ITEMS).collect()
+    }
+
+    fn switchovers(&self, counts: &mut Counts) -> Vec<SwitchoverRecord> {
+        let all = || self.view.ledger.switchovers().values().rev().map(AsRef::as_ref);
+        let oldest = self.view.wall.0.saturating_sub(millis(limits::OVERVIEW_RECENT));
+        let stuck = all().filter(|s| s.state == State::Stuck && self.is_current(s));
+        let open = stuck.chain(all().filter(|s| !s.state.ended() && s.state != State::Stuck));
+        counts.moving = open.clone().count();
+        let recent = all().filter(|s| {
+            let lately = s.steps.last().is_some_and(|step| step.wall.0 >= oldest);
+            lately && s.state.ended() && s.state != State::Stuck
+        });
+        open.chain(recent).take(limits::OVERVIEW_SWITCHOVERS).map(|s| self.view.record(s)).collect()
+    }
+
+    /// Whether it is the last one of its group.
+    fn is_current(&self, switchover: &Switchover) -> bool {
+        let state = self.view.ledger.groups().get(&switchover.group);
+        state.is_some_and(|state| state.switchover == Some(switchover.id))
+    }
+
+    fn groups(&self, page: &GroupPage, counts: &mut Counts) -> Vec<GroupRow> {
+        let ledger = &self.view.ledger;
+        let search = page.search.trim().to_lowercase();
+        let mut ranked = Vec::new();
+        for (name, state) in ledger.groups() {
+            let Some((unhealthy, exposed)) = self.trouble(name) else { continue };
+            counts.groups += 1;
+            counts.unhealthy += usize::from(unhealthy);
+            counts.without_standby += usize::from(exposed && !unhealthy);
+            counts.frozen += usize::from(state.frozen.is_some());
+            if !name.as_str().contains(&search) {
+                continue;
+            }
+            let rank = match page.order {
+                GroupOrder::Attention => (self.rank(name, state, unhealthy, exposed), 0),
+                GroupOrder::Drill => match next_drill(ledger, name) {
+                    Some(next) => (0, next.at.0),
+                    None => (1, state.drilled.map_or(0, |at| at.0)),
+                },
+            };
+            ranked.push(Reverse((rank, name)));
+        }
+        counts.matching = ranked.len();
+        let mut heap = std::collections::BinaryHeap::from(ranked);
+        let in_order = std::iter::from_fn(|| heap.pop()).skip(page.skip);
+        in_order.take(limits::OVERVIEW_GROUPS).filter_map(|Reverse((_, it))| self.row(it)).collect()
+    }
+
+    /// Whether a group is unhealthy on its active plane, and on its standby plane.
+    fn trouble(&self, name: &GroupName) -> Option<(bool, bool)> {
+        let ledger = &self.view.ledger;
+        let active = self.config.plane_index(&ledger.routes().get(name)?.plane)?;
+        let mut bad = [false; 2];
+        for service in self.critical(name)? {
+            let verdicts = ledger::verdicts(ledger, service);
+            bad = [0, 1].map(|plane| bad[plane] || verdicts[plane] != Verdict::Up);
+        }
+        let idle = ledger.tenure(name).is_some_and(|tenure| {
+            let (heard, since, now) = (&self.view.holders, self.view.started, self.now);
+            let runs = tenure.active().is_some_and(|(on, epoch)| tenure.acting(on, epoch).1 > 0);
+            !runs || Listener { heard, since, now }.trouble_where_it_acts(ledger, name).is_some()
+        });
+        Some((bad[active] || idle, bad[1 - active]))
+    }
+
+    fn critical(&self, group: &GroupName) -> Option<impl Iterator<Item = &ServiceName>> {
+        let critical = |name: &&_| self.config.services.get(*name).is_some_and(|it| it.critical);
+        Some(self.config.groups.get(group)?.services.iter().filter(critical))
+    }
+
+    /// Lower ranks come first.
+    fn rank(&self, name: &GroupName, state: &GroupState, unhealthy: bool, exposed: bool) -> u8 {
+        let ledger = &self.view.ledger;
+        let last = state.switchover.and_then(|id| ledger.switchovers().get(&id));
+        let asks =
+            state.ask.and_then(|id| ledger.asks().get(&id)).is_some_and(|it| it.state.live());
+        let waits = asks || last.is_some_and(|it| it.state == State::Stuck);
+        let moves = last.is_some_and(|it| !it.state.ended())
+            || ledger.drills().live.contains_key(name)
+            || ledger.shifts().live.contains_key(name);
+        let reasons = [waits, unhealthy, moves, exposed, state.frozen.is_some(), true];
+        reasons.into_iter().zip(0..).find_map(|(holds, rank)| holds.then_some(rank)).unwrap_or(0)
+    }
+
+    fn row(&self, name: &GroupName) -> Option<GroupRow> {
+        let ledger = &self.view.ledger;
+        let group = self.view.group_status(self.config, name, self.now)?;
+        let planes = self.config.planes.iter().enumerate();
+        let health = planes.filter_map(|(at, it)| Some((it.name.clone(), self.health(name, at)?)));
+        Some(GroupRow {
+            name: group.name,
+            plane: group.plane,
+            epoch: group.epoch,
+            share: ledger.routes().get(name)?.share,
+            mode: group.mode,
+            exclusive: group.lease.is_some(),
+            unhealthy: self.trouble(name)?.0,
+            decision: group.decision,
+            because: group.because,
+            frozen: group.frozen,
+            frozen_by: group.frozen_by,
+            switchover: group.switchover,
+            drill: group.drill,
+            shift: ledger.shifts().live.get(name).copied(),
+            drilled: group.drilled,
+            drill_overdue: group.drill_overdue,
+            next_drill: group.next_drill,
+            health: health.collect(),
+        })
+    }
+
+    fn health(&self, group: &GroupName, plane: usize) -> Option<PlaneHealth> {
+        let ledger = &self.view.ledger;
+        let all: Vec<(&ServiceName, Verdict)> =
+            self.critical(group)?.map(|it| (it, ledger::verdicts(ledger, it)[plane])).collect();
+        let with = |verdict| all.iter().filter(move |(_, is)| *is == verdict).map(|(it, _)| *it);
+        let verdict = VERDICTS.into_iter().find(|it| with(*it).next().is_some());
+        let verdict = verdict.unwrap_or(Verdict::NoData);
+        let times = with(verdict).map(|service| ledger::verdict_since(ledger, service, plane));
+        // A plane is up since its last service recovered, and unhealthy since its first one failed.
+        let since = if verdict == Verdict::Up { times.max() } else { times.min() };
+        let worst = with(verdict).next().filter(|_| verdict != Verdict::Up);
+        let against = |service| {
+            let said = (self.config.all_observers())
+                .map(|(id, ..)| ledger.voice(id, service, plane, Evidence::Reports));
+            said.filter(|said| matches!(said, HealthState::Down | HealthState::Degraded)).count()
+        };
+        Some(PlaneHealth {
+            verdict: verdict.to_string(),
+            since: since.flatten(),
+            services: all.len(),
+            up: with(Verdict::Up).count(),
+            worst: worst.cloned(),
+            votes: worst.map_or(0, against),
+        })
+    }
+}

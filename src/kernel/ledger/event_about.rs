@@ -1,0 +1,71 @@
+//! Who and what an event is about, for programs that filter and link events.
+
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+
+use crate::kernel::domain::{AlarmId, AskId, DrillId, EvacuationId, Reason, ShiftId, SwitchoverId};
+
+/// The names and ids in an event. Events stored below ruleset 9 have none.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(default)]
+pub struct About {
+    /// Who did it: the name of a token, or a part of Biplane.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub by: Option<String>,
+    /// The plane; of a move, its target.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub plane: Option<String>,
+    /// The service whose health has changed.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub service: Option<String>,
+    /// Its new verdict.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub verdict: Option<String>,
+    /// The switchover.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub switchover: Option<SwitchoverId>,
+    /// The approval request.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub ask: Option<AskId>,
+    /// The alarm.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub alarm: Option<AlarmId>,
+    /// The drill.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub drill: Option<DrillId>,
+    /// The gradual shift.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub shift: Option<ShiftId>,
+    /// The evacuation.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub evacuation: Option<EvacuationId>,
+}
+
+impl About {
+    /// Reads them from the fields of an event's reason.
+    pub fn of(reason: &Reason) -> Self {
+        let text = |name| reason.field(name).and_then(Reason::as_text);
+        // Each kind of id has a letter of its own.
+        let id = text("old").or_else(|| text("id")).unwrap_or_default();
+        Self {
+            by: author(reason),
+            plane: text("plane").or_else(|| text("to")).map(str::to_owned),
+            service: text("service").map(str::to_owned),
+            verdict: text("health").map(str::to_owned),
+            switchover: id.parse().ok(),
+            ask: id.parse().ok(),
+            alarm: id.parse().ok(),
+            drill: text("drill").unwrap_or(id).parse().ok(),
+            shift: id.parse().ok(),
+            evacuation: id.parse().ok(),
+        }
+    }
+}
+
+/// The field `by`, also of the reason that says what an operator did to a switchover, drill or shift.
+fn author(reason: &Reason) -> Option<String> {
+    match reason.field("by") {
+        Some(by) => Some(author(by).unwrap_or_else(|| by.to_string())),
+        None => ["done", "why"].iter().find_map(|name| author(reason.field(name)?)),
+    }
+}

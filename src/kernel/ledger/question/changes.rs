@@ -1,0 +1,119 @@
+//! Since when each verdict stands, and the events that tell of its changes.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use super::state::Standing;
+use super::verdicts::verdicts;
+use crate::kernel::domain::{PlaneName, ServiceName, WallTime, reasons};
+use crate::kernel::health::Verdict;
+use crate::kernel::ledger::author::millis;
+use crate::kernel::ledger::state::{Entry, Ledger};
+use crate::kernel::ledger::{Applied, EventKind, HEALTH_SINCE, limits};
+
+/// Of a service without a record.
+const UNSEEN: Standing = Standing { is: Verdict::NoData, since: None, changes: 0 };
+
+/// A change that people are told of.
+struct Change {
+    service: ServiceName,
+    plane: usize,
+    now: Standing,
+}
+
+/// Since when the verdict of the reports stands. Nothing if that is not known.
+pub fn verdict_since(ledger: &Ledger, service: &ServiceName, plane: usize) -> Option<WallTime> {
+    ledger.votes.standing.get(service)?[plane].since
+}
+
+/// Records and tells the verdicts that this entry has changed. `ruleset` is the one that was in force before it.
+pub(crate) fn note_verdicts(ledger: &mut Ledger, entry: &mut Entry, ruleset: u32) {
+    if ledger.ruleset() < HEALTH_SINCE {
+        return;
+    }
+    let Some(config) = ledger.config().cloned() else { return };
+    let raised = ruleset < HEALTH_SINCE;
+    let affects_all =
+        |it| matches!(it, &(Applied::Lost(_) | Applied::Configured | Applied::Members));
+    let services: BTreeSet<&ServiceName> = if raised || entry.applied.iter().any(affects_all) {
+        if ledger.votes.standing.keys().any(|name| !config.services.contains_key(name)) {
+            let standing = Arc::make_mut(&mut ledger.votes.standing);
+            standing.retain(|name, _| config.services.contains_key(name));
+        }
+        config.services.keys().collect()
+    } else {
+        let reported = entry.applied.iter().flat_map(|it| match it {
+            Applied::Reported(_, services) => services.as_slice(),
+            _ => &[],
+        });
+        reported.filter(|name| config.services.contains_key(*name)).collect()
+    };
+    let mut changes = Vec::new();
+    for service in services {
+        record(ledger, service, raised, &mut changes);
+    }
+    let planes = config.planes.each_ref().map(|plane| &plane.name);
+    if changes.len() <= limits::VERDICTS_TOLD {
+        changes.iter().for_each(|change| tell_one(ledger, entry, planes, change));
+    } else {
+        tell_many(ledger, entry, planes, &changes);
+    }
+}
+
+fn record(ledger: &mut Ledger, service: &ServiceName, raised: bool, changes: &mut Vec<Change>) {
+    let before = ledger.votes.standing.get(service).copied().unwrap_or([UNSEEN; 2]);
+    for (plane, (was, is)) in before.into_iter().zip(verdicts(ledger, service)).enumerate() {
+        if was.is == is {
+            continue;
+        }
+        let lasted = was.since.map_or(u64::MAX, |since| ledger.wall.0.saturating_sub(since.0));
+        let earlier = if lasted >= millis(limits::VERDICT_STABLE) { 0 } else { was.changes };
+        let since = (!raised).then_some(ledger.wall);
+        let now = Standing { is, since, changes: earlier.saturating_add(1) };
+        let standing = Arc::make_mut(&mut ledger.votes.standing);
+        standing.entry(service.clone()).or_insert([UNSEEN; 2])[plane] = now;
+        // That a new service works is no news.
+        let expected = was == UNSEEN && is == Verdict::Up;
+        if !raised && !expected && now.changes <= limits::VERDICT_CHANGES_TOLD + 1 {
+            changes.push(Change { service: service.clone(), plane, now });
+        }
+    }
+}
+
+fn tell_one(ledger: &mut Ledger, entry: &mut Entry, planes: [&PlaneName; 2], change: &Change) {
+    let Change { service, plane, now } = change;
+    let plane = planes[*plane];
+    let text = match now.is {
+        _ if now.changes > limits::VERDICT_CHANGES_TOLD => {
+            reasons::verdict_flapping(service, plane, &limits::VERDICT_STABLE)
+        }
+        Verdict::NoData => reasons::verdict_unknown(service, plane),
+        Verdict::Partial => reasons::verdict_split(service, plane),
+        Verdict::Up | Verdict::Degraded | Verdict::Down => {
+            reasons::verdict_changed(service, &now.is, plane)
+        }
+    };
+    let group = ledger.group_of(service).cloned();
+    ledger.emit(entry, EventKind::Health, group, text);
+}
+
+/// One event for each plane and verdict: a plane that fails must not push all other events out.
+fn tell_many(ledger: &mut Ledger, entry: &mut Entry, planes: [&PlaneName; 2], changes: &[Change]) {
+    let mut alike: BTreeMap<(usize, Verdict), Vec<&Change>> = BTreeMap::new();
+    for change in changes {
+        alike.entry((change.plane, change.now.is)).or_default().push(change);
+    }
+    for ((plane, verdict), all) in alike {
+        if let [change] = all[..] {
+            tell_one(ledger, entry, planes, change);
+            continue;
+        }
+        let named: Vec<_> = all.iter().take(limits::VERDICTS_TOLD).map(|it| &it.service).collect();
+        let more = Some(all.len() - named.len()).filter(|more| *more > 0);
+        let services = reasons::first_names(&named, &more);
+        let text = reasons::verdicts_changed(&all.len(), &verdict, planes[plane], &services);
+        let group = ledger.group_of(&all[0].service);
+        let group = group.filter(|_| all.iter().all(|it| ledger.group_of(&it.service) == group));
+        ledger.emit(entry, EventKind::Health, group.cloned(), text);
+    }
+}

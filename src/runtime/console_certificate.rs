@@ -1,0 +1,44 @@
+//! The certificate that a controller shows to browsers, kept equal to its files.
+
+use super::clock::Clock;
+use super::reload::{Reload, off_thread};
+use crate::edge::identity::{CompanyFiles, CompanyTls, Current};
+
+/// The settings in force. Clones share them.
+#[derive(Clone, Debug)]
+pub struct ConsoleCertificate {
+    files: CompanyFiles,
+    pub(super) tls: Current<CompanyTls>,
+}
+
+impl ConsoleCertificate {
+    /// Reads the files at the start.
+    ///
+    /// # Errors
+    /// Why they cannot be used, and what to do.
+    pub fn read(files: CompanyFiles) -> Result<Self, String> {
+        let tls = CompanyTls::read(&files)?;
+        if tls.until().is_some_and(|until| until <= Clock.wall()) {
+            let file = files.certificate.display();
+            tracing::error!("{file} has expired: browsers will warn until you replace it");
+        }
+        Ok(Self { files, tls: Current::new(tls) })
+    }
+
+    /// Loads the files whenever they change. Runs until it is dropped.
+    pub(super) async fn keep_current(self) {
+        let mut reload = Reload::new();
+        loop {
+            reload.due().await;
+            let files = self.files.clone();
+            let read = off_thread(move || CompanyTls::read(&files)).await;
+            reload.looked(read.map(|tls| {
+                if tls != self.tls.get() {
+                    let until = tls.until().map(tracing::field::display);
+                    self.tls.set(tls);
+                    tracing::info!(until, "console certificate reloaded");
+                }
+            }));
+        }
+    }
+}

@@ -1,0 +1,161 @@
+//! Approvals, switches, drills and settings, by clicks and by keys.
+
+use serde_json::json;
+
+use super::page::{DESKTOP, PHONE, Page};
+use super::{admin, cluster, run, token};
+use crate::process::until;
+use crate::world::{EAST, LIMIT, WEST, World};
+
+#[test]
+fn a_failover_is_approved_on_a_phone_and_its_story_is_shared() {
+    let Some(mut page) = Page::open(DESKTOP) else { return };
+    let mut world = World::steady_of(cluster);
+    run(&world, &["switch", "cart", "--reason", "new release"]);
+    page.log_in(world.api_address(2), &token(&world, "ann", &["operator"]));
+    page.shows("All 3 groups are healthy");
+    world.kill_plane(EAST);
+    for text in [
+        "shop is down on east. Fail over to west?",
+        "3 of 3 observers report web",
+        "pay failed over",
+    ] {
+        page.shows(text);
+    }
+    page.resize(DESKTOP, "light");
+    page.is_accessible("a request");
+    page.picture("console");
+    page.resize((1280, 720), "dark");
+    page.view("wall", "users");
+    assert_eq!(page.0.value("document.documentElement.scrollHeight"), 720, "the wall fits");
+    page.is_accessible("the wall");
+    page.picture("console-wall");
+
+    page.resize(PHONE, "dark");
+    page.view("", "Your decision is needed");
+    page.is_accessible("a request on a phone");
+    let bottom =
+        "[...document.querySelectorAll('.urgent button')].at(-1).getBoundingClientRect().bottom";
+    assert_eq!(page.0.value(&format!("{bottom} < document.querySelector('nav').offsetTop")), true);
+    page.picture("console-phone");
+    page.press("Fail over to west…");
+    page.shows("Dry run at epoch 1.");
+    page.fill("reason", "INC-4711, it's down");
+    page.shows("--reason 'INC-4711, it'\\''s down'");
+    page.is_accessible("a confirmation");
+    page.picture("console-confirm");
+    page.press("Fail over to west");
+    page.shows("shop failed over from east to west");
+    world.users_are_on(WEST);
+    assert_eq!(world.last_ended()["by"], "ann");
+
+    page.press("Timeline to share");
+    page.shows("Approval request approved by ann: INC-4711, it's down");
+    page.0.value("navigator.clipboard.writeText = async text => { window.shared = text }; 0");
+    page.press("Share this incident");
+    page.shows("on the clipboard");
+    let shared = page.0.value("shared").to_string();
+    for part in [
+        "web failed on east at",
+        "ann approved the failover",
+        "web is down on east",
+        "/#/switchover/s",
+    ] {
+        assert!(shared.contains(part), "{part}: {shared}");
+    }
+    page.view("history", "goal 10 min");
+    page.logged_no_error(false);
+}
+
+#[test]
+fn switches_drills_and_settings_show_their_dry_run_first() {
+    let Some(mut page) = Page::open(DESKTOP) else { return };
+    let world = World::steady_of(cluster);
+    page.log_in(world.api_address(0), &admin(&world));
+    a_switch_by_keyboard(&mut page, &world);
+    a_plan_that_is_overtaken(&mut page, &world);
+    a_drill_and_a_shift(&mut page, &world);
+    settings(&mut page, &world);
+    page.logged_no_error(false);
+}
+
+fn a_switch_by_keyboard(page: &mut Page, world: &World) {
+    page.tab_to("Groups");
+    page.tab_to("shop");
+    page.tab_to("Switch to west…");
+    page.comes("document.activeElement.textContent === 'Switch shop to west?'");
+    page.0.key("Escape", 27);
+    page.comes("!document.querySelector('dialog') && document.activeElement.textContent === 'Switch to west…'");
+    page.tab_to("Switch to west…");
+    page.shows("biplane switch shop --to west --epoch 1.1");
+    page.tab_to("Switch to west");
+    page.shows("shop switched from east to west");
+    world.users_are_on(WEST);
+}
+
+fn a_plan_that_is_overtaken(page: &mut Page, world: &World) {
+    page.view("group/shop", "shop is healthy on west");
+    page.press("Switch to east…");
+    page.shows("Nothing prevents this.");
+    page.fill("reason", "typed before");
+    for to in ["east", "west"] {
+        run(world, &["switch", "shop", "--to", to]);
+    }
+    page.shows("The cluster has changed since this plan was made.");
+    let state = "(it => [it.elements.reason.value, document.activeElement.name, it.querySelector('.main').disabled])(document.forms[0])";
+    assert_eq!(page.0.value(state), json!(["typed before", "reason", true]));
+    page.press("Show the new plan");
+    let epoch = world.last_ended()["epoch"].clone();
+    page.shows(&format!("Dry run at epoch {}", epoch.as_str().unwrap()));
+    page.press("More options");
+    page.0.value("document.querySelector('[name=forced]').click()");
+    page.shows("Type shop to confirm.");
+    page.fill("typed", "Shop ");
+    page.press("Switch to east");
+    page.shows("admin started a forced switchover to east (typed before)");
+    world.is_well(EAST);
+}
+
+fn a_drill_and_a_shift(page: &mut Page, world: &World) {
+    page.press("Practice");
+    page.shows("Choose a group first.");
+    page.fill("group", "shop");
+    page.fill("stay", "1s");
+    page.press("Show the plan…");
+    page.shows("biplane drill start shop --kind switch --stay 1s");
+    page.press("Start the drill");
+    page.comes("document.querySelector('.calendar')?.innerText.includes('shop succeeded')");
+    assert_eq!(until(LIMIT, || world.api().get("/v1/drills/last"))["verdict"], "succeeded");
+    page.fill("kind", "G");
+    page.press("Show the plan…");
+    page.shows("send 25 % of the users to west");
+    page.press("Start the shift");
+    page.shows("Shift: 1 % of shop on west");
+    page.shows("99th percentile");
+    page.is_accessible("a running shift");
+    page.press("Roll back…");
+    page.press("Roll back");
+    page.shows("shift, by admin\tinterrupted");
+}
+
+fn settings(page: &mut Page, world: &World) {
+    page.press("Cluster");
+    page.press("Open version 1");
+    let text = std::fs::read_to_string(world.file("cluster.toml")).unwrap();
+    page.fill("textarea", &text.replace("mode = \"observe\"", "mode = \"ask\""));
+    page.press("Review the changes…");
+    page.shows("groups.cart.mode changes from \"observe\" to \"ask\"");
+    page.press("Apply");
+    page.shows("2 (active)");
+    assert_eq!(until(LIMIT, || world.api().get("/v1/groups/cart"))["mode"], "ask");
+
+    page.press("Create a token…");
+    page.fill("name", "wall");
+    page.press("Create a token");
+    page.shows("Copy the token of wall now.");
+    let made = page.0.value("document.querySelector('.secret').textContent");
+    page.press("Log out");
+    page.shows("Log in to Biplane");
+    page.log_in(world.api_address(0), made.as_str().unwrap());
+    page.shows("Logged in as wall, with the role viewer");
+}

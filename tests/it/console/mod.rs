@@ -1,0 +1,56 @@
+//! The web console, in a real browser in front of a real cluster.
+
+mod actions;
+mod outages;
+mod page;
+mod server;
+mod views;
+
+use crate::process::until;
+use crate::world::{LIMIT, World};
+
+/// Three groups: `shop` asks, `pay` fails over by itself, `cart` is only observed. A browser takes much of a small machine, so
+/// checks and elections are patient.
+fn cluster(text: String) -> String {
+    let groups = "[groups.pay]\nservices = [\"pay\"]\nmode = \"auto\"\n\
+                  [groups.cart]\nservices = [\"cart\"]\nmode = \"observe\"\n\
+                  [groups.cart.drill]\nat = \"0 3 * * 2\"\n\
+                  [groups.shop]\nservices = [\"web\"]\nmode = \"ask\"";
+    let changes = [
+        ("cluster = \"world\"", "cluster = \"shop-prod\""),
+        ("[groups.shop]\nservices = [\"web\", \"cart\", \"pay\"]\nmode = \"auto\"", groups),
+        ("interval = \"200ms\"", "interval = \"1s\""),
+        ("timeout = \"200ms\"", "timeout = \"1s\""),
+        ("fall = 2", "fall = 3"),
+        ("election_min = \"200ms\"", "election_min = \"1s\""),
+        ("election_max = \"400ms\"", "election_max = \"2s\""),
+        ("observer_silence = \"1s\"", "observer_silence = \"4s\""),
+        ("verify_timeout = \"3s\"", "verify_timeout = \"10s\""),
+        ("request_timeout = \"2s\"", "request_timeout = \"5s\""),
+    ];
+    changes.into_iter().fold(text, |text, (old, new)| {
+        assert!(text.contains(old), "{old}");
+        text.replace(old, new)
+    })
+}
+
+/// Runs a command of the admin that must succeed, and returns what it said.
+fn run(world: &World, words: &[&str]) -> String {
+    let (code, said) = world.biplane(words);
+    assert_eq!(code, Some(0), "{words:?}: {said}");
+    said
+}
+
+/// Creates a token, and waits until every controller knows it.
+fn token(world: &World, name: &str, more: &[&str]) -> String {
+    let said = run(world, &[&["token", "create", name, "--role"], more].concat());
+    for node in world.living() {
+        until(LIMIT, || world.api_of(node).get("/v1/tokens"));
+    }
+    said.split_whitespace().find(|word| word.starts_with("bp_")).expect("a token").to_owned()
+}
+
+/// The token that `biplane init` wrote.
+fn admin(world: &World) -> String {
+    std::fs::read_to_string(world.file("token")).unwrap().trim().to_owned()
+}

@@ -1,0 +1,59 @@
+//! The console when controllers fail.
+
+use rustix::process::Signal;
+
+use super::page::{PHONE, Page};
+use super::{admin, cluster, run};
+use crate::world::World;
+
+#[test]
+fn nothing_is_offered_from_old_data_and_the_login_works_at_every_controller() {
+    let Some(mut page) = Page::open(PHONE) else { return };
+    let mut world = World::steady_of(cluster);
+    let said = run(&world, &["console"]);
+    let link = said.lines().next().unwrap();
+    let first = (0..3).find(|node| link.contains(&world.api_address(*node).to_string())).unwrap();
+    let (second, third) = ((first + 1) % 3, (first + 2) % 3);
+    page.visit(link);
+    page.shows("All 3 groups are healthy");
+    assert_eq!(page.0.value("location.hash"), "#/", "the code does not stay in the address");
+    page.view("group/shop", "What a failover needs");
+    page.press("Switch to west…");
+    page.shows("Nothing prevents this.");
+
+    // A controller that hangs closes no connection.
+    world.signal_node(first, Signal::STOP);
+    page.shows("The page is not live, so actions are off.");
+    page.comes("document.querySelector('dialog .main').disabled");
+    page.press("Cancel");
+    world.kill_node(first);
+    page.shows("does not answer");
+    assert_eq!(page.offers(), [""; 0]);
+    page.is_accessible("a dead controller");
+    page.press(&format!("Open controller {}", crate::world::NODES[second]));
+    page.shows("2 of 3 controllers");
+    page.press("Freeze shop…");
+    page.press("Cancel");
+
+    world.kill_node(third);
+    page.shows("No quorum: nothing can be switched");
+    page.shows("There is no quorum, so nothing can be changed.");
+    assert_eq!(page.offers(), [""; 0]);
+    page.is_accessible("no quorum");
+    page.press("Log out");
+    page.shows("Log in to Biplane");
+    page.log_in(world.api_address(second), &admin(&world));
+    page.view("audit", "Hash chain");
+    page.view("wall", "No quorum");
+
+    world.start_node(first);
+    page.view("group/shop", "What a failover needs");
+    page.press("Freeze shop…");
+    page.press("Freeze shop");
+    page.shows("Frozen by admin");
+    page.press("Log out");
+    page.shows("Log in to Biplane");
+    page.visit(link);
+    page.shows("this link was already used");
+    page.logged_no_error(true);
+}
