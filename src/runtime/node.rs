@@ -417,9 +417,9 @@ async fn start_api(
 }
 
 /// The file's name in faults is that of everybody's cluster file.
-fn read_config(text: &str) -> Result<Cluster, String> {
+fn read_config(text: &str) -> Result<(Cluster, Vec<String>), String> {
     match parse_cluster("cluster.toml", text) {
-        Ok(checked) => Ok(checked.cluster),
+        Ok(checked) => Ok((checked.cluster, checked.warnings)),
         Err(faults) => Err(faults.to_string()),
     }
 }

@@ -437,25 +437,34 @@ pub(super) async fn command(
     principal: &Caller,
     action: Action,
 ) -> Result<Response, Problem> {
-    let settled_by = action.settled_by();
+    answer(reply(state, principal, action).await)
+}
+
+/// The kernel's reply. If none comes in time, the outcome is unknown.
+pub(super) async fn reply(state: &ApiState, principal: &Caller, action: Action) -> Reply {
+    let settle = action.settled_by();
     let asked = state.backend.command(principal.name.to_string(), action, principal.key.clone());
     match tokio::time::timeout(state.limits.ask, asked).await {
-        Ok(Reply::Accepted { switchover, repeated }) => accepted(switchover, repeated),
-        Ok(Reply::Done | Reply::Read(_)) => Ok(StatusCode::NO_CONTENT.into_response()),
-        Ok(Reply::Asked { ask }) => asked_of_people(ask),
-        Ok(Reply::Drill { drill }) => begun(drill),
-        Ok(Reply::Evacuation { evacuation }) => super::evacuation::begun(evacuation),
-        Ok(Reply::Shift { shift }) => super::shift::begun(shift),
-        Ok(Reply::Configured { version, changed }) => configured(version, changed),
-        Ok(Reply::ConfigPlan(plan)) => rendered(StatusCode::OK, &plan),
-        Ok(Reply::Plan(plan)) => rendered(StatusCode::OK, &plan),
-        Ok(Reply::Leases { refused }) => rendered(StatusCode::OK, &LeasesBody::from(refused)),
-        Ok(Reply::Renewed(answers)) => rendered(StatusCode::OK, &answers),
-        Ok(Reply::Refused(refusal)) => Err(refusal.into()),
-        Ok(Reply::Unknown { settle }) if !settle.is_empty() => {
-            Err(Problem::unknown_outcome(&settle))
-        }
-        Ok(Reply::Unknown { .. }) | Err(_) => Err(Problem::unknown_outcome(&settled_by)),
+        Ok(Reply::Unknown { settle: told }) if told.is_empty() => Reply::Unknown { settle },
+        answered => answered.unwrap_or(Reply::Unknown { settle }),
+    }
+}
+
+pub(super) fn answer(reply: Reply) -> Result<Response, Problem> {
+    match reply {
+        Reply::Accepted { switchover, repeated } => accepted(switchover, repeated),
+        Reply::Done | Reply::Read(_) => Ok(StatusCode::NO_CONTENT.into_response()),
+        Reply::Asked { ask } => asked_of_people(ask),
+        Reply::Drill { drill } => begun(drill),
+        Reply::Evacuation { evacuation } => super::evacuation::begun(evacuation),
+        Reply::Shift { shift } => super::shift::begun(shift),
+        Reply::Configured { version, changed } => configured(version, changed),
+        Reply::ConfigPlan(plan) => rendered(StatusCode::OK, &plan),
+        Reply::Plan(plan) => rendered(StatusCode::OK, &plan),
+        Reply::Leases { refused } => rendered(StatusCode::OK, &LeasesBody::from(refused)),
+        Reply::Renewed(answers) => rendered(StatusCode::OK, &answers),
+        Reply::Refused(refusal) => Err(refusal.into()),
+        Reply::Unknown { settle } => Err(Problem::unknown_outcome(&settle)),
     }
 }
 

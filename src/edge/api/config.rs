@@ -14,18 +14,28 @@ use tokio::sync::SemaphorePermit;
 
 use super::ApiState;
 use super::caller::Caller;
-use super::command::command;
+use super::command::{answer, rendered, reply};
 use super::extract::{Condition, Named, entity_tag, json_body, reason};
 use super::limits::CONFIG_BYTES;
 use super::problem::{Problem, ProblemKind};
 use super::read::{Seen, internal, no_such};
 use super::response_memory::Shared;
-use crate::kernel::controller::{Action, ConfigRequest};
+use crate::kernel::controller::{Action, ConfigPlan, ConfigRequest, Response as Reply};
 use crate::kernel::domain::WallTime;
 use crate::kernel::ledger::{Cluster, KeptConfig, Ledger};
 
-/// From the text of a cluster file to its settings, or to its faults in words.
-pub type ReadConfig = Arc<dyn Fn(&str) -> Result<Cluster, String> + Send + Sync>;
+/// From the text of a cluster file to its settings and its warnings, or to its faults in words.
+pub type ReadConfig = Arc<dyn Fn(&str) -> Result<(Cluster, Vec<String>), String> + Send + Sync>;
+
+/// The answer to a dry run of `PUT /v1/config`.
+#[derive(Debug, Serialize, JsonSchema)]
+pub(super) struct ConfigDryRun {
+    #[serde(flatten)]
+    plan: ConfigPlan,
+    /// What `biplane config check` warns of in this text.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    warnings: Vec<String>,
+}
 
 /// Who put a configuration in force, when and why.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
@@ -187,10 +197,13 @@ pub(super) async fn put(
         let next = "send back the ETag of GET /v1/config, for example If-Match: \"3\"";
         return Err(Problem::new(ProblemKind::NoCondition, why, next));
     }
-    let (text, cluster) = checked(&state, text).await?;
+    let (text, (cluster, warnings)) = checked(&state, text).await?;
     let wish =
         ConfigRequest { text, cluster: Arc::new(cluster), base, dry_run, reason: reason(why)? };
-    command(&state, &principal, Action::Configure(Arc::new(wish))).await
+    match reply(&state, &principal, Action::Configure(Arc::new(wish))).await {
+        Reply::ConfigPlan(plan) => rendered(StatusCode::OK, &ConfigDryRun { plan, warnings }),
+        other => answer(other),
+    }
 }
 
 /// Each cluster file may hold megabytes, several times over.
@@ -201,8 +214,11 @@ pub(super) fn one_at_a_time(state: &ApiState) -> Result<SemaphorePermit<'_>, Pro
     })
 }
 
-/// The text of a cluster file, and its settings.
-pub(super) async fn checked(state: &ApiState, text: String) -> Result<(String, Cluster), Problem> {
+/// The text of a cluster file, its settings and its warnings.
+pub(super) async fn checked(
+    state: &ApiState,
+    text: String,
+) -> Result<(String, (Cluster, Vec<String>)), Problem> {
     let read = Arc::clone(&state.read_config);
     let checked = tokio::task::spawn_blocking(move || read(&text).map(|cluster| (text, cluster)));
     let checked = checked.await.map_err(|error| {
@@ -216,8 +232,7 @@ pub(super) async fn checked(state: &ApiState, text: String) -> Result<(String, C
 
 /// The answer to a configuration that is in force.
 pub(super) fn configured(version: u64, changed: bool) -> Result<Response, Problem> {
-    let mut response =
-        super::command::rendered(StatusCode::OK, &ConfiguredBody { version, changed })?;
+    let mut response = rendered(StatusCode::OK, &ConfiguredBody { version, changed })?;
     if let Ok(tag) = HeaderValue::from_str(&format!("\"{version}\"")) {
         response.headers_mut().insert(header::ETAG, tag);
     }

@@ -124,3 +124,5 @@ pub const LOGIN_LINK_LASTS: Duration = Duration::from_secs(10 * 60);
 pub const OVERVIEW_TICK: Duration = Duration::from_secs(1);
 /// Shortest pause between two overviews that are sent to consoles.
 pub const OVERVIEW_PAUSE: Duration = Duration::from_millis(50);
+/// Each open console makes that pause longer by this time, because each is sent every overview.
+pub const OVERVIEW_PAUSE_EACH: Duration = Duration::from_micros(500);

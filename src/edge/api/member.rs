@@ -124,7 +124,7 @@ async fn changes(State(state): State<Arc<ApiState>>, seen: Seen) -> Result<Respo
 }
 
 async fn new_file(state: &ApiState, base: u64, text: String) -> Result<NewFile, Problem> {
-    let (text, cluster) = checked(state, text).await?;
+    let (text, (cluster, _)) = checked(state, text).await?;
     Ok(NewFile { base, text, cluster: Box::new(cluster) })
 }
 

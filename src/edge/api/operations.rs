@@ -6,7 +6,7 @@ use super::alarm::ReasonBody;
 use super::command::{
     AcceptedBody, AskedBody, CertifyBody, DrainBody, FreezeBody, HintBody, ReportBody, SwitchBody,
 };
-use super::config::{ConfigBody, ConfigWish, ConfiguredBody};
+use super::config::{ConfigBody, ConfigDryRun, ConfigWish, ConfiguredBody};
 use super::drill::{DrillBegun, DrillBody};
 use super::evacuation::{EvacuateBody, EvacuationBegun, EvacuationPlan};
 use super::events::EventsBody;
@@ -18,9 +18,8 @@ use super::relayed::{NamesBody, NamesWanted};
 use super::shift::{ShiftBegun, ShiftBody};
 use super::token::{NewToken, TokenShown};
 use crate::kernel::controller::{
-    AlarmStatus, AskStatus, ConfigPlan, DrillPlan, DrillReport, Explanation, GatewayStatus,
-    GroupStatus, MemberStatus, Plan, PlaneStatus, RouteTable, ShiftPlan, ShiftReport, Status,
-    SwitchoverRecord,
+    AlarmStatus, AskStatus, DrillPlan, DrillReport, Explanation, GatewayStatus, GroupStatus,
+    MemberStatus, Plan, PlaneStatus, RouteTable, ShiftPlan, ShiftReport, Status, SwitchoverRecord,
 };
 use crate::kernel::domain::PrincipalName;
 use crate::kernel::drill::Drill;
@@ -36,7 +35,7 @@ enum Configured {
     /// It is in force.
     Done(ConfiguredBody),
     /// A dry run.
-    Plan(ConfigPlan),
+    Plan(ConfigDryRun),
 }
 
 const NOTHING: &[(u16, &str, Option<Shape>)] = &[(204, "It is done.", None)];

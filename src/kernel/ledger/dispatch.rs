@@ -20,7 +20,6 @@ use super::lease::fence::{
 use super::member::apply::{advance_replacement, grant, release};
 use super::question::apply::{open_question, vote};
 use super::question::reports::{observer_lost, report};
-use super::request_outcomes::outcome_of_key;
 use super::settings::apply::{configure, keep_text, reconfigure};
 use super::shift::apply::{begin_shift, shift_compared, steer_shift};
 use super::state::{Entry, Ledger};
@@ -124,7 +123,7 @@ fn once<T: Into<Outcome>>(
     if let Some(outcome) = ledger.settled.outcome(&request).cloned() {
         return entry.applied.push(Applied::Settled(request, outcome));
     }
-    let earlier = request.client.and_then(|client| outcome_of_key(ledger, client));
+    let earlier = request.client.and_then(|client| ledger.settled.outcome_of_key(client));
     let outcome = earlier.unwrap_or_else(|| how(ledger, entry).into().in_form(ledger.form()));
     if outcome.is_kept() {
         Arc::make_mut(&mut ledger.settled).settle(request, ledger.time, outcome.clone());

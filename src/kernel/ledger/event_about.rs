@@ -62,10 +62,12 @@ impl About {
     }
 }
 
-/// The field `by`, also of the reason that says what an operator did to a switchover, drill or shift.
+/// The field `by`, also of the reason that says what an operator did to a switchover, drill or shift, or asked approval for.
 fn author(reason: &Reason) -> Option<String> {
     match reason.field("by") {
         Some(by) => Some(author(by).unwrap_or_else(|| by.to_string())),
-        None => ["done", "why"].iter().find_map(|name| author(reason.field(name)?)),
+        None => {
+            ["done", "why", "question", "cause"].iter().find_map(|name| author(reason.field(name)?))
+        }
     }
 }

@@ -91,7 +91,7 @@ pub use question::apply::time_for_many;
 pub use question::changes::verdict_since;
 pub use question::state::{Ballot, ObserverState, Question};
 pub use question::verdicts::{Evidence, verdicts, votes_on_health};
-pub use request_outcomes::outcome_of_key;
+pub use reads::outcome_of_key;
 pub use restore::apply::{Restore, RestoreError, first_member_id};
 pub use restore::backup::{Backup, BackupError, BackupHeader};
 pub use restore::reads::lineage_of;

@@ -220,3 +220,8 @@ impl Ledger {
         self.tenures().get(group).map(AsRef::as_ref)
     }
 }
+
+/// The answer to a request with this idempotency key, if an earlier request has used the key.
+pub fn outcome_of_key(ledger: &Ledger, client: super::ClientKey) -> Option<Outcome> {
+    ledger.settled.outcome_of_key(client)
+}

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
 
-use super::{ClientKey, Ledger, Outcome, RefusalReason, RequestKey, limits};
+use super::{ClientKey, Outcome, RefusalReason, RequestKey, limits};
 use crate::kernel::domain::{Incarnation, LedgerTime, MemberId, SwitchoverId, pairs};
 use crate::kernel::mutants::{self, Mutant};
 
@@ -44,22 +44,22 @@ impl From<Written> for Settled {
     }
 }
 
-/// What an earlier request with this idempotency key did, or a refusal if that one asked for something else. A request that was
-/// refused did nothing, so it does not use its key up.
-pub fn outcome_of_key(ledger: &Ledger, client: ClientKey) -> Option<Outcome> {
-    let lowest = RequestKey::new(MemberId(0), Incarnation(0), 0);
-    let lowest = RequestKey { client: Some(ClientKey { body: 0, ..client }), ..lowest };
-    let (earlier, (_, outcome)) = (ledger.settled.requests.range(lowest..))
-        .take_while(|(request, _)| request.client.is_some_and(|it| it.key == client.key))
-        .find(|(_, (_, outcome))| !matches!(outcome, Outcome::Refused(_)))?;
-    Some(if earlier.client == Some(client) {
-        outcome.clone()
-    } else {
-        Outcome::Refused(RefusalReason::KeyReused(String::new()))
-    })
-}
-
 impl Settled {
+    /// What an earlier request with this idempotency key did, or a refusal if that one asked for something else. A request that was
+    /// refused did nothing, so it does not use its key up.
+    pub(super) fn outcome_of_key(&self, client: ClientKey) -> Option<Outcome> {
+        let lowest = RequestKey::new(MemberId(0), Incarnation(0), 0);
+        let lowest = RequestKey { client: Some(ClientKey { body: 0, ..client }), ..lowest };
+        let (earlier, (_, outcome)) = (self.requests.range(lowest..))
+            .take_while(|(request, _)| request.client.is_some_and(|it| it.key == client.key))
+            .find(|(_, (_, outcome))| !matches!(outcome, Outcome::Refused(_)))?;
+        Some(if earlier.client == Some(client) {
+            outcome.clone()
+        } else {
+            Outcome::Refused(RefusalReason::KeyReused(String::new()))
+        })
+    }
+
     /// What came of a request.
     pub(super) fn outcome(&self, request: &RequestKey) -> Option<&Outcome> {
         if mutants::active(Mutant::M31RepeatedNotKnown) {

@@ -19,6 +19,7 @@ fn a_failover_is_approved_on_a_phone_and_its_story_is_shared() {
         "shop is down on east. Fail over to west?",
         "3 of 3 observers report web",
         "pay failed over",
+        "The check of web on east failed with",
     ] {
         page.shows(text);
     }
@@ -75,6 +76,7 @@ fn switches_drills_and_settings_show_their_dry_run_first() {
     a_switch_by_keyboard(&mut page, &world);
     a_plan_that_is_overtaken(&mut page, &world);
     a_drill_and_a_shift(&mut page, &world);
+    a_second_person(&mut page, &world);
     settings(&mut page, &world);
     page.logged_no_error(false);
 }
@@ -112,7 +114,7 @@ fn a_plan_that_is_overtaken(page: &mut Page, world: &World) {
     page.shows("Type shop to confirm.");
     page.fill("typed", "Shop ");
     page.press("Switch to east");
-    page.shows("admin started a forced switchover to east (typed before)");
+    page.shows("A forced switchover to east was started by admin (typed before)");
     world.is_well(EAST);
 }
 
@@ -136,6 +138,25 @@ fn a_drill_and_a_shift(page: &mut Page, world: &World) {
     page.press("Roll back…");
     page.press("Roll back");
     page.shows("shift, by admin\tinterrupted");
+}
+
+fn a_second_person(page: &mut Page, world: &World) {
+    let bob = token(world, "bob", &["operator"]);
+    run(world, &["switch", "pay", "--with-approval"]);
+    page.view("", "You requested this, so another person must approve it.");
+    let log_in = |page: &mut Page, token: &str| {
+        page.press("Log out");
+        page.shows("Log in to Biplane");
+        page.log_in(world.api_address(0), token);
+    };
+    log_in(page, &bob);
+    page.shows("admin wants to switch pay to west. Approve?");
+    page.press("Switch to west…");
+    page.shows("Nothing prevents this.");
+    assert_eq!(page.0.value("document.querySelectorAll('dialog .notice').length"), 0);
+    page.press("Switch to west");
+    page.shows("was started by admin, approved by bob");
+    log_in(page, &admin(world));
 }
 
 fn settings(page: &mut Page, world: &World) {

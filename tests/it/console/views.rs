@@ -49,7 +49,7 @@ fn views() -> [(String, String); 9] {
         ("group/shop", format!("(to {MARKUP})")),
         ("practice", "dry-run drill, by admin".to_owned()),
         ("history", "planned, by admin".to_owned()),
-        ("switchover/last", format!("switchover to west ({MARKUP})")),
+        ("switchover/last", format!("was started by admin ({MARKUP})")),
         ("audit", format!("cart frozen, by admin: {MARKUP}")),
         ("cluster", "2 (active)".to_owned()),
         ("wall", "3 of 3 groups healthy".to_owned()),
@@ -90,7 +90,7 @@ fn every_view_is_accessible_at_both_sizes_and_shows_markup_as_text() {
     page.comes("document.querySelectorAll('tbody tr').length === 2");
     page.logged_no_error(false);
     // Names in an address are text too.
-    page.view("group/<b>x", "there is no group called");
+    page.view("group/<b>x", "There is no group with this name.");
     assert_eq!(page.0.value("document.querySelectorAll('main b').length"), 0);
     page.shows("<b>x");
 

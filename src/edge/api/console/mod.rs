@@ -90,7 +90,7 @@ pub(super) const OPERATIONS: &[Operation] = &[
         problems: &[401, 429, 503],
         ..operation::get(
             "/v1/login",
-            "Who is logged in. Unlike whoami, it is no error if nobody is",
+            "The current login. Unlike whoami, this answers without an error before the login",
             &[(200, "Who it is.", Some(of::<Whoami>)), (204, "Nobody is logged in.", None)],
         )
     },
@@ -125,7 +125,7 @@ pub(super) const OPERATIONS: &[Operation] = &[
     ),
     operation::get(
         "/v1/overview",
-        "What needs attention, and one page of the groups. Its size does not grow with the cluster",
+        "A summary of the cluster, and one page of the groups. Its size does not grow with the cluster",
         &[(200, "The overview.", Some(of::<Overview>))],
     ),
     operation::get(

@@ -12,7 +12,7 @@ use tokio::sync::{Notify, OwnedSemaphorePermit, Semaphore, watch};
 use tokio::time::{Instant, sleep, sleep_until, timeout};
 use tokio_util::sync::CancellationToken;
 
-use crate::edge::api::limits::{OVERVIEW_PAUSE, OVERVIEW_TICK};
+use crate::edge::api::limits::{OVERVIEW_PAUSE, OVERVIEW_PAUSE_EACH, OVERVIEW_TICK};
 use crate::edge::api::listing::{COUNT, Listing, Parameter, Parameters};
 use crate::edge::api::problem::{Problem, ProblemKind};
 use crate::edge::api::watch::event_stream;
@@ -99,8 +99,9 @@ impl Renderer {
                 // Without ticks, viewers know that what they show is old. New ones must not be sent it as current.
                 None => drop(self.frames.send_replace(Frame::default())),
             }
-            // However large and busy the cluster is, this task takes at most a quarter of one core.
-            sleep(OVERVIEW_PAUSE.max(began.elapsed() * 3)).await;
+            // However large and busy the cluster is, rendering takes at most a quarter of one core.
+            let viewers = u32::try_from(self.frames.receiver_count()).unwrap_or(u32::MAX);
+            sleep((OVERVIEW_PAUSE + OVERVIEW_PAUSE_EACH * viewers).max(began.elapsed() * 3)).await;
         }
     }
 

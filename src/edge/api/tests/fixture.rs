@@ -436,9 +436,13 @@ fn check_token(token: &str, _now: WallTime) -> Result<Principal, String> {
 }
 
 /// Knows one good text.
-fn read_config(text: &str) -> Result<Cluster, String> {
+fn read_config(text: &str) -> Result<(Cluster, Vec<String>), String> {
     let cluster = view(1, true).cluster.clone().expect("the fixture's view has settings");
-    if text == "good" { Ok(cluster.as_ref().clone()) } else { Err(format!("`{text}` is not good")) }
+    if text == "good" {
+        Ok((cluster.as_ref().clone(), Vec::new()))
+    } else {
+        Err(format!("`{text}` is not good"))
+    }
 }
 
 pub(in super::super) fn settings(

@@ -167,7 +167,8 @@ async fn only_health_and_metrics_are_open() {
         let answer = answer(&raw(server.address, bare(path, "").as_bytes()).await);
         assert_eq!((answer.status, answer.body.as_str()), (200, body), "{path}");
     }
-    for path in ["/v1/status", "/v1/watch", "/v1/nothing", "/index.html", "//healthz", "/healthz/"] {
+    for path in ["/v1/status", "/v1/watch", "/v1/nothing", "/index.html", "//healthz", "/healthz/"]
+    {
         for auth in [
             "",
             "authorization: Bearer wrong\r\n",

@@ -168,7 +168,7 @@ pub struct PlaneHealth {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct GroupPage {
-    /// Only those whose name contains this text, in any case.
+    /// Only those whose name contains this text, in any case. A group with exactly this name comes first.
     pub search: String,
     /// How many to leave out at the start.
     pub skip: usize,

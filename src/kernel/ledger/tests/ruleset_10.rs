@@ -145,7 +145,10 @@ fn events_name_their_author_and_their_switchover() {
     assert_eq!(about(&book), started);
     let freeze = book.freeze(true);
     book.settle(freeze);
-    assert_eq!(about(&book), About { by, ..About::default() });
+    assert_eq!(about(&book), About { by: by.clone(), ..About::default() });
+    let proposal = book.switch_command(Kind::Forced, "mail", "west");
+    let Outcome::Asked(ask) = book.settle(Command::Propose(proposal)) else { panic!("it asks") };
+    assert_eq!(about(&book), About { by, ask: Some(ask), ..About::default() });
 }
 
 #[test]

@@ -41,16 +41,22 @@ export function approve(ask) {
       proposal?.accept_loss && `It accepts the loss of recent data: ${proposal.accept_loss}.`,
     ],
     barred: () => stillOpen(ask) ?? (author === live.who.name ? "You requested this, so another person must approve it." : null),
-    plan: !certifies && (() => dryRun({ path: `/v1/groups/${group}/propose`, match: base, body: { to, ...proposal } }).then(routePlan)),
+    plan: !certifies && (async () => {
+      const plan = await dryRun({ path: `/v1/groups/${group}/propose`, match: base, body: { to, ...proposal } });
+      // This is the plan of the same switch, requested anew. That the request is already open does not count against it.
+      const others = texts => texts?.filter(text => !new RegExp(`\\b${id}\\b`).test(text));
+      return routePlan({ ...plan, obstacles: others(plan.obstacles), warnings: others(plan.warnings) });
+    }),
     typed: () => risky && group,
   });
 }
 
 export function deny(ask, plane) {
   const { id, group } = ask;
-  return simple(`/v1/asks/${id}/deny`, ["deny", id], `Denied. ${group} stays on ${plane}.`, {
+  return simple(`/v1/asks/${id}/deny`, ["deny", id], "The request is denied.", {
     group, verb: ask.certifies ? "Deny" : `Stay on ${plane}`, title: `Deny the request for ${group}?`,
-    effects: [`Its users stay on ${plane}. You can still switch ${group} by hand.`],
+    effects: [ask.certifies ? `${group} stays without an active plane, and the switchover keeps waiting.`
+      : `Its users stay on ${plane}. You can still switch ${group} by hand.`],
     barred: () => stillOpen(ask),
   });
 }
@@ -66,7 +72,7 @@ export function acknowledge({ id, kind, group, text }) {
   });
 }
 
-export function switchTo({ name, plane, exclusive }, to = otherPlane(plane)) {
+export function switchTo({ name, plane, exclusive }, to = otherPlane(plane), forced = false) {
   const request = (values, plan) => ({
     path: `/v1/groups/${name}/${values.approval ? "propose" : "switch"}`,
     match: plan?.epoch,
@@ -77,9 +83,10 @@ export function switchTo({ name, plane, exclusive }, to = otherPlane(plane)) {
   });
   return {
     group: name, verb: `Switch to ${to}`, title: `Switch ${name} to ${to}?`, main: true, request,
+    verbFor: values => (values.approval ? "Request approval" : null),
     fields: [
       { name: "approval", type: "checkbox", label: "Ask a second person to approve" },
-      { name: "forced", type: "checkbox", label: "Force it", hint: "(skips the prechecks)", more: true },
+      { name: "forced", type: "checkbox", label: "Force it", hint: "(skips the prechecks)", value: forced, more: !forced },
       { name: "rules", label: "Safety rules to ignore", hint: "(their names)", more: true },
       ...(exclusive ? [{ name: "loss", label: "Data loss to accept", hint: "(when forced: 12s, 2m or any)", more: true }] : []),
     ],
@@ -107,7 +114,11 @@ export function certify(name, { plane, index }) {
 function lasting(path, words, rest, options = {}) {
   return {
     fields: [{ name: "time", label: "For how long", hint: "(such as 30m or 8h; empty: until you end it)" }],
-    request: ({ time, reason }) => ({ path, body: { on: true, for_ms: parseSpan(time, "For how long"), reason } }),
+    request: ({ time, reason }) => {
+      const ms = parseSpan(time, "For how long");
+      if (ms === 0 || ms > 365 * 86400000) throw new Error("For how long: write a time above zero, and at most 365d.");
+      return { path, body: { on: true, for_ms: ms, reason } };
+    },
     command: ({ time, reason }) => commandLine(words, { ...options, for: time.trim() && spanWord(parseSpan(time, "Time")), reason }),
     ...rest,
   };
@@ -123,10 +134,16 @@ export function freeze(name) {
 }
 
 export function thaw(name) {
+  const { counts, groups } = live.overview;
   const what = name ?? "all groups";
   return simple(name ? `/v1/groups/${name}/freeze` : "/v1/freeze", name ? ["thaw", name] : ["thaw"], `You have thawed ${what}.`, {
     group: name, verb: `Thaw ${what}`, title: `Thaw ${what}?`,
-    effects: ["Automatic failover resumes. A group whose active plane is down may move at once."],
+    effects: [
+      "Automatic failover resumes. A group whose active plane is down may move at once.",
+      !name && `This ends the freezes of ${count(counts.frozen, "group")}, whoever set them. Among them:`,
+      ...groups.filter(it => !name && it.frozen != null).slice(0, 10)
+        .map(it => `${it.name}, by ${it.frozen_by?.by ?? "an operator"}: ${it.frozen || "no reason given"}`),
+    ],
   }, { on: false }, { all: !name });
 }
 
@@ -166,9 +183,13 @@ export const removeGateway = name => simple(`/v1/gateways/${name}/remove`, ["gat
 });
 
 /** What the state of a switchover allows. */
-export function interventions({ id, group, from, to, state, stuck_in: stuckIn }) {
+export function interventions({ id, group, from, to, state, stuck_in: stuckIn, hooks, known_lag: lag }) {
+  const back = live.overview.groups.find(it => it.name === group)?.health[from].verdict ?? "up";
+  const barred = () => (at("fencing", "verifying") && back !== "up" ? `It cannot be aborted while ${group} is not up on ${from}.` : null);
+  // Only the wait for data can be skipped, never that for the old plane.
+  const waitsForData = lag || hooks?.some(it => it.hook === "replication");
   const at = (...states) => states.includes(stuckIn ?? state);
-  const of = (word, verb, effect, rest) => simple(`/v1/switchovers/${id}/${word}`, ["switchover", word, id], `${id}: ${word} accepted.`, {
+  const of = (word, verb, effect, rest) => simple(`/v1/switchovers/${id}/${word}`, ["switchover", word, id], `${verb}: done.`, {
     group, verb, about: id, title: `${verb}: ${group} to ${to}?`, effects: [effect], ...rest,
   });
   const skipData = {
@@ -180,10 +201,11 @@ export function interventions({ id, group, from, to, state, stuck_in: stuckIn })
     stuckIn && at("activating", "verifying") && of("retry", "Retry", "Biplane tries the step again.", { main: true }),
     at("paused") && of("resume", "Resume", "The switchover continues.", { main: true }),
     !stuckIn && at("prechecking", "preparing") && of("pause", "Pause", "It waits until somebody resumes or aborts it."),
-    at("preparing", "fencing", "activating", "verifying") && of("skip", "Skip this step",
+    (at("preparing", "activating", "verifying") || (at("fencing") && waitsForData)) && of("skip", "Skip this step",
       "It continues without what it waits for, and the record says so. The end of leases cannot be skipped.",
       { typed: () => group, ...(at("fencing") && skipData) }),
-    at("prechecking", "preparing", "paused", "fencing", "verifying") && of("abort", "Abort", `Users stay on ${from}, or go back there.`),
+    at("prechecking", "preparing", "paused", "fencing", "verifying") 
+      && of("abort", "Abort", `Users stay on ${from}, or go back there.`, { barred }),
   ];
 }
 
@@ -234,7 +256,7 @@ export function startShift({ group, kind, steps, bake }) {
 }
 
 export function steering({ id, group, state, home, bake_ms: bake }) {
-  const of = (path, word, verb, effect, options) => simple(`/v1/shifts/${id}/${path}`, ["shift", word, id], `${id}: ${path} accepted.`, {
+  const of = (path, word, verb, effect, options) => simple(`/v1/shifts/${id}/${path}`, ["shift", word, id], `${verb}: done.`, {
     group, verb, about: id, title: `${verb}: the shift of ${group}?`, effects: [effect],
   }, {}, options);
   const steerable = state === "comparing" || state === "paused";

@@ -5,7 +5,9 @@ import { stop } from "./format.js";
 /** The controller refused a request, or did not answer: then `status` is 0. */
 export class Problem extends Error {
   constructor(status, { detail, next }) {
-    super(next ? `${stop(detail)} Next: ${stop(next)}` : stop(detail));
+    // Places in the request's JSON and hints about routes mean nothing to a person who sees only the page.
+    const [what, hint] = [detail.replace(/ at line 1 column \d+/, ""), next?.replace(/GET \/v1\/\S+ lists them all/, "").trim()];
+    super(hint ? `${stop(what)} Next: ${stop(hint)}` : stop(what));
     Object.assign(this, { status, detail });
   }
 }

@@ -1,7 +1,7 @@
 // Every action goes through one dialog: what will happen, what prevents it, and the same action as a command line.
 //
 // An action has:
-//   title, verb     the question, and the words of the button that answers it
+//   title, verb     the question, and the words of the button that answers it; verbFor(v) if fields change those
 //   group | role    who may: an operator of this group; or "operator" of all groups, or "admin"
 //   barred()        why it is not possible now, if that is known
 //   fields          [{ name, label, hint, value, type, options, more }]; every action but a `plain` one also has a reason
@@ -16,6 +16,7 @@ import { send } from "./api.js";
 import { h } from "./dom.js";
 import { stop } from "./format.js";
 import { endsLogin, isLive, live, redraw, showsOldAnswer } from "./live.js";
+import { prose } from "./parts.js";
 
 /** Why this action cannot be taken now, or nothing. The controller decides; this only saves people a refusal. */
 export function whyNot(action) {
@@ -132,15 +133,15 @@ export function field({ name, label, hint, value, type = "text", options, ...mor
 function planShown({ action, plan, planError, overtaken }, again) {
   if (overtaken) return h("div.notice", h("p", "The cluster has changed since this plan was made."),
     h("button", { type: "button", onclick: again }, "Show the new plan"));
-  if (planError) return h("p.notice.lines", { role: "alert" }, planError);
+  if (planError) return h("p.notice.lines", { role: "alert" }, prose(planError));
   if (!plan) return action.plan && h("p.soft", "Running the dry run…");
   return h("div.stack",
     h("h3", plan.heading ?? "Dry run"),
     plan.steps.length > 0 && h("ol.numbered", plan.steps.map(step => h("li", step))),
     plan.obstacles.length > 0
-      ? h("ul.notice", plan.obstacles.map(it => h("li", h("b", action.advisory ? "May prevent it: " : "Prevented: "), stop(it))))
+      ? h("ul.notice", plan.obstacles.map(it => h("li", h("b", action.advisory ? "May prevent it: " : "Prevented: "), prose(stop(it)))))
       : h("p", "Nothing prevents this."),
-    plan.warnings?.length > 0 && h("ul.notice", plan.warnings.map(it => h("li", h("b", "Warning: "), stop(it)))));
+    plan.warnings?.length > 0 && h("ul.notice", plan.warnings.map(it => h("li", h("b", "Warning: "), prose(stop(it))))));
 }
 
 function form(state) {
@@ -165,16 +166,16 @@ function form(state) {
   }
   return h("form.stack", { onsubmit: event => (event.preventDefault(), submit(state)) },
     h("h2", { id: "confirm-title", tabindex: "-1", autofocus: true }, action.title),
-    action.effects?.filter(Boolean).map(text => h("p", text)),
+    action.effects?.filter(Boolean).map(text => h("p", prose(text))),
     planShown(state, again),
     fields(false),
     fields(true).length > 0 && h("details", h("summary", "More options"), h("div.stack", fields(true))),
     !action.plain && edit({ name: "reason", label: "Reason", hint: "(optional, kept in the audit log)", maxlength: 1000 }, false),
     name && edit({ name: "typed", label: `Type ${name} to confirm` }, false),
-    state.error && h("p.notice.lines", { role: "alert" }, state.error),
+    state.error && h("p.notice.lines", { role: "alert" }, prose(state.error)),
     h("div.decide",
       h("div.actions",
-        h("button.main", { type: "submit", disabled: !!why }, action.verb),
+        h("button.main", { type: "submit", disabled: !!why }, action.verbFor?.(values) ?? action.verb),
         h("button", { type: "button", onclick: ({ target }) => target.closest("dialog").close() }, "Cancel")),
       why && h("p.why.small", why)),
     h("p.command.small", h("span.soft", "Command line: "), h("code", command)));

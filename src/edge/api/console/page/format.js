@@ -16,7 +16,7 @@ export function span(ms) {
   const s = Math.floor(ms / 1000);
   const two = (large, unit, small, smaller) => `${large} ${unit}${small ? ` ${small} ${smaller}` : ""}`;
   if (ms < 1000) return `${Math.round(ms)} ms`;
-  if (s < 60) return `${Math.ceil(ms / 100) / 10} s`;
+  if (s < 60) return `${Math.floor(ms / 100) / 10} s`;
   if (s < 3600) return two(Math.floor(s / 60), "min", s % 60, "s");
   if (s < 172800) return two(Math.floor(s / 3600), "h", Math.floor(s / 60) % 60, "min");
   return count(Math.floor(s / 86400), "day");
@@ -36,9 +36,11 @@ const UNITS = { ms: 1, s: 1000, m: 60000, min: 60000, h: 3600000, d: 86400000 };
 /** Milliseconds of a time such as `30m`; undefined for an empty text. Throws if it is not a time. */
 export function parseSpan(text, label) {
   if (!text.trim()) return undefined;
-  const [, number, unit] = /^(\d{1,9})\s*(ms|s|min|m|h|d)$/.exec(text.trim().toLowerCase()) ?? [];
-  if (!unit) throw new Error(`${label}: "${text}" is not a time. Write a whole number and a unit, such as 30s, 10m or 2h.`);
-  return number * UNITS[unit];
+  const parts = [...text.toLowerCase().matchAll(/\s*(\d{1,9})\s*(ms|s|min|m|h|d)\s*/gy)];
+  if (parts.reduce((length, [part]) => length + part.length, 0) !== text.length) {
+    throw new Error(`${label}: "${text}" is not a time. Write whole numbers with units, such as 30s, 10m or 1h30m.`);
+  }
+  return parts.reduce((sum, [, number, unit]) => sum + number * UNITS[unit], 0);
 }
 
 /** Milliseconds as the command line takes them. */

@@ -4,12 +4,12 @@ import { certify, freeze, otherPlane, switchTo, thaw } from "./actions.js";
 import { query } from "./api.js";
 import { buttons } from "./confirm.js";
 import { h } from "./dom.js";
-import { count, span, stop } from "./format.js";
+import { span, stop } from "./format.js";
 import { switchoverTable } from "./history.js";
 import { live, read } from "./live.js";
 import { askCard, frozenWords } from "./now.js";
 import { bad, condition, good, heading, loaded, planes, prose, section, table, timeline, verdict, when } from "./parts.js";
-import { card, hasEnded } from "./switchover.js";
+import { card, fenceWords, hasEnded } from "./switchover.js";
 
 const GUARDS = {
   source: "Active plane has failed", target: "Target is healthy", drain: "Target is allowed", flap: "Target is stable",
@@ -45,16 +45,19 @@ function services({ group, observers }) {
     sorted.length > 50 && h("p.soft", `${sorted.length - 50} more: `, h("code", `biplane explain ${group.name}`)));
 }
 
-function lease({ name, lease: { plane, fence, holders }, lag }) {
-  const waits = fence?.wait_ms ? `at most ${span(fence.wait_ms)}` : "until they do, or two people confirm it";
-  const state = it => (it.trouble ? bad(it.trouble) : it.standing !== "live" ? it.standing : it.acts ? "running" : "standing by");
+function lease({ name, lease: held, lag, switchover }) {
+  const { plane, fence, holders } = held;
+  const state = it => {
+    if (fence?.left > 0 && it.plane === fence.plane) return bad("may still be running");
+    if (it.trouble) return bad(it.trouble);
+    return it.standing !== "live" ? it.standing : it.acts ? "running" : it.plane === plane ? bad("has not started") : "standing by";
+  };
   return section("Lease",
-    h("p", plane ? `${name} runs on one plane at a time, now on ${plane}.`
-      : `${name} runs nowhere: Biplane waits for ${count(fence?.left ?? 0, "holder")} on ${fence?.plane} to stop, ${waits}.`,
-    lag && ` ${lag.plane} is ${span(lag.lag_ms)} behind.`),
+    h("p", fence ? fenceWords(name, held) : `${name} may run on one plane at a time. ${plane} has the lease.`,
+      lag && ` ${lag.plane} is ${span(lag.lag_ms)} behind.`),
     table(["Holder", "Host", "Plane", "State"], holders, it => `${it.name}/${it.plane}`, it => [it.name, it.host, it.plane, state(it)],
       "No agent or gateway is registered."),
-    fence && buttons(certify(name, fence)));
+    fence?.left > 0 && !switchover && buttons(certify(name, fence)));
 }
 
 function details(explained, name) {
@@ -72,16 +75,12 @@ function details(explained, name) {
   ];
 }
 
-/** The row of this group, from the stream if it is there. */
-function rowOf(name) {
-  const own = rows => rows?.find(it => it.name === name);
-  return own(live.overview.groups) ?? own(read(query("/v1/overview", { search: name })).data?.groups);
-}
-
 export function groupView(name) {
-  const explained = read(`/v1/explain/${encodeURIComponent(name)}`, { every: 5000 });
-  const row = rowOf(name);
-  if (!row || explained.error?.status === 404) return [heading(name), loaded({ error: explained.error })];
+  const own = rows => rows?.find(it => it.name === name);
+  const found = own(live.overview.groups) ? { data: live.overview } : read(query("/v1/overview", { search: name }));
+  const row = own(found.data?.groups);
+  if (!row) return [heading(name || "Group"), loaded(found, () => h("p", "There is no group with this name."))];
+  const explained = read(`/v1/explain/${name}`, { every: 5000 });
   const { asks, switchovers } = live.overview;
   const ask = asks.find(it => it.ask.group === name);
   const running = switchovers.filter(it => it.group === name && !hasEnded(it));

@@ -10,11 +10,13 @@ import {
   ago, bad, condition, groupLink, heading, loaded, moving, planes, prose, section, switchoverLink, table, timeline, usersTag, verdict,
   when,
 } from "./parts.js";
-import { card, hasEnded, isOutage, title } from "./switchover.js";
+import { card, hasEnded, isOutage, needsPerson, title } from "./switchover.js";
 
 function question({ ask, group }) {
   if (ask.certifies) return `Has ${group.name} stopped on every host of ${ask.certifies.plane}?`;
   if (ask.proposed_by) return `${ask.proposed_by} wants to switch ${group.name} to ${ask.to}. Approve?`;
+  const target = group.health[ask.to].verdict;
+  if (group.unhealthy && target !== "up") return `${condition(group)}, and ${target === "down" ? "down" : "not healthy"} on ${ask.to} too`;
   if (group.drill && !group.unhealthy) return `Drill: ${group.plane} counts as down for ${group.name}. Fail over to ${ask.to}?`;
   return group.unhealthy ? `${condition(group)}. Fail over to ${ask.to}?` : `Fail over ${group.name} to ${ask.to}?`;
 }
@@ -22,7 +24,7 @@ function question({ ask, group }) {
 /** The state of the cluster in one sentence, and whether it is bad news. */
 export function headline() {
   const { asks, counts, groups, switchovers, alarms } = live.overview;
-  const stuck = switchovers.find(it => it.state === "stuck" || it.state === "paused");
+  const stuck = switchovers.find(needsPerson);
   const running = switchovers.find(it => !hasEnded(it));
   const sick = groups.find(it => it.unhealthy);
   const exposed = groups.find(it => Object.values(it.health).some(health => health.verdict !== "up"));
@@ -32,6 +34,7 @@ export function headline() {
   if (counts.unhealthy > 1) return [`${count(counts.unhealthy, "group")} are unhealthy on their active plane`, true];
   if (sick && running?.group !== sick.name) return [condition(sick), true];
   if (running) return [counts.moving > 1 ? `${count(counts.moving, "group")} are moving` : title(running), false];
+  if (last?.state === "undone") return [title(last), true];
   if (last && isOutage(last) && last.state === "done") return [title(last), false];
   if (counts.without_standby > 1) return [`Users are served, but ${count(counts.without_standby, "group")} have no healthy standby`, true];
   if (exposed) return [`Users are served, but ${exposed.name} has no healthy standby`, true];
@@ -43,12 +46,23 @@ export function headline() {
 /** The totals, in one line. */
 export function totals() {
   const { groups, unhealthy, without_standby: exposed, frozen, alarms } = live.overview.counts;
+  const waiting = live.overview.switchovers.filter(needsPerson).length;
   return [
     `${(groups - unhealthy).toLocaleString("en")} of ${count(groups, "group")} healthy`,
+    waiting && `${count(waiting, "switchover")} waiting for an operator`,
     exposed && `${exposed.toLocaleString("en")} without a standby`,
     frozen && `${frozen.toLocaleString("en")} frozen`,
     alarms && count(alarms, "open alarm"),
   ].filter(Boolean).join(" · ");
+}
+
+/** Why the check of the failed service fails. It is read once, and stands below the buttons so that they do not move. */
+function lastFault({ name, plane, health }) {
+  const { worst } = health[plane];
+  const observers = Object.values((worst && read(`/v1/explain/${name}`, { fixed: true }).data?.observers) ?? {});
+  const samples = observers.flatMap(it => Object.values(it.checks?.[worst]?.[plane] ?? {})).flatMap(check => check.samples);
+  const error = samples.find(sample => sample.error)?.error;
+  return error && h("p.small", `The check of ${worst} on ${plane} failed with: `, h("b", stop(error)));
 }
 
 export function askCard(open) {
@@ -60,8 +74,9 @@ export function askCard(open) {
       h("p.small", h("b", seconds(Math.max(0, expires - now()))), " left to answer")),
     planes(group, ask.to),
     (ask.proposed_by || ask.certifies) && h("p", prose(stop(ask.cause))),
-    buttons(approve(ask), deny(ask, group.plane)),
-    h("p.small", `If nobody answers, ${group.name} stays on ${group.plane}. `,
+    buttons({ ...approve(ask), main: group.health[ask.to].verdict === "up" }, deny(ask, group.plane)),
+    live.overview.counts.asks <= 3 && lastFault(group),
+    h("p.small", `If nobody answers, ${group.name} stays ${ask.certifies ? "without an active plane" : `on ${group.plane}`}. `,
       group.drilled ? `Its last successful drill was ${ago(group.drilled)}. ` : "It has not passed a drill yet. ",
       alarm?.acknowledged && `${alarm.acknowledged.by} is looking after it.`),
     h("p.links.small", h("a", { href: `#/group/${group.name}` }, "All evidence")));

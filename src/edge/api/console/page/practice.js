@@ -106,7 +106,7 @@ function readiness(rows) {
   return section("Next and last drills",
     table(["Group", "Next drill", "Last success"], rows, it => it.name, ({ name, next_drill: next, drilled, drill_overdue: overdue }) => {
       const last = drilled ? ago(drilled) : "never";
-      return [groupLink(name), next?.local ?? h("span.soft", "not scheduled"), overdue ? bad(`${last}: overdue`) : good(last)];
+      return [groupLink(name), next ? moment(next.at) : h("span.soft", "not scheduled"), overdue ? bad(`${last}: overdue`) : good(last)];
     }, "There are no groups."),
     live.overview.counts.groups > rows.length && h("p.small.soft", `These are the ${rows.length} groups whose drill is due first.`));
 }

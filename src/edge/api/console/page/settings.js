@@ -29,25 +29,28 @@ function apply({ text, base, kept }) {
   const request = (reason, dry) => ({ method: "PUT", path: "/v1/config", match: base, body: { text, reason, dry_run: dry } });
   return {
     role: "admin", label: "Review the changes", verb: "Apply", title: "Apply this configuration?", main: true,
-    effects: ["It becomes active on all controllers. No group switches because of it."],
+    effects: ["It becomes active on all controllers. No group switches because of it.",
+      !kept && "To use the command line instead, first download the edited text as cluster.toml."],
     request: ({ reason }) => request(reason, false),
+    barred: () => (live.overview.config_version === base ? null : "Another version became active. Cancel, and review the changes again."),
     plan: async () => {
-      const { version, changes, all, in_force: active, obstacle } = await send(request("", true));
+      const { version, changes, all, in_force: active, obstacle, warnings = [] } = await send(request("", true));
       return {
         basis: version, heading: `Dry run: ${count(all, "change")} to configuration ${version}`, steps: changes.map(difference),
         obstacles: [obstacle, active && "this text is already active"].filter(Boolean),
-        warnings: all > changes.length ? [`${all - changes.length} more changes are not listed`] : [],
+        warnings: [...warnings, all > changes.length && `${all - changes.length} more changes are not listed`].filter(Boolean),
       };
     },
     command: ({ reason }) => commandLine(["config", "apply", ...(kept ? [] : ["cluster.toml"])], { kept, version: base, reason }),
     done: ({ version }) => {
       draft = null;
-      return `Configuration ${version} is active. Copy it to the controllers' files with: biplane config show`;
+      return `Configuration ${version} is active on all controllers.`;
     },
   };
 }
 
 async function edit(version) {
+  if (draft && !draft.kept) return tell("The editor has your changes. Apply or discard them first.");
   try {
     const base = live.overview.config_version;
     const { text = "" } = await get(`/v1/config/${version}${live.overview.quorum ? "" : "?stale=true"}`);
@@ -64,11 +67,21 @@ function editor() {
     Object.assign(draft, { text: target.value, kept: null });
     redraw();
   };
-  const readonly = live.who.role !== "admin";
+  const [readonly, active] = [live.who.role !== "admin", live.overview.config_version];
   return h("div.stack", { key: draft.id },
     h("label", h("span", "cluster.toml", draft.kept && h("span.hint", ` (version ${draft.kept})`)),
       h("textarea", { value: draft.text, oninput: typed, rows: 20, spellcheck: "false", autocapitalize: "none", readonly })),
-    buttons(apply(draft)));
+    active !== draft.base && h("p.notice", `Version ${active} became active while this was open. Applying this text undoes its changes.`),
+    h("div.actions",
+      h("button", { type: "button", onclick: download }, "Download"),
+      h("button", { type: "button", onclick: () => ((draft = null), redraw()) }, draft.kept ? "Close" : "Discard my changes")),
+    buttons(apply({ ...draft, base: active })));
+}
+
+function download() {
+  const href = URL.createObjectURL(new Blob([draft.text], { type: "application/toml" }));
+  Object.assign(document.createElement("a"), { href, download: "cluster.toml" }).click();
+  setTimeout(() => URL.revokeObjectURL(href), 60000);
 }
 
 export function configuration() {

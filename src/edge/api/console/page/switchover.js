@@ -1,6 +1,6 @@
 // One switchover: as a card while it is recent, and as an incident that can be shared.
 
-import { interventions } from "./actions.js";
+import { certify, interventions, switchTo } from "./actions.js";
 import { query } from "./api.js";
 import { buttons, tell } from "./confirm.js";
 import { h } from "./dom.js";
@@ -15,8 +15,13 @@ const step = (record, ...names) => record.steps.find(it => names.includes(it.ste
 /** Whether a plane had really failed. */
 export const isOutage = record => !record.drill && (["automatic", "approved"].includes(record.kind) || !!step(record, "detected"));
 
+/** Whether it goes no further without a person. A wait for a fence has no state for that, but an alarm. */
+export const needsPerson = ({ state, group }) => state === "stuck" || state === "paused"
+  || (state === "fencing" && live.overview.alarms.some(it => it.kind === "stuck" && it.group === group));
+
 export function title(record) {
   const { group, from, to, state } = record;
+  if (state === "fencing" && needsPerson(record)) return `${group} cannot start on ${to} yet, and needs an operator`;
   if (state === "done") return `${group} ${isOutage(record) ? "failed over" : "switched"} from ${from} to ${to}`;
   if (state === "undone") return `${group} did not move to ${to}`;
   if (state === "overtaken") return `The move of ${group} to ${to} was replaced by another`;
@@ -70,13 +75,16 @@ export function summary(record) {
   const failed = Object.values(record.ballots).flatMap(services => Object.keys(services)
     .filter(service => ["down", "degraded"].includes(services[service][from])));
   const what = [...new Set(failed)].join(", ") || group;
-  const within = recovered && `${span(recovered.ms)}${isOutage(record) ? " of the failure" : ""}`;
+  const unseen = isOutage(record) && record.seen_within_ms
+    ? `, which may have begun ${span(record.seen_within_ms)} before it was seen` : "";
+  const within = recovered && `${span(recovered.ms)}${isOutage(record) ? ` of the failure${unseen}` : ""}`;
   return [
     isOutage(record) && `${what} failed on ${from} at ${moment(record.steps[0].wall)}.`,
     drill ? `This was drill ${drill}: nothing had failed.`
       : kind === "automatic" ? `Biplane decided by quorum to move ${group} to ${to}.`
       : kind === "approved" ? `${by} approved the failover to ${to}.`
-      : `${by} started a ${kind} switchover to ${to}${cause ? ` (${cause})` : ""}.`,
+      : record.evacuation ? `It was part of the evacuation of ${from}, by ${by}.`
+      : `A ${kind} switchover to ${to} was started by ${by}${cause ? ` (${cause})` : ""}.`,
     delayed && `It was held back for ${span(delayed.ms)}: ${stop(delayed.why)}`,
     within && (kind === "forced" || step(record, "accepted") ? `Users were sent there within ${within}, without all checks.`
       : converging.length ? `Users were sent there within ${within}.` : `Users were served there within ${within}.`),
@@ -87,19 +95,31 @@ export function summary(record) {
   ].filter(Boolean);
 }
 
+/** Who may still run an exclusive group on the plane that it leaves. */
+export function fenceWords(name, { fence, holders }) {
+  if (!fence.left) return `${name} has stopped on ${fence.plane}. No plane has its lease yet.`;
+  const hosts = [...new Set(holders.filter(it => it.plane === fence.plane).map(it => it.host))];
+  return `${name} may still be running on ${fence.plane}: ${count(fence.left, "holder")} there did not confirm the stop. Check ${
+    hosts.join(", ") || "its hosts"}. Biplane waits ${fence.wait_ms ? `at most ${span(fence.wait_ms)}` : "until the stop is confirmed"}.`;
+}
+
 function progress(record) {
+  const { group, from, state, stuck_in: stuckIn } = record;
+  const lease = state === "fencing" && read(`/v1/groups/${group}`, { every: 2000 }).data?.lease;
+  // The new plane may have written, so the way back is a forced switchover of its own.
+  const back = stuckIn === "activating" && { ...switchTo({ name: group, exclusive: true }, from, true), main: false };
   return [
     strip(record),
     record.waiting_for && h("p", moving("Waiting for "), record.waiting_for.join(", "), "."),
     h("p", prose(summary(record).join(" "))),
-    buttons(...interventions(record)),
+    lease?.fence && h("p", { class: lease.fence.left > 0 && "wrong" }, fenceWords(group, lease)),
+    buttons(...interventions(record), back, lease?.fence?.left > 0 && certify(group, lease.fence)),
   ];
 }
 
 export function card(record) {
-  const needsPerson = record.state === "stuck" || record.state === "paused";
-  const mark = needsPerson || record.state === "undone" ? bad : hasEnded(record) ? good : moving;
-  return h("section.card", { key: record.id, class: needsPerson ? "urgent" : !hasEnded(record) && "running" },
+  const mark = needsPerson(record) || record.state === "undone" ? bad : hasEnded(record) ? good : moving;
+  return h("section.card", { key: record.id, class: needsPerson(record) ? "urgent" : !hasEnded(record) && "running" },
     h("div.head", h("h2", mark(title(record))), h("p.small.soft", ago(record.steps.at(-1).wall))),
     progress(record),
     h("p.links.small", switchoverLink(record.id, "Timeline to share"), groupLink(record.group)));
@@ -124,7 +144,10 @@ function incident(record) {
   const wide = read(query("/v1/events", { ...range, kind: "health" })).data?.events.filter(event => !event.group) ?? [];
   const steps = record.steps.filter(it => ["detected", "fenced", "leader-changed"].includes(it.step)).map((it, place) => (
     { id: `step-${place}`, at: it.wall, text: STRIP[it.step] ?? "Another controller became the leader" }));
-  const events = [...steps, ...wide, ...(own.data?.events ?? [])].sort((one, other) => one.at - other.at);
+  const during = at => at >= record.steps[0].wall && (!hasEnded(record) || at <= record.steps.at(-1).wall);
+  const belongs = ({ at, kind, about }) => (about?.switchover ? about.switchover === record.id
+    : during(at) || (isOutage(record) && kind === "health") || (kind === "ask" && record.by.includes(", approved by")));
+  const events = [...steps, ...wide, ...(own.data?.events ?? [])].filter(belongs).sort((one, other) => one.at - other.at);
   const text = () => [
     `${title(record)} (cluster ${live.overview.cluster}, ${record.id})`, summary(record).join(" "),
     events.filter(event => !isEcho(event)).map(event => `${exact(event.at)} UTC  ${eventWords(event)}`).join("\n"),

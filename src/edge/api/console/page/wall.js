@@ -4,16 +4,18 @@ import { h } from "./dom.js";
 import { clock, count } from "./format.js";
 import { isCurrent, isLive, live } from "./live.js";
 import { headline, totals } from "./now.js";
-import { moving, usersTag, verdict } from "./parts.js";
+import { bad, moving, usersTag, verdict } from "./parts.js";
 
 /** As many as fit on a 16:9 screen below a headline of two lines. */
 const ROWS = 6;
 
 function line(row) {
   const users = name => usersTag(row, name) && h("span.tag", row.share ? `${name === row.plane ? 100 - row.share : row.share} %` : "users");
+  const idle = name => row.unhealthy && name === row.plane && row.health[name].verdict === "up";
+  const state = name => (idle(name) ? bad("unsure") : verdict(row.health[name].verdict));
   return h("tr", { key: row.name, class: row.unhealthy && "urgent" },
     h("th", { scope: "row" }, row.switchover || row.drill || row.shift ? moving(row.name) : row.name),
-    live.overview.planes.map(({ name }) => h("td", verdict(row.health[name].verdict), " ", users(name))));
+    live.overview.planes.map(({ name }) => h("td", state(name), " ", users(name))));
 }
 
 export function wallView() {

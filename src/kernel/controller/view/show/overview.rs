@@ -143,7 +143,8 @@ impl Survey<'_> {
                     None => (1, state.drilled.map_or(0, |at| at.0)),
                 },
             };
-            ranked.push(Reverse((rank, name)));
+            // The group with exactly this name must be on the first page.
+            ranked.push(Reverse(((name.as_str() != search, rank), name)));
         }
         counts.matching = ranked.len();
         let mut heap = std::collections::BinaryHeap::from(ranked);
