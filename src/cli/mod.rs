@@ -27,6 +27,7 @@ mod freeze;
 mod gateway;
 mod holder;
 pub mod init;
+mod known_generation;
 mod man_pages;
 mod member;
 mod member_text;

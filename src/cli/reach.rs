@@ -10,6 +10,7 @@ use serde::de::DeserializeOwned;
 use super::Shared;
 use super::client_dir::{CLIENT_FILE, Surroundings};
 use super::exit::{Exit, Failure};
+use super::known_generation::KnownGeneration;
 use crate::config::limits::FILE;
 use crate::config::{Credential, Faults, parse_client, text_of};
 use crate::edge::api::client::{ApiClient, ApiError};
@@ -24,6 +25,7 @@ pub(super) struct Reach {
     controllers: Vec<Address>,
     /// The reason why some output came from one controller only.
     old: OnceLock<Failure>,
+    _known: KnownGeneration,
 }
 
 impl Reach {
@@ -51,9 +53,11 @@ impl Reach {
             )
         })?;
         let client = ApiClient::new(settings.controllers.clone(), Some(tls), token);
-        let client = client.trusting(Trust::read(&settings.ca)?);
+        let trust = Trust::read(&settings.ca)?;
+        let known = KnownGeneration::read(dir, &trust);
+        let client = client.trusting(trust).sharing(&known.newest).comparing();
         let client = client.with_credential(credential(&settings.credential, &file));
-        Ok(Self { client, controllers: settings.controllers, old: OnceLock::new() })
+        Ok(Self { client, controllers: settings.controllers, old: OnceLock::new(), _known: known })
     }
 
     /// Reads a path. Without a quorum, the state that one controller knows, and the reason.

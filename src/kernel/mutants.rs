@@ -204,13 +204,17 @@ pub enum Mutant {
     M99NewcomerHasWaited = 99,
     /// An upgrade is finished although a member that responds has the old version.
     M100OldMemberPassedOver = 100,
+    /// A controller takes one of another lineage for one of its own.
+    M101LineageIgnored = 101,
+    /// The old authority is dropped while a controller still presents its certificate.
+    M102OldAuthorityDropped = 102,
     /// Raft is told that a change of members is applied some ticks before it takes effect.
     M103AppliedBeforeChange = 103,
 }
 
 impl Mutant {
     /// Every mutant, in order.
-    pub const ALL: [Self; 98] = [
+    pub const ALL: [Self; 100] = [
         Self::M1VoteNotPersisted,
         Self::M2TermNotPersisted,
         Self::M3SentBeforePersisted,
@@ -308,13 +312,10 @@ impl Mutant {
         Self::M98AccountedFromBackup,
         Self::M99NewcomerHasWaited,
         Self::M100OldMemberPassedOver,
+        Self::M101LineageIgnored,
+        Self::M102OldAuthorityDropped,
         Self::M103AppliedBeforeChange,
     ];
-
-    /// Whether it breaks no promise, and why is written in `docs/mutants.md`: it must survive, or that is wrong.
-    pub const fn is_no_fault(self) -> bool {
-        matches!(self, Self::M25FencesForgotten)
-    }
 
     /// The mutant called `M26` and so on.
     pub fn named(text: &str) -> Option<Self> {

@@ -1,5 +1,6 @@
 //! What can be done to a world: faults and their ends, and what clients ask.
 
+use super::certificates::CertificateAction;
 use super::client::Wish;
 use super::frame::Kind;
 use super::lifecycle::LifecycleAction;
@@ -474,6 +475,8 @@ pub enum Action {
     Member(MemberAction),
     /// The cluster is backed up, restored or upgraded.
     Lifecycle(LifecycleAction),
+    /// Certificates are renewed, or their authority is replaced.
+    Certificates(CertificateAction),
     /// Faults end: fair weather, honest disks, clocks as they are.
     Calm,
 }

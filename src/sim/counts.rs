@@ -191,11 +191,17 @@ pub enum Class {
     VersionChanged,
     /// The ruleset of the new version came into force after an upgrade.
     Upgraded,
+    /// Controllers from before a restore ran again.
+    OldControllerReturned,
+    /// All three steps of `rotate-ca` were done.
+    AuthorityReplaced,
+    /// A process had an expired certificate.
+    CertificateExpired,
 }
 
 impl Class {
     /// All of them, in order, with their names.
-    pub const ALL: [(Self, &'static str); 93] = [
+    pub const ALL: [(Self, &'static str); 96] = [
         (Self::AutomaticSwitchover, "automatic-switchover"),
         (Self::LeaderChange, "leader-change"),
         (Self::LeaderChangeInMidSwitch, "leader-change-in-mid-switch"),
@@ -289,6 +295,9 @@ impl Class {
         (Self::Restored, "restored"),
         (Self::VersionChanged, "version-changed"),
         (Self::Upgraded, "upgraded"),
+        (Self::OldControllerReturned, "old-controller-returned"),
+        (Self::AuthorityReplaced, "authority-replaced"),
+        (Self::CertificateExpired, "certificate-expired"),
     ];
 }
 

@@ -56,6 +56,8 @@ pub struct Host {
     pub pause: Option<Vec<AgentInput>>,
     /// The node that it follows.
     pub follows: usize,
+    /// The highest log index that its process knows of.
+    pub newest: u64,
     /// What it shows came in order.
     pub shown: Micros,
     /// When it wants to be woken, and when it will be.
@@ -91,6 +93,7 @@ impl Host {
             asleep: None,
             pause: None,
             follows,
+            newest: 0,
             shown: 0,
             wake: Micros::MAX,
             wake_queued: Micros::MAX,

@@ -8,6 +8,7 @@
 pub mod action;
 pub mod adopt;
 pub mod campaign;
+pub mod certificates;
 pub mod client;
 pub mod clock;
 pub mod cluster;

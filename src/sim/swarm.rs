@@ -4,6 +4,7 @@
 
 mod around;
 mod carriers;
+mod certificates;
 mod created;
 mod devices;
 mod fault;
@@ -139,7 +140,8 @@ impl Plan {
         plan
     }
 
-    /// A run may replace controllers, or else restore or upgrade the cluster. Returns whether it replaces controllers.
+    /// A run may replace controllers, or else restore or upgrade the cluster, or rotate its certificates.
+    /// Returns whether it replaces controllers.
     fn draw_upkeep(&mut self, seed: u64) -> bool {
         let replaces = self.draw_members(&mut Rng::stream(seed, Stream::Members));
         if !replaces {

@@ -1,8 +1,8 @@
 //! Plants each mutant in turn and runs seeds until the simulator finds it: the table of `docs/mutants.md`.
 //!
 //! `mutants [SEEDS] [--only M1,M11] [--jobs J]`: seeds 1 to SEEDS, no more than needed. The unbroken kernel then runs the
-//! same seeds. Fails when a mutant survives, when too few are found soon, or when the unbroken kernel is found guilty. One that breaks no
-//! promise has to survive. `--only none` runs the unbroken kernel alone, and prints everything that is found.
+//! same seeds. Fails when a mutant survives, when too few are found soon, or when the unbroken kernel is found guilty.
+//! `--only none` runs the unbroken kernel alone, and prints everything that is found.
 //!
 //! `mutants --file SCENARIO [--only …]` prints what a scenario finds with each planted.
 //!
@@ -38,13 +38,13 @@ static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
 /// Seeds that are tried when none are named.
 const SEEDS: u64 = 5_000;
-/// Seeds that a mutant has to survive which is no fault.
-const NO_FAULT: u64 = 300;
 /// Four of five faults are to be found within so many.
 const SOON: u64 = 200;
 /// Faults whose situation is too rare in random runs, and the scenario that sets it up.
-const BY_SCENARIO: [(Mutant, &str); 3] = [
+const BY_SCENARIO: [(Mutant, &str); 5] = [
+    (Mutant::M25FencesForgotten, "exclusive-old-controllers-return-from-copies"),
     (Mutant::M89RemovedLeaderStays, "replace-the-leader-that-cannot-hand-over"),
+    (Mutant::M90ChangeBelowSnapshot, "replace-and-a-snapshot-overtakes-the-change"),
     (Mutant::M91UnknownNotHeard, "replace-while-one-misses-all"),
     (Mutant::M99NewcomerHasWaited, "exclusive-replace-in-mid-fence"),
 ];
@@ -344,24 +344,16 @@ struct Table {
 impl Table {
     fn add(&mut self, mutant: Mutant, wanted: &Wanted) {
         let name = format!("M{}", mutant as u8);
-        let no_fault = mutant.is_no_fault();
         if let Some((_, scenario)) = BY_SCENARIO.iter().find(|(rare, _)| *rare == mutant) {
             self.wrong |= !told_by(mutant, &name, scenario);
             return;
         }
-        if mutant == Mutant::M90ChangeBelowSnapshot {
-            return println!(
-                "{name:<7} {:<7} {:>6} {:>8}   only a unit test finds it",
-                "no", "", ""
-            );
-        }
         plant(mutant);
         let began = processor_seconds();
-        let seeds = if no_fault { wanted.seeds.min(NO_FAULT) } else { wanted.seeds };
+        let seeds = wanted.seeds;
         let hunt = hunt(seeds, wanted.jobs);
         let seconds = processor_seconds() - began;
         if let Some((seed, found)) = hunt.found.first_key_value() {
-            let killed = if no_fault { "WRONGLY" } else { "yes" };
             let (oracle, what) = &found[0];
             let also: Vec<&str> = found[1..].iter().map(|(oracle, _)| *oracle).collect();
             let also = if also.is_empty() {
@@ -369,12 +361,9 @@ impl Table {
             } else {
                 format!(" (also {})", also.join(", "))
             };
-            println!("{name:<7} {killed:<7} {seed:>6} {seconds:>8}   {oracle}{also}: {what}");
-            self.wrong |= no_fault;
+            println!("{name:<7} {:<7} {seed:>6} {seconds:>8}   {oracle}{also}: {what}", "yes");
             self.credit.take(found);
             self.needed.push(*seed);
-        } else if no_fault {
-            println!("{name:<7} {:<7} {seeds:>6} {seconds:>8}   it is no fault", "no");
         } else {
             println!("{name:<7} {:<7} {seeds:>6} {seconds:>8}", "NO");
             self.survivors.push((name, hunt));

@@ -1,6 +1,4 @@
-//! What all controllers together know of the parties, and `biplane certificate list`.
-
-use std::collections::BTreeMap;
+//! Asks all controllers what they know of the parties, and `biplane certificate list`.
 
 use futures_util::future::join_all;
 
@@ -8,57 +6,42 @@ use crate::cli::exit::{Exit, Failure};
 use crate::cli::reach::Reach;
 use crate::cli::render::Table;
 use crate::cli::{Context, block_on, print, print_json, say};
-use crate::edge::api::client::ApiError;
-use crate::edge::api::{PartiesBody, Party, PartyKind};
+use crate::edge::api::client::{ApiError, Census};
+use crate::edge::api::{PartiesBody, Party};
 use crate::edge::identity::Fingerprint;
 
-/// The newest reports about each party. Several controllers can see a member at once, so it may have several.
+/// The answers of the controllers.
 #[derive(Debug, Default)]
-pub(super) struct Census {
-    newest: BTreeMap<(PartyKind, String), Vec<Party>>,
+pub(super) struct Survey {
+    pub(super) census: Census,
     /// Why some controllers gave no report.
     silent: Vec<String>,
 }
 
-impl Census {
+impl Survey {
     /// Asks each controller. Fails if none answers.
     pub(super) async fn take(reach: &Reach) -> Result<Self, Failure> {
         let clients: Vec<_> = reach.each().collect();
         let asked =
             clients.iter().map(|one| one.get_json::<PartiesBody>("/v1/certificates?stale=true"));
-        let (mut census, mut last) = (Self::default(), None::<ApiError>);
+        let (mut survey, mut last) = (Self::default(), None::<ApiError>);
         for answer in join_all(asked).await {
             match answer {
-                Ok(body) => body.parties.into_iter().for_each(|party| census.add(party)),
+                Ok(body) => body.parties.into_iter().for_each(|party| survey.census.add(party)),
                 Err(error) => {
-                    census.silent.push(error.to_string());
+                    survey.silent.push(error.to_string());
                     last = Some(error);
                 }
             }
         }
-        match last.filter(|_| census.silent.len() == clients.len()) {
+        match last.filter(|_| survey.silent.len() == clients.len()) {
             Some(error) if error.status() == Some(404) => Err(Failure::failed(
                 "the controllers run a version that does not report certificates",
                 "upgrade them first",
             )),
             Some(error) => Err(error.into()),
-            None => Ok(census),
+            None => Ok(survey),
         }
-    }
-
-    pub(super) fn add(&mut self, party: Party) {
-        let age = |party: &Party| party.age_ms.unwrap_or(u64::MAX);
-        let known = self.newest.entry((party.kind, party.name.clone())).or_default();
-        known.retain(|other| age(other) <= age(&party));
-        if known.iter().all(|other| age(other) == age(&party)) {
-            // A controller's word about itself has the fault, so it comes first.
-            known.insert(if party.fault.is_some() { 0 } else { known.len() }, party);
-        }
-    }
-
-    /// The reports about each party; none of the lists is empty.
-    pub(super) fn reports(&self) -> impl Iterator<Item = &[Party]> {
-        self.newest.values().map(Vec::as_slice)
     }
 
     /// Says on standard error which controllers gave no report.
@@ -73,14 +56,15 @@ impl Census {
 
 pub(super) fn list(context: &Context) -> Result<Exit, Failure> {
     let reach = Reach::open(&context.shared)?;
-    let census = block_on(Census::take(&reach))??;
-    let parties: Vec<Party> = census.reports().filter_map(|all| all.first().cloned()).collect();
+    let survey = block_on(Survey::take(&reach))??;
+    let parties: Vec<Party> =
+        survey.census.reports().filter_map(|all| all.first().cloned()).collect();
     if context.shared.json {
         print_json(&PartiesBody { parties })?;
     } else {
         print(&described(&parties));
     }
-    census.warn();
+    survey.warn();
     Ok(Exit::Done)
 }
 

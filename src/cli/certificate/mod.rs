@@ -3,7 +3,6 @@
 pub(super) mod authority_dir;
 mod census;
 mod client;
-mod gate;
 mod renew;
 mod rotate;
 mod rotation;

@@ -4,8 +4,7 @@ use std::path::PathBuf;
 use std::time::{Duration, Instant};
 
 use super::authority_dir::{self, BUNDLE};
-use super::census::Census;
-use super::gate::{self, Gate};
+use super::census::Survey;
 use super::renew::{self, OutputArgs};
 use super::rotation::{Rotation, Stage};
 use crate::cli::exit::{Exit, Failure};
@@ -13,6 +12,7 @@ use crate::cli::reach::Reach;
 use crate::cli::{Context, block_on, print, print_json, say};
 use crate::config::parse_cluster;
 use crate::edge::api::ConfigBody;
+use crate::edge::api::client::Gate;
 use crate::kernel::ledger::Cluster;
 
 /// Pause between two questions to the controllers while a party lags.
@@ -127,10 +127,10 @@ fn pass(gate: &Gate, step: &StepArgs, context: &Context) -> Result<Cluster, Fail
     let deadline = Instant::now() + Duration::from_secs(step.wait.into());
     block_on(async {
         loop {
-            let census = Census::take(&reach).await?;
-            let stragglers = gate.stragglers(&census, &step.ignore);
+            let survey = Survey::take(&reach).await?;
+            let stragglers = gate.stragglers(&survey.census, &step.ignore);
             if stragglers.is_empty() {
-                warn(gate, &census);
+                warn(gate, &survey);
                 return in_force(&reach).await;
             }
             if Instant::now() >= deadline {
@@ -147,9 +147,9 @@ fn pass(gate: &Gate, step: &StepArgs, context: &Context) -> Result<Cluster, Fail
     })?
 }
 
-fn warn(gate: &Gate, census: &Census) {
-    census.warn();
-    let unchecked = gate::unchecked(census);
+fn warn(gate: &Gate, survey: &Survey) {
+    survey.warn();
+    let unchecked = survey.census.unchecked();
     if matches!(gate, Gate::Trust(_)) && !unchecked.is_empty() {
         say(&format!(
             "warning: these clients do not report their authorities; give them ca.crt before you copy the new certificates: {}",

@@ -95,7 +95,8 @@ fn next_steps(plan: &Plan<'_>) -> Vec<String> {
         match (tenure.fence_standing(), plan.ledger.routes().get(group)) {
             (Some(fence), _) if tenure.awaits_certificate() => next.push(format!(
                 "{group} is stopped until two people confirm that the old controllers are off:\n     \
-                 biplane switch {group} --certify-fenced {}",
+                 biplane switch {group} --certify-fenced {}\n     \
+                 If its lease was made longer after the backup, wait that long first.",
                 fence.plane
             )),
             (_, Some(route)) if plan.ledger.is_exclusive(group) => next.push(format!(

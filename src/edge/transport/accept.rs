@@ -182,10 +182,18 @@ async fn greet(socket: TcpStream, shared: &Arc<Shared>) -> Result<Guest, Turned>
                 Mismatch::Replaced => (Answer::Replaced, String::new()),
                 _ => (Answer::Refused(mismatch.to_string()), mismatch.to_string()),
             };
-            let answer = encode(&answer);
+            let answer = if matches!(mismatch, Mismatch::BeforeRestore(..)) {
+                encode(&(answer, settings.lineage.0))
+            } else {
+                encode(&answer)
+            };
             // It is told why if it listens; it is turned away either way.
             let _ = write_frame(&mut connection, &answer).await;
             let _ = connection.shutdown().await;
+            // Clients and observers have certificates of the same authority.
+            if shared.links.roster().borrow().names(&chain) {
+                super::lineage::yield_to_restore(&mismatch, shared);
+            }
             return Err(Turned { who: shown, why });
         }
     };

@@ -15,7 +15,7 @@ use super::limits::{
     KEEPALIVE_RETRIES, MAX_HELLO,
 };
 use super::link::Link;
-use super::{Peer, Shared};
+use super::{Peer, Shared, lineage};
 use crate::kernel::domain::MemberId;
 
 /// An open, mutually known connection.
@@ -101,6 +101,9 @@ async fn greet(
             return Err(DialError::Away("it says that this member was replaced".to_owned()));
         }
         Answer::Refused(why) => {
+            if let Err(mismatch) = lineage::of_refusal(&answer, settings.lineage) {
+                lineage::yield_to_restore(&mismatch, shared);
+            }
             let why: String = why.chars().filter(|c| !c.is_control()).collect();
             return Err(DialError::Refused(format!("it refuses this member: {why}")));
         }

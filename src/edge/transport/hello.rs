@@ -121,6 +121,10 @@ pub(super) enum Mismatch {
          remove its data directory"
     )]
     Restored(u32, u32),
+    #[error(
+        "it comes from another restore that also began generation {0}: stop one of the two clusters, and restore the other again"
+    )]
+    Rival(u32),
 }
 
 impl Hello {

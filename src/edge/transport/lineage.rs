@@ -1,17 +1,17 @@
 //! Keeps a restored cluster and the one before it apart. Both have the same name and the same authority, so a hello and its
 //! answer end with the speaker's lineage. One that has none is of a cluster that was never restored.
+//! A member that learns of a later generation from another member stops.
 
-use std::cmp::Ordering;
 use std::collections::BTreeMap;
 use std::net::IpAddr;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Instant;
 
-use super::TransportSettings;
 use super::hello::{Answer, Hello, Lane, Mismatch, Postscript, decode};
 use super::limits::OLD_CONTROLLER_HEARD;
+use super::{Shared, TransportSettings};
 use crate::kernel::controller::limits::OLD_CONTROLLERS;
-use crate::kernel::domain::Lineage;
+use crate::kernel::domain::{Kinship, Lineage};
 
 /// The lineages that a transport has met. Clones share them.
 #[derive(Clone, Debug, Default)]
@@ -26,10 +26,28 @@ struct Met {
 }
 
 fn compare(theirs: Lineage, ours: Lineage) -> Result<(), Mismatch> {
-    match theirs.cmp(&ours) {
-        Ordering::Equal => Ok(()),
-        Ordering::Less => Err(Mismatch::BeforeRestore(theirs.generation(), ours.generation())),
-        Ordering::Greater => Err(Mismatch::Restored(theirs.generation(), ours.generation())),
+    match ours.meets(theirs) {
+        Kinship::Same => Ok(()),
+        Kinship::Older => Err(Mismatch::BeforeRestore(theirs.generation(), ours.generation())),
+        Kinship::Rival => Err(Mismatch::Rival(theirs.generation())),
+        Kinship::Newer => Err(Mismatch::Restored(theirs.generation(), ours.generation())),
+    }
+}
+
+/// Judges the answer of a member that refuses us. It ends with a lineage if that is the reason.
+pub(super) fn of_refusal(bytes: &[u8], ours: Lineage) -> Result<(), Mismatch> {
+    decode::<(Answer, u128)>(bytes).map_or(Ok(()), |(_, theirs)| compare(Lineage(theirs), ours))
+}
+
+/// Ends this member if the mismatch is a later generation. The peer must have shown the certificate of a member.
+pub(super) fn yield_to_restore(mismatch: &Mismatch, shared: &Shared) {
+    if let Mismatch::Restored(theirs, ours) = mismatch
+        && !shared.replaced.is_cancelled()
+    {
+        tracing::error!(
+            "a restore has replaced generation {ours} of this cluster by generation {theirs}: this controller stops"
+        );
+        shared.replaced.cancel();
     }
 }
 
@@ -52,12 +70,12 @@ impl Lineages {
         }
         let said = decode::<(Hello, Postscript, u128)>(bytes);
         let theirs = Lineage(said.map_or(0, |(_, _, lineage)| lineage));
-        let mut met = self.met();
-        if theirs < ours.lineage && (met.old.len() < OLD_CONTROLLERS || met.old.contains_key(&from))
-        {
+        let (judged, mut met) = (compare(theirs, ours.lineage), self.met());
+        let has_room = met.old.len() < OLD_CONTROLLERS || met.old.contains_key(&from);
+        if matches!(judged, Err(Mismatch::BeforeRestore(..))) && has_room {
             met.old.insert(from, Instant::now());
         }
-        compare(theirs, ours.lineage)
+        judged
     }
 
     /// Judges the answer of a member that welcomes us. An observer goes with the newest lineage that it has met.

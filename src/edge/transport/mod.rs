@@ -128,7 +128,7 @@ struct Shared {
     stop: CancellationToken,
     tasks: TaskTracker,
     links: Links,
-    /// A member has said that this one was replaced.
+    /// A member has said that this one was replaced, alone or by a restore.
     replaced: CancellationToken,
     /// Finds members by their names.
     names: Names,

@@ -61,6 +61,11 @@ impl Roster {
         Self { peers, gone: BTreeMap::new(), highest_id }
     }
 
+    /// Whether the certificate has the name of a member.
+    pub(super) fn names(&self, chain: &[CertificateDer<'static>]) -> bool {
+        self.peers.values().any(|peer| is_for(chain, &peer.server_name))
+    }
+
     pub(super) fn is_released(&self, id: MemberId) -> bool {
         self.gone.get(&id).is_some_and(|gone| gone.released)
     }
@@ -186,7 +191,7 @@ impl Rosters {
         }
     }
 
-    /// Waits until a member says that this one was replaced.
+    /// Waits until a member says that this one was replaced, alone or by a restore.
     pub async fn replaced(&self) {
         self.0.replaced.cancelled().await;
     }

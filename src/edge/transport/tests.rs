@@ -176,6 +176,39 @@ async fn another_lineage_is_refused_in_both_directions() {
     refused(&wanted, |_, restored| restored.lineage = Lineage::new(2, [1; 12])).await;
 }
 
+/// Whether member 1 of `ours` is told to stop by a peer of `theirs` with the certificate `name`. Only one of the two connects.
+async fn stops(ours: Lineage, theirs: Lineage, name: &str, we_connect: bool) -> bool {
+    let ca = Ca::new();
+    let ((own, own_at), (other, other_at), (_mute, mute_at)) =
+        (listen().await, listen().await, listen().await);
+    let peers = |first, second| BTreeMap::from([(MemberId(1), first), (MemberId(2), second)]);
+    let (our_peers, their_peers) = if we_connect {
+        (peers(own_at, other_at), peers(mute_at, other_at))
+    } else {
+        (peers(own_at, mute_at), peers(own_at, other_at))
+    };
+    let we = TransportSettings { lineage: ours, ..settings(&ca, 1, &name_of(1), &our_peers) };
+    let they = TransportSettings { lineage: theirs, ..settings(&ca, 2, name, &their_peers) };
+    let (we, they) = (Node::start(own, we), Node::start(other, they));
+    // A refusal is logged after its consequence.
+    let shared = &we.transport.shared;
+    until("a refusal", || shared.refusals.reasons().concat().contains("generation")).await;
+    they.transport.stop().await;
+    we.transport.stop().await;
+    shared.replaced.is_cancelled()
+}
+
+#[tokio::test]
+async fn a_member_stops_for_a_later_generation_and_only_on_the_word_of_a_member() {
+    let [second, rival, third] = [(2, 1), (2, 9), (3, 0)].map(|(n, x)| Lineage::new(n, [x; 12]));
+    for we_connect in [true, false] {
+        assert!(stops(second, third, &name_of(2), we_connect).await);
+        assert!(!stops(third, second, &name_of(2), we_connect).await);
+        assert!(!stops(second, rival, &name_of(2), we_connect).await);
+    }
+    assert!(!stops(second, third, "gateway-1", false).await);
+}
+
 #[tokio::test]
 async fn another_cluster_is_refused_and_told_why() {
     let wanted =

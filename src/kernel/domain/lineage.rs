@@ -5,13 +5,41 @@ use std::str::FromStr;
 
 use serde::{Deserialize, Serialize};
 
+use crate::kernel::mutants::{self, Mutant};
+
 /// Names one history of the log: 32 bits of its generation, then 96 random bits. So a later restore has the greater lineage.
 /// The default, 0, is that of a cluster that was never restored.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(try_from = "String", into = "String")]
 pub struct Lineage(pub u128);
 
+/// What a controller makes of the lineage of another one. They work together only if it is the same.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Kinship {
+    /// Both have one history.
+    Same,
+    /// The other one is an old controller, and raises an alarm.
+    Older,
+    /// It comes from another restore that began the same generation. Only a person knows which of the two is wanted.
+    Rival,
+    /// A restore has replaced this controller, which must stop.
+    Newer,
+}
+
 impl Lineage {
+    /// What a controller of this lineage makes of one that says `theirs`.
+    pub fn meets(self, theirs: Self) -> Kinship {
+        if theirs == self || mutants::active(Mutant::M101LineageIgnored) {
+            Kinship::Same
+        } else if theirs < self {
+            Kinship::Older
+        } else if theirs.generation() == self.generation() {
+            Kinship::Rival
+        } else {
+            Kinship::Newer
+        }
+    }
+
     /// Of a restore that begins this generation.
     pub fn new(generation: u32, random: [u8; 12]) -> Self {
         Self(random.into_iter().fold(generation.into(), |high, low| high << 8 | u128::from(low)))
@@ -61,6 +89,11 @@ pub fn first_index_of(generation: u32) -> u64 {
     u64::from(generation.saturating_sub(1)).saturating_mul(RESTORE_GAP)
 }
 
+/// The generation of a state with this log index.
+pub fn generation_at(index: u64) -> u32 {
+    u32::try_from(index / RESTORE_GAP + 1).unwrap_or(u32::MAX)
+}
+
 /// Whether a restore lies between two log indices or revisions: `index` is too far behind `newest` for any lag.
 pub const fn is_before_restore(index: u64, newest: u64) -> bool {
     newest.saturating_sub(index) > RESTORE_GAP / 2
@@ -82,7 +115,17 @@ mod tests {
     }
 
     #[test]
+    fn only_a_later_generation_replaces_a_controller() {
+        use Kinship::{Newer, Older, Rival, Same};
+        let own = Lineage::new(2, [5; 12]);
+        let others = [Lineage::default(), own, Lineage::new(2, [6; 12]), Lineage::new(3, [0; 12])];
+        assert_eq!(others.map(|theirs| own.meets(theirs)), [Older, Same, Rival, Newer]);
+        assert_eq!(others.map(|theirs| theirs.meets(own)), [Newer, Same, Older, Older]);
+    }
+
+    #[test]
     fn lag_is_no_restore() {
+        assert_eq!([0, first_index_of(2) - 1, first_index_of(2)].map(generation_at), [1, 1, 2]);
         assert!(!is_before_restore(0, 1_000_000_000));
         assert!(is_before_restore(1_000_000_000, first_index_of(2)));
         assert!(!is_before_restore(first_index_of(3), first_index_of(2)));

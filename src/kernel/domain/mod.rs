@@ -33,7 +33,9 @@ pub use base64::base64;
 pub use decimal::Decimal;
 pub use epoch::Epoch;
 pub use json::read_json;
-pub use lineage::{Lineage, RESTORE_GAP, first_index_of, is_before_restore};
+pub use lineage::{
+    Kinship, Lineage, RESTORE_GAP, first_index_of, generation_at, is_before_restore,
+};
 pub use lot::{LOTS, lot};
 pub use member::{Incarnation, MemberId, Quorum};
 pub use name::{

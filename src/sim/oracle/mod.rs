@@ -21,6 +21,7 @@ mod hold;
 mod homes;
 mod intent;
 mod leader_completeness;
+mod lineage;
 mod linear;
 mod linearizable;
 mod log_matching;
@@ -46,6 +47,7 @@ mod settings;
 mod shifts;
 mod single_writer;
 mod state_machine_safety;
+mod trust;
 mod two_persons;
 mod verified;
 mod waits;
@@ -63,6 +65,7 @@ pub use replay::{Recorder, digest_output};
 pub use reports::{Judged, Reports};
 pub use settings::Settings;
 
+use super::certificates::Party;
 use super::client::Op;
 use super::gateway::Gateway;
 use super::queue::Micros;
@@ -116,6 +119,16 @@ pub trait Oracle: Debug {
 
     /// The log that ended with `lost` is gone, and another one begins with `restored`.
     fn restored(&mut self, _lost: &Ledger, _restored: &Ledger) -> Finding {
+        Ok(())
+    }
+
+    /// A controller from before the last restore runs at the site of this node, and has had a link to a restored one for so long.
+    fn old_runs(&mut self, _seat: usize, _in_reach_for: Micros) -> Finding {
+        Ok(())
+    }
+
+    /// A person has changed certificate files.
+    fn trusts(&mut self, _parties: &[Party]) -> Finding {
         Ok(())
     }
 
@@ -271,6 +284,8 @@ pub fn all(cluster: &Arc<Cluster>, compared: u64) -> Vec<Box<dyn Oracle>> {
         Box::new(fences::Fences),
         Box::new(waits::Waits::default()),
         Box::new(restores::Restores::default()),
+        Box::new(lineage::Lineage),
+        Box::new(trust::Trust),
         Box::new(never_empty::NeverEmpty),
         Box::new(old_answers::OldAnswers),
         Box::new(fail_static::FailStatic::default()),
@@ -304,8 +319,17 @@ pub fn all(cluster: &Arc<Cluster>, compared: u64) -> Vec<Box<dyn Oracle>> {
 }
 
 /// Oracles whose guarantee spans a restore: they remember what was before it.
-const ACROSS_RESTORES: [&str; 7] =
-    ["never_older", "single_writer", "epoch_owner", "fences", "waits", "restores", "fail_static"];
+const ACROSS_RESTORES: [&str; 9] = [
+    "never_older",
+    "single_writer",
+    "epoch_owner",
+    "fences",
+    "waits",
+    "restores",
+    "lineage",
+    "trust",
+    "fail_static",
+];
 /// Oracles that begin again. All others explain the state from the whole log, so they end at a restore.
 const AFTER_RESTORES: [&str; 14] = [
     "election_safety",
@@ -339,6 +363,29 @@ const fn majority(configured: usize) -> usize {
 
 #[cfg(test)]
 mod tests {
+    use super::*;
+    use crate::sim::cluster::{Shape, cluster, group};
+
+    #[test]
+    fn writes_and_epochs_from_before_a_restore_are_remembered_after_it() {
+        let (cluster, shop) = (Arc::new(cluster(&Shape::default())), group("shop"));
+        let epoch = Epoch { generation: 1, counter: 2 };
+        let write = |oracle: &mut dyn Oracle, plane| {
+            oracle
+                .wrote(0, &shop, plane, (epoch, true))
+                .and_then(|()| oracle.took(&shop, plane, epoch))
+        };
+        let (mut found, mut left) = (Vec::new(), 0);
+        for (mut old, fresh) in all(&cluster, 1).into_iter().zip(all(&cluster, 1)) {
+            assert_eq!(write(old.as_mut(), 0), Ok(()));
+            let Some(mut oracle) = after_restore(old, fresh) else { continue };
+            left += 1;
+            found.extend(write(oracle.as_mut(), 1).err().map(|_| oracle.name()));
+        }
+        assert_eq!(found, ["single_writer", "epoch_owner"]);
+        assert_eq!(left, ACROSS_RESTORES.len() + AFTER_RESTORES.len(), "each name is an oracle's");
+    }
+
     #[test]
     fn whoever_takes_what_is_told_of_each_turn_says_so() {
         let files = std::fs::read_dir(concat!(env!("CARGO_MANIFEST_DIR"), "/../../src/sim/oracle"));

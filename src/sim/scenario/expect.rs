@@ -8,6 +8,7 @@ use crate::kernel::domain::{GroupName, PlaneName, ServiceName, Verdict};
 use crate::kernel::health::Verdict as Health;
 use crate::kernel::ledger::Evidence;
 use crate::kernel::switchover::{Kind, State};
+use crate::sim::certificates::Step;
 use crate::sim::cluster::PLANES;
 use crate::sim::queue::{MS, Micros, SECOND};
 use crate::sim::world::{Mark, World};
@@ -46,6 +47,10 @@ pub enum Fact {
     Replacement,
     /// The ruleset of the new version came into force.
     Upgrade,
+    /// A step of `rotate-ca` was done.
+    Rotation(Step),
+    /// A controller from before a restore was told to stop.
+    OldControllerStopped,
     /// People are asked.
     Asked,
     /// A store refused a write of an older epoch than the newest that it had taken.
@@ -276,6 +281,7 @@ impl Fact {
             (Self::Ended(wanted), Mark::Ended(_, state, _)) => wanted == state,
             (Self::Drill(wanted), Mark::Drilled(_, verdict, _))
             | (Self::Shift(wanted), Mark::Shifted(_, verdict, _)) => wanted == verdict,
+            (Self::Rotation(wanted), Mark::Rotated(step)) => wanted == step,
             (Self::Held, Mark::Held(_))
             | (Self::Question, Mark::Question)
             | (Self::LeaderChange, Mark::Leader(_))
@@ -283,6 +289,7 @@ impl Fact {
             | (Self::Asked, Mark::Asked(_))
             | (Self::Replacement, Mark::Replaced(_))
             | (Self::Upgrade, Mark::Upgraded)
+            | (Self::OldControllerStopped, Mark::OldControllerStopped)
             | (Self::OldWrite, Mark::OldWrite(_))
             | (Self::Crash, Mark::Crashed(_)) => true,
             (Self::Shown(group, plane), Mark::Shown(_, of, on))
@@ -305,6 +312,10 @@ fn fact(words: &[&str]) -> Result<Fact, String> {
         ["question"] => Fact::Question,
         ["replacement"] => Fact::Replacement,
         ["new", "ruleset"] => Fact::Upgrade,
+        ["rotate-ca", "prepare"] => Fact::Rotation(Step::Prepare),
+        ["rotate-ca", "issue"] => Fact::Rotation(Step::Issue),
+        ["rotate-ca", "finish"] => Fact::Rotation(Step::Finish),
+        ["old", "controller", "stopped"] => Fact::OldControllerStopped,
         ["leader", "change"] => Fact::LeaderChange,
         ["resumed", "switchover"] => Fact::Resumed,
         ["crash"] => Fact::Crash,
@@ -338,7 +349,7 @@ fn fact(words: &[&str]) -> Result<Fact, String> {
             return Err(format!(
                 "`{}` cannot be seen: write [automatic|planned|forced|approved] switchover [of GROUP] [to PLANE], \
                  switchover done|undone|stuck|overtaken, held decision, question, leader change, resumed \
-                 switchover, people asked, replacement, new ruleset, old write refused, drill or shift succeeded|failed|interrupted|refused, crash, GROUP on PLANE, GROUP acts|rests on PLANE, SERVICE down on PLANE, gateway GROUP on PLANE, users of GROUP on PLANE or a leader",
+                 switchover, people asked, replacement, new ruleset, rotate-ca prepare|issue|finish, old controller stopped, old write refused, drill or shift succeeded|failed|interrupted|refused, crash, GROUP on PLANE, GROUP acts|rests on PLANE, SERVICE down on PLANE, gateway GROUP on PLANE, users of GROUP on PLANE or a leader",
                 words.join(" ")
             ));
         }

@@ -117,6 +117,7 @@ fn lacks(params: &Params, extra: bool, action: &Action) -> Option<&'static str> 
             "all controllers have the new version: write `world old version` above",
         ),
         Action::Lifecycle(_) => (observers == 0, "only clusters without observers are restored"),
+        Action::Certificates(action) => (action.member().is_none_or(place), OBSERVERS),
         Action::Program { .. } => (params.shape.hooks, NO_HOOKS),
         Action::Device { which, .. } => {
             let there = params.shape.exclusive.is_some() && params.shape.devices;
@@ -170,6 +171,7 @@ const fn lasts(action: &Action) -> Option<Micros> {
         | Action::Suspend { span, .. }
         | Action::Agent { span, .. }
         | Action::Device { span, .. }
+        | Action::Lifecycle(LifecycleAction::OldControllers(_, span))
         | Action::DiskStall { span, .. } => Some(*span),
         _ => None,
     }

@@ -1,8 +1,8 @@
-//! In a share of the runs, the cluster is restored from a backup or upgraded, beside whatever else the run is about.
+//! In a share of the runs, the cluster is restored, upgraded or given new certificates, beside whatever else the run is about.
 
 use super::{END, FAULTS_FROM, HEALED_AT, Plan};
-use crate::sim::action::{Action, Who};
-use crate::sim::lifecycle::LifecycleAction;
+use crate::sim::action::{Action, Outsider, Who};
+use crate::sim::lifecycle::{LifecycleAction, Return};
 use crate::sim::queue::{MS, Micros, SECOND};
 use crate::sim::rng::Rng;
 
@@ -10,6 +10,8 @@ use crate::sim::rng::Rng;
 const UPGRADES: u32 = 60;
 /// Of a thousand others without standalone observers: without exclusive groups, and with them.
 const RESTORES: [u32; 2] = [60, 160];
+/// Of a thousand of the rest.
+const ROTATIONS: u32 = 120;
 
 impl Plan {
     pub(super) fn draw_lifecycle(&mut self, rng: &mut Rng) {
@@ -24,6 +26,8 @@ impl Plan {
             self.draw_upgrade(rng);
         } else if restorable && rng.chance(restores) {
             self.draw_restore(rng);
+        } else if rng.chance(ROTATIONS) {
+            self.draw_certificates(rng);
         }
     }
 
@@ -45,6 +49,22 @@ impl Plan {
             for at in (restore + slow + 500 * MS..END).step_by(800_000) {
                 self.lifecycle(at, LifecycleAction::Certify);
             }
+        }
+        if rng.chance(700) {
+            self.draw_old_controllers(rng, restore);
+        }
+    }
+
+    /// Never from copies: those give out epochs twice, and an agent whose disk is new cannot know.
+    fn draw_old_controllers(&mut self, rng: &mut Rng, restore: Micros) {
+        let at = restore + 1 + rng.small(8 * SECOND);
+        let how = if rng.chance(500) { Return::Apart } else { Return::Near };
+        let span = rng.between(3 * SECOND, 15 * SECOND);
+        self.lifecycle(at, LifecycleAction::OldControllers(how, span));
+        if self.params.shape.exclusive.is_some() && rng.chance(600) {
+            // The agents learn of the restore late.
+            let (from, span) = (Outsider::Agents, Some(rng.between(SECOND, 15 * SECOND)));
+            self.put(restore, Action::CutApi { who: Who::All, from, on: true, span });
         }
     }
 

@@ -1,6 +1,7 @@
 //! Actions are carried out on the world.
 
 use super::World;
+use super::certificates::{act_on_certificates, shake_hands};
 use super::drawing::{draw_action, draw_truth};
 use super::lifecycle::act_on_cluster;
 use super::truth::{note_truth, set_plane};
@@ -73,9 +74,11 @@ impl World {
             }
             Action::Member(action) => self.act_on_members(action),
             Action::Lifecycle(action) => act_on_cluster(self, action),
+            Action::Certificates(action) => act_on_certificates(self, action),
             Action::Calm => self.calm(),
             on_a_node => self.act_on_node(on_a_node),
         }
+        shake_hands(self);
         draw_truth(&mut self.env, &self.planes, &self.gateways, calm);
     }
 

@@ -8,6 +8,7 @@ use super::event::{Event, HolderEvent};
 use super::fences::renewed;
 use super::processes::Processes;
 use crate::kernel::controller::{Action as Asked, ClientRequest, Input, RequestId, Response, View};
+use crate::kernel::domain::is_before_restore;
 use crate::kernel::lease::{AgentInput, AgentOutput, Answer};
 use crate::kernel::ledger;
 use crate::sim::action::Outsider;
@@ -92,6 +93,20 @@ impl Holders {
         }
     }
 
+    /// Who has sent a request that is not answered yet, and by which way.
+    pub(super) fn asker(&self, id: RequestId) -> Option<(usize, Outsider)> {
+        self.said.get(&id).map(|said| (said.which, Self::way(said.which)))
+    }
+
+    /// The word of a controller with this log index reaches a process, which ignores it if it knows of a later restore.
+    pub(super) fn believes(&mut self, env: &Env, which: usize, life: u32, index: u64) -> bool {
+        let host = &mut self.hosts[which];
+        if host.life == life && !host.sleeps(env.now) {
+            host.newest = host.newest.max(index);
+        }
+        !is_before_restore(index, host.newest)
+    }
+
     /// A request of an agent arrives at a node. Returns the node's input, unless the request is lost.
     pub(super) fn agent_asks(
         &mut self,
@@ -111,17 +126,22 @@ impl Holders {
         Some(Input::Request(request))
     }
 
-    /// A node answers an agent. Whether it was an agent that had asked.
+    /// A controller with this log index answers an agent. Whether it was an agent that had asked.
     pub(super) fn answer_agent(
         &mut self,
         env: &mut Env,
         id: RequestId,
         response: &Response,
+        index: u64,
     ) -> bool {
         let Some(Said { which, life, node, sent, what }) = self.said.remove(&id) else {
             return false;
         };
-        if let Response::Renewed(answers) = response {
+        // What an old controller grants is a lease only for an agent that may believe it.
+        let host = &self.hosts[which];
+        let is_void = is_before_restore(index, env.book.last())
+            && (host.life != life || is_before_restore(index, host.newest));
+        if let (Response::Renewed(answers), false) = (response, is_void) {
             renewed(env, sent, answers);
         }
         let Some(passage) = env.passes(node, Self::way(which)) else { return true };
@@ -164,7 +184,7 @@ impl Holders {
             let input = Box::new(input.clone());
             env.queue.put(
                 env.now + after + late,
-                Event::Holder(HolderEvent::AgentHears { which, life, input }),
+                Event::Holder(HolderEvent::AgentTold { which, life, index, input }),
             );
         }
         true
@@ -197,15 +217,20 @@ impl Holders {
             return;
         }
         let Some(passage) = env.passes(node, Self::way(which)) else { return };
+        self.send_table(env, which, view, passage.late);
+    }
+
+    /// A controller's table sets out for an agent, and is so much later than on a smooth way.
+    pub(super) fn send_table(&mut self, env: &mut Env, which: usize, view: &View, late: Micros) {
         let input = Box::new(AgentInput::Followed(ledger::lease_entries(&view.ledger)));
         if self.hosts[which].cut_until > env.now {
             return;
         }
         let host = &mut self.hosts[which];
-        let at = host.shown.max(env.now + MS + passage.late);
+        let at = host.shown.max(env.now + MS + late);
         host.shown = at.max(host.late_until);
-        let (at, life) = (host.shown, host.life);
-        env.queue.put(at, Event::Holder(HolderEvent::AgentHears { which, life, input }));
+        let (at, life, index) = (host.shown, host.life, view.applied);
+        env.queue.put(at, Event::Holder(HolderEvent::AgentTold { which, life, index, input }));
     }
 
     /// It takes what it missed, and goes to another node if this one is silent or out of touch.

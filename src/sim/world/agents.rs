@@ -12,7 +12,7 @@ use super::gateways::Gateways;
 use super::processes::Processes;
 use super::writing::WRITES;
 use crate::kernel::controller::RequestId;
-use crate::kernel::domain::{Epoch, GroupName, PlaneName};
+use crate::kernel::domain::{Epoch, GroupName, PlaneName, first_index_of};
 use crate::kernel::lease::{Agent, AgentInput, AgentOutput, CheckRule, Holder, HookKind, Run};
 use crate::sim::cluster::{EXTRA, group};
 use crate::sim::counts::Class;
@@ -60,6 +60,11 @@ impl Holders {
             HolderEvent::AgentBack { which, life } => self.agent_back(env, gateways, which, life),
             HolderEvent::AgentHears { which, life, input } => {
                 self.tell_agent(env, gateways, which, life, *input)
+            }
+            HolderEvent::AgentTold { which, life, index, input } => {
+                if self.believes(env, which, life, index) {
+                    self.tell_agent(env, gateways, which, life, *input);
+                }
             }
             HolderEvent::HookEnds(end) => self.hook_ends(env, gateways, end),
             HolderEvent::AppWrites { which } => self.app_writes(env, which),
@@ -124,6 +129,8 @@ impl Holders {
         let checks = agents.map(|group| (group.clone(), rule)).collect();
         let agent = agent.with_checks(checks);
         host.machine = Some(Box::new(agent));
+        let generation = host.kept.values().map(|epoch| epoch.generation).max();
+        host.newest = first_index_of(generation.unwrap_or_default());
         host.pause = None;
         host.wake_queued = Micros::MAX;
         self.poll_agent(env, gateways, which);

@@ -47,7 +47,8 @@ impl World {
             }
             Output::Perform(order) => self.perform(place, order),
             Output::Reply { id, response } => {
-                if !self.holders.answer_agent(&mut self.env, id, &response) {
+                let index = self.env.book.last();
+                if !self.holders.answer_agent(&mut self.env, id, &response, index) {
                     self.clients.answer(&mut self.env, &self.goals, id, &response);
                 }
             }

@@ -89,6 +89,9 @@ pub(super) enum Event {
     DesksLook,
     /// The person who replaces controllers looks at the cluster.
     MembersLook,
+    /// Processes read their certificate files, and shake hands.
+    CertificatesLook,
+    OldControllersTurn,
     Holder(HolderEvent),
     Act(Action),
     /// A cut ends by itself.
@@ -134,6 +137,7 @@ pub(super) enum HolderEvent {
     AgentClock { which: usize },
     AgentBack { which: usize, life: u32 },
     AgentHears { which: usize, life: u32, input: Box<AgentInput> },
+    AgentTold { which: usize, life: u32, index: u64, input: Box<AgentInput> },
     HookEnds(HookEnd),
     AppWrites { which: usize },
     WriteArrives { group: GroupName, plane: usize, epoch: Epoch },

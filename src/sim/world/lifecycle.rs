@@ -1,16 +1,18 @@
 //! The person who backs up, restores and upgrades the cluster.
 //!
-//! A restore ends all old controllers. Gateways, agents and resolvers live on with what they learned after the backup.
+//! A restore ends all old controllers, which may return. Gateways, agents and resolvers live on with what they learned after the backup.
 
 use std::sync::Arc;
 
 use super::World;
 use super::goals::Goals;
+use super::old_controllers::{self, Stores};
 use super::replacing::Replacements;
-use crate::kernel::consensus::{HardState, Membership, PersistBatch, SnapshotRecord};
-use crate::kernel::domain::{Lineage, MemberId};
+use crate::kernel::consensus::{HardState, PersistBatch, Recovered, SnapshotRecord};
+use crate::kernel::controller::Boot;
+use crate::kernel::domain::{Incarnation, Lineage, MemberId};
 use crate::kernel::ledger::{
-    AskState, Ledger, Member, RESTORE_SINCE, RULESET, Restore, first_member_id,
+    AskState, Ledger, Member, RESTORE_SINCE, RULESET, Restore, first_member_id, lineage_of,
 };
 use crate::sim::action::{Action, Who};
 use crate::sim::client::Wish;
@@ -23,12 +25,17 @@ const RESTART: Micros = 200 * MS;
 /// Nobody finishes an upgrade so soon after a downgrade: the others may not have noticed it.
 const SECOND_THOUGHTS: Micros = 8 * SECOND;
 
+/// The incarnation of a controller that starts on a copy: above any that the copy has seen.
+const LATE_START: Incarnation = Incarnation(1_000);
+
 /// What the person keeps and remembers.
 #[derive(Debug, Default)]
 pub(super) struct Lifecycle {
     backup: Option<Arc<Ledger>>,
     /// How many requests were made before the last restore. The log may have lost them.
     pub(super) requests_before: usize,
+    /// Leases may be longer than the backup knows. As the guide says, the person then confirms nothing before this time.
+    pub(super) longer_leases: Option<Micros>,
     /// When a controller last went back to the old version.
     downgraded: Option<Micros>,
     /// Whether the person has asked for the new ruleset.
@@ -41,6 +48,7 @@ pub(super) fn act_on_cluster(world: &mut World, action: LifecycleAction) {
     let done = match action {
         LifecycleAction::BackUp => back_up(world),
         LifecycleAction::Restore => restore(world),
+        LifecycleAction::OldControllers(how, span) => old_controllers::start(world, how, span),
         LifecycleAction::Certify => certify(world),
         LifecycleAction::Upgrade(who) => change_version(world, who, RULESET),
         LifecycleAction::Downgrade(who) => change_version(world, who, OLD_RULESET),
@@ -90,10 +98,19 @@ fn restore(world: &mut World) -> Done {
             return Ok(());
         }
     };
+    let mut disks = Stores { lineage: lineage_of(&lost), boots: Vec::new() };
     for place in 0..world.processes.nodes.len() {
         world.processes.crash(&mut world.env, &mut world.dns, place);
-        world.processes.nodes[place].blank = true;
+        let node = &mut world.processes.nodes[place];
+        if !std::mem::replace(&mut node.blank, true)
+            && let Ok(recovered) = node.disk.open()
+        {
+            disks.boots.push((node.seat, node.boot(&world.env, recovered)));
+        }
     }
+    world.lifecycle.longer_leases = longer_leases_end(world, &backup);
+    let copies = copies_of(world, &backup);
+    world.old.leave_behind(disks, copies);
     world.env.see(Class::Restored);
     world.env.begin_again(&lost, &ledger);
     world.goals = Goals::new(world.processes.nodes.len());
@@ -103,16 +120,44 @@ fn restore(world: &mut World) -> Done {
     Ok(())
 }
 
+/// When all leases have ended, if the backup has shorter ones than the first configuration. No configuration has longer ones.
+fn longer_leases_end(world: &World, backup: &Ledger) -> Option<Micros> {
+    let first = world.env.cluster.groups.values().filter_map(|group| group.exclusive.as_ref());
+    let longest = first.map(|exclusive| exclusive.terms.lease).max()?;
+    let is_shorter = backup.tenures().values().any(|tenure| tenure.terms().lease < longest);
+    // A tenth more, for slow clocks.
+    let wait = Micros::try_from((longest + longest / 10).as_micros()).ok()?;
+    is_shorter.then_some(world.env.now + wait)
+}
+
+/// What a store holds that has this state and no log.
+fn store_with(ledger: &Ledger) -> (SnapshotRecord, HardState) {
+    let config = ledger.config().expect("a backup has a configuration");
+    let (index, term) = (ledger.index(), ledger.term());
+    let (membership, data) = (ledger.members().membership(config), ledger.pack().into());
+    (SnapshotRecord { index, term, membership, data }, HardState { term, vote: 0, commit: index })
+}
+
+/// The data directories of all controllers, as they were at the time of the backup.
+fn copies_of(world: &World, backup: &Ledger) -> Stores {
+    let config = backup.config().expect("a backup has a configuration");
+    let (snapshot, hard_state) = store_with(backup);
+    let (snapshot, entries) = (Some(snapshot), Vec::new());
+    let recovered = Recovered { incarnation: LATE_START, hard_state, snapshot, entries };
+    let boot = |me: &MemberId| {
+        let seat = world.env.book.seat_of(*me);
+        let boot = world.processes.nodes[seat].boot(&world.env, recovered.clone());
+        (seat, Boot { me: *me, cluster: Arc::clone(config), ..boot })
+    };
+    Stores { lineage: lineage_of(backup), boots: config.members.keys().map(boot).collect() }
+}
+
 /// Starts each member on a new disk that holds this state.
 fn start_from(world: &mut World, ledger: &Ledger) {
     let config = ledger.config().expect("a restored state has a configuration");
-    let (index, term) = (ledger.index(), ledger.term());
-    let membership = Membership { voters: config.voters(), ..Membership::default() };
-    let first = PersistBatch {
-        snapshot: Some(SnapshotRecord { index, term, membership, data: ledger.pack().into() }),
-        hard_state: Some(HardState { term, vote: 0, commit: index }),
-        ..PersistBatch::default()
-    };
+    let (snapshot, hard_state) = store_with(ledger);
+    let (snapshot, hard_state) = (Some(snapshot), Some(hard_state));
+    let first = PersistBatch { snapshot, hard_state, ..PersistBatch::default() };
     let founders: Vec<MemberId> = config.members.keys().copied().collect();
     for (place, id) in founders.iter().enumerate() {
         world.new_disk(place, (*id, founders.clone(), Arc::clone(config)));
@@ -123,6 +168,9 @@ fn start_from(world: &mut World, ledger: &Ledger) {
 }
 
 fn certify(world: &mut World) -> Done {
+    if world.lifecycle.longer_leases.is_some_and(|end| world.env.now < end) {
+        return Err("leases that are longer than those of the backup had not ended");
+    }
     let ledger = world.replacements.newest();
     let closed = ledger.tenures().iter().filter(|(_, tenure)| tenure.awaits_certificate());
     let mut fences = closed.filter_map(|(group, it)| Some((group, it.fence_standing()?)));

@@ -10,6 +10,8 @@ mod agent_troubles;
 mod agents;
 mod beside;
 mod carrying;
+mod census;
+mod certificates;
 mod checker;
 mod clients;
 mod cutting;
@@ -25,6 +27,7 @@ mod hearing;
 mod idle;
 mod lifecycle;
 mod node;
+mod old_controllers;
 mod params;
 mod probes;
 mod processes;
@@ -57,6 +60,7 @@ use crate::sim::queue::{MS, Micros};
 use crate::sim::trace::Trace;
 use agents::Holders;
 use beside::Beside;
+use certificates::Certificates;
 use clients::Clients;
 use cutting::Cutter;
 use drawing::draw_beginning;
@@ -69,6 +73,7 @@ use hearing::note_hearing;
 use idle::IdleActions;
 use lifecycle::Lifecycle;
 use node::Node;
+use old_controllers::OldControllers;
 use processes::Processes;
 use replacing::Replacements;
 use truth::note_truth;
@@ -96,6 +101,8 @@ pub struct World {
     idle: IdleActions,
     replacements: Replacements,
     lifecycle: Lifecycle,
+    old: OldControllers,
+    certificates: Certificates,
     turns: u64,
     /// Room for the outputs of a turn.
     outputs: VecDeque<Output>,
@@ -128,6 +135,8 @@ impl World {
             idle: IdleActions::default(),
             replacements: Replacements::default(),
             lifecycle: Lifecycle::default(),
+            old: OldControllers::default(),
+            certificates: Certificates::default(),
             turns: 0,
             outputs: VecDeque::new(),
         };

@@ -8,6 +8,7 @@ use super::env::Env;
 use super::event::Event;
 use super::following::DnsServers;
 use super::processes::Processes;
+use crate::kernel::consensus::Recovered;
 use crate::kernel::controller::{Boot, Controller, Input, Raise, View};
 use crate::kernel::domain::{MemberId, Moment};
 use crate::kernel::ledger::{Cluster, RULESET};
@@ -103,6 +104,22 @@ impl Node {
         }
     }
 
+    /// What its process starts with.
+    pub(super) fn boot(&self, env: &Env, recovered: Recovered) -> Boot {
+        Boot {
+            me: self.id,
+            cluster: Arc::clone(&self.file),
+            founders: Some(self.founders.clone()),
+            text: Arc::from(""),
+            certificate_until: None,
+            recovered,
+            seed: env.params.seed,
+            log_entries: env.params.log_entries,
+            ruleset: self.ruleset,
+            raise: if env.params.old_version { Raise::ByHand } else { Raise::AtOnce },
+        }
+    }
+
     /// The clock runs at another rate, at once or when its machine wakes.
     pub(super) fn set_rate(&mut self, now: Micros, ppm: i64) {
         match self.pause.as_mut().and_then(|pause| pause.rate.as_mut()) {
@@ -189,18 +206,7 @@ impl Processes {
         node.wake = now;
         node.wake_queued = Micros::MAX;
         env.book.started(place, node.id, &recovered);
-        let boot = Boot {
-            me: node.id,
-            cluster: Arc::clone(&node.file),
-            founders: Some(node.founders.clone()),
-            text: Arc::from(""),
-            certificate_until: None,
-            recovered,
-            seed: env.params.seed,
-            log_entries: env.params.log_entries,
-            ruleset: node.ruleset,
-            raise: if env.params.old_version { Raise::ByHand } else { Raise::AtOnce },
-        };
+        let boot = node.boot(env, recovered);
         let moment = node.clock.read(now);
         let recorded = usize::try_from(env.params.seed % count).unwrap_or(0);
         if env.params.replay && place == recorded {

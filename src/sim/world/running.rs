@@ -1,9 +1,9 @@
 //! Events happen.
 
-use super::World;
 use super::cutting::lift;
 use super::event::Event;
 use super::hearing::note_hearing;
+use super::{World, certificates, old_controllers};
 use crate::sim::action::Outsider;
 
 impl World {
@@ -12,6 +12,7 @@ impl World {
             event,
             Event::Act(_)
                 | Event::MembersLook
+                | Event::CertificatesLook
                 | Event::Lift(_)
                 | Event::Start { .. }
                 | Event::Resume { .. }
@@ -32,6 +33,8 @@ impl World {
             Event::Wake { node, life } if processes.runs(node, life) => self.woken(node),
             Event::Deliver { from, to, ids, frame } => self.deliver(from, to, ids, frame),
             Event::MembersLook => self.look_at_members(),
+            Event::CertificatesLook => certificates::look(self),
+            Event::OldControllersTurn => old_controllers::turn(self),
             Event::Local { node, life, input } if processes.runs(node, life) => {
                 self.feed(node, *input)
             }
@@ -64,7 +67,10 @@ impl World {
             Event::ClientHears { op, heard, .. } => self.clients.hears(env, op, heard),
             Event::ClientGivesUp { op, tries } => self.clients.gives_up(env, op, tries),
             Event::AgentAsks { node, id, asked } => {
-                if let Some(request) = self.holders.agent_asks(env, processes, node, id, *asked) {
+                if let Some(asked) = old_controllers::intercept(self, node, id, *asked)
+                    && let Some(request) =
+                        self.holders.agent_asks(&self.env, &self.processes, node, id, asked)
+                {
                     self.feed(node, request);
                 }
             }

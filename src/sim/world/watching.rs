@@ -12,6 +12,7 @@ use crate::kernel::domain::{
 use crate::kernel::health::Verdict;
 use crate::kernel::ledger::{Cluster, Evidence, FAILBACK, Ledger, ObserverState, ReplacementStep};
 use crate::kernel::switchover::{Kind, State};
+use crate::sim::certificates::Step;
 use crate::sim::counts::{Class, Counts};
 use crate::sim::holders::holder_name;
 use crate::sim::lifecycle::OLD_RULESET;
@@ -64,6 +65,10 @@ pub enum Mark {
     Replaced(MemberName),
     /// The ruleset of the new version is in force, after that of the old one.
     Upgraded,
+    /// A step of `rotate-ca` is done.
+    Rotated(Step),
+    /// A controller from before a restore has learned of it, and stops.
+    OldControllerStopped,
 }
 
 impl Mark {
@@ -110,6 +115,8 @@ impl Mark {
             Self::Replacing(step) => format!("the replacement is at the step `{}`", step.as_str()),
             Self::Replaced(name) => format!("{name} is replaced"),
             Self::Upgraded => "the new ruleset is in force".to_owned(),
+            Self::Rotated(step) => format!("rotate-ca {} is done", step.word()),
+            Self::OldControllerStopped => "an old controller is told to stop".to_owned(),
             Self::Snapshot(node) => format!("{} takes over a snapshot", name(*node)),
         }
     }

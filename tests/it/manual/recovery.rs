@@ -77,15 +77,25 @@ const RECOVER: &[Step] = &[
 
 const OLD_CONTROLLER: &[Step] = &[
     Do("start_old_controllers"),
-    Until("alarm old-controller && grep 'a restore has replaced' old-c.log"),
-    Until(
-        "curl -f --cacert prod/ca.crt --oauth2-bearer $(cat prod/token) https://127.0.0.1:7409/v1/status",
-    ),
+    Until("old_status"),
+    // A client that has not met the new cluster yet asks the old majority first.
+    Do("mkdir carl && cp prod/{ca.crt,client.toml,token} carl"),
+    Do("sed -i 's/^controllers = ./&\"127.0.0.1:7409\", /' carl/client.toml"),
+    Until("biplane --dir carl status | grep '^web .* 2[.]2'"),
+    Do("sed -i 's/^controllers = .*/controllers = [\"127.0.0.1:7409\"]/' carl/client.toml"),
+    Until("refuses 'before a restore' --dir carl freeze web --reason try-1"),
+    Until("old_status > old.json && ! grep try-1 old.json"),
+    Until("rm -f carl/generation && biplane --dir carl freeze web --reason try-2"),
+    Until("old_status | grep try-2"),
     // What they know of the restore must come from their disks.
     Until("grep '\"2[.]' prod/db-west/fenced.json && grep '\"2[.]' prod/gateway-1/routes.json"),
     Until("ignores_old west agent prod/agent-west.toml"),
     Do("touch enough && wait $user && [ \"$(sort -u answers)\" = west ]"),
     Until("ignores_old gateway gateway prod/gateway.toml"),
+    Do("stop KILL old-b old-c && old_c_is_stopped && grep 'this controller stops' old-c.log"),
+    Do("refuses 'never starts again' node lost/c/node.toml"),
+    Do("keep_returning & returning=$!"),
+    Until("alarm old-controller"),
 ];
 
 const REOPEN: &[Step] = &[
@@ -95,7 +105,7 @@ const REOPEN: &[Step] = &[
     ),
     Run("--certify-fenced"),
     // Longer than the wait for leases. A slow machine only makes this check weaker.
-    Do("sleep 5 && test ! -s started && stop KILL old-b old-c"),
+    Do("sleep 5 && test ! -s started && touch off && wait $returning"),
     Until("test -e runs-east"),
     Do("biplane token list | grep ann && biplane ack $(alarm restore)"),
     Run("biplane thaw --all"),

@@ -65,10 +65,32 @@ use_gateway() {
     done
 }
 
-# Runs the old disks of `b` and `c` beside the new cluster, on other ports. They are a majority, and grant leases.
+# Runs the old disks of `b` and `c` beside the new cluster, on other ports. They are a majority, and grant leases. They
+# look for `a` on another port too, so they do not learn of the restore.
 start_old_controllers() {
-    sed -i -E 's/(:74[012])2"/\18"/; s/(:74[012])3"/\19"/' lost/cluster.toml
+    sed -i -E 's/(:74[012])1"/\17"/; s/(:74[012])2"/\18"/; s/(:74[012])3"/\19"/' lost/cluster.toml
     for name in b c; do start "old-$name" node "lost/$name/node.toml"; done
+}
+
+# Runs the old disk of `c` where it reaches the new `a`. Succeeds if it ends with the exit code of a replaced controller.
+old_c_is_stopped() {
+    local code=0
+    sed -i -E 's/(:74[012])7"/\11"/' lost/cluster.toml
+    timeout 50 biplane node lost/c/node.toml 2>> old-c.log || code=$?
+    [ "$code" = 78 ]
+}
+
+# Lets it connect again and again until the file `off` exists, as a version does that does not stop.
+keep_returning() {
+    until [ -e off ]; do
+        rm -f lost/c/data/replaced
+        old_c_is_stopped || true
+        sleep 1
+    done
+}
+
+old_status() {
+    curl -f --cacert prod/ca.crt --oauth2-bearer "$(cat prod/token)" https://127.0.0.1:7409/v1/status
 }
 
 # ignores_old NAME ARGUMENT…: whether a gateway or an agent has said that it ignores an old controller. If not, restarts it.

@@ -4,9 +4,12 @@
 //! is repeated elsewhere only if repeating is harmless: GET, PUT, or POST with an idempotency key.
 
 mod answer;
+mod census;
+mod compare;
 mod connection;
 mod error;
 mod events;
+mod gate;
 mod newest;
 mod reload;
 mod round;
@@ -31,8 +34,10 @@ use serde::Serialize;
 use serde::de::DeserializeOwned;
 
 pub use answer::Answer;
+pub use census::Census;
 pub use error::ApiError;
 pub use events::{EventNews, EventWatch};
+pub use gate::Gate;
 pub use newest::NewestLog;
 pub use watch::{Watch, WatchEvent};
 
@@ -42,6 +47,7 @@ use crate::edge::identity::{Current, Trust};
 use crate::edge::names::Names;
 use crate::kernel::domain::{Address, EventId};
 use answer::{Attempt, AttemptFault, read_all, read_json};
+use compare::Comparison;
 use connection::{Connection, SendFault};
 
 /// The entity tag that every state has.
@@ -101,6 +107,8 @@ pub struct ApiClient {
     adopted: Current<()>,
     /// What it knows of restores.
     newest: NewestLog,
+    /// Present if it looks for restores before its first request.
+    comparison: Option<Arc<Comparison>>,
 }
 
 impl fmt::Debug for ApiClient {
@@ -157,6 +165,7 @@ impl ApiClient {
             idle: Mutex::new(None),
             adopted: Current::new(()),
             newest: NewestLog::default(),
+            comparison: None,
         }
     }
 
@@ -165,8 +174,9 @@ impl ApiClient {
     pub fn of(&self, controller: impl Into<Address>) -> Self {
         let controllers = vec![controller.into()];
         let access = Access { controllers, ..Access::clone(&self.access.load()) };
-        let names = self.names.clone();
-        Self { names, ..Self::with_access(access).with_times(self.times).sharing(&self.newest) }
+        let (names, comparison) = (self.names.clone(), self.comparison.clone());
+        let alone = Self::with_access(access).with_times(self.times).sharing(&self.newest);
+        Self { names, comparison, ..alone }
     }
 
     /// How many controllers it knows.
@@ -350,6 +360,13 @@ impl ApiClient {
     }
 
     async fn open(&self, controller: &Address) -> Result<Connection, String> {
+        match &self.comparison {
+            Some(comparison) => Box::pin(self.open_compared(comparison, controller)).await,
+            None => self.connect(controller).await,
+        }
+    }
+
+    async fn connect(&self, controller: &Address) -> Result<Connection, String> {
         let tls = self.access.load().tls.clone();
         Connection::open(controller, &self.names, tls.as_ref(), self.times.connect).await
     }

@@ -9,7 +9,7 @@ use bytes::Bytes;
 
 use super::super::admit::APPLIED;
 use super::{ApiClient, ApiError, order};
-use crate::kernel::domain::{Epoch, first_index_of, is_before_restore};
+use crate::kernel::domain::{Epoch, first_index_of, generation_at, is_before_restore};
 
 /// The highest log index that any controller has named. Clones share it.
 #[derive(Clone, Debug, Default)]
@@ -20,6 +20,11 @@ impl NewestLog {
     pub fn remember(&self, epochs: impl IntoIterator<Item = Epoch>) {
         let generation = epochs.into_iter().map(|epoch| epoch.generation).max();
         self.0.fetch_max(first_index_of(generation.unwrap_or_default()), Ordering::Relaxed);
+    }
+
+    /// The newest generation that it knows of; 1 if it knows of no restore.
+    pub fn generation(&self) -> u32 {
+        generation_at(self.0.load(Ordering::Relaxed))
     }
 
     /// Notes the log index in the headers of an answer, or says why that controller is not listened to.

@@ -106,16 +106,6 @@ fn a_change_that_waits_for_the_disk_does_not_undo_the_members_of_a_later_snapsho
     assert!(trio.nodes[&slow].consensus.membership().same_as(&new));
 }
 
-/// So the test above finds the planted fault. `tests/mutants/run` runs this one alone.
-#[cfg(feature = "mutants")]
-#[test]
-#[ignore = "plants a fault for all tests of the process"]
-fn a_change_below_a_snapshot_that_reaches_raft_is_found() {
-    crate::kernel::mutants::plant(crate::kernel::mutants::Mutant::M90ChangeBelowSnapshot);
-    let test = a_change_that_waits_for_the_disk_does_not_undo_the_members_of_a_later_snapshot;
-    assert!(std::panic::catch_unwind(test).is_err());
-}
-
 #[test]
 fn a_learner_that_hears_no_leader_knows_that_it_is_out_of_touch() {
     let (mut trio, leader) = Trio::led(4);

@@ -465,15 +465,6 @@ fn whoever_starts_again_does_not_ask_for_an_epoch_that_its_disk_has_as_fenced() 
     assert_eq!(bench.agent.barred(&shop()), None);
 }
 
-/// So the test above tells an agent that forgets what was fenced. `tests/mutants/run` runs this one alone.
-#[cfg(feature = "mutants")]
-#[test]
-#[ignore = "plants a fault for all tests of the process"]
-fn an_agent_that_forgets_what_was_fenced_acts() {
-    mutants::plant(Mutant::M25FencesForgotten);
-    assert_eq!(started_with(Some(epoch(1))).ran, [HookKind::Fence, HookKind::Activate]);
-}
-
 /// Somebody was wrong who said that its host is off. With `keep` no time would ever end what it holds.
 #[test]
 fn whoever_hears_that_another_plane_may_act_stops_though_no_fence_stands_any_more() {

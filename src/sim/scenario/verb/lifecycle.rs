@@ -2,11 +2,12 @@
 
 use super::Verb;
 use crate::sim::action::Action;
-use crate::sim::lifecycle::LifecycleAction;
-use crate::sim::scenario::words::{node, who_word};
+use crate::sim::lifecycle::{LifecycleAction, Return};
+use crate::sim::scenario::words::{micros, node, time, who_word};
 
 pub(super) const VERB: Verb = Verb {
-    usage: "back up · restore · certify restore · upgrade WHO · downgrade WHO · finish upgrade",
+    usage: "back up · restore · old controllers return [apart|from copies] for TIME · certify restore · \
+            upgrade WHO · downgrade WHO · finish upgrade",
     read,
     write,
 };
@@ -15,6 +16,15 @@ fn read(words: &[&str]) -> Option<Result<Action, String>> {
     let action = match words {
         ["back", "up"] => Ok(LifecycleAction::BackUp),
         ["restore"] => Ok(LifecycleAction::Restore),
+        ["old", "controllers", "return", how @ .., "for", span] => {
+            let how = match how {
+                [] => Return::Near,
+                ["apart"] => Return::Apart,
+                ["from", "copies"] => Return::FromCopies,
+                _ => return None,
+            };
+            micros(span).map(|span| LifecycleAction::OldControllers(how, span))
+        }
         ["certify", "restore"] => Ok(LifecycleAction::Certify),
         ["upgrade", name] => node(name).map(LifecycleAction::Upgrade),
         ["downgrade", name] => node(name).map(LifecycleAction::Downgrade),
@@ -29,6 +39,14 @@ fn write(action: &Action) -> Option<String> {
     Some(match *action {
         LifecycleAction::BackUp => "back up".to_owned(),
         LifecycleAction::Restore => "restore".to_owned(),
+        LifecycleAction::OldControllers(how, span) => {
+            let how = match how {
+                Return::Near => "",
+                Return::Apart => " apart",
+                Return::FromCopies => " from copies",
+            };
+            format!("old controllers return{how} for {}", time(span))
+        }
         LifecycleAction::Certify => "certify restore".to_owned(),
         LifecycleAction::Upgrade(who) => format!("upgrade {}", who_word(who)),
         LifecycleAction::Downgrade(who) => format!("downgrade {}", who_word(who)),

@@ -5,6 +5,7 @@ mod agent;
 mod api;
 mod ask;
 mod calm;
+mod certificates;
 mod clock;
 mod crash;
 mod cut;
@@ -34,7 +35,7 @@ pub(super) struct Verb {
 }
 
 /// All of them.
-pub(super) const VERBS: [Verb; 19] = [
+pub(super) const VERBS: [Verb; 20] = [
     plane::VERB,
     room::VERB,
     sight::VERB,
@@ -45,6 +46,7 @@ pub(super) const VERBS: [Verb; 19] = [
     // Before `lose KIND`.
     member::VERB,
     lifecycle::VERB,
+    certificates::VERB,
     frames::VERB,
     clock::VERB,
     disk::VERB,

@@ -1,12 +1,13 @@
-//! What every party must have done before a step of `rotate-ca`.
+//! What every party must have done before a step of `rotate-ca`. The command and the simulator both decide by this.
 
 use super::census::Census;
 use crate::edge::api::{Party, PartyKind};
 use crate::edge::identity::Fingerprint;
+use crate::kernel::mutants::{self, Mutant};
 
 /// The condition of a step.
 #[derive(Clone, Debug)]
-pub(super) enum Gate {
+pub enum Gate {
     /// Before `prepare`: processes trust no authority but these, so the last rotation has reached every party.
     TrustOnly(Vec<Fingerprint>),
     /// Before `issue`: every party trusts the new authority.
@@ -17,7 +18,7 @@ pub(super) enum Gate {
 
 impl Gate {
     /// A sentence for each party that does not meet the condition, except those with an ignored name.
-    pub(super) fn stragglers(&self, census: &Census, ignored: &[String]) -> Vec<String> {
+    pub fn stragglers(&self, census: &Census, ignored: &[String]) -> Vec<String> {
         let sentence = |reports: &[Party]| {
             let lag = reports.iter().find_map(|party| self.lag(party))?;
             let Party { kind, name, fault, .. } = reports.first()?;
@@ -51,18 +52,12 @@ impl Gate {
         if party.trusts.as_ref().is_some_and(|trusts| !trusts.contains(new)) {
             return Some(format!("does not trust the new authority: copy ca.crt to it{then}"));
         }
-        let old = party.signer.as_ref().is_some_and(|signer| signer != new);
+        let old = party.signer.as_ref().is_some_and(|signer| signer != new)
+            && !mutants::active(Mutant::M102OldAuthorityDropped);
         (old && matches!(self, Self::Present(_))).then(|| {
             format!("presents a certificate of the old authority: give it a new one{then}")
         })
     }
-}
-
-/// The clients that do not say what they trust, such as `curl`.
-pub(super) fn unchecked(census: &Census) -> Vec<&str> {
-    let clients = census.reports().filter_map(<[Party]>::first);
-    let mute = clients.filter(|party| party.kind == PartyKind::Client && party.trusts.is_none());
-    mute.map(|party| party.name.as_str()).collect()
 }
 
 #[cfg(test)]

@@ -1,0 +1,74 @@
+//! A command does not live long enough to meet a restored cluster by chance. So it asks all controllers for their log index
+//! first, and sends no request to one from before a restore: two of those are a quorum, and would carry it out.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use axum::http::{Request, header};
+use futures_util::stream::{FuturesUnordered, StreamExt as _};
+use http_body_util::Full;
+use tokio::sync::OnceCell;
+use tokio::time::timeout;
+
+use super::ApiClient;
+use super::answer::read_all;
+use super::connection::{Connection, SendFault};
+use crate::kernel::domain::Address;
+
+/// After the first controller has named its log index, the others have this long.
+const COMPARISON_WAIT: Duration = Duration::from_millis(500);
+
+/// The controllers to compare, and whether that was done. Clients of single controllers share it with their origin.
+#[derive(Debug)]
+pub(super) struct Comparison {
+    controllers: Vec<Address>,
+    done: OnceCell<()>,
+}
+
+impl ApiClient {
+    /// The same client, which compares its controllers before its first request.
+    #[must_use]
+    pub fn comparing(self) -> Self {
+        let controllers = self.access.load().controllers.clone();
+        let comparison = Comparison { controllers, done: OnceCell::new() };
+        Self { comparison: Some(Arc::new(comparison)), ..self }
+    }
+
+    /// Connects to a controller, unless it is from before a restore.
+    pub(super) async fn open_compared(
+        &self,
+        comparison: &Comparison,
+        controller: &Address,
+    ) -> Result<Connection, String> {
+        if comparison.controllers.len() > 1 {
+            comparison.done.get_or_init(|| self.compare(&comparison.controllers)).await;
+        }
+        if self.newest.generation() > 1 {
+            return self.open_current(controller).await;
+        }
+        self.connect(controller).await
+    }
+
+    async fn compare(&self, controllers: &[Address]) {
+        let mut asked: FuturesUnordered<_> =
+            controllers.iter().map(|controller| self.open_current(controller)).collect();
+        let first = async { while let Some(Err(_)) = asked.next().await {} };
+        if timeout(self.times.connect, first).await.is_ok() {
+            // Controllers that are down must not hold up every command.
+            let _ = timeout(COMPARISON_WAIT, asked.count()).await;
+        }
+    }
+
+    /// Connects, and judges the log index of the controller. That needs neither a token nor a quorum.
+    async fn open_current(&self, controller: &Address) -> Result<Connection, String> {
+        let mut connection = self.connect(controller).await?;
+        let request = Request::get("/healthz").header(header::HOST, controller.to_string());
+        let request = request.body(Full::default()).map_err(|error| error.to_string())?;
+        let response = connection.send(request, self.times.answer).await.map_err(
+            |(SendFault::NotSent(why) | SendFault::Sent(why) | SendFault::Silent(why))| why,
+        )?;
+        self.newest.judge(response.headers())?;
+        let body = read_all(response.into_body(), self.times.answer).await;
+        body.map(|_| connection).map_err(|_| "its answer broke off".to_owned())
+    }
+}

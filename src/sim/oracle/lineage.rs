@@ -1,0 +1,26 @@
+//! A controller from before a restore stops once it reaches one of the restored cluster. Resolvers cannot tell the two apart.
+
+use super::{Finding, Oracle};
+use crate::sim::queue::{Micros, SECOND};
+
+/// Longer than any wait between two attempts to connect.
+const STOPS_WITHIN: Micros = 5 * SECOND / 2;
+
+#[derive(Debug)]
+pub(super) struct Lineage;
+
+impl Oracle for Lineage {
+    fn name(&self) -> &'static str {
+        "lineage"
+    }
+
+    fn old_runs(&mut self, seat: usize, in_reach_for: Micros) -> Finding {
+        if in_reach_for <= STOPS_WITHIN {
+            return Ok(());
+        }
+        Err(format!(
+            "the old controller of node {} still runs, {in_reach_for} µs after it could reach the restored cluster",
+            seat + 1
+        ))
+    }
+}

@@ -1,0 +1,92 @@
+//! What controllers report about certificates: their own files, what their peers present, and the last request of each
+//! gateway and agent. `rotate-ca` knows no more than this.
+
+use std::collections::BTreeSet;
+
+use super::World;
+use super::certificates::place_of;
+use crate::edge::api::client::Census;
+use crate::edge::api::{Party, PartyKind};
+use crate::edge::identity::Fingerprint;
+use crate::sim::action::Outsider;
+use crate::sim::certificates::Files;
+use crate::sim::holders::AGENTS;
+use crate::sim::queue::{MS, Micros};
+
+/// A request that a controller remembers until it restarts.
+#[derive(Clone, Debug)]
+pub(super) struct Visit {
+    life: u32,
+    at: Micros,
+    files: Files,
+}
+
+pub(super) fn fingerprint(authority: u32) -> Fingerprint {
+    format!("{authority:016x}").try_into().expect("16 hex digits")
+}
+
+pub(super) fn fingerprints(bundle: &BTreeSet<u32>) -> Vec<Fingerprint> {
+    bundle.iter().copied().map(fingerprint).collect()
+}
+
+/// Each controller notes the gateways and agents that follow it.
+pub(super) fn note_visits(world: &mut World) {
+    let (at, gateways) = (world.env.now, world.certificates.gateways);
+    let carriers = world.gateways.all.iter().filter(|gateway| gateway.up);
+    let carriers = carriers.map(|gateway| (gateway.follows, gateways, Outsider::Gateway));
+    let agents = world.holders.hosts.iter().take(AGENTS);
+    let agents = agents.filter(|host| host.is_awake() && host.cut_until <= at);
+    let agents = agents.map(|host| (host.follows, gateways + 1, Outsider::Agents));
+    for (node, party, way) in carriers.chain(agents) {
+        if world.processes.runs_on(node) && !world.env.ways.is_shut(node, way) {
+            let life = world.processes.life_at(node);
+            let files = world.certificates.parties[party].loaded.clone();
+            world.certificates.visits.insert((node, party), Visit { life, at, files });
+        }
+    }
+}
+
+/// Asks each controller, as a client with these files. Nothing if none answers.
+pub(super) fn take(world: &World, client: &Files) -> Option<Census> {
+    let (certificates, now) = (&world.certificates, world.env.now);
+    let answers = |node: &usize| {
+        world.processes.runs_on(*node)
+            && !world.env.ways.is_shut(*node, Outsider::Clients)
+            && client.accepts(&certificates.parties[*node].loaded, now)
+    };
+    let mut census = None;
+    for node in (0..world.processes.seats).filter(answers) {
+        for party in 0..certificates.parties.len() {
+            census.get_or_insert_with(Census::default).add(report(world, node, party));
+        }
+    }
+    census
+}
+
+/// What the controller at `node` says about a party.
+fn report(world: &World, node: usize, party: usize) -> Party {
+    let (certificates, processes) = (&world.certificates, &world.processes);
+    let kind = match party.checked_sub(certificates.gateways) {
+        None if party < processes.seats => PartyKind::Controller,
+        None => PartyKind::Observer,
+        Some(0) => PartyKind::Gateway,
+        Some(_) => PartyKind::Agent,
+    };
+    let heard = if party < certificates.gateways {
+        let place = place_of(world, party);
+        let connected = processes.lives_at(place) && !world.env.network.is_cut(place, node);
+        connected.then(|| (0, &certificates.parties[party].loaded))
+    } else {
+        let visit = certificates.visits.get(&(node, party));
+        let visit = visit.filter(|visit| visit.life == processes.life_at(node));
+        visit.map(|visit| ((world.env.now - visit.at) / MS, &visit.files))
+    };
+    let unheard = Party::unheard(kind, &certificates.parties[party].name);
+    let Some((age_ms, files)) = heard else { return unheard };
+    Party {
+        age_ms: Some(age_ms),
+        trusts: Some(fingerprints(&files.bundle)),
+        signer: files.certificate.map(|certificate| fingerprint(certificate.signer)),
+        ..unheard
+    }
+}

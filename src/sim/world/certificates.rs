@@ -1,0 +1,204 @@
+//! The certificate files of all parties, and the person who renews them and replaces their authority.
+//!
+//! A link is cut while one end does not accept the certificate of the other. Real connections outlast an expiry; these do not.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use super::World;
+use super::census::{self, Visit};
+use super::cutting::lift;
+use super::drawing::draw_truth;
+use super::event::Event;
+use super::watching::Mark;
+use crate::edge::api::client::Gate;
+use crate::sim::action::{Action, Outsider};
+use crate::sim::certificates::{Certificate, CertificateAction, Files, Hosts, Party, Step};
+use crate::sim::counts::Class;
+use crate::sim::queue::{MS, Micros};
+
+/// Between two looks at files and links.
+const LOOK: Micros = 250 * MS;
+/// A process reads its files at every fourth look.
+const RELOAD: u64 = 4;
+/// The number of the cut that stands for failed handshakes.
+const HANDSHAKES: u64 = u64::MAX;
+/// The certificates that a cluster begins with.
+const FIRST: Certificate = Certificate { signer: 1, until: Micros::MAX };
+
+/// The files of a run. It is empty until a person touches one.
+#[derive(Debug, Default)]
+pub(super) struct Certificates {
+    /// Controllers, observers, then the gateways, and the agents if there are any.
+    pub(super) parties: Vec<Party>,
+    /// Which of them is that of the gateways.
+    pub(super) gateways: usize,
+    /// The process of each controller and observer that has loaded its files.
+    lives: BTreeMap<usize, u32>,
+    /// What each controller last heard from the gateways and the agents: by place and party.
+    pub(super) visits: BTreeMap<(usize, usize), Visit>,
+    /// The authority's directory, with the certificates that were made last. The person's client uses it too.
+    pub(super) authority: Option<Files>,
+    /// How many steps of `rotate-ca` are done.
+    steps: usize,
+    /// Whether a handshake failed at the last look.
+    failing: bool,
+}
+
+impl Certificates {
+    fn of(&mut self, hosts: Hosts) -> &mut [Party] {
+        let one = match hosts {
+            Hosts::Member(party) => party,
+            Hosts::Gateways => self.gateways,
+            Hosts::Agents => self.gateways + 1,
+            Hosts::All => return &mut self.parties,
+        };
+        self.parties.get_mut(one..=one).unwrap_or_default()
+    }
+}
+
+/// The party whose files the process at a place has. The spare machine has those of the controller that it was.
+pub(super) fn party_at(world: &World, place: usize) -> usize {
+    let processes = &world.processes;
+    let observer = processes.nth_beside(place).map(|nth| processes.seats + nth);
+    observer.unwrap_or_else(|| processes.nodes[place].seat)
+}
+
+/// The place of a controller or an observer.
+pub(super) const fn place_of(world: &World, party: usize) -> usize {
+    let processes = &world.processes;
+    if party < processes.seats { party } else { party - processes.seats + processes.nodes.len() }
+}
+
+fn begin(world: &mut World) -> Files {
+    let files = |certificate| Files { bundle: BTreeSet::from([FIRST.signer]), certificate };
+    let cluster = &world.env.cluster;
+    let members = cluster.members.values().map(|member| &member.name);
+    let names = members.chain(cluster.observers.values().map(|observer| &observer.name));
+    let agents = (!world.holders.hosts.is_empty()).then_some("the agents");
+    let others = ["the gateways"].into_iter().chain(agents).map(|it| (it.to_owned(), files(None)));
+    let all = names.map(|name| (name.to_string(), files(Some(FIRST)))).chain(others);
+    let party = |(name, on_disk): (String, Files)| Party { name, loaded: on_disk.clone(), on_disk };
+    world.certificates.gateways = cluster.members.len() + cluster.observers.len();
+    world.certificates.parties = all.map(party).collect();
+    for party in 0..world.certificates.gateways {
+        let life = world.processes.life_at(place_of(world, party));
+        world.certificates.lives.insert(party, life);
+    }
+    census::note_visits(world);
+    world.env.queue.put(world.env.now + LOOK, Event::CertificatesLook);
+    files(Some(FIRST))
+}
+
+pub(super) fn act_on_certificates(world: &mut World, action: CertificateAction) {
+    let mut authority = world.certificates.authority.clone().unwrap_or_else(|| begin(world));
+    match action {
+        CertificateAction::Rotate => {
+            if let Err(why) = rotate(world, &mut authority) {
+                world.idle.in_vain.push((Action::Certificates(action), why));
+            }
+        }
+        CertificateAction::Renew(lifetime) => {
+            let until = lifetime.map_or(Micros::MAX, |lifetime| world.env.now + lifetime);
+            authority.certificate = authority.certificate.map(|it| Certificate { until, ..it });
+        }
+        CertificateAction::CopyBundle(hosts) => {
+            for party in world.certificates.of(hosts) {
+                party.on_disk.bundle.clone_from(&authority.bundle);
+            }
+        }
+        CertificateAction::CopyCertificate(hosts) => {
+            for party in world.certificates.of(hosts) {
+                party.on_disk.certificate = party.on_disk.certificate.and(authority.certificate);
+            }
+        }
+    }
+    world.certificates.authority = Some(authority);
+    let parties = &world.certificates.parties;
+    world.env.ask_oracles(|oracle, _| oracle.trusts(parties));
+}
+
+/// Takes the next step, if the product's gate finds no straggler in what the controllers report.
+fn rotate(world: &mut World, authority: &mut Files) -> Result<(), &'static str> {
+    let step = Step::ALL[world.certificates.steps % Step::ALL.len()];
+    let newest = *authority.bundle.last().expect("a bundle is never empty");
+    let gate = match step {
+        Step::Prepare => Gate::TrustOnly(census::fingerprints(&authority.bundle)),
+        Step::Issue => Gate::Trust(census::fingerprint(newest)),
+        Step::Finish => Gate::Present(census::fingerprint(newest)),
+    };
+    let census = census::take(world, authority).ok_or("no controller answered")?;
+    if !gate.stragglers(&census, &[]).is_empty() {
+        return Err("a party lagged");
+    }
+    match step {
+        Step::Prepare => authority.bundle.extend([newest + 1]),
+        Step::Issue => authority.certificate = Some(Certificate { signer: newest, ..FIRST }),
+        Step::Finish => {
+            authority.bundle = BTreeSet::from([newest]);
+            world.env.see(Class::AuthorityReplaced);
+        }
+    }
+    world.certificates.steps += 1;
+    world.env.watch.mark(world.env.now, Mark::Rotated(step));
+    Ok(())
+}
+
+/// A new process takes its files as they are. One that runs takes them only if it would accept its own certificate.
+pub(super) fn look(world: &mut World) {
+    let now = world.env.now;
+    world.env.queue.put(now + LOOK, Event::CertificatesLook);
+    for nth in 0..world.certificates.parties.len() {
+        let (mut is_new, mut is_due) = (false, (now / LOOK + nth as u64).is_multiple_of(RELOAD));
+        if nth < world.certificates.gateways {
+            let (place, processes) = (place_of(world, nth), &world.processes);
+            let life = processes.life_at(place);
+            let known = world.certificates.lives.insert(nth, life) == Some(life);
+            is_new = !known || !processes.lives_at(place);
+            is_due &= processes.nodes.get(place).is_none_or(|node| node.pause.is_none());
+        }
+        let Party { on_disk, loaded, .. } = &mut world.certificates.parties[nth];
+        if is_new || (is_due && on_disk.accepts(on_disk, now)) {
+            loaded.clone_from(on_disk);
+        }
+    }
+    shake_hands(world);
+    census::note_visits(world);
+}
+
+/// Cuts the links whose handshake fails, and opens the others. `heal` mends no certificate, so this follows every action.
+pub(super) fn shake_hands(world: &mut World) {
+    let Some(authority) = &world.certificates.authority else { return };
+    let (now, parties) = (world.env.now, &world.certificates.parties);
+    let files = |place: usize| &parties[party_at(world, place)].loaded;
+    let places = world.processes.nodes.len() + world.processes.beside.len();
+    let pairs = (0..places).flat_map(|one| (0..places).map(move |other| (one, other)));
+    let links: Vec<_> =
+        pairs.filter(|(one, other)| !files(*one).accepts(files(*other), now)).collect();
+    let holders = parties[world.certificates.gateways..].iter().map(|party| &party.loaded);
+    let outsiders = [Outsider::Gateway, Outsider::Agents].into_iter().zip(holders);
+    let outsiders: Vec<_> = outsiders.chain([(Outsider::Clients, authority)]).collect();
+    let mut ways = Vec::new();
+    for node in 0..world.processes.nodes.len() {
+        let refusing = outsiders.iter().filter(|(_, theirs)| !theirs.accepts(files(node), now));
+        ways.extend(refusing.map(|(outsider, _)| (node, *outsider)));
+    }
+    let expired =
+        (0..places).any(|place| files(place).certificate.is_some_and(|it| it.until <= now));
+    let failing = !links.is_empty() || !ways.is_empty();
+    if !std::mem::replace(&mut world.certificates.failing, failing) && !failing {
+        return;
+    }
+    let World { env, planes, gateways, .. } = world;
+    if expired {
+        env.see(Class::CertificateExpired);
+    }
+    lift(env, planes, gateways, HANDSHAKES);
+    for (one, other) in links {
+        env.network.cut(one, other, HANDSHAKES);
+        env.network.cut(other, one, HANDSHAKES);
+    }
+    for (node, outsider) in ways {
+        env.ways.shut(node, outsider, HANDSHAKES);
+    }
+    draw_truth(env, planes, gateways, false);
+}

@@ -1,0 +1,223 @@
+//! Controllers from before the last restore, which run beside the restored cluster. They elect a leader and grant leases. They check
+//! no plane, and nothing fails among them.
+//!
+//! Two people confirm that they are off before an exclusive group opens. The simulator assumes no more than the product does: until
+//! that entry they serve every agent, and afterwards those that have met the restored cluster and must ignore them. If
+//! leases were made longer after the backup, they serve only the latter.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use super::World;
+use super::agents::LOOKS;
+use super::event::Event;
+use super::watching::Mark;
+use crate::edge::transport::limits::{BACKOFF_MAX, OLD_CONTROLLER_HEARD};
+use crate::kernel::controller::{
+    Action as Asked, Boot, ClientRequest, Controller, Input, Output, RequestId, Traffic,
+    UpkeepReport, View,
+};
+use crate::kernel::domain::{Kinship, Lineage, MemberId, Moment, is_before_restore};
+use crate::kernel::lease::Tenure;
+use crate::kernel::ledger::lineage_of;
+use crate::sim::counts::Class;
+use crate::sim::lifecycle::Return;
+use crate::sim::oracle::digest_output;
+use crate::sim::queue::{MS, Micros};
+
+/// Between two turns. A message or a write takes as long.
+const TURN: Micros = 10 * MS;
+
+/// Stores that a restore has left behind, each with the seat of its controller.
+#[derive(Debug, Default)]
+pub(super) struct Stores {
+    pub(super) lineage: Lineage,
+    pub(super) boots: Vec<(usize, Boot)>,
+}
+
+/// One that runs.
+#[derive(Debug)]
+struct Old {
+    seat: usize,
+    id: MemberId,
+    controller: Box<Controller>,
+    view: Option<Arc<View>>,
+    inbox: Vec<Input>,
+    /// When it tries again to connect to the others' addresses.
+    dials: Micros,
+    /// Since when a restored controller has been in its reach.
+    in_reach: Option<Micros>,
+}
+
+/// The old controllers of a run.
+#[derive(Debug, Default)]
+pub(super) struct OldControllers {
+    /// The disks as they were at the restore.
+    disks: Stores,
+    /// Copies of them from the time of the backup.
+    copies: Stores,
+    running: Vec<Old>,
+    lineage: Lineage,
+    /// Whether they reach the restored controllers.
+    near: bool,
+    until: Micros,
+    /// When each restored controller last heard one of them.
+    heard: BTreeMap<usize, Micros>,
+    /// Whether a turn is queued.
+    turning: bool,
+}
+
+impl OldControllers {
+    /// A restore leaves these behind. Controllers of earlier generations are off for good.
+    pub(super) fn leave_behind(&mut self, disks: Stores, copies: Stores) {
+        *self = Self { disks, copies, turning: self.turning, ..Self::default() };
+    }
+}
+
+/// Starts them. Nothing that they write is kept, so they return once for each restore.
+pub(super) fn start(world: &mut World, how: Return, span: Micros) -> Result<(), &'static str> {
+    let (old, now) = (&mut world.old, world.env.now);
+    let (disks, copies) = (std::mem::take(&mut old.disks), std::mem::take(&mut old.copies));
+    let Stores { lineage, boots } = if how == Return::FromCopies { copies } else { disks };
+    if boots.is_empty() {
+        return Err("no restore had left a disk behind");
+    }
+    (old.lineage, old.near, old.until) = (lineage, how == Return::Near, now + span);
+    for (seat, boot) in boots {
+        let id = boot.me;
+        let inbox = vec![Input::WallClock(world.processes.nodes[seat].clock.wall(now))];
+        match Controller::start(Moment::from_micros(now), boot).map(Box::new) {
+            Ok(controller) => {
+                let (view, dials, in_reach) = (None, now, None);
+                old.running.push(Old { seat, id, controller, view, inbox, dials, in_reach });
+            }
+            Err(why) => world.env.report("start", format!("old controller {id}: {why}")),
+        }
+    }
+    world.env.see(Class::OldControllerReturned);
+    if !std::mem::replace(&mut old.turning, true) {
+        world.env.queue.put(now, Event::OldControllersTurn);
+    }
+    Ok(())
+}
+
+pub(super) fn turn(world: &mut World) {
+    let now = world.env.now;
+    if now >= world.old.until {
+        world.old.running.clear();
+    }
+    let mut running = std::mem::take(&mut world.old.running);
+    running.retain_mut(|old| survives_hellos(world, old));
+    let mut mail = Vec::new();
+    for old in &mut running {
+        for input in std::mem::take(&mut old.inbox).into_iter().chain([Input::TimePassed]) {
+            old.controller.handle(Moment::from_micros(now), input);
+            while let Some(output) = old.controller.poll() {
+                carry_out(world, old, output, &mut mail);
+            }
+        }
+    }
+    for (to, input) in mail {
+        if let Some(old) = running.iter_mut().find(|old| old.id == to) {
+            old.inbox.push(input);
+        }
+    }
+    let mut views = running.iter().filter_map(|old| old.view.as_ref());
+    if let Some(view) = views.find(|view| view.in_quorum).filter(|_| now % LOOKS < TURN) {
+        for which in 0..world.holders.hosts.len() {
+            if serves(world, view, which) {
+                world.holders.send_table(&mut world.env, which, view, 0);
+            }
+        }
+    }
+    world.old.running = running;
+    let lapsed =
+        |_: &usize, at: &mut Micros| u128::from(now - *at) > OLD_CONTROLLER_HEARD.as_micros();
+    for (place, _) in world.old.heard.extract_if(.., lapsed).collect::<Vec<_>>() {
+        world.feed(place, Input::Upkeep(UpkeepReport::default()));
+    }
+    world.old.turning = !world.old.running.is_empty() || !world.old.heard.is_empty();
+    if world.old.turning {
+        world.env.queue.put(now + TURN, Event::OldControllersTurn);
+    }
+}
+
+/// It connects to the addresses of its peers, where restored controllers listen. Both ends apply the product's rule.
+fn survives_hellos(world: &mut World, old: &mut Old) -> bool {
+    let (now, seat) = (world.env.now, old.seat);
+    let linked = |place: &usize| {
+        *place != seat && world.processes.runs_on(*place) && world.env.hear_each_other(seat, *place)
+    };
+    let peer = (0..world.processes.seats).find(linked).filter(|_| world.old.near);
+    old.in_reach = peer.and_then(|_| old.in_reach.or(Some(now)));
+    let Some((place, since)) = peer.zip(old.in_reach) else { return true };
+    world.env.ask_oracles(|oracle, _| oracle.old_runs(seat, now - since));
+    if now < old.dials {
+        return true;
+    }
+    old.dials = now + Micros::try_from(BACKOFF_MAX.as_micros()).expect("a few seconds");
+    let restored = lineage_of(&world.replacements.newest());
+    if restored.meets(world.old.lineage) == Kinship::Older {
+        world.old.heard.insert(place, now);
+        let old_controllers = vec![format!("192.0.2.{}", seat + 1)];
+        world.feed(place, Input::Upkeep(UpkeepReport { backup: None, old_controllers }));
+    }
+    let stops = world.old.lineage.meets(restored) == Kinship::Newer;
+    if stops {
+        world.env.watch.mark(now, Mark::OldControllerStopped);
+    }
+    !stops
+}
+
+fn carry_out(world: &mut World, old: &mut Old, output: Output, mail: &mut Vec<(MemberId, Input)>) {
+    digest_output(&mut world.env.trace.digest, &output);
+    match output {
+        Output::Persist(batch) => old.inbox.push(Input::Persisted { number: batch.number }),
+        Output::Send { to, frame, traffic } => {
+            mail.push((to, Input::Peer { from: old.id, frame }));
+            if traffic == Traffic::Bulk {
+                old.inbox.push(Input::BulkSent { to, delivered: true });
+            }
+        }
+        Output::Reply { id, response } => {
+            let index = old.controller.ledger().index();
+            world.holders.answer_agent(&mut world.env, id, &response, index);
+        }
+        Output::Publish(view) => old.view = Some(view),
+        Output::Probe(_)
+        | Output::Perform(_)
+        | Output::Audit(_)
+        | Output::Event(_)
+        | Output::Measured { .. }
+        | Output::WaitUntil(..) => {}
+    }
+}
+
+/// Whether an old controller that shows `view` answers this agent: see the top of this file.
+fn serves(world: &World, view: &View, which: usize) -> bool {
+    let restored = world.replacements.newest();
+    let is_closed = |group| restored.tenure(group).is_some_and(Tenure::awaits_certificate);
+    is_before_restore(view.applied, world.holders.hosts[which].newest)
+        || (world.lifecycle.longer_leases.is_none() && view.ledger.tenures().keys().all(is_closed))
+}
+
+/// An agent's request goes to the old controller at the site of `node`: every second one, and all if the way to `node` is shut.
+/// Returns the request if it does not.
+pub(super) fn intercept(
+    world: &mut World,
+    node: usize,
+    id: RequestId,
+    action: Asked,
+) -> Option<Asked> {
+    let old = world.old.running.iter().position(|old| old.seat == node);
+    let Some((old, (which, way))) = old.zip(world.holders.asker(id)) else { return Some(action) };
+    let view = world.old.running[old].view.as_ref();
+    if !view.is_some_and(|view| serves(world, view, which))
+        || !(world.env.ways.is_shut(node, way) || world.env.streams.workload.chance(500))
+    {
+        return Some(action);
+    }
+    let request = ClientRequest { id, principal: "agent".to_owned(), action };
+    world.old.running[old].inbox.push(Input::Request(request));
+    None
+}
