@@ -15,7 +15,9 @@ pub(crate) fn cuts(world: &World, trouble: Trouble, struck: &Struck) -> Vec<Cut>
     let back = |percent| (0..3).map(move |node| cut(Host::Node(node), holder, Some(API), percent));
     let others = (0..3).map(Host::Node).filter(|node| *node != leader);
     match trouble {
-        Trouble::CutHolder | Trouble::WrongClocks => there(100).chain(back(100)).collect(),
+        Trouble::CutHolder | Trouble::WrongClocks | Trouble::ReplaceLeader => {
+            there(100).chain(back(100)).collect()
+        }
         Trouble::DeafHolder | Trouble::KillControllersDeafHolder => back(100).collect(),
         Trouble::MuteHolder => there(100).collect(),
         Trouble::LossyHolder => there(50).chain(back(50)).collect(),

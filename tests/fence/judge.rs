@@ -15,9 +15,10 @@ pub(crate) struct Write {
     pub(crate) taken: bool,
 }
 
-/// The counter of an epoch; its generation is one in all rounds.
+/// An epoch as one number, which orders by generation first.
 pub(crate) fn counter(epoch: &str) -> Option<u64> {
-    epoch.strip_prefix("1.")?.parse().ok()
+    let (generation, counter) = epoch.split_once('.')?;
+    Some(generation.parse::<u64>().ok()? << 32 | u64::from(counter.parse::<u32>().ok()?))
 }
 
 /// All that came, in order. A last line that is half written is left out.

@@ -24,6 +24,7 @@ mod campaign;
 mod cuts;
 mod files;
 mod judge;
+mod lifecycle;
 mod nft;
 mod parts;
 mod points;

@@ -86,7 +86,11 @@ pub(crate) fn run(number: u64, dir: &Path) -> Result<Value, String> {
     }
     let (mut sum, mut held_back, mut troubles) = (Late::default(), 0, Vec::new());
     let mut before = 0;
-    for trouble in drawn(way, number) {
+    let drawn = drawn(way, number);
+    if drawn.contains(&Trouble::Restore) {
+        super::lifecycle::back_up(&world)?;
+    }
+    for trouble in drawn {
         troubles.push(format!("{trouble:?}"));
         let from = world.active()?;
         if let Err(why) = strike(&mut world, trouble) {
@@ -128,9 +132,11 @@ pub(crate) fn run(number: u64, dir: &Path) -> Result<Value, String> {
 }
 
 /// Some troubles, none twice. Who stands still for longer than a lease is what gates and stores are for: a holder and a leader do so
-/// in every round.
+/// in every round. Then a controller is replaced or the cluster is restored, so that each way meets both within eight rounds.
 fn drawn(way: Way, number: u64) -> Vec<Trouble> {
-    let mut troubles = vec![Trouble::StopHolder, Trouble::StopLeader];
+    let replaces = (number + number / 4).is_multiple_of(2);
+    let third = if replaces { Trouble::ReplaceLeader } else { Trouble::Restore };
+    let mut troubles = vec![Trouble::StopHolder, Trouble::StopLeader, third];
     let mut left = Trouble::all(way != Way::Gateway);
     left.retain(|trouble| !troubles.contains(trouble));
     let mut state = number / 4 * 4 + 1;

@@ -8,10 +8,10 @@ use rustix::process::Signal;
 use super::cuts::cuts;
 use super::files::{GATEWAYS, PLANES};
 use super::network::{Host, Network};
-use super::own_program;
 use super::process::{Process, signal_to, until};
 use super::round::{LEASE, MARGIN};
 use super::world::{GATEWAY_CLOCK, LIMIT, World};
+use super::{lifecycle, own_program};
 
 /// Millionths by which a clock is made to run wrong: the bound that the cluster file names.
 pub(crate) const DRIFT_PPM: i64 = 20_000;
@@ -69,6 +69,11 @@ pub(crate) enum Trouble {
     WrongClocks,
     /// Leader and holder die together.
     KillBoth,
+    /// The leader loses its disk, and the holder is cut off. The new controller gets its vote while the lease is waited for.
+    ReplaceLeader,
+    /// The holder stands still, and all controllers lose their disks. They are restored from a backup that lacks the last
+    /// switches, with the route on the other plane.
+    Restore,
 }
 
 impl Trouble {
@@ -108,7 +113,7 @@ impl Trouble {
 
     /// Whether somebody is stopped by it, who is to stand still for longer than his lease, or than those he granted.
     const fn stops(self) -> bool {
-        matches!(self, Self::StopHolder | Self::StopPlane | Self::StopLeader)
+        matches!(self, Self::StopHolder | Self::StopPlane | Self::StopLeader | Self::Restore)
     }
 }
 
@@ -127,9 +132,17 @@ pub(crate) fn strike(world: &mut World, trouble: Trouble) -> Result<(), String> 
     world.is_held(from)?;
     let struck = Struck { from, leader: world.leader()? };
     let told = |what: &str| format!("{trouble:?} from {}, {what}", PLANES[from]);
+    let known = world.taken().len();
     begin(world, trouble, &struck).map_err(|why| told(&why))?;
     let begun = Instant::now();
-    world.order(1 - from).map_err(|why| told(&why))?;
+    let ordered = match trouble {
+        Trouble::Restore => lifecycle::reopen(world, 1 - from, known),
+        Trouble::ReplaceLeader => {
+            world.order(1 - from).and_then(|()| lifecycle::promote(world, struck.leader))
+        }
+        _ => world.order(1 - from),
+    };
+    ordered.map_err(|why| told(&why))?;
     world.is_written_by(1 - from).map_err(|why| told(&why))?;
     if trouble.stops() {
         // The other plane may have been opened long before: a holder that is heard says that it has stopped.
@@ -179,6 +192,15 @@ fn begin(world: &mut World, trouble: Trouble, struck: &Struck) -> Result<(), Str
             world.nodes[(leader + 1) % 3].take().into_iter().for_each(Process::kill);
         }
         Trouble::KillService => kill_service(world, from),
+        Trouble::ReplaceLeader => {
+            lifecycle::admit(world, leader)?;
+            // Its lease may have ended during the election.
+            world.is_held(from)?;
+        }
+        Trouble::Restore => {
+            signal_holder(world, struck, Signal::STOP);
+            lifecycle::restore(world, 1 - from)?;
+        }
         Trouble::WrongClocks => {
             let (holder, _) = holder_clock(world, from);
             world.preloads[holder].drift(-DRIFT_PPM)?;
@@ -261,7 +283,7 @@ fn are_shifted(world: &World, from: usize, leader: usize) -> Result<(), String> 
 fn end(world: &mut World, trouble: Trouble, struck: &Struck) -> Result<(), String> {
     let (from, leader) = (struck.from, struck.leader);
     match trouble {
-        Trouble::StopHolder => signal_holder(world, struck, Signal::CONT),
+        Trouble::StopHolder | Trouble::Restore => signal_holder(world, struck, Signal::CONT),
         Trouble::StopPlane => {
             // What wrote goes on first.
             world.writer(from).into_iter().for_each(|pid| signal_to(pid, Signal::CONT));

@@ -2,6 +2,7 @@
 
 use std::io::{Read as _, Write as _};
 use std::os::unix::net::UnixStream;
+use std::path::PathBuf;
 use std::process::Command;
 use std::time::Duration;
 
@@ -28,6 +29,8 @@ pub(crate) struct World {
     pub(crate) files: Files,
     pub(crate) network: Network,
     pub(crate) nodes: [Option<Process>; 3],
+    /// The directory of each node. A replacement or a restore gives it another one.
+    pub(crate) homes: [PathBuf; 3],
     pub(crate) agents: [Option<Process>; 2],
     /// Those who answer checks.
     pub(crate) answers: [Option<Process>; 2],
@@ -48,6 +51,7 @@ impl World {
         let preloads = preloads.collect::<Result<_, _>>()?;
         let mut world = Self {
             shape,
+            homes: NODES.map(|name| files.cluster().join(name)),
             files,
             network,
             nodes: [const { None }; 3],
@@ -128,7 +132,7 @@ impl World {
     pub(crate) fn start_node(&mut self, node: usize) -> Result<(), String> {
         let mut command = self.preloaded(Host::Node(node), node);
         command.arg(BIPLANE).arg("node");
-        command.arg(self.files.cluster().join(NODES[node]).join("node.toml"));
+        command.arg(self.homes[node].join("node.toml"));
         self.nodes[node] = Some(Process::start(&mut command, &self.files.log(NODES[node]))?);
         Ok(())
     }
@@ -167,7 +171,7 @@ impl World {
         Err(format!("{args:?}: {said}{}", String::from_utf8_lossy(&ended.stderr)))
     }
 
-    fn json(&self, args: &[&str]) -> Result<Value, String> {
+    pub(crate) fn json(&self, args: &[&str]) -> Result<Value, String> {
         let said = self.biplane(&[args, &["--json"]].concat())?;
         serde_json::from_str(&said).map_err(|error| format!("{args:?}: {error}: {said}"))
     }

@@ -1,0 +1,95 @@
+//! Controllers lose their disks while a lease lasts: one is replaced, or all are restored from a backup.
+
+use std::time::Duration;
+
+use super::files::{NODES, PLANES, write};
+use super::parts::now;
+use super::process::{Process, until};
+use super::round::LEASE;
+use super::world::{LIMIT, World};
+
+fn path(world: &World, name: &str) -> String {
+    world.files.dir.join(name).display().to_string()
+}
+
+/// Runs a command until it succeeds: there may be no leader for a moment.
+fn insist(world: &World, args: &[&str]) -> Result<String, String> {
+    until(LIMIT, || world.biplane(args))
+}
+
+fn lose_disk(world: &mut World, node: usize) -> Result<(), String> {
+    world.nodes[node].take().into_iter().for_each(Process::kill);
+    let data = world.homes[node].join("data");
+    std::fs::remove_dir_all(&data).map_err(|error| format!("{}: {error}", data.display()))
+}
+
+/// Waits until `member list` shows a controller in this state.
+fn is_listed(world: &World, node: usize, state: &str) -> Result<(), String> {
+    until(LIMIT, || {
+        let list = world.biplane(&["member", "list"])?;
+        let is_it = |line: &str| {
+            let mut words = line.split_whitespace();
+            words.next() == Some(NODES[node]) && words.any(|word| word.starts_with(state))
+        };
+        if list.lines().any(is_it) { Ok(()) } else { Err(list) }
+    })
+}
+
+/// A controller loses its disk, and a new one becomes a learner in its place.
+pub(crate) fn admit(world: &mut World, node: usize) -> Result<(), String> {
+    lose_disk(world, node)?;
+    is_listed(world, node, "lost")?;
+    let (out, authority) = (path(world, "replaced"), world.files.cluster().display().to_string());
+    let options = ["--hold", "--no-wait", "--authority", &authority, "--out", &out];
+    insist(world, &[&["member", "replace", NODES[node]], &options[..]].concat())?;
+    world.homes[node] = out.into();
+    world.start_node(node)?;
+    is_listed(world, node, "learner")
+}
+
+/// The learner gets its vote. The command returns when the old controller has left.
+pub(crate) fn promote(world: &World, node: usize) -> Result<(), String> {
+    insist(world, &["member", "promote", NODES[node]]).map(drop)
+}
+
+/// Makes a second person, and a backup that knows her.
+pub(crate) fn back_up(world: &World) -> Result<(), String> {
+    let ann = world.files.dir.join("ann");
+    std::fs::create_dir(&ann).map_err(|error| format!("{}: {error}", ann.display()))?;
+    for file in ["ca.crt", "client.toml"] {
+        let copied = std::fs::copy(world.files.cluster().join(file), ann.join(file));
+        copied.map_err(|error| format!("{file}: {error}"))?;
+    }
+    write(&ann.join("token"), &insist(world, &["token", "create", "ann", "--role", "operator"])?)?;
+    insist(world, &["backup", &path(world, "backup")]).map(drop)
+}
+
+/// All disks are lost. The restored cluster is told that the users are on the plane `to`, which no holder knows.
+pub(crate) fn restore(world: &mut World, to: usize) -> Result<(), String> {
+    (0..NODES.len()).try_for_each(|node| lose_disk(world, node))?;
+    let (out, authority) = (path(world, "restored"), world.files.cluster().display().to_string());
+    let (backup, route) = (path(world, "backup"), format!("db={}", PLANES[to]));
+    world.biplane(&["restore", &backup, &out, "--authority", &authority, "--route", &route])?;
+    world.homes = NODES.map(|name| world.files.dir.join("restored").join(name));
+    (0..NODES.len()).try_for_each(|node| world.start_node(node))
+}
+
+/// Two people confirm that the old controllers are off. The plane `to` must not be written to until a lease later.
+pub(crate) fn reopen(world: &World, to: usize, known: usize) -> Result<(), String> {
+    let certify = ["switch", "db", "--certify-fenced", PLANES[1 - to], "--no-wait"];
+    insist(world, &[&certify[..], &["--reason", "their disks are gone"]].concat())?;
+    let ask = until(LIMIT, || {
+        let pending = world.json(&["pending"])?;
+        pending[0]["id"].as_str().map(str::to_owned).ok_or_else(|| pending.to_string())
+    })?;
+    let approved = now();
+    insist(world, &["--dir", &path(world, "ann"), "approve", &ask])?;
+    world.is_written_by(to)?;
+    let taken = world.taken();
+    let first = taken[known..].iter().find(|write| write.plane == PLANES[to]);
+    let waited = Duration::from_nanos(first.map_or(0, |write| write.at.saturating_sub(approved)));
+    if waited < LEASE {
+        return Err(format!("{} was written to {waited:?} after the approval", PLANES[to]));
+    }
+    insist(world, &["thaw", "--all"]).map(drop)
+}
