@@ -15,7 +15,7 @@ test_build() {
     equal "$(<again/SHA256SUMS)" "$(<first/SHA256SUMS)"
     rm -r again
 
-    quietly "$build" --binary "$program" --out second --revision 2 --fast
+    quietly "$build" --binary "${next:-$program}" --out second --revision 2 --fast
     dpkg --compare-versions "$(dpkg-deb -f first/*.deb Version)" lt "$(dpkg-deb -f second/*.deb Version)"
     contains "$(dpkg-deb -f first/*.deb Depends)" 'libc6 (>= '
 

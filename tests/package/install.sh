@@ -114,6 +114,7 @@ package_upgrades() {
     quietly on_host "$(block packages 'systemctl restart')"
     for unit in "${UNITS[@]}"; do
         await runs "$unit" /usr/bin/biplane
+        equal "$(on_host "cksum </proc/$(shows "$unit" MainPID)/exe")" "$(cksum <second/image/biplane)"
     done
     all_roles_serve
     has_data written-before-the-upgrade

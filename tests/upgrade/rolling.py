@@ -13,6 +13,7 @@ import re
 import sys
 import threading
 import time
+from datetime import datetime
 from pathlib import Path
 
 from cluster import AGENTS, API, GATEWAYS, Cluster, isolate, require, say, through_dns, through_gateway, until
@@ -22,6 +23,9 @@ RATE = 500
 # Members compare digests of their states at each multiple of this index.
 DIGEST_ENTRIES = 64
 ALARMING = re.compile("holds another state|not that of a majority|differs from the majority|no part in consensus|cannot read|panicked")
+# The others learn of a downgrade with the first heartbeat. Until then, they may send reports that the old version drops.
+DROPPED_REPORT = "sent a frame that this version cannot read"
+DOWNGRADE_SECONDS = 3
 
 
 class Load:
@@ -212,8 +216,19 @@ class Upgrade:
 
 
 def alarming_lines(cluster):
-    logs = sorted(cluster.dir.glob("*.log"))
-    return [f"{log.name}: {line}" for log in logs for line in log.read_text().splitlines() if ALARMING.search(line)]
+    def at(line):
+        return datetime.fromisoformat(line[:26]).timestamp()
+
+    found = []
+    for log in sorted(cluster.dir.glob("*.log")):
+        starts = []
+        for line in log.read_text().splitlines():
+            if "node started" in line:
+                starts.append(at(line))
+            restarted = DROPPED_REPORT in line and len(starts) > 1 and at(line) - starts[-1] < DOWNGRADE_SECONDS
+            if ALARMING.search(line) and not restarted:
+                found.append(f"{log.name}: {line}")
+    return found
 
 
 def one_round(old, new):
