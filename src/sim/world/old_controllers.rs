@@ -217,7 +217,7 @@ pub(super) fn intercept(
     {
         return Some(action);
     }
-    let request = ClientRequest { id, principal: "agent".to_owned(), action };
+    let request = ClientRequest::new(id, "agent".to_owned(), action);
     world.old.running[old].inbox.push(Input::Request(request));
     None
 }
