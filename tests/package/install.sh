@@ -50,7 +50,7 @@ has_manual() {
         COMP_WORDS=(biplane evac) COMP_CWORD=1; _biplane biplane evac biplane; echo \${COMPREPLY[*]}")" evacuate
     on_host "test -s $1/share/zsh/*/_biplane -a -s $1/share/fish/vendor_completions.d/biplane.fish"
     on_host "test -s $1/share/doc/biplane/docs/guides/packages.md"
-    [ "$quick" = yes ] || contains "$(on_host 'man biplane switch')" 'Switch a group'
+    [ "$quick" = yes ] || contains "$(on_host 'man biplane switch')" --no-wait
 }
 
 test_package() {
