@@ -11,8 +11,8 @@ use serde_json::{Value, json};
 
 use super::chromium::{self, Tab};
 use super::cluster::{ALWAYS_MOVES, Cluster, LIMIT, PLANES, Size};
-use super::figure;
 use super::process::until;
+use super::{decision, figure};
 
 const CONSOLES: usize = 200;
 const SMALL: Size = Size {
@@ -34,6 +34,7 @@ const OBSERVER: &str = "window.seen = {};
 
 /// Measures. The large cluster has 1,000 groups for each round, and at most 10,000.
 pub(crate) fn run(rounds: usize) {
+    decisions(rounds);
     let program = chromium::installed().expect("chromium is needed");
     let mut tab = Tab::open(program, 1280, 860);
     tab.call("Security.setIgnoreCertificateErrors", json!({ "ignore": true }));
@@ -80,6 +81,32 @@ fn drawn(tab: &mut Tab, plane: Option<&str>) -> Value {
     })
 }
 
+fn leader(cluster: &Cluster) -> usize {
+    until(LIMIT, || {
+        let overview = cluster.get(0, "/v1/overview")?;
+        let members = overview["members"].as_array().ok_or("no members")?;
+        members.iter().position(|it| it["role"] == "leader").ok_or_else(|| "no leader".into())
+    })
+}
+
+/// One decision as the bench `decision` measures it, in turns without and with many open consoles. No browser runs yet.
+fn decisions(rounds: usize) {
+    let check =
+        "interval = \"500ms\"\nfast_interval = \"100ms\"\ntimeout = \"500ms\"\nfall = 2\nrise = 2";
+    let mut cluster = Cluster::steady(Size { groups: 1, endpoints: 1, check, ..SMALL });
+    let mut spans = [Vec::new(), Vec::new()];
+    for round in 0..4 * rounds {
+        let (from, crowded) = (round % 2, (round + round / 2) % 2);
+        let consoles = Consoles::open(&cluster, leader(&cluster), crowded * CONSOLES);
+        cluster.wait_until_up();
+        spans[crowded].push(decision::one(&mut cluster, from, 0));
+        consoles.close();
+        cluster.start_plane(from);
+    }
+    figure::spans("deciding ballot until all DNS servers, alone", &spans[0], None);
+    figure::spans("the same beside 200 consoles at the leader", &spans[1], None);
+}
+
 /// Kills the active plane, in turns without and with many open consoles.
 fn failovers(tab: &mut Tab, rounds: usize) {
     let mut cluster = Cluster::steady(SMALL);
@@ -88,24 +115,19 @@ fn failovers(tab: &mut Tab, rounds: usize) {
     for round in 0..2 * rounds {
         // Each kind of round gets both directions.
         let (from, crowded) = (round % 2, (round + round / 2) % 2);
-        let leader = until(LIMIT, || {
-            let status = cluster.get(0, "/v1/overview")?;
-            let members = status["members"].as_array().ok_or("no members")?;
-            members.iter().position(|it| it["role"] == "leader").ok_or_else(|| "no leader".into())
-        });
-        let consoles = Consoles::open(&cluster, leader, crowded * CONSOLES);
+        // Opening them takes time. Both kinds of round must begin equally long after the last recovery.
+        let begins = Instant::now() + Duration::from_millis(1_500);
+        let consoles = Consoles::open(&cluster, leader(&cluster), crowded * CONSOLES);
+        std::thread::sleep(begins.saturating_duration_since(Instant::now()));
         cluster.kill_plane(from);
         let wall = drawn(tab, Some(PLANES[1 - from]))["wall"].as_u64().expect("a time");
         let path = format!("/v1/switchovers?limit={}", SMALL.groups);
         let records = until(LIMIT, || cluster.get(0, &path));
-        let last = |name: &str| {
-            let records = records.as_array().into_iter().flatten();
-            let steps = records.flat_map(|record| record["steps"].as_array().into_iter().flatten());
-            steps.filter(|step| step["step"] == name).filter_map(|step| step["wall"].as_u64()).max()
-        };
-        let [located, routed] = ["located", "routed"].map(|name| last(name).expect("a failover"));
+        let records = records.as_array().expect("a list");
+        let routed = records.iter().map(|record| step(record, "routed")).max().expect("a failover");
         shown[crowded].push(Duration::from_millis(wall.saturating_sub(routed)));
-        decided[crowded].push(Duration::from_millis(routed.saturating_sub(located)));
+        let took = |record| step(record, "routed").saturating_sub(step(record, "located"));
+        decided[crowded].extend(records.iter().map(took).map(Duration::from_millis));
         consoles.close();
         cluster.start_plane(from);
         cluster.wait_until_up();
@@ -113,9 +135,19 @@ fn failovers(tab: &mut Tab, rounds: usize) {
     let goal = Some(Duration::from_millis(300));
     for (crowded, beside) in ["alone", "beside 200 consoles at the leader"].iter().enumerate() {
         figure::spans(&format!("route changed until drawn, {beside}"), &shown[crowded], goal);
-        figure::spans(&format!("quorum until route changed, {beside}"), &decided[crowded], None);
+        figure::spans(
+            &format!("quorum until route changed, each group, {beside}"),
+            &decided[crowded],
+            None,
+        );
     }
     cost(&cluster, SMALL.groups, rounds);
+}
+
+/// When a switchover took a step, by the wall clock.
+fn step(record: &Value, name: &str) -> u64 {
+    let mut steps = record["steps"].as_array().into_iter().flatten();
+    steps.find(|step| step["step"] == name).and_then(|step| step["wall"].as_u64()).expect("a step")
 }
 
 /// The processor time of a controller, with and without consoles.
@@ -162,11 +194,13 @@ impl Consoles {
             let mut status = [0; 12];
             stream.read_exact(&mut status).unwrap();
             assert_eq!(&status, b"HTTP/1.1 200");
-            // It ends with an error when its socket is shut.
-            (
-                socket,
-                std::thread::spawn(move || drop(std::io::copy(&mut stream, &mut std::io::sink()))),
-            )
+            let read = move || {
+                // Real browsers run on other machines, and take no processor from the controllers.
+                rustix::process::nice(19).unwrap();
+                // It ends with an error when its socket is shut.
+                drop(std::io::copy(&mut stream, &mut std::io::sink()));
+            };
+            (socket, std::thread::spawn(read))
         };
         Self((0..count).map(one).collect())
     }
