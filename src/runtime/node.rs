@@ -73,7 +73,7 @@ pub enum NodeError {
     RoomAgain,
     /// It has left the cluster.
     #[error(
-        "this controller was replaced, or its admission was cancelled: it never starts again. Disable its service, and remove its data directory"
+        "this controller was replaced, or its admission was cancelled, or its cluster was restored: it never starts again. Disable its service, and remove its data directory"
     )]
     Replaced,
     /// An address.

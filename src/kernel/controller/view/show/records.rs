@@ -27,6 +27,18 @@ impl View {
         self.ledger.switchovers().get(&id).map(|s| self.record(s))
     }
 
+    fn handover(&self, s: &Switchover) -> HandoverRecord {
+        HandoverRecord {
+            enforcement: s.handover.enforcement.map(|enforcement| enforcement.as_str().to_owned()),
+            hooks: s.handover.hooks.iter().map(|(hook, note)| hook_record(*hook, note)).collect(),
+            known_lag: s.handover.known_lag.as_ref().map(LagStatus::from),
+            accepted_loss: s.handover.accepted_loss.map(|loss| loss.to_string()),
+            waiting_for: (self.awaited.get(&s.id).filter(|_| s.state == State::Verifying))
+                .cloned()
+                .unwrap_or_default(),
+        }
+    }
+
     pub(crate) fn record(&self, s: &Switchover) -> SwitchoverRecord {
         let planes = self.cluster.as_ref().map(|config| config.planes.each_ref().map(|p| &p.name));
         let by_plane = |pair: &StatePair| -> BTreeMap<PlaneName, HealthState> {
@@ -57,23 +69,7 @@ impl View {
                 config_version: s.guards.as_ref().map(|guards| guards.config),
                 guards: s.guards.as_ref().map(|guards| guard_words(guards)).unwrap_or_default(),
             },
-            handover: HandoverRecord {
-                enforcement: s
-                    .handover
-                    .enforcement
-                    .map(|enforcement| enforcement.as_str().to_owned()),
-                hooks: s
-                    .handover
-                    .hooks
-                    .iter()
-                    .map(|(hook, note)| hook_record(*hook, note))
-                    .collect(),
-                known_lag: s.handover.known_lag.as_ref().map(LagStatus::from),
-                accepted_loss: s.handover.accepted_loss.map(|loss| loss.to_string()),
-                waiting_for: (self.awaited.get(&s.id).filter(|_| s.state == State::Verifying))
-                    .cloned()
-                    .unwrap_or_default(),
-            },
+            handover: self.handover(s),
             drill: s.drill,
             shift: s.shift,
             evacuation: s.evacuation,
