@@ -8,9 +8,10 @@ use serde::{Deserialize, Serialize};
 
 use super::credential_report::CredentialReport;
 use super::input::{DataPlaneHint, GatewayReport};
-use super::switchover::awaited::AwaitedShown;
 use super::upkeep_report::UpkeepReport;
-use crate::kernel::domain::{Epoch, GatewayName, GroupName, Incarnation, QuestionId, ServiceName};
+use crate::kernel::domain::{
+    Epoch, GatewayName, GroupName, Incarnation, QuestionId, ServiceName, SwitchoverId,
+};
 use crate::kernel::lease::Holder;
 use crate::kernel::ledger::{Ballot, Command, ObserverState};
 use crate::kernel::shift::Traffic;
@@ -63,7 +64,7 @@ pub(super) enum PeerMessage {
     /// What this member knows about its backups and about old controllers: to everybody who knows ruleset 9.
     Upkeep(UpkeepReport),
     /// From the leader: whom verifications wait for. Since ruleset 10.
-    Awaited(AwaitedShown),
+    Awaited(BTreeMap<SwitchoverId, Vec<String>>),
 }
 
 /// What members pass on of a [`GatewayReport`]: what it counted travels by itself, for older members.

@@ -11,7 +11,7 @@ use crate::kernel::domain::{Moment, SwitchoverId};
 use crate::kernel::ledger::HEALTH_SINCE;
 
 /// By switchover: the DNS servers, gateways and public endpoints that do not show its route yet, in words.
-pub type AwaitedShown = BTreeMap<SwitchoverId, Vec<String>>;
+pub(crate) type AwaitedShown = BTreeMap<SwitchoverId, Vec<String>>;
 
 /// What the leader said last.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]

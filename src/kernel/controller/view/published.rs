@@ -8,11 +8,10 @@ use serde::{Deserialize, Serialize};
 
 use crate::kernel::controller::lease::heard::HoldersHeard;
 use crate::kernel::controller::shift::shown::SoFar;
-use crate::kernel::controller::switchover::awaited::AwaitedShown;
 use crate::kernel::controller::versions::UpgradeShown;
 use crate::kernel::domain::{
     Endpoint, Epoch, GatewayName, GroupName, MemberId, Moment, PlaneName, Route, ServiceName,
-    ShiftId, WallTime,
+    ShiftId, SwitchoverId, WallTime,
 };
 use crate::kernel::health::{Prober, Seen};
 use crate::kernel::lease::LeaseEntry;
@@ -75,7 +74,7 @@ pub struct View {
     /// What it knows about the versions of the members.
     pub upgrade: UpgradeShown,
     /// Whom verifications wait for, as the leader said last.
-    pub awaited: Arc<AwaitedShown>,
+    pub awaited: Arc<BTreeMap<SwitchoverId, Vec<String>>>,
 }
 
 /// What a member told of itself.
