@@ -47,6 +47,7 @@ impl Lane {
 
 /// What a wait for an input ended with.
 #[derive(Clone, Debug, PartialEq, Eq)]
+#[expect(clippy::large_enum_variant, reason = "it is never stored, and nearly always an input")]
 pub enum Taken {
     /// This.
     Input(Input),

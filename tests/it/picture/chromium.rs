@@ -108,9 +108,9 @@ impl Tab {
         if let Some(session) = &self.session {
             command["sessionId"] = json!(session);
         }
-        let mut bytes = serde_json::to_vec(&command).unwrap();
+        let mut bytes = command.to_string().into_bytes();
         bytes.push(0);
-        self.commands.write_all(&bytes).unwrap();
+        self.commands.write_all(&bytes).map_err(|error| format!("{method}: {error}"))?;
         loop {
             let answer = self.answers.recv_timeout(PATIENCE);
             let answer = answer.unwrap_or_else(|error| panic!("{method}: {error}"));
