@@ -147,7 +147,10 @@ fn failovers(tab: &mut Tab, rounds: usize) {
 /// When a switchover took a step, by the wall clock.
 fn step(record: &Value, name: &str) -> u64 {
     let mut steps = record["steps"].as_array().into_iter().flatten();
-    steps.find(|step| step["step"] == name).and_then(|step| step["wall"].as_u64()).expect("a step")
+    // Where ballots came before the reports, the decision has located the failure.
+    let found =
+        steps.find(|it| it["step"] == name || (name == "located" && it["step"] == "decided"));
+    found.and_then(|step| step["wall"].as_u64()).expect("a step")
 }
 
 /// The processor time of a controller, with and without consoles.
