@@ -59,6 +59,8 @@ pub(super) async fn admit(
     let is_console = console::is_console(request.uri().path(), headers);
     let by_cookie =
         !headers.contains_key(header::AUTHORIZATION) && cookie::token(headers).is_some();
+    // A login is judged by its body. If it fails, the cookie of an earlier one may still be valid.
+    let logs_in = method == Method::POST && route == "/v1/login";
     let entered = if roles::is_open(&route) {
         Ok(None)
     } else {
@@ -85,7 +87,7 @@ pub(super) async fn admit(
         console::protect(response.headers_mut());
     }
     // Else every later request of this browser would count as a failed login.
-    if by_cookie && matches!(response.status().as_u16(), 401 | 429) {
+    if by_cookie && !logs_in && matches!(response.status().as_u16(), 401 | 429) {
         response.headers_mut().insert(header::SET_COOKIE, cookie::clear());
     }
     let status = response.status().as_u16().to_string();

@@ -17,6 +17,11 @@ fn nothing_is_offered_from_old_data_and_the_login_works_at_every_controller() {
     page.visit(link);
     page.shows("All 3 groups are healthy");
     assert_eq!(page.0.value("location.hash"), "#/", "the code does not stay in the address");
+    // A second click on the link must not end the login that the first one made.
+    page.visit("about:blank");
+    page.comes("location.href === 'about:blank'");
+    page.visit(link);
+    page.shows("All 3 groups are healthy");
     page.view("group/shop", "What a failover needs");
     page.press("Switch to west…");
     page.shows("Nothing prevents this.");
