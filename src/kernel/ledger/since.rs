@@ -59,3 +59,6 @@ pub const HEALTH_SINCE: u32 = 10;
 
 /// The ruleset from which on every command can have an idempotency key.
 pub const KEYS_SINCE: u32 = 10;
+
+/// The ruleset from which on the planes are compared: its settings, its alarm, and its advice in records.
+pub const INSIGHT_SINCE: u32 = 11;
