@@ -7,7 +7,14 @@ const FLOORS: &[&[&str]] = &[
     // Planted faults, off in every build that is shipped: whoever carries one asks whether it is on.
     &["kernel::mutants"],
     &["kernel::domain"],
-    &["kernel::health", "kernel::lease", "kernel::schedule", "kernel::zone", "kernel::consensus"],
+    &[
+        "kernel::health",
+        "kernel::insight",
+        "kernel::lease",
+        "kernel::schedule",
+        "kernel::zone",
+        "kernel::consensus",
+    ],
     &["kernel::drill", "kernel::policy", "kernel::shift", "kernel::switchover"],
     &["kernel::ledger"],
     &["kernel::controller"],

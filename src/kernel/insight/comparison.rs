@@ -1,0 +1,174 @@
+//! The plane comparison for one group: each plane is the control group of the other.
+
+use serde::{Deserialize, Serialize};
+
+use super::culprits::{Calls, Culprit, culprits};
+use super::failures::Failures;
+use super::finding::{Assessment, Evidence, Finding, Place, Signal};
+use super::latency::{Latency, Peers, Sample};
+use super::load::Classes;
+use super::window::Reading;
+
+/// The length of a window that the rules are made for.
+pub const WINDOW_SECONDS: u64 = 10;
+/// Windows to learn before the first finding: five minutes.
+pub const LEARNING_WINDOWS: u32 = 30;
+/// Services that it takes to tell what most of them do.
+const PEERS_NEEDED: usize = 3;
+
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+struct Service {
+    latency: Latency,
+    failures: Failures,
+}
+
+impl Service {
+    fn evidence(&self, signal: Signal) -> Option<Evidence> {
+        match signal {
+            Signal::Latency => self.latency.evidence(),
+            Signal::Failures => self.failures.evidence(),
+        }
+    }
+
+    fn rise(&self, signal: Signal, place: Place) -> Option<i64> {
+        match signal {
+            Signal::Latency => self.latency.rise(place),
+            Signal::Failures => self.failures.rise(place),
+        }
+    }
+}
+
+/// Compares the services of one group on two planes, one window at a time.
+///
+/// A service takes about 230 bytes, and 16 more for each of up to 20 load classes.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Comparison {
+    services: Vec<Service>,
+    classes: Classes,
+    learning: u32,
+    assessment: Assessment,
+}
+
+impl Comparison {
+    /// For so many services. Each learns for `learning_windows` (at least 2) before it counts: see [`LEARNING_WINDOWS`].
+    pub fn new(services: usize, learning_windows: u32) -> Self {
+        let learning = learning_windows.max(2);
+        Self {
+            services: vec![Service::default(); services],
+            classes: Classes::default(),
+            learning,
+            assessment: Assessment::Learning { windows: 0, needed: learning },
+        }
+    }
+
+    /// How many services it compares.
+    pub const fn services(&self) -> usize {
+        self.services.len()
+    }
+
+    /// The result of the last window.
+    pub const fn assessment(&self) -> &Assessment {
+        &self.assessment
+    }
+
+    /// Forgets what is usual and learns again. Call it when the load moves between the planes.
+    pub fn forget(&mut self) {
+        *self = Self::new(self.services.len(), self.learning);
+    }
+
+    /// Takes one window and returns the new result.
+    ///
+    /// `readings` is by service and plane; services past its end have missing readings. `rate` is the group's requests a
+    /// second, where known. `calls` only orders the culprits.
+    pub fn observe(
+        &mut self,
+        readings: &[[Reading; 2]],
+        rate: Option<u64>,
+        calls: &Calls,
+    ) -> &Assessment {
+        let (load, learning) = (self.classes.enter(rate), self.learning);
+        // Two tenths of a deviation for each doubling of the services beyond eight.
+        let caution = 2 * i64::from((self.services.len() / 8).max(1).ilog2());
+        let samples: Vec<Option<Sample>> = (self.services.iter_mut().enumerate())
+            .map(|(index, service)| {
+                let readings = readings.get(index).copied().unwrap_or_default();
+                service.failures.read(&readings, learning, caution);
+                service.latency.read(&readings, &load, learning)
+            })
+            .collect();
+        let peers = Peers { common_rise: common_rise(&samples), caution };
+        for (service, sample) in self.services.iter_mut().zip(samples) {
+            if let Some(sample) = sample {
+                service.latency.judge(sample, peers, &load, learning);
+            }
+        }
+        self.assessment = self.assess(calls);
+        &self.assessment
+    }
+
+    fn assess(&self, calls: &Calls) -> Assessment {
+        let learned = self.services.iter().map(|s| s.latency.learned().max(s.failures.learned()));
+        let windows = learned.max().unwrap_or(0);
+        if windows < self.learning {
+            return Assessment::Learning { windows, needed: self.learning };
+        }
+        match [0, 1].map(|plane| self.finding(Place::Plane(plane), calls)) {
+            [Some(finding), None] => self.continued(Some(0), finding),
+            [None, Some(finding)] => self.continued(Some(1), finding),
+            // Each plane has a problem of its own, so a switch would trade one for the other.
+            [Some(first), Some(second)] => {
+                self.continued(None, if second.windows > first.windows { second } else { first })
+            }
+            [None, None] => (self.finding(Place::Both, calls))
+                .map_or(Assessment::Normal, |finding| self.continued(None, finding)),
+        }
+    }
+
+    /// The result for a finding, which counts on from the last result if that was of the same kind.
+    fn continued(&self, plane: Option<usize>, mut finding: Finding) -> Assessment {
+        if let Some(last) = self.assessment.finding()
+            && self.assessment.worse_plane() == plane
+        {
+            finding.windows = last.windows.saturating_add(1);
+        }
+        match plane {
+            Some(plane) => Assessment::Worse { plane, finding },
+            None => Assessment::Shared { finding },
+        }
+    }
+
+    /// What is confirmed at a place. Failures come before latency.
+    fn finding(&self, place: Place, calls: &Calls) -> Option<Finding> {
+        [Signal::Failures, Signal::Latency].into_iter().find_map(|signal| {
+            let confirmed = |service: usize| {
+                let evidence = self.services[service].evidence(signal)?;
+                (evidence.place == place).then_some((service, evidence))
+            };
+            let clearest =
+                (0..self.services.len()).filter_map(confirmed).max_by_key(|(_, e)| e.strength)?;
+            let rises: Vec<_> = self.services.iter().map(|s| s.rise(signal, place)).collect();
+            let mut culprits = culprits(&rises, calls);
+            let (service, evidence) =
+                culprits.iter().find_map(|c| confirmed(c.service)).unwrap_or(clearest);
+            if culprits.is_empty() {
+                culprits.push(Culprit {
+                    service,
+                    rise: evidence.strength,
+                    own_rise: evidence.strength,
+                });
+            }
+            let (values, usual) = (evidence.values.now, evidence.values.usual);
+            Some(Finding { service, signal, values, usual, windows: evidence.windows, culprits })
+        })
+    }
+}
+
+/// The median of the rises that both planes have. Zero where that is a fall, or where services are few.
+fn common_rise(samples: &[Option<Sample>]) -> i64 {
+    let mut rises: Vec<i64> = samples.iter().flatten().map(Sample::shared_rise).collect();
+    if rises.len() < PEERS_NEEDED {
+        return 0;
+    }
+    let middle = (rises.len() - 1) / 2;
+    (*rises.select_nth_unstable(middle).1).max(0)
+}

@@ -1,0 +1,128 @@
+//! Likely culprits: the services whose rise is not explained by the services that they call.
+
+use std::cmp::Reverse;
+use std::collections::{BTreeMap, BTreeSet};
+
+use serde::{Deserialize, Serialize};
+
+/// Likely culprits that are named.
+pub const MAX_CULPRITS: usize = 3;
+
+/// Who calls whom, and how often each service is called. The default knows of no calls.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Calls {
+    /// Caller and callee.
+    edges: BTreeSet<(usize, usize)>,
+    rates: BTreeMap<usize, u64>,
+}
+
+impl Calls {
+    /// Notes that one service calls another. Cycles are allowed; repeats and calls of a service to itself are ignored.
+    pub fn add(&mut self, caller: usize, callee: usize) {
+        if caller != callee {
+            self.edges.insert((caller, callee));
+        }
+    }
+
+    /// Notes how often a service is called, by all callers together, in any unit that all services share.
+    /// A service without a rate counts with the mean of the known rates.
+    pub fn set_rate(&mut self, service: usize, rate: u64) {
+        self.rates.insert(service, rate);
+    }
+
+    fn callees(&self, caller: usize) -> impl Iterator<Item = usize> {
+        self.edges.range((caller, 0)..=(caller, usize::MAX)).map(|(_, callee)| *callee)
+    }
+
+    fn mean_rate(&self) -> i128 {
+        let sum: i128 = self.rates.values().map(|rate| i128::from(*rate)).sum();
+        sum.checked_div(self.rates.len() as i128).unwrap_or(1)
+    }
+}
+
+impl FromIterator<(usize, usize)> for Calls {
+    /// From pairs of caller and callee.
+    fn from_iter<T: IntoIterator<Item = (usize, usize)>>(pairs: T) -> Self {
+        let mut calls = Self::default();
+        pairs.into_iter().for_each(|(caller, callee)| calls.add(caller, callee));
+        calls
+    }
+}
+
+/// A likely culprit. Rises have the unit of the signal.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Culprit {
+    /// Its index.
+    pub service: usize,
+    /// How much worse it is than usual.
+    pub rise: i64,
+    /// The part of the rise that its callees do not explain.
+    pub own_rise: i64,
+}
+
+/// Up to three services whose own rise is above zero, the largest first, weighted by how often each is called.
+///
+/// `rises` has, by service, how much worse it is than usual; `None` where that is unknown. Without call relations the
+/// order is that of the rises. Costs O((services + calls) · log calls).
+pub fn culprits(rises: &[Option<i64>], calls: &Calls) -> Vec<Culprit> {
+    let mean = calls.mean_rate();
+    let rate = |service: usize| calls.rates.get(&service).map_or(mean, |rate| i128::from(*rate));
+    let weighted = |service: usize| {
+        let rise = rises.get(service).copied().flatten().unwrap_or(0).max(0);
+        i128::from(rise).saturating_mul(rate(service))
+    };
+    let cycle = cycles(rises.len(), calls, |service| weighted(service) > 0);
+    let mut ranked: Vec<(Reverse<i128>, usize)> = (0..rises.len())
+        .map(|service| {
+            // Services that wait for each other would explain each other away.
+            let outside = calls.callees(service).filter(|c| cycle.get(*c) != Some(&cycle[service]));
+            let own = outside.map(weighted).fold(weighted(service), i128::saturating_sub);
+            (Reverse(own), service)
+        })
+        .filter(|(Reverse(own), _)| *own > 0)
+        .collect();
+    ranked.sort_unstable();
+    ranked
+        .into_iter()
+        .take(MAX_CULPRITS)
+        .map(|(Reverse(own), service)| Culprit {
+            service,
+            rise: rises[service].unwrap_or(0),
+            own_rise: i64::try_from(own / rate(service).max(1)).unwrap_or(i64::MAX),
+        })
+        .collect()
+}
+
+/// By service, a number that it shares only with the risen services on a cycle with it (Kosaraju's algorithm).
+fn cycles(services: usize, calls: &Calls, risen: impl Fn(usize) -> bool) -> Vec<usize> {
+    let mut callers = vec![Vec::new(); services];
+    let (mut seen, mut finished) = (vec![false; services], Vec::new());
+    for root in (0..services).filter(|root| risen(*root)) {
+        let mut path = Vec::new();
+        if !std::mem::replace(&mut seen[root], true) {
+            path.push((root, calls.callees(root)));
+        }
+        while let Some((caller, callees)) = path.last_mut() {
+            let Some(callee) = callees.find(|callee| *callee < services && risen(*callee)) else {
+                finished.push(*caller);
+                path.pop();
+                continue;
+            };
+            callers[callee].push(*caller);
+            if !std::mem::replace(&mut seen[callee], true) {
+                path.push((callee, calls.callees(callee)));
+            }
+        }
+    }
+    let mut cycle: Vec<usize> = (0..services).collect();
+    for root in finished.into_iter().rev() {
+        let mut open = vec![root];
+        while let Some(service) = open.pop() {
+            if std::mem::take(&mut seen[service]) {
+                cycle[service] = root;
+                open.append(&mut callers[service]);
+            }
+        }
+    }
+    cycle
+}

@@ -1,0 +1,247 @@
+//! The failures of one service on both planes.
+//!
+//! A few probes say little about a share of failures, and failures come in clumps. So a finding needs a cumulative sum (CUSUM)
+//! to which no single window adds much, and a χ² test over all that was counted since that sum left zero.
+
+use serde::{Deserialize, Serialize};
+
+use super::finding::{Evidence, Place, Values};
+use super::window::Reading;
+
+/// Requests on each plane that a comparison takes. Fewer are collected over several windows.
+const REQUESTS: u32 = 20;
+/// A window with more requests is scaled down to so many.
+const MAX_REQUESTS: u64 = 100_000;
+/// Windows without a comparison after which collected requests and a finding expire.
+const STALE_WINDOWS: u8 = 30;
+/// The cumulative sum that confirms a finding, in hundredths of a deviation.
+const CONFIRMED: i64 = 900;
+/// The most that one comparison adds to the sum, so that it takes three.
+const STEP: i64 = 400;
+/// What every comparison takes off the sum.
+const DRIFT: i64 = 60;
+/// The χ² between the planes that names one: 30 failures against none, at equal rates.
+const CHI_SQUARED: u128 = 30;
+/// A finding has at least this share of failures above the usual one, in parts per million.
+const LEAST_PPM: u64 = 5_000;
+/// The counts of a finding are halved after so many comparisons, so that they follow the present.
+const SPAN: u8 = 60;
+/// The usual share follows about so many comparisons.
+const MEMORY: u32 = 256;
+/// Unusual comparisons in a row that are not learned: an hour.
+const PAUSE_WINDOWS: u16 = 360;
+const MILLION: u64 = 1_000_000;
+const PLACES: [Place; 3] = [Place::Plane(0), Place::Plane(1), Place::Both];
+
+/// Requests on one plane, and the failures among them.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+struct Count {
+    requests: u32,
+    failures: u32,
+}
+
+impl Count {
+    fn of(reading: &Reading) -> Self {
+        let requests = u128::from(reading.answers) + u128::from(reading.failures);
+        let kept = requests.min(MAX_REQUESTS.into());
+        let failures = (u128::from(reading.failures) * kept).checked_div(requests).unwrap_or(0);
+        let small = |count: u128| u32::try_from(count).unwrap_or(u32::MAX);
+        Self { requests: small(kept), failures: small(failures) }
+    }
+
+    const fn add(&mut self, other: Self) {
+        self.requests = self.requests.saturating_add(other.requests);
+        self.failures = self.failures.saturating_add(other.failures);
+    }
+
+    fn ppm(self) -> u64 {
+        (u64::from(self.failures) * MILLION / u64::from(self.requests.max(1))).min(MILLION)
+    }
+}
+
+/// The square root of a share, in ten-thousandths. On this scale the noise of counting does not depend on the share.
+fn root(ppm: u64) -> i64 {
+    (ppm * 100).isqrt().cast_signed()
+}
+
+/// The growing suspicion of a problem at one place.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+struct Run {
+    /// The cumulative sum, in hundredths of a deviation.
+    sum: u16,
+    /// What was counted since the sum left zero.
+    counts: [Count; 2],
+    samples: u8,
+    windows: u16,
+    /// Hundredths of failures by which the latest windows fall short of a third of the run's share.
+    shortfall: u16,
+    confirmed: bool,
+}
+
+impl Run {
+    /// Adds a comparison that speaks for the suspicion by `score` hundredths of a deviation.
+    fn add(&mut self, place: Place, score: i64, counts: [Count; 2]) {
+        let short = |plane: usize| {
+            let expected = self.counts[plane].ppm() * u64::from(counts[plane].requests) / 10_000;
+            expected.cast_signed() / 3 - i64::from(counts[plane].failures) * 100
+        };
+        let short = match place {
+            Place::Plane(plane) => short(plane.into()),
+            Place::Both => short(0).max(short(1)),
+        };
+        let shortfall = (i64::from(self.shortfall) + short).max(0);
+        let sum = (i64::from(self.sum) + score.min(STEP) - DRIFT).min(CONFIRMED + STEP);
+        // Four failures short: the problem is over.
+        if sum <= 0 || shortfall >= 400 {
+            *self = Self::default();
+            return;
+        }
+        if self.samples >= SPAN {
+            self.samples /= 2;
+            self.counts =
+                self.counts.map(|c| Count { requests: c.requests / 2, failures: c.failures / 2 });
+        }
+        self.sum = u16::try_from(sum).unwrap_or(u16::MAX);
+        self.shortfall = u16::try_from(shortfall).unwrap_or(u16::MAX);
+        (self.samples, self.windows) = (self.samples + 1, self.windows.max(1));
+        self.counts[0].add(counts[0]);
+        self.counts[1].add(counts[1]);
+    }
+
+    /// Whether the counts bear the suspicion out.
+    fn holds(&self, place: Place, usual: [u64; 2], caution: i64) -> bool {
+        let shares = self.counts.map(Count::ppm);
+        let has_risen =
+            |plane: usize| shares[plane] >= (2 * usual[plane]).max(usual[plane] + LEAST_PPM);
+        let Place::Plane(plane) = place else {
+            return has_risen(0) && has_risen(1);
+        };
+        let (worse, other) = (usize::from(plane), usize::from(1 - plane));
+        let [(n0, f0), (n1, f1)] =
+            self.counts.map(|c| (u128::from(c.requests), u128::from(c.failures)));
+        let excess = (f0 * n1).abs_diff(f1 * n0);
+        let needed = CHI_SQUARED + u128::from(caution.unsigned_abs()) / 2;
+        let significant =
+            excess * excess >= (n0 * n1).saturating_mul(f0 + f1).saturating_mul(needed);
+        has_risen(worse) && shares[worse] >= 2 * shares[other] && (significant || self.confirmed)
+    }
+}
+
+/// The failures of one service.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) struct Failures {
+    collected: [Count; 2],
+    /// Windows since the last comparison.
+    idle: u8,
+    /// The usual shares, in parts per billion.
+    usual: [u32; 2],
+    /// The mean distance from the usual difference of the roots, in millionths.
+    spread: u32,
+    learned: u32,
+    /// Unusual comparisons in a row.
+    paused: u16,
+    /// In the order of [`PLACES`].
+    runs: [Run; 3],
+}
+
+impl Failures {
+    /// Windows learned.
+    pub(super) const fn learned(&self) -> u32 {
+        self.learned
+    }
+
+    /// Takes a window's readings. `caution` is in tenths of a deviation, as for latency.
+    pub(super) fn read(&mut self, readings: &[Reading; 2], learning: u32, caution: i64) {
+        for run in self.runs.iter_mut().filter(|run| run.sum > 0) {
+            run.windows = run.windows.saturating_add(1);
+        }
+        let Some(counts) = self.collect(readings) else { return };
+        let (roots, usual) = (counts.map(|count| root(count.ppm())), self.usual());
+        if self.learned >= learning {
+            let fewest = u64::from(counts[0].requests.min(counts[1].requests));
+            let counting = (25_000_000 / fewest).isqrt().cast_signed();
+            let deviation = counting.max(i64::from(self.spread) / 80).max(100);
+            // Twice a share is 1.41 times its root.
+            let above =
+                |plane: usize, base: i64| (roots[plane] - base * 141 / 100) * 100 / deviation;
+            let own = [above(0, root(usual[0])), above(1, root(usual[1]))];
+            let scores = [
+                own[0].min(above(0, roots[1])),
+                own[1].min(above(1, roots[0])),
+                own[0].min(own[1]),
+            ];
+            for ((run, place), score) in self.runs.iter_mut().zip(PLACES).zip(scores) {
+                run.add(place, score, counts);
+                run.confirmed = (run.confirmed || i64::from(run.sum) >= CONFIRMED)
+                    && run.holds(place, usual, caution);
+            }
+        }
+        let suspected = self.runs.iter().any(|run| run.confirmed || i64::from(run.sum) > STEP / 2);
+        self.paused = if suspected { self.paused.saturating_add(1) } else { 0 };
+        if !suspected || self.paused > PAUSE_WINDOWS {
+            self.learn(counts, suspected);
+        }
+    }
+
+    fn collect(&mut self, readings: &[Reading; 2]) -> Option<[Count; 2]> {
+        self.idle = self.idle.saturating_add(1);
+        if self.idle > STALE_WINDOWS {
+            (self.collected, self.runs, self.idle) = Default::default();
+        }
+        // Only windows with both planes count: otherwise the two counts would cover different times.
+        if readings.iter().all(|reading| reading.requests() > 0) {
+            self.collected[0].add(Count::of(&readings[0]));
+            self.collected[1].add(Count::of(&readings[1]));
+        }
+        self.collected.iter().all(|count| count.requests >= REQUESTS).then(|| {
+            self.idle = 0;
+            std::mem::take(&mut self.collected)
+        })
+    }
+
+    fn learn(&mut self, counts: [Count; 2], suspected: bool) {
+        let follow = |mean: &mut u32, value: u64, steps: u32| {
+            let step = (value.cast_signed() - i64::from(*mean)) / i64::from(steps);
+            *mean = u32::try_from(i64::from(*mean) + step).unwrap_or(u32::MAX);
+        };
+        self.learned = self.learned.saturating_add(1);
+        let steps = self.learned.min(MEMORY);
+        let (shares, usual) = (counts.map(Count::ppm), self.usual());
+        let change = root(shares[0]) - root(shares[1]) - (root(usual[0]) - root(usual[1]));
+        if self.learned > 1 && !suspected {
+            follow(&mut self.spread, change.unsigned_abs().min(2_000) * 100, steps);
+        }
+        follow(&mut self.usual[0], shares[0] * 1_000, steps);
+        follow(&mut self.usual[1], shares[1] * 1_000, steps);
+    }
+
+    /// In parts per million.
+    fn usual(&self) -> [u64; 2] {
+        self.usual.map(|ppb| u64::from(ppb) / 1_000)
+    }
+
+    fn values(&self, run: &Run) -> Values {
+        Values { now: run.counts.map(Count::ppm), usual: self.usual() }
+    }
+
+    /// The problem that is confirmed, if one is. Where both planes fail, one is named only at four times the other's share.
+    pub(super) fn evidence(&self) -> Option<Evidence> {
+        let shared = self.runs[2].confirmed;
+        self.runs.iter().zip(PLACES).filter(|(run, _)| run.confirmed).find_map(|(run, place)| {
+            let values = self.values(run);
+            let lopsided = values.now[0].max(values.now[1]) >= 4 * values.now[0].min(values.now[1]);
+            (place == Place::Both || lopsided || !shared).then(|| Evidence {
+                place,
+                strength: values.rise(place),
+                windows: run.windows.into(),
+                values,
+            })
+        })
+    }
+
+    /// The rise in parts per million at a place, if it stands out from the noise.
+    pub(super) fn rise(&self, place: Place) -> Option<i64> {
+        let (run, _) = self.runs.iter().zip(PLACES).find(|(_, at)| *at == place)?;
+        (run.confirmed || i64::from(run.sum) >= STEP).then(|| self.values(run).rise(place))
+    }
+}

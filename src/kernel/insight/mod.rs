@@ -1,0 +1,22 @@
+//! Rules that show what is wrong: the plane comparison, likely culprits, unusual values and capacity.
+//!
+//! Services are known by their index, and the two planes as 0 and 1. Every rule works in whole numbers and accepts any input.
+//! Nothing here moves traffic.
+
+mod capacity;
+mod comparison;
+mod culprits;
+mod failures;
+mod finding;
+mod latency;
+mod level;
+mod load;
+mod range;
+mod window;
+
+pub use capacity::{Capacity, Room, Served};
+pub use comparison::{Comparison, LEARNING_WINDOWS, WINDOW_SECONDS};
+pub use culprits::{Calls, Culprit, MAX_CULPRITS, culprits};
+pub use finding::{Assessment, Finding, Signal};
+pub use range::{Range, Side, Unusual};
+pub use window::{Reading, Window};
