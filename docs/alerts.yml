@@ -250,6 +250,14 @@ groups:
           summary: 'The other plane of a healthy group is unhealthy.'
           description: 'If the active plane fails now, the group cannot fail over.'
           action: 'Run `biplane alarms`; it names the group and its failed services: docs/guides/alerting.md.'
+      - alert: BiplanePlaneWorse
+        expr: max by (cluster, kind) (biplane_alarms{kind="comparison"} and on (instance, job) biplane_quorum == 1) > 0
+        for: 0s
+        labels: { severity: ticket }
+        annotations:
+          summary: 'One plane is slower or fails more often than usual, compared with the other.'
+          description: 'Its health checks may still pass. Biplane does not switch for this.'
+          action: 'Run `biplane status`; it names the service and says whether to switch: docs/guides/plane-comparison.md.'
       - alert: BiplaneFailover
         expr: max by (cluster, kind) (biplane_alarms{kind="failover"} and on (instance, job) biplane_quorum == 1) > 0
         for: 0s

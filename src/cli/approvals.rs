@@ -6,6 +6,7 @@ use super::exit::{Exit, Failure};
 use super::follow::{self, Ended, passes};
 use super::reach::Reach;
 use super::render::{Table, millis, printable};
+use super::show::comparison::advice;
 use super::{Context, block_on, print, print_json, switch};
 use crate::edge::api::ReasonBody;
 use crate::edge::api::client::{Answer, ApiError};
@@ -95,7 +96,11 @@ fn ask_table(asks: &[AskStatus]) -> String {
     if table.is_empty() {
         return "no pending approval requests\n".to_owned();
     }
-    table.render()
+    let advised = |ask: &AskStatus| {
+        let advice = advice(ask.advice.as_ref(), ask.capacity_warning.as_deref());
+        if advice.is_empty() { advice } else { format!("\n{} ({})\n{advice}", ask.id, ask.group) }
+    };
+    table.render() + &asks.iter().map(advised).collect::<String>()
 }
 
 /// Finds a request by its id, or the pending one of a group. A fencing confirmation needs its id: the name of the group may refer

@@ -9,6 +9,7 @@ use super::follow::{self, Followed};
 use super::freeze::{in_ms, span};
 use super::reach::Reach;
 use super::render::{Table, millis, printable};
+use super::show::comparison::labelled;
 use super::{Context, block_on, print, print_json, show, typed};
 use crate::edge::api::client::{Answer, ApiError};
 use crate::edge::api::{DrillBegun, DrillBody, ReasonBody};
@@ -182,7 +183,7 @@ async fn plan(reach: &Reach, args: PlanArgs, json: bool) -> Result<Exit, Failure
 }
 
 fn plan_words(plan: &DrillPlan) -> String {
-    let DrillPlan { group, kind, home, to, steps, obstacles } = plan;
+    let DrillPlan { group, kind, home, to, steps, obstacles, warnings } = plan;
     let mut text = format!("drill `{kind}` of {group}, {}:\n", way(home, to));
     for (index, step) in steps.iter().enumerate() {
         text.push_str(&format!("  {}. {}\n", index + 1, printable(step)));
@@ -193,6 +194,7 @@ fn plan_words(plan: &DrillPlan) -> String {
     for obstacle in obstacles {
         text.push_str(&format!("obstacle: {}\n", printable(obstacle)));
     }
+    text.extend(warnings.iter().map(|warning| labelled("warning", warning)));
     if obstacles.iter().any(|obstacle| obstacle.starts_with("rule `")) {
         text.push_str("to ignore a rule, name it: --override RULE\n");
     }
@@ -234,8 +236,12 @@ async fn until_ended(reach: &Reach, id: DrillId, json: bool) -> Result<Drill, Fa
     let shown_by = format!("biplane drill status {id}");
     let (path, what) = (format!("/v1/drills/{id}"), format!("drill {id}"));
     let followed = Followed { path, what, shown_by: &shown_by, every: EVERY };
-    let (mut told, mut waited) = (None, None);
-    let ended = |DrillReport { drill, waits_for, .. }: &DrillReport| {
+    let (mut told, mut waited, mut warned) = (None, None, json);
+    let ended = |DrillReport { drill, waits_for, capacity_warning, .. }: &DrillReport| {
+        if let Some(warning) = capacity_warning.as_ref().filter(|_| !warned) {
+            print(&labelled("warning", warning));
+            warned = true;
+        }
         if waited != *waits_for && !json {
             if let Some(what) = waits_for {
                 print(&format!("{id} waits for: {}\n", printable(what)));
@@ -359,10 +365,12 @@ fn unsettled(error: ApiError, shown_by: &str) -> Failure {
 
 /// The next event that a running drill waits for.
 fn waits(report: &DrillReport) -> String {
-    if let Some(what) = &report.waits_for {
-        return format!("waits for: {}\n", printable(what));
-    }
-    report.left_ms.map(|left| format!("returns in: {}\n", millis(left))).unwrap_or_default()
+    let next = match &report.waits_for {
+        Some(what) => Some(format!("waits for: {}\n", printable(what))),
+        None => report.left_ms.map(|left| format!("returns in: {}\n", millis(left))),
+    };
+    let warning = report.capacity_warning.as_ref().map(|it| labelled("warning", it));
+    next.into_iter().chain(warning).collect()
 }
 
 fn words(drill: &Drill) -> String {

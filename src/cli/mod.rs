@@ -14,6 +14,7 @@ mod backup;
 mod certificate;
 mod check_files;
 mod client_dir;
+mod compare;
 mod config;
 mod config_check;
 mod console;
@@ -163,6 +164,8 @@ pub enum Command {
     Evacuate(evacuate::EvacuateArgs),
     /// Explain why a group switched or did not, or show one switchover with its votes and steps
     Explain(explain::ExplainArgs),
+    /// Compare the planes: which is slower or fails more than usual, the likely culprit, and capacity
+    Compare(compare::CompareArgs),
     /// Write an incident report for a switchover: user impact, and recovery times against your goals
     Report(report::ReportArgs),
     /// Show cluster events, or follow them
@@ -310,6 +313,7 @@ fn run(command: Command, context: &Context) -> Result<Exit, Failure> {
         Command::Undrain(args) => freeze::undrain(args, context),
         Command::Evacuate(args) => evacuate::run(args, context),
         Command::Explain(args) => explain::run(&args, context),
+        Command::Compare(args) => compare::run(&args, context),
         Command::Report(args) => report::run(args, context),
         Command::Events(args) => events::run(&args, context),
         Command::Audit(command) => audit::run(command, context),

@@ -7,6 +7,7 @@ use super::follow::{self, Followed};
 use super::freeze::{in_ms, span};
 use super::reach::Reach;
 use super::render::{Table, micros, printable};
+use super::show::comparison::labelled;
 use super::{Context, block_on, print, print_json, typed};
 use crate::edge::api::client::{Answer, ApiError};
 use crate::edge::api::{ReasonBody, ShiftBegun, ShiftBody};
@@ -177,7 +178,7 @@ async fn plan(reach: &Reach, args: PlanArgs, json: bool) -> Result<Exit, Failure
 }
 
 fn plan_words(plan: &ShiftPlan) -> String {
-    let ShiftPlan { group, home, to, steps, obstacles } = plan;
+    let ShiftPlan { group, home, to, steps, obstacles, warnings } = plan;
     let steps: Vec<String> = steps.iter().map(|step| format!("{step} %")).collect();
     let mut text = format!(
         "shift of {group} from {home} to {to}: {} of its users, then all of them by a planned switchover\n",
@@ -192,6 +193,7 @@ fn plan_words(plan: &ShiftPlan) -> String {
     for obstacle in obstacles {
         text.push_str(&format!("obstacle: {}\n", printable(obstacle)));
     }
+    text.extend(warnings.iter().map(|warning| labelled("warning", warning)));
     text
 }
 

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::fmt::Write as _;
 use std::time::Duration;
 
+pub(super) mod comparison;
 mod leases;
 mod no_quorum;
 
@@ -38,6 +39,8 @@ pub(super) fn status(status: &Status) -> String {
     for warning in status.warnings.iter().filter(|warning| !told(warning)) {
         push(&mut text, &format!("warning: {}", printable(warning)));
     }
+    text.push_str(&comparison::totals(&status.groups));
+    text.push_str(&comparison::findings(&status.groups));
     section(&mut text, &groups(&status.groups, status.quorum));
     section(&mut text, &services(&status.groups));
     section(&mut text, &planes(status));
@@ -172,7 +175,7 @@ fn gateways(status: &Status) -> Table {
 /// `biplane switch --dry-run`.
 pub(super) fn plan(plan: &Plan) -> String {
     let mut text = String::new();
-    let Plan { group, epoch, from, to, steps, obstacles, warnings } = plan;
+    let Plan { group, epoch, from, to, steps, obstacles, warnings, advice } = plan;
     if from == to {
         push(&mut text, &format!("{group} would stay on {to}, at epoch {epoch}"));
     } else {
@@ -188,9 +191,8 @@ pub(super) fn plan(plan: &Plan) -> String {
     for obstacle in obstacles {
         push(&mut text, &format!("obstacle: {}", printable(obstacle)));
     }
-    for warning in warnings {
-        push(&mut text, &format!("warning: {}", printable(warning)));
-    }
+    text.push_str(&comparison::advice(advice.as_ref(), None));
+    text.extend(warnings.iter().map(|warning| format!("warning: {}\n", printable(warning))));
     text
 }
 
@@ -208,6 +210,7 @@ pub(super) fn switchover(record: &SwitchoverRecord) -> String {
     line(&mut text, "evacuation", &record.evacuation.map(|id| id.to_string()).unwrap_or_default());
     line(&mut text, "shift", &record.shift.map(|id| id.to_string()).unwrap_or_default());
     line(&mut text, "because", &record.cause);
+    text.push_str(&comparison::advice(record.impact.advice.as_ref(), None));
     line(&mut text, "outcome", &record.outcome);
     line(&mut text, "enforcement", record.handover.enforcement.as_deref().unwrap_or_default());
     line(&mut text, "stuck in", record.stuck_in.as_deref().unwrap_or_default());
@@ -396,6 +399,10 @@ pub(super) fn explanation(explanation: &Explanation, all: bool) -> String {
     push(&mut text, &format!("decision now: {decision}, because {}", printable(because)));
     let next = explanation.group.next_drill.as_ref().map(|next| next.local.clone());
     line(&mut text, "next drill", &next.unwrap_or_default());
+    if let Some(compared) = &explanation.comparison {
+        text.push('\n');
+        text.push_str(&comparison::group(compared));
+    }
     section(&mut text, &guards(&explanation.guards));
     if !explanation.would_switch_if.is_empty() {
         push(&mut text, "\nthe group would switch if:");

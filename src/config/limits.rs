@@ -5,6 +5,7 @@
 use std::time::Duration;
 
 pub use crate::kernel::domain::span_words as words;
+use crate::kernel::ledger::ComparisonSettings;
 
 /// A setting that is a time.
 #[derive(Clone, Copy, Debug)]
@@ -104,6 +105,7 @@ times! {
     GOAL_LOCATE = "goals.locate", Some(ms(300_000)), ms(1), ms(86_400_000);
     GOAL_RECOVER = "goals.recover", Some(ms(600_000)), ms(1), ms(86_400_000);
     GOAL_DRILL = "goals.drill", None, ms(3_600_000), ms(31_622_400_000);
+    COMPARISON_WINDOW = "comparison.window", Some(ComparisonSettings::WINDOW), ms(1000), ms(600_000);
     FREEZE_LASTS = "freezes.lasts", None, ms(60_000), ms(2_678_400_000);
     SERVFAIL = "zones.cut_off.servfail", None, ms(1000), ms(604_800_000);
     FIRST_FENCE = "agent.first_fence", Some(ms(10_000)), ms(100), ms(3_600_000);
@@ -118,6 +120,7 @@ numbers! {
     MEMBERS = "members", None, 1, 9;
     ID = "id", None, 1, u64::MAX >> 1;
     OBSERVERS = "observers", None, 0, 16;
+    COMPARISON_LEARN = "comparison.learn", Some(ComparisonSettings::LEARN as u64), 10, 1000;
     FALL = "checks.fall", Some(3), 1, 100;
     RISE = "checks.rise", Some(2), 1, 100;
     CERTIFICATE_DAYS = "checks.days", Some(14), 0, 3650;

@@ -2,6 +2,7 @@
 
 mod bounds;
 mod checks;
+mod comparison;
 mod devices;
 mod examples;
 mod freezes;

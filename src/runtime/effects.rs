@@ -21,7 +21,7 @@ use crate::edge::notify::{NotTold, Notifier, Told};
 use crate::edge::probe::Programs;
 use crate::edge::telemetry::names::QUEUE_DROPPED;
 use crate::kernel::controller::{Effect, EffectOrder, HookOrder, Receipt, ReceiptOutcome};
-use crate::kernel::domain::ProbeTarget;
+use crate::kernel::domain::{MetricSample, ProbeTarget};
 use crate::kernel::zone::EpochRecord;
 
 /// Asks a DNS server for the epoch record of a name, within a time. Errors are for people.
@@ -35,6 +35,13 @@ pub type AskDns = Arc<
 pub type RunCheck =
     Arc<dyn Fn(ProbeTarget) -> BoxFuture<'static, Result<(), String>> + Send + Sync>;
 
+/// Runs a query once, within its own time, and returns these two labels of each sample. Errors are for people.
+pub type RunQuery = Arc<
+    dyn Fn(ProbeTarget, [String; 2]) -> BoxFuture<'static, Result<Vec<MetricSample>, String>>
+        + Send
+        + Sync,
+>;
+
 /// By what a node carries effects out.
 #[derive(Clone)]
 pub struct Tools {
@@ -46,6 +53,8 @@ pub struct Tools {
     pub check: RunCheck,
     /// Runs checks of front doors.
     pub front_door: RunCheck,
+    /// Runs queries for the comparison of the planes.
+    pub query: RunQuery,
     /// Tells people.
     pub notifier: Notifier,
     /// Runs programs of switchovers.
@@ -168,6 +177,9 @@ async fn perform(
             }
         }
         Effect::Check(target) => (tools.check)(target).await.map(|()| ReceiptOutcome::Passed),
+        Effect::Query { target, labels } => {
+            (tools.query)(target, labels).await.map(ReceiptOutcome::Samples)
+        }
         Effect::CutOff { device, host, orders } => {
             let said = tools.devices.cut_off((&device, &host), &orders, timeout).await;
             said.map(|said| ReceiptOutcome::CutOff { host, said })
@@ -215,6 +227,7 @@ mod tests {
             front_door: Arc::new(|_| {
                 Box::pin(async { Err("the test has no front door".to_owned()) })
             }),
+            query: Arc::new(|_, _| Box::pin(async { Ok(Vec::new()) })),
             notifier: Notifier::default(),
             programs: Programs::new(Vec::new()),
             devices: Devices::default(),

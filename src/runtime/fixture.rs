@@ -18,6 +18,7 @@ use crate::kernel::zone::{CutOff, Fixed, NameServer, Soa, ZoneName, ZoneSettings
 /// What member 1 shows in a fresh cluster.
 pub(super) fn view(leader: Option<u64>) -> View {
     View {
+        learned: Arc::default(),
         upgrade: crate::kernel::controller::UpgradeShown::default(),
         awaited: Arc::default(),
         member: MemberId(1),
@@ -37,8 +38,7 @@ pub(super) fn view(leader: Option<u64>) -> View {
         ledger: Arc::new(Ledger::default()),
         gateways: Arc::default(),
         holders: Arc::default(),
-        so_far: BTreeMap::new(),
-        prober: None,
+        details: None,
         apart: BTreeSet::new(),
         seen: BTreeMap::new(),
         applied_by: BTreeMap::new(),
@@ -119,7 +119,7 @@ pub(super) fn cluster(addresses: &[SocketAddr; 3]) -> Cluster {
         observers: [].into(),
         services: [(
             name(ServiceName::new("web")),
-            Service { critical: true, checks, require: Require::All },
+            Service { critical: true, checks, require: Require::All, calls: Vec::new() },
         )]
         .into(),
         groups: [(name(GroupName::new("shop")), group)].into(),
@@ -130,6 +130,7 @@ pub(super) fn cluster(addresses: &[SocketAddr; 3]) -> Cluster {
         devices: BTreeMap::new(),
         freezes: BTreeMap::new(),
         goals: crate::kernel::ledger::Goals::default(),
+        comparison: Default::default(),
         rules: BTreeMap::new(),
         timing: timing(),
     }

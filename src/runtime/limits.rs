@@ -193,3 +193,9 @@ pub const BACKUP_GRACE: Duration = Duration::from_secs(30);
 pub const UPKEEP_EVERY: Duration = Duration::from_millis(500);
 /// Shortest time between two looks at who the controllers are.
 pub const ROSTER_EVERY: Duration = Duration::from_millis(50);
+
+/// Time between two saves of what the comparison of the planes has learned. A crash loses what it has learned since.
+pub const LEARNED_SAVED_EVERY: Duration = Duration::from_secs(300);
+
+/// The most bytes of that file that are read. A larger one is ignored, and the comparison learns again.
+pub const LEARNED_BYTES: u64 = 256 << 20;

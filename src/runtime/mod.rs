@@ -39,6 +39,7 @@ pub mod journal_thread;
 mod kernel_gate;
 pub mod kernel_thread;
 mod known_names;
+mod learned;
 pub mod limits;
 pub mod node;
 mod node_boot;

@@ -204,7 +204,11 @@ async fn run_until_stopped(
     };
     service::stopping();
     drop(alive);
+    let learned = node.view().borrow().as_ref().map(|view| Arc::clone(&view.learned));
     node.leave().await;
+    if let Some(learned) = learned {
+        super::learned::save(&data_dir, learned).await;
+    }
     ended
 }
 
@@ -437,12 +441,13 @@ fn writer(mut store: RedbStore, full: watch::Sender<bool>) -> super::shell::Writ
 }
 
 fn tools(parts: &NodeParts, runner: &ProbeRunner, names: &Names) -> Tools {
-    let (checks, doors) = (runner.checks(), runner.checks());
+    let (checks, doors, queries) = (runner.checks(), runner.checks(), runner.checks());
     Tools {
         names: names.clone(),
         ask_dns: asker(),
         check: Arc::new(move |target| Box::pin(checks.clone().check(target))),
         front_door: Arc::new(move |target| Box::pin(doors.clone().front_door(target))),
+        query: Arc::new(move |target, labels| Box::pin(queries.clone().query(target, labels))),
         notifier: parts.notifier.clone().with_names(names.clone()),
         programs: Programs::new(parts.probes.exec.clone()),
         devices: parts.devices.clone(),

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use tokio::task::spawn_blocking;
 
 use super::clock::Clock;
+use super::learned;
 use super::node::NodeError;
 use super::node_parts::NodeParts;
 use crate::edge::storage::{Identity, RedbStore, STORE_FILE, Store as _, StoreError, open_dir};
@@ -51,5 +52,6 @@ pub(super) fn boot(parts: &NodeParts, recovered: Recovered, founders: Vec<Member
         log_entries: LOG_ENTRIES,
         ruleset: RULESET,
         raise: parts.raise,
+        learned: learned::load(&parts.data_dir),
     }
 }

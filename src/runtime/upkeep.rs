@@ -5,6 +5,7 @@ use std::sync::Arc;
 use tokio_util::task::AbortOnDropHandle;
 
 use super::backups::Backups;
+use super::learned;
 use super::limits::UPKEEP_EVERY;
 use super::node_parts::NodeParts;
 use super::raise_backup;
@@ -19,6 +20,7 @@ pub(super) fn start(parts: &NodeParts, shell: &Shell) -> Vec<AbortOnDropHandle<(
     let backups = parts.backup.clone().map(|it| Arc::new(Backups::new(it, cluster, member)));
     let schedule = backups.clone().map(|backups| tokio::spawn(backups.run(shell.backend())));
     let before_raise = tokio::spawn(raise_backup::keep(parts.data_dir.clone(), shell.view()));
+    let compared = tokio::spawn(learned::keep(parts.data_dir.clone(), shell.view()));
     let (inbox, views, lineages) = (shell.inbox(), shell.view(), shell.transport().lineages());
     let tell = tokio::spawn(async move {
         metrics::gauge!(RULESET_KNOWN).set(RULESET);
@@ -36,5 +38,5 @@ pub(super) fn start(parts: &NodeParts, shell: &Shell) -> Vec<AbortOnDropHandle<(
             }
         }
     });
-    schedule.into_iter().chain([before_raise, tell]).map(AbortOnDropHandle::new).collect()
+    schedule.into_iter().chain([before_raise, compared, tell]).map(AbortOnDropHandle::new).collect()
 }

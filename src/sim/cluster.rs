@@ -191,6 +191,7 @@ pub fn cluster(shape: &Shape) -> Cluster {
         },
         freezes: shape.arranged.freezes.map(frozen_for).into_iter().collect(),
         goals: crate::kernel::ledger::Goals::default(),
+        comparison: Default::default(),
         rules: shape.rule.iter().filter(|_| shape.two_groups).map(named_rule).collect(),
         timing: timing(shape),
     }
@@ -254,7 +255,7 @@ fn services(shape: &Shape) -> BTreeMap<ServiceName, Service> {
             checks.insert(CheckName::new("http").expect(PROOF), http);
         }
         let critical = *name != "log";
-        (service_name(name), Service { critical, checks, require: Require::All })
+        (service_name(name), Service { critical, checks, require: Require::All, calls: Vec::new() })
     };
     names.iter().enumerate().map(service).collect()
 }

@@ -51,6 +51,7 @@ impl Life {
             log_entries: LOG_ENTRIES,
             ruleset: crate::kernel::ledger::RULESET,
             raise: crate::kernel::controller::Raise::AtOnce,
+            learned: Arc::default(),
         };
         let now = Moment::from_micros(1_000_000);
         let retry = Duration::from_millis(1);

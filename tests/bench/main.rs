@@ -22,6 +22,7 @@ mod process;
 mod chromium;
 
 mod cluster;
+mod comparison;
 mod console;
 mod crashes;
 mod crowd;
@@ -57,6 +58,12 @@ const BENCHES: &[Bench] = &[
         crashes::run,
     ),
     ("console", "the console in a browser, and 200 open ones at one controller", 10, console::run),
+    (
+        "comparison-cost",
+        "what the comparison of the planes costs for 1,000 services",
+        3,
+        comparison::run,
+    ),
     ("grants", "four holders ask to go on with 1,000 exclusive groups each", 30, grants::run),
     ("load", "a node at its limit of DNS queries, then of API connections", 10, load::run),
     (

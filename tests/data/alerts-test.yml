@@ -328,6 +328,18 @@ tests:
       - expr: count by (alertname, severity) (ALERTS{alertname="BiplaneStandby",alertstate="firing"})
         eval_time: 7m
         exp_samples: [{ labels: '{alertname="BiplaneStandby",severity="ticket"}', value: 1 }]
+  - name: BiplanePlaneWorse
+    interval: 15s
+    input_series:
+      - { series: 'biplane_alarms{job="biplane",instance="a",kind="comparison"}', values: '0x20 1x300' }
+      - { series: 'biplane_quorum{job="biplane",instance="a"}', values: '1x400' }
+    promql_expr_test:
+      - expr: count by (alertname, severity) (ALERTS{alertname="BiplanePlaneWorse",alertstate="firing"})
+        eval_time: 4m
+        exp_samples: []
+      - expr: count by (alertname, severity) (ALERTS{alertname="BiplanePlaneWorse",alertstate="firing"})
+        eval_time: 7m
+        exp_samples: [{ labels: '{alertname="BiplanePlaneWorse",severity="ticket"}', value: 1 }]
   - name: BiplaneFailover
     interval: 15s
     input_series:

@@ -253,6 +253,7 @@ mod tests {
         DrillReport {
             drill: drill("d9-0", 900, "succeeded"),
             waits_for: None,
+            capacity_warning: None,
             left_ms: None,
             there: serde_json::from_value(there).unwrap(),
             home_again: None,

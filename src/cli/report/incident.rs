@@ -140,6 +140,9 @@ impl Incident {
             }
             state => said.push(format!("The switchover is not over yet ({state}).")),
         }
+        said.extend(
+            record.impact.advice.as_ref().map(|it| format!("By what was known then, {}.", it.text)),
+        );
         if let Some(delay) = &record.impact.delayed {
             let (why, ms) = (&delay.why, millis(delay.ms));
             said.push(format!("Before that, the switchover was blocked for {ms}: {why}."));

@@ -115,6 +115,7 @@ fn a_switchover_tells_its_steps_with_the_time_between_them() {
 #[test]
 fn a_plan_names_what_is_in_the_way() {
     let mut shown = Plan {
+        advice: None,
         group: crate::kernel::domain::GroupName::new("shop").unwrap(),
         epoch: "1.7".parse().unwrap(),
         from: "east".to_owned(),
@@ -132,6 +133,7 @@ fn a_plan_names_what_is_in_the_way() {
 #[test]
 fn an_explanation_shows_guards_conditions_and_the_last_switchover() {
     let mut explained = Explanation {
+        comparison: None,
         group: status_of_a_cluster().groups.remove(0),
         guards: vec![GuardStatus {
             reasons: Default::default(),

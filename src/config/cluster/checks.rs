@@ -227,6 +227,12 @@ fn read_prometheus(section: &Section<'_>) -> Option<PrometheusProbe> {
         let what = format!("no number is above {above} and below {below}");
         section.fault(&section.place_of("below"), "below", what, "write a greater number");
     }
+    let request = read_query_request(section);
+    Some(PrometheusProbe { query: query?, above, below, ..request? })
+}
+
+/// How the query API of Prometheus is reached: everything but the query and its bounds.
+pub(super) fn read_query_request(section: &Section<'_>) -> Option<PrometheusProbe> {
     let path = section.parsed_or_none(
         "path",
         "the path of the query API, for example \"/api/v1/query\"",
@@ -236,20 +242,11 @@ fn read_prometheus(section: &Section<'_>) -> Option<PrometheusProbe> {
     let host = read_host(section);
     let Transport { tls, tls_verify, ca } = read_transport(section);
     let fields = requests::read(section);
-    Some(PrometheusProbe {
-        query: query?,
-        above,
-        below,
-        path: path?,
-        host,
-        tls,
-        tls_verify,
-        ca,
-        fields,
-    })
+    let none = PrometheusProbe::default();
+    Some(PrometheusProbe { path: path?, host, tls, tls_verify, ca, fields, ..none })
 }
 
-fn short_line(text: &str, most: u64) -> Result<String, String> {
+pub(super) fn short_line(text: &str, most: u64) -> Result<String, String> {
     let line = one_line(text)?;
     let length = u64::try_from(line.len()).unwrap_or(u64::MAX);
     if length > most {

@@ -2,6 +2,7 @@
 
 mod across;
 mod checks;
+mod comparison;
 mod devices;
 mod drills;
 mod freezes;
@@ -115,6 +116,7 @@ fn read_cluster(top: &Section<'_>) -> Option<Cluster> {
     let freezes = freezes::read(top, &groups);
     let rules = rules::read(top, known, &groups);
     let goals = timing::read_goals(top);
+    let comparison = comparison::read(top, known, &groups);
     let cluster = Cluster {
         name: name?,
         planes: planes?,
@@ -130,6 +132,7 @@ fn read_cluster(top: &Section<'_>) -> Option<Cluster> {
         freezes,
         rules,
         goals,
+        comparison,
         timing: timing?,
     };
     across::check(top, &cluster);

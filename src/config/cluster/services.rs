@@ -1,6 +1,6 @@
 //! Services and their checks.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -17,12 +17,43 @@ pub(super) fn read(top: &Section<'_>, planes: Option<&[PlaneName; 2]>) -> Servic
     let mut services = Services::new();
     let mut unread = Vec::new();
     let note = |name: &str| unread.push(name.to_owned());
-    for (name, section) in named_sections_or(top, "services", ServiceName::new, note) {
-        services.note(name, read_service(&section, planes));
-        section.finish();
+    let sections = named_sections_or(top, "services", ServiceName::new, note);
+    for (name, section) in &sections {
+        services.note(name.clone(), read_service(section, planes));
     }
     services.faulty.extend(unread);
+    for (name, section) in sections {
+        let calls = read_calls(&section, &name.value, &services);
+        if let Some(service) = services.sound.get_mut(&name.value) {
+            service.value.calls = calls;
+        }
+        section.finish();
+    }
     services
+}
+
+fn read_calls(section: &Section<'_>, own: &ServiceName, services: &Services) -> Vec<ServiceName> {
+    let mut calls = BTreeSet::new();
+    for item in section.list("calls", "a list of services, for example [\"cart\"]") {
+        match ServiceName::new(&item.value).ok().filter(|it| services.sound.contains_key(it)) {
+            Some(name) if name == *own => {
+                let what = format!("`{own}` is this service itself");
+                section.fault(&item.place, "calls", what, "name only other services");
+            }
+            Some(name) => drop(calls.insert(name)),
+            None if services.faulty.contains(&item.value) => {}
+            None => {
+                let what = format!("there is no service `{}`", item.value);
+                section.fault(
+                    &item.place,
+                    "calls",
+                    what,
+                    &services.instead(&item.value, "services"),
+                );
+            }
+        }
+    }
+    calls.into_iter().collect()
 }
 
 fn read_service(section: &Section<'_>, planes: Option<&[PlaneName; 2]>) -> Option<Service> {
@@ -58,7 +89,8 @@ fn read_service(section: &Section<'_>, planes: Option<&[PlaneName; 2]>) -> Optio
         let what = format!("at_least = {wanted}, but the number of checks is {written}");
         section.fault(&section.place_of("require"), "require", what, "write a smaller number");
     }
-    (checks.len() == written && written > 0).then_some(Service { critical, checks, require })
+    let whole = checks.len() == written && written > 0;
+    whole.then_some(Service { critical, checks, require, calls: Vec::new() })
 }
 
 fn read_check(

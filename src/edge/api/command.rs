@@ -135,7 +135,7 @@ pub(super) struct ReportBody {
     /// The same by group; groups that lost none are left out.
     #[serde(default)]
     lost: BTreeMap<GroupName, u64>,
-    /// What became of the connections of groups that are shifted.
+    /// What became of the connections of each group since its route changed.
     #[serde(default)]
     traffic: BTreeMap<GroupName, Traffic>,
 }

@@ -133,7 +133,8 @@ fn plan(view: &View, plane: PlaneName) -> Result<EvacuationPlan, Problem> {
     let warnings = leave.iter().flat_map(|group| {
         to.map(|to| ledger::passed_over(ledger, group, to, Kind::Planned)).unwrap_or_default()
     });
-    let warnings = warnings.take(WARNINGS).map(|it| it.to_string()).collect();
+    let capacity = leave.iter().filter_map(|group| view.capacity_warning(group, to?));
+    let warnings = warnings.map(|it| it.to_string()).chain(capacity).take(WARNINGS).collect();
     Ok(EvacuationPlan { plane, leave, stay, obstacles, warnings })
 }
 

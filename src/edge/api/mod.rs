@@ -12,6 +12,7 @@ mod backend;
 mod caller;
 pub mod client;
 mod command;
+mod comparison;
 mod config;
 mod connection_limit;
 mod console;
@@ -170,27 +171,39 @@ fn router(state: &Arc<ApiState>) -> Router {
         .with_state(Arc::clone(state))
 }
 
-fn routes() -> Router<Arc<ApiState>> {
-    member::routes()
+fn reads() -> Router<Arc<ApiState>> {
+    Router::new()
         .route("/healthz", get(read::healthz))
         .route("/readyz", get(read::readyz))
         .route("/metrics", get(read::metrics))
-        .route("/v1/openapi.json", get(openapi::serve))
         .route("/v1/status", get(read::status))
         .route("/v1/groups", get(read::groups))
         .route("/v1/groups/{name}", get(read::group))
+        .route("/v1/services", get(read::services))
+        .route("/v1/services/{name}", get(read::service))
+        .route("/v1/planes", get(read::planes))
+        .route("/v1/members", get(read::members))
+        .route("/v1/gateways", get(read::gateways))
+        .route("/v1/months", get(read::months))
+        .route("/v1/comparison", get(comparison::all))
+        .route("/v1/comparison/{name}", get(comparison::one))
+        .route("/v1/switchovers", get(read::switchovers))
+        .route("/v1/switchovers/{id}", get(read::switchover))
+        .route("/v1/explain/{group}", get(read::explain))
+        .route("/v1/routes", get(read::routes))
+}
+
+fn routes() -> Router<Arc<ApiState>> {
+    member::routes()
+        .merge(reads())
+        .route("/v1/openapi.json", get(openapi::serve))
         .route("/v1/groups/{name}/switch", post(command::switch))
         .route("/v1/groups/{name}/propose", post(command::propose))
         .route("/v1/groups/{name}/certify-fenced", post(command::certify))
         .route("/v1/groups/{name}/freeze", post(command::freeze_group))
         .route("/v1/freeze", post(command::freeze_all))
-        .route("/v1/services", get(read::services))
-        .route("/v1/services/{name}", get(read::service))
-        .route("/v1/planes", get(read::planes))
         .route("/v1/planes/{name}/drain", post(command::drain))
-        .route("/v1/members", get(read::members))
         .route("/v1/certificates", get(parties::list))
-        .route("/v1/gateways", get(read::gateways))
         .route("/v1/gateways/{name}", put(command::report))
         .route("/v1/gateways/{name}/names", put(relayed::names))
         .route("/v1/gateways/{name}/remove", post(command::remove_gateway))
@@ -200,9 +213,6 @@ fn routes() -> Router<Arc<ApiState>> {
         .route("/v1/holders/{name}/started", put(holder::started))
         .route("/v1/holders/{name}/return", put(holder::give_back))
         .route("/v1/holders/{name}/remove", post(holder::remove))
-        .route("/v1/months", get(read::months))
-        .route("/v1/switchovers", get(read::switchovers))
-        .route("/v1/switchovers/{id}", get(read::switchover))
         .route("/v1/switchovers/{id}/retry", post(intervene::retry))
         .route("/v1/switchovers/{id}/skip", post(intervene::skip))
         .route("/v1/switchovers/{id}/abort", post(intervene::abort))
@@ -227,8 +237,6 @@ fn routes() -> Router<Arc<ApiState>> {
         .route("/v1/shifts/{id}/abort", post(shift::abort))
         .route("/v1/alarms", get(alarm::alarms))
         .route("/v1/alarms/{id}/ack", post(alarm::acknowledge))
-        .route("/v1/explain/{group}", get(read::explain))
-        .route("/v1/routes", get(read::routes))
         .route("/v1/events", get(events::list))
         .route("/v1/events/watch", get(events::watch))
         .route("/v1/audit", get(audit::page))

@@ -239,6 +239,7 @@ fn operations() -> impl Iterator<Item = &'static Operation> {
         .iter()
         .chain(super::lifecycle::OPERATIONS)
         .chain(member::OPERATIONS)
+        .chain(super::comparison::OPERATIONS)
         .chain(console::OPERATIONS)
 }
 

@@ -71,6 +71,8 @@ pub const ROUTES: &[RouteRow] = &[
     row("PUT", "/v1/holders/{name}/return", TELL),
     row("POST", "/v1/holders/{name}/remove", OPERATE),
     row("GET", "/v1/months", READ),
+    row("GET", "/v1/comparison", READ),
+    row("GET", "/v1/comparison/{name}", READ),
     row("GET", "/v1/switchovers", READ),
     row("GET", "/v1/switchovers/{id}", READ),
     row("POST", "/v1/switchovers/{id}/retry", OPERATE),

@@ -13,7 +13,7 @@ use super::guarded::{self, Copied};
 use super::listener::Entry;
 use super::route::CarriedRoute;
 use super::shared::Shared;
-use super::traffic::{self, Counter};
+use super::traffic;
 use super::upstream::{self, Upstream};
 use super::{limits, proxy};
 use crate::edge::names::Unconnected;
@@ -211,7 +211,7 @@ async fn connect(
     };
     match connected.await {
         Ok(mut upstream) => {
-            counter.iter_mut().for_each(Counter::connected);
+            counter.connected();
             upstream.count(counter);
             Some(upstream)
         }
@@ -220,7 +220,7 @@ async fn connect(
             tracing::debug!(route = %route.name, %plane, %endpoint, %error, "a plane did not accept a connection");
             if !error.is_own() {
                 shared.hints.send(&route.name, plane);
-                counter.into_iter().for_each(Counter::refused);
+                counter.refused();
             }
             None
         }

@@ -1,5 +1,5 @@
-//! What becomes of the connections of groups that are shifted, or drilled: counted anew for each epoch of their route, for the leader to compare
-//! the planes by.
+//! What becomes of each group's connections, counted anew for each epoch of its route. Controllers compare the planes by it, and
+//! learn the load.
 
 use std::collections::BTreeMap;
 use std::net::IpAddr;
@@ -8,34 +8,48 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
+use super::limits;
 use crate::kernel::controller::RouteEntry;
 use crate::kernel::domain::{Epoch, GroupName, LOTS, PlaneName, lot};
 use crate::kernel::shift::Traffic;
 
+/// The counts of one group.
+#[derive(Debug)]
+struct Counted {
+    traffic: Traffic,
+    /// Whether a shift or a drill depends on them.
+    needed: bool,
+}
+
 /// All counts.
 #[derive(Debug, Default)]
-pub(super) struct Counts(Mutex<BTreeMap<GroupName, Traffic>>);
+pub(super) struct Counts(Mutex<BTreeMap<GroupName, Counted>>);
 
 impl Counts {
     /// A route is followed from now on.
     pub(super) fn follow(&self, entry: &RouteEntry) {
         let mut groups = self.0.lock().unwrap_or_else(PoisonError::into_inner);
-        if !entry.counts() {
-            groups.remove(&entry.group);
-        } else if groups.get(&entry.group).is_none_or(|traffic| traffic.epoch < entry.epoch) {
-            let traffic = Traffic { epoch: entry.epoch, planes: BTreeMap::new() };
-            groups.insert(entry.group.clone(), traffic);
+        let fresh = || Traffic { epoch: entry.epoch, planes: BTreeMap::new() };
+        let counted = groups.entry(entry.group.clone());
+        let counted = counted.or_insert_with(|| Counted { traffic: fresh(), needed: false });
+        counted.needed = entry.counts();
+        if counted.traffic.epoch < entry.epoch {
+            counted.traffic = fresh();
         }
     }
 
-    /// All that was counted.
+    /// The counts of groups that are shifted or drilled, and of the first [`limits::COUNTED_GROUPS`] others with connections.
     pub(super) fn all(&self) -> BTreeMap<GroupName, Traffic> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner).clone()
+        let groups = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let needed = groups.iter().filter(|(_, it)| it.needed);
+        let busy = groups.iter().filter(|(_, it)| !it.needed && !it.traffic.planes.is_empty());
+        let reported = needed.chain(busy.take(limits::COUNTED_GROUPS));
+        reported.map(|(group, it)| (group.clone(), it.traffic.clone())).collect()
     }
 
-    /// Who counts a connection to a plane; nobody while that is asked of no one.
-    pub(super) fn of(self: &Arc<Self>, entry: &RouteEntry, plane: &PlaneName) -> Option<Counter> {
-        entry.counts().then(|| Counter {
+    /// Who counts a connection to a plane.
+    pub(super) fn of(self: &Arc<Self>, entry: &RouteEntry, plane: &PlaneName) -> Counter {
+        Counter {
             counts: Arc::clone(self),
             group: entry.group.clone(),
             plane: plane.clone(),
@@ -43,7 +57,7 @@ impl Counts {
             began: Instant::now(),
             connecting: Duration::ZERO,
             asked: None,
-        })
+        }
     }
 }
 
@@ -91,7 +105,7 @@ impl Counter {
     /// Answered after so long, or not at all.
     fn count(&self, wait: Option<Duration>) {
         let mut groups = self.counts.0.lock().unwrap_or_else(PoisonError::into_inner);
-        let Some(traffic) = groups.get_mut(&self.group) else { return };
+        let Some(Counted { traffic, .. }) = groups.get_mut(&self.group) else { return };
         if traffic.epoch != self.epoch {
             return;
         }

@@ -47,8 +47,8 @@ impl Upstream {
     }
 
     /// Has its first answer counted.
-    pub(super) fn count(&mut self, counter: Option<Counter>) {
-        self.counter = counter;
+    pub(super) fn count(&mut self, counter: Counter) {
+        self.counter = Some(counter);
     }
 
     /// What was written and not yet sent outlives a lease: little of it, and none where this process is killed.

@@ -7,13 +7,13 @@ use tokio::time::Instant;
 
 use super::exec::Programs;
 use super::files::Files;
-use super::progress::{Progress, Stage};
+use super::progress::{Collected, Progress, Stage};
 use super::sent::Sent;
 use super::tls::{Protocol, Tls, Trust};
 use super::{certificate, dns, fault, grpc, http, limits, prometheus};
 use crate::edge::names::{self, Names};
 use crate::kernel::domain::{
-    Moment, ProbeFault, ProbeId, ProbeKind, ProbeResult, ProbeTarget, ProbeTimings,
+    MetricSample, Moment, ProbeFault, ProbeId, ProbeKind, ProbeResult, ProbeTarget, ProbeTimings,
 };
 
 /// What every probe needs.
@@ -56,9 +56,30 @@ impl Senses {
         target: &ProbeTarget,
         taken: Taken,
     ) -> ProbeResult {
-        let start = Instant::now();
+        self.run(id, target, taken, &mut Progress::new((self.now)())).await
+    }
+
+    /// The samples of a query of Prometheus, each with these two labels.
+    pub(super) async fn query(
+        &self,
+        target: &ProbeTarget,
+        labels: [String; 2],
+    ) -> Result<Vec<MetricSample>, ProbeFault> {
         let mut progress = Progress::new((self.now)());
-        let steps = self.steps(target, taken, start + target.timeout, &mut progress);
+        progress.collected = Some(Collected { labels, samples: Vec::new() });
+        self.run(ProbeId(0), target, Taken::IsEnough, &mut progress).await.outcome?;
+        Ok(progress.collected.map(|it| it.samples).unwrap_or_default())
+    }
+
+    async fn run(
+        &self,
+        id: ProbeId,
+        target: &ProbeTarget,
+        taken: Taken,
+        progress: &mut Progress,
+    ) -> ProbeResult {
+        let start = Instant::now();
+        let steps = self.steps(target, taken, start + target.timeout, progress);
         let outcome = tokio::time::timeout_at(start + target.timeout, steps).await;
         let took = start.elapsed();
         let outcome = match outcome {

@@ -9,7 +9,7 @@ use tokio::io::{AsyncRead, AsyncWrite};
 
 use super::fault::short;
 use super::progress::Progress;
-use super::{http1, http2, limits};
+use super::{http1, http2};
 use crate::kernel::domain::{Endpoint, HttpProbe, ProbeFault};
 
 /// Who asks, in the target's logs.
@@ -41,18 +41,20 @@ pub(super) struct Body {
     pub(super) text: Vec<u8>,
     /// Bytes read.
     pub(super) length: usize,
+    cut: bool,
 }
 
 impl Body {
     /// Whether there may be more of it.
     pub(super) const fn is_cut(&self) -> bool {
-        self.length >= limits::BODY_BYTES
+        self.cut
     }
 
     /// Takes what came, as far as there is room.
     pub(super) fn take(&mut self, data: &[u8], keep: bool, progress: &mut Progress) {
-        let room = (limits::BODY_BYTES - self.length).min(data.len());
+        let room = (progress.body_limit() - self.length).min(data.len());
         self.length += room;
+        self.cut = self.length >= progress.body_limit();
         if keep {
             self.text.extend_from_slice(&data[..room]);
         }

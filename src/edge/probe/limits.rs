@@ -9,6 +9,8 @@ pub const IN_FLIGHT: usize = 1_024;
 pub const A_SECOND: u32 = 25_000;
 /// Bytes of an answer's body that are read; the check does not wait for the rest.
 pub const BODY_BYTES: usize = 64 * 1024;
+/// The same for a query of the plane comparison. A larger result is an error that `biplane compare` shows.
+pub const QUERY_BYTES: usize = 1024 * 1024;
 /// Maximum size of an answer's status line and headers together, in bytes, as in `curl`. A longer head does not count as an
 /// answer.
 pub const HEADER_BYTES: usize = 300 * 1024;

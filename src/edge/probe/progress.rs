@@ -5,7 +5,7 @@ use std::time::Duration;
 use super::fault::short;
 use super::limits;
 use super::sent::Sent;
-use crate::kernel::domain::{Moment, ProbeFault, ProbeTarget, ProbeTimings};
+use crate::kernel::domain::{MetricSample, Moment, ProbeFault, ProbeTarget, ProbeTimings};
 
 /// What a probe waits for.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -26,6 +26,13 @@ pub(super) enum Stage {
     },
 }
 
+/// The samples of a query, with two of their labels.
+#[derive(Debug)]
+pub(super) struct Collected {
+    pub(super) labels: [String; 2],
+    pub(super) samples: Vec<MetricSample>,
+}
+
 /// How far it has come.
 #[derive(Debug)]
 pub(super) struct Progress {
@@ -36,12 +43,19 @@ pub(super) struct Progress {
     pub(super) sent: Sent,
     /// Whether the target speaks HTTP/2 and was asked in HTTP/1.1.
     pub(super) in_http2: bool,
+    /// Of a query for the comparison of the planes: its samples are collected here instead of judged.
+    pub(super) collected: Option<Collected>,
 }
 
 impl Progress {
     pub(super) fn new(began: Moment) -> Self {
         let (timings, stage) = (ProbeTimings::default(), Stage::default());
-        Self { began, timings, stage, sent: Sent::default(), in_http2: false }
+        Self { began, timings, stage, sent: Sent::default(), in_http2: false, collected: None }
+    }
+
+    /// The most bytes of a body that are read.
+    pub(super) const fn body_limit(&self) -> usize {
+        if self.collected.is_some() { limits::QUERY_BYTES } else { limits::BODY_BYTES }
     }
 
     /// So much of the body has come.

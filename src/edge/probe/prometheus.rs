@@ -9,10 +9,10 @@ use serde_json::Value;
 use tokio::io::{AsyncRead, AsyncWrite};
 
 use super::fault::short;
+use super::http;
 use super::http::{Head, Question};
 use super::progress::Progress;
-use super::{http, limits};
-use crate::kernel::domain::{Endpoint, ProbeFault, PrometheusProbe};
+use crate::kernel::domain::{Endpoint, MetricSample, ProbeFault, PrometheusProbe};
 
 /// What it answers, as far as it is of use.
 #[derive(Deserialize)]
@@ -42,6 +42,12 @@ struct Sample {
     value: Option<(Value, String)>,
 }
 
+impl Sample {
+    fn text(&self) -> &str {
+        self.value.as_ref().map_or("a histogram", |(_, text)| text)
+    }
+}
+
 /// Asks and judges the answer.
 pub(super) async fn ask<S>(
     stream: S,
@@ -64,11 +70,28 @@ where
     };
     let body = http::fetch(stream, question, head, true, progress).await?;
     if body.is_cut() {
-        let most = limits::BODY_BYTES >> 10;
+        let most = progress.body_limit() >> 10;
         let what = format!("more than {most} KiB of samples: let the query sum them up");
         return Err(ProbeFault::WrongAnswer(what));
     }
-    judge(probe, status, &body.text)
+    let samples = read(status, &body.text)?;
+    let Some(collected) = &mut progress.collected else { return judge_samples(probe, &samples) };
+    let labelled = |sample: &Sample| MetricSample {
+        labels: collected
+            .labels
+            .each_ref()
+            .map(|it| sample.metric.get(it).map(short).unwrap_or_default()),
+        millionths: millionths(sample.text()),
+    };
+    collected.samples = samples.iter().map(labelled).collect();
+    Ok(())
+}
+
+/// None for NaN, which is the median of no requests.
+#[expect(clippy::float_arithmetic, reason = "Prometheus knows no other numbers")]
+fn millionths(text: &str) -> Option<u64> {
+    let value = text.parse::<f64>().ok().filter(|it| it.is_finite() && *it >= 0.0)?;
+    Some((value * 1e6).round() as u64)
 }
 
 /// Every byte that is not a letter, a digit or one of `-._~` by its number (RFC 3986, section 2.1).
@@ -88,7 +111,7 @@ fn wrong<T>(what: impl ToString) -> Result<T, ProbeFault> {
     Err(ProbeFault::WrongAnswer(short(what)))
 }
 
-fn judge(probe: &PrometheusProbe, status: u16, body: &[u8]) -> Result<(), ProbeFault> {
+fn read(status: u16, body: &[u8]) -> Result<Vec<Sample>, ProbeFault> {
     let answer: Answer = match serde_json::from_slice(body) {
         Ok(answer) => answer,
         Err(_) if status != 200 => return wrong(format_args!("status {status}, not 200")),
@@ -103,28 +126,19 @@ fn judge(probe: &PrometheusProbe, status: u16, body: &[u8]) -> Result<(), ProbeF
         let (kind, error) = (answer.error_type, answer.error);
         return wrong(format_args!("status {status}, {}: {kind}: {error}", answer.status));
     };
-    judge_samples(probe, &samples(data)?)
+    samples(data)
 }
 
-/// Names of series with their values.
-fn samples(data: Data) -> Result<Vec<(String, String)>, ProbeFault> {
+fn samples(data: Data) -> Result<Vec<Sample>, ProbeFault> {
     let unread = |error: serde_json::Error| {
         ProbeFault::WrongAnswer(short(format_args!("no answer of a Prometheus: {error}")))
     };
     match data.result_type.as_str() {
         "scalar" => {
-            let (_, value): (Value, String) =
-                serde_json::from_value(data.result).map_err(unread)?;
-            Ok(vec![("the query".to_owned(), value)])
+            let value = Some(serde_json::from_value(data.result).map_err(unread)?);
+            Ok(vec![Sample { metric: BTreeMap::new(), value }])
         }
-        "vector" => {
-            let samples: Vec<Sample> = serde_json::from_value(data.result).map_err(unread)?;
-            let of = |sample: Sample| {
-                let value = sample.value.map_or_else(|| "a histogram".to_owned(), |(_, text)| text);
-                (name_of(&sample.metric), value)
-            };
-            Ok(samples.into_iter().map(of).collect())
-        }
+        "vector" => serde_json::from_value(data.result).map_err(unread),
         other => {
             wrong(format_args!("the query gives a {other}, not a scalar or an instant vector"))
         }
@@ -145,12 +159,13 @@ fn name_of(metric: &BTreeMap<String, String>) -> String {
     }
 }
 
-fn judge_samples(probe: &PrometheusProbe, samples: &[(String, String)]) -> Result<(), ProbeFault> {
+fn judge_samples(probe: &PrometheusProbe, samples: &[Sample]) -> Result<(), ProbeFault> {
     if samples.is_empty() {
         return wrong("the query has no result: there is no value to compare with the limit");
     }
-    let bad: Vec<_> = samples.iter().filter(|(_, value)| !fits(probe, value)).collect();
-    let Some((name, value)) = bad.first() else { return Ok(()) };
+    let bad: Vec<_> = samples.iter().filter(|sample| !fits(probe, sample.text())).collect();
+    let Some(first) = bad.first() else { return Ok(()) };
+    let (name, value) = (name_of(&first.metric), first.text());
     let demanded = match (probe.above, probe.below) {
         (Some(above), Some(below)) => format!("above {above} and below {below}"),
         (Some(above), None) => format!("above {above}"),

@@ -18,7 +18,7 @@ use tokio::time::Instant;
 
 use crate::edge::names::Names;
 use crate::kernel::domain::{
-    Moment, ProbeFault, ProbeId, ProbeOrder, ProbeResult, ProbeTarget, ProbeTimings,
+    MetricSample, Moment, ProbeFault, ProbeId, ProbeOrder, ProbeResult, ProbeTarget, ProbeTimings,
 };
 
 /// How much a runner may do, and what.
@@ -169,6 +169,18 @@ impl Checks {
     /// Why it does not pass, in words.
     pub async fn check(self, target: ProbeTarget) -> Result<(), String> {
         self.run(&target, Taken::IsEnough).await.map_err(|fault| fault.to_string())
+    }
+
+    /// The samples of a query of Prometheus, each with these two labels. Ends within the target's timeout.
+    ///
+    /// # Errors
+    /// Why there is no result, in words.
+    pub async fn query(
+        self,
+        target: ProbeTarget,
+        labels: [String; 2],
+    ) -> Result<Vec<MetricSample>, String> {
+        self.0.query(&target, labels).await.map_err(|fault| fault.to_string())
     }
 
     /// Whether a front door is open: one that takes a connection and closes it at once is not.

@@ -5,6 +5,7 @@
 //! - [`record_status`] sets the gauges of the cluster's state, before each rendering.
 //! - [`record_event`] turns a kernel event into a log line and a count.
 
+mod comparison;
 mod event;
 mod logging;
 mod metrics;
@@ -14,6 +15,7 @@ mod status;
 #[cfg(test)]
 mod tests;
 
+pub use comparison::{LABELLED_SERVICES, record_comparison};
 pub use event::record_event;
 pub use logging::{LogFormat, LoggingError, init_logging};
 pub use metrics::{Metrics, MetricsError, UPKEEP_INTERVAL};

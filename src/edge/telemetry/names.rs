@@ -63,6 +63,18 @@ metrics_table! {
         "Whole days until a member's certificate expires; negative after that.";
     CLOCK_DIFFERENCE = "biplane_clock_difference_seconds", Gauge, "seconds", "member",
         "By how much another member's wall clock is ahead of this node's.";
+    COMPARISON_CAPACITY = "biplane_comparison_capacity_per_second", Gauge, "requests a second", "group, plane",
+        "The highest load that the plane has served well; connections, if there is no query for requests.";
+    COMPARISON_CULPRIT = "biplane_comparison_culprit", Gauge, "rank", "service",
+        "1 for the most likely culprit of an unusual comparison, 2 and 3 for the next ones, 0 for other services.";
+    COMPARISON_FAILURES = "biplane_comparison_failure_ratio", Gauge, "ratio", "service, plane, source",
+        "The share of requests that failed in the last window of the comparison; NaN without requests.";
+    COMPARISON_LATENCY = "biplane_comparison_latency_seconds", Gauge, "seconds", "service, plane, source",
+        "The median response time in the last window of the comparison; NaN without responses.";
+    COMPARISON_LOAD = "biplane_comparison_expected_load_per_second", Gauge, "requests a second", "group",
+        "The load that the next hour is unlikely to exceed; connections, if there is no query for requests.";
+    COMPARISON_RESULT = "biplane_comparison_result", Gauge, "state", "group",
+        "0 learning, 1 nothing unusual, 2 the active plane does worse, 3 the standby plane does, 4 both do.";
     API_CONNECTIONS_REFUSED = "biplane_api_connections_refused_total", Counter, "connections", "",
         "Connections to the admin API that were closed because there were too many.";
     API_LOGINS_FAILED = "biplane_api_logins_failed_total", Counter, "requests", "",

@@ -109,7 +109,7 @@ const fn signed(value: i64) -> f64 {
 
 /// Exact up to 2^53.
 #[expect(clippy::cast_precision_loss, reason = "Prometheus knows no other numbers")]
-const fn number(value: u64) -> f64 {
+pub(super) const fn number(value: u64) -> f64 {
     value as f64
 }
 

@@ -74,6 +74,7 @@ fn status(groups: usize) -> Status {
         reports: BTreeMap::new(),
     };
     let group = |number: usize| GroupStatus {
+        comparison: None,
         reasons: Reasons::default(),
         name: GroupName::new(&format!("g{number}")).unwrap(),
         plane: west.clone(),

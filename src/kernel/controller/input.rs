@@ -12,8 +12,8 @@ use super::ids::RequestId;
 use super::upkeep_report::UpkeepReport;
 use crate::kernel::domain::{
     AlarmId, AskId, DrillId, Epoch, GatewayName, GroupName, HolderName, HostName, Incarnation,
-    MemberId, MemberName, PlaneName, PrincipalName, ProbeResult, RuleName, ServiceName, ShiftId,
-    SwitchoverId, WallTime, as_text,
+    MemberId, MemberName, MetricSample, PlaneName, PrincipalName, ProbeResult, RuleName,
+    ServiceName, ShiftId, SwitchoverId, WallTime, as_text,
 };
 use crate::kernel::drill::DrillKind;
 use crate::kernel::lease::{Holder, Renewal, Run, Unwell};
@@ -432,7 +432,7 @@ pub struct GatewayReport {
     /// The same by group; groups that lost none are left out.
     #[serde(default)]
     pub lost: BTreeMap<GroupName, u64>,
-    /// What became of the connections of groups that are shifted.
+    /// What became of the connections of each group since its route changed.
     #[serde(default)]
     pub traffic: BTreeMap<GroupName, Traffic>,
 }
@@ -477,4 +477,6 @@ pub enum ReceiptOutcome {
     },
     /// Nobody listens where a DNS server was asked.
     Absent,
+    /// The result of a query.
+    Samples(Vec<MetricSample>),
 }

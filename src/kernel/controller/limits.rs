@@ -229,3 +229,6 @@ pub const OVERVIEW_ITEMS: usize = 12;
 pub const OVERVIEW_SWITCHOVERS: usize = 6;
 /// Time for which a switchover stays in the overview after it has ended.
 pub const OVERVIEW_RECENT: Duration = Duration::from_secs(10 * 60);
+
+/// Services whose planes are compared in one turn, in whole groups. The others follow in the next turns, so that no decision waits.
+pub const COMPARED_AT_ONCE: usize = 200;

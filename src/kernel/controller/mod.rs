@@ -13,6 +13,7 @@
 //! `Sink`. Its signatures name the other parts that it uses. `SoftState` holds parts of every member, `Leader` those of the leader.
 
 mod alarm;
+mod compare;
 mod context;
 mod credential_report;
 mod digest;
@@ -50,6 +51,11 @@ mod view;
 #[cfg(test)]
 mod tests;
 
+pub use compare::learned::Learned;
+pub use compare::shown::{
+    Advice, Capacity, ComparisonResult, ComparisonSummary, GroupComparison, MeasuredBy,
+    Measurement, ServiceMeasured,
+};
 pub(crate) use context::Context;
 pub use credential_report::{CredentialReport, Login};
 pub use digest::OutputDigest;
@@ -79,7 +85,7 @@ pub use view::names::NameTable;
 pub use view::overview::{
     Counts, GatewayRow, GoalsShown, GroupOrder, GroupPage, GroupRow, OpenAsk, Overview, PlaneHealth,
 };
-pub use view::published::{GatewaysShown, MemberCard, RouteEntry, RouteTable, View};
+pub use view::published::{GatewaysShown, MemberCard, ReadDetails, RouteEntry, RouteTable, View};
 pub use view::status::{
     DecisionRecord, Explanation, GatewayStatus, GroupStatus, GuardStatus, HandoverRecord,
     HookRecord, ImpactRecord, LagStatus, MemberStatus, ObserverExplained, PlaneStatus,
@@ -92,6 +98,7 @@ use std::collections::VecDeque;
 use std::sync::Arc;
 use std::time::Duration;
 
+use compare::part::Comparing;
 use leader::Leader;
 use member::agreement::Agreement;
 use member::participation::Participation;
@@ -137,6 +144,9 @@ pub struct Boot {
     /// When it raises the ruleset, as the leader.
     #[serde(default)]
     pub raise: Raise,
+    /// What an earlier process has learned by comparing the planes.
+    #[serde(default)]
+    pub learned: Arc<Learned>,
 }
 
 /// One member of a cluster. It owns the parts, and passes each input to those that it concerns.
@@ -213,6 +223,7 @@ impl Controller {
         };
         controller.soft.agreement = Agreement::knowing(boot.ruleset);
         controller.soft.raising = Raising::new(boot.raise);
+        controller.soft.comparing = Comparing::new(boot.learned);
         controller.take_over_ledger();
         Ok(controller)
     }
@@ -226,6 +237,7 @@ impl Controller {
         self.tick();
         self.run_consensus();
         self.observe();
+        self.soft.comparing.turn(&self.cx, &mut self.out, self.soft.local.prober());
         self.lead();
         self.run_consensus();
         self.serve_reads();

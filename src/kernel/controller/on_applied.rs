@@ -207,6 +207,7 @@ impl Controller {
         self.forget_the_gone();
         self.soft.file.compare(&self.cx, &mut self.out, self.publishing.in_quorum());
         self.soft.local.configure(&self.cx);
+        self.soft.comparing.configure(&self.cx);
         self.briefs.brief_anew(&self.cx.ledger);
         self.publishing.on_configured();
     }

@@ -33,10 +33,15 @@ impl Controller {
             }
             Input::DiskFailed(why) => self.leave_consensus("disk", why),
             Input::Probed(result) => {
+                self.soft.comparing.on_probed(self.soft.local.prober(), &result);
                 let suspects = self.soft.local.on_probed(&self.cx, result);
                 self.tell_suspects(suspects);
             }
-            Input::Receipt(receipt) => self.leader.on_receipt(&self.cx, &mut self.out, receipt),
+            Input::Receipt(receipt) => {
+                if !self.soft.comparing.on_receipt(&self.cx, &receipt) {
+                    self.leader.on_receipt(&self.cx, &mut self.out, receipt);
+                }
+            }
             Input::LoginsFailed { count, from } => self.logins.on_failed(&self.cx, count, from),
             Input::Request(request) => self.on_request(request),
             Input::Hint(hint) => {
@@ -47,6 +52,7 @@ impl Controller {
                 let report = of_known_groups(&self.cx.ledger, report);
                 self.out.broadcast(&self.cx, &PeerMessage::Gateway(report.clone().into()));
                 self.soft.losses.pass_on(&self.cx, &mut self.out, &report);
+                self.soft.comparing.on_traffic(&self.cx, &report.gateway, &report.traffic);
                 self.soft.shifting.pass_on(&self.cx, &mut self.out, &report);
                 self.on_gateway(report);
             }
@@ -128,6 +134,7 @@ impl Controller {
                 self.soft.losses.on_losses(&self.cx, gateway, incarnation, lost);
             }
             PeerMessage::Traffic(gateway, traffic) => {
+                self.soft.comparing.on_traffic(&self.cx, &gateway, &traffic);
                 self.soft.shifting.on_traffic(&self.cx, gateway, traffic)
             }
             PeerMessage::Credentials(told) => self.soft.credentials.on_report(&self.cx, from, told),

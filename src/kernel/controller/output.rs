@@ -9,6 +9,7 @@ use bytes::Bytes;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
+use super::compare::shown::Advice;
 use super::ids::{EffectId, RequestId};
 use super::view::published::View;
 use crate::kernel::consensus::PersistBatch;
@@ -185,6 +186,13 @@ pub enum Effect {
     Hook(Box<HookOrder>),
     /// Run a check by itself: whether something speaks against a drill.
     Check(ProbeTarget),
+    /// Run an instant query of Prometheus for the comparison of the planes.
+    Query {
+        /// Where and what.
+        target: ProbeTarget,
+        /// The labels whose values are wanted of each sample.
+        labels: [String; 2],
+    },
     /// Tell somebody of an alarm, or that the cluster lives.
     Notify {
         /// Whom: this node's own file holds the secret or the program.
@@ -299,6 +307,9 @@ pub struct Plan {
     /// What would not stop it, and should be known before.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub warnings: Vec<String>,
+    /// Whether it would help the users.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub advice: Option<Advice>,
 }
 
 /// What a dry run of a configuration shows.

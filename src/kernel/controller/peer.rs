@@ -57,7 +57,7 @@ pub(super) enum PeerMessage {
     Holders(Vec<Holder>),
     /// How many connections of each group a gateway's process has lost so far: to everybody who knows ruleset 5.
     Losses(GatewayName, Incarnation, BTreeMap<GroupName, u64>),
-    /// What a gateway counted of the groups that are shifted: to everybody who knows ruleset 5.
+    /// What a gateway counted of the groups that it carries: to everybody who knows ruleset 5.
     Traffic(GatewayName, BTreeMap<GroupName, Traffic>),
     /// What this member knows about certificates and tokens: to everybody who knows ruleset 9.
     Credentials(CredentialReport),

@@ -4,9 +4,8 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use super::member::participation::{BEHIND, SLOW_DISK};
-use super::{Controller, Output, View, limits};
+use super::{Controller, Output, ReadDetails, View, limits};
 use crate::kernel::domain::SwitchoverId;
-use crate::kernel::health::Prober;
 
 impl Controller {
     pub(super) fn publish(&mut self) {
@@ -29,8 +28,8 @@ impl Controller {
         self.out.push(Output::Publish(Arc::new(view)));
     }
 
-    /// The view as of now. With the prober in it, it can also say what this node's last probes saw.
-    pub(super) fn make_view(&self, prober: Option<Arc<Prober>>) -> View {
+    /// The view as of now. With the details in it, it can also say what this node's last probes saw.
+    pub(super) fn make_view(&self, details: Option<Arc<ReadDetails>>) -> View {
         let mut warnings = Vec::new();
         if self.soft.file.differs() {
             let name = self.cx.file.members.get(&self.cx.me).map(|member| member.name.to_string());
@@ -75,12 +74,7 @@ impl Controller {
             ledger: Arc::new(self.cx.ledger.clone()),
             gateways: self.soft.gateways.shown(),
             holders: Arc::clone(self.soft.holders.heard()),
-            so_far: if prober.is_some() {
-                self.soft.shifting.counted_so_far(&self.cx.ledger)
-            } else {
-                BTreeMap::new()
-            },
-            prober,
+            details,
             seen: BTreeMap::new(),
             apart: self
                 .soft
@@ -93,6 +87,7 @@ impl Controller {
             applied_by: self.soft.peers.applied().clone(),
             warnings,
             awaited: self.soft.awaited.shown(),
+            learned: Arc::clone(self.soft.comparing.learned()),
             upgrade: self.soft.raising.shown(
                 &self.cx,
                 &self.soft.peers,
@@ -115,6 +110,8 @@ impl Controller {
     }
 
     pub(super) fn view_with_probes(&self) -> View {
-        self.make_view(Some(Arc::new(self.soft.local.prober().clone())))
+        let prober = self.soft.local.prober().clone();
+        let so_far = self.soft.shifting.counted_so_far(&self.cx.ledger);
+        self.make_view(Some(Arc::new(ReadDetails { prober, so_far })))
     }
 }

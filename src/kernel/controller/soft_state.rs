@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 
+use super::compare::part::Comparing;
 use super::gateway::registry::Gateways;
 use super::lease::holders::Holders;
 use super::lease::waits::LeaseWaits;
@@ -44,6 +45,8 @@ pub(crate) struct SoftState {
     pub(crate) raising: Raising,
     #[serde(default)]
     pub(crate) awaited: Awaited,
+    #[serde(default)]
+    pub(crate) comparing: Comparing,
 }
 
 impl SoftState {
@@ -64,6 +67,7 @@ impl SoftState {
             upkeep: Upkeep::default(),
             raising: Raising::default(),
             awaited: Awaited::default(),
+            comparing: Comparing::default(),
         }
     }
 }

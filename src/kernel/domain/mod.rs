@@ -44,7 +44,7 @@ pub use name::{
 };
 pub use nearest::nearest;
 pub use probe::{
-    Endpoint, ProbeFault, ProbeId, ProbeOrder, ProbeResult, ProbeTarget, ProbeTimings,
+    Endpoint, MetricSample, ProbeFault, ProbeId, ProbeOrder, ProbeResult, ProbeTarget, ProbeTimings,
 };
 pub use probe_kind::{
     DnsProbe, DnsType, ExecProbe, GrpcProbe, HttpProbe, ProbeKind, PrometheusProbe, TlsProbe,

@@ -158,6 +158,15 @@ pub struct ProbeResult {
     pub timings: ProbeTimings,
 }
 
+/// One sample of a query's result.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct MetricSample {
+    /// The values of the two labels that were asked for; empty for a label that it lacks.
+    pub labels: [String; 2],
+    /// Its value in millionths; none if that is not a number, or negative.
+    pub millionths: Option<u64>,
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -32,6 +32,8 @@ pub(super) struct ServiceLayout {
     pub(super) name: ServiceName,
     pub(super) require: Require,
     pub(super) checks: Vec<(CheckName, [Option<usize>; 2])>,
+    /// The place of [`Service::timed_check`] in `checks`.
+    pub(super) timed: Option<usize>,
 }
 
 /// Never changes once it is made, so that a prober is cheap to clone.
@@ -84,7 +86,8 @@ impl Layout {
                         users[target].push((place, plane));
                     }
                 }
-                ServiceLayout { name: name.clone(), require: service.require, checks }
+                let timed = service.timed_check().map(|(place, _)| place);
+                ServiceLayout { name: name.clone(), require: service.require, checks, timed }
             })
             .collect();
         for list in &mut users {

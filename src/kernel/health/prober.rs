@@ -199,6 +199,17 @@ impl Prober {
         self.queue.insert((due, number));
     }
 
+    /// Whose response time a probe in flight measures: each service by its place in the order of names, with the plane.
+    pub fn timed_by(&self, id: ProbeId) -> impl Iterator<Item = (usize, usize)> {
+        let layout = &self.layout;
+        self.in_flight.get(&id).into_iter().flat_map(move |number| {
+            layout.users[*number].iter().copied().filter(move |(place, plane)| {
+                let service = &layout.services[*place];
+                service.timed.is_some_and(|check| service.checks[check].1[*plane] == Some(*number))
+            })
+        })
+    }
+
     /// Takes a result. One that nobody waits for any more is ignored. The cost is that of the services which
     /// use the target.
     pub fn on_result(&mut self, now: Moment, result: ProbeResult) -> Changes {

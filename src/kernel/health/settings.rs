@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
-use crate::kernel::domain::{CheckName, PlaneName, ProbeTarget};
+use crate::kernel::domain::{CheckName, PlaneName, ProbeKind, ProbeTarget, ServiceName};
 
 /// How many of a service's checks must pass for its expression to hold.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -49,4 +49,26 @@ pub struct Service {
     /// How many of them must pass.
     #[serde(default)]
     pub require: Require,
+    /// The services that it calls. The comparison of the planes finds likely culprits by them.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub calls: Vec<ServiceName>,
+}
+
+impl Service {
+    /// The check whose response time says most about the service, with its place in `checks`. A query of Prometheus says nothing.
+    pub fn timed_check(&self) -> Option<(usize, &Check)> {
+        let rank = |check: &Check| match check.targets.values().next()?.kind {
+            ProbeKind::Http(_) => Some(0),
+            ProbeKind::Grpc(_) => Some(1),
+            ProbeKind::Dns(_) => Some(2),
+            ProbeKind::Exec(_) => Some(3),
+            ProbeKind::Tls(_) => Some(4),
+            ProbeKind::Tcp => Some(5),
+            ProbeKind::Prometheus(_) => None,
+        };
+        let all = self.checks.values().enumerate();
+        let ranked = all.filter_map(|(place, check)| Some((rank(check)?, place, check)));
+        let best = ranked.min_by_key(|(rank, _, check)| (*rank, check.interval));
+        best.map(|(_, place, check)| (place, check))
+    }
 }

@@ -102,6 +102,7 @@ pub use settings::cluster::{
     Cluster, Device, DoorCheck, FreezeWindow, GatewayRoute, Goals, Group, Member, Notify,
     NotifyKind, Observer, OnSwitch, Plane, ProxyProtocol, Role, Timing,
 };
+pub use settings::comparison::{ComparisonSettings, Metric, MetricLabels, MetricSource};
 pub use settings::diff::{Change, changes};
 pub use settings::kept::KeptConfig;
 pub use settings::words::{as_written, key_as_written};

@@ -90,6 +90,18 @@ impl Tally {
         self.answered.saturating_add(self.failed)
     }
 
+    /// What was counted after `earlier`.
+    #[must_use]
+    pub fn since(&self, earlier: &Self) -> Self {
+        let before = |bucket| earlier.waits.0.get(&bucket).copied().unwrap_or_default();
+        let new = |(bucket, count): (u8, u64)| (bucket, count.saturating_sub(before(bucket)));
+        Self {
+            answered: self.answered.saturating_sub(earlier.answered),
+            failed: self.failed.saturating_sub(earlier.failed),
+            waits: Waits(self.waits.buckets().map(new).collect()),
+        }
+    }
+
     /// Adds what another gateway counted.
     pub fn add(&mut self, other: &Self) {
         self.answered = self.answered.saturating_add(other.answered);

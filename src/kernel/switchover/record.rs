@@ -191,6 +191,18 @@ pub struct Impact {
     /// What kept it from beginning for longest, if anything did for long. Since ruleset 8.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub delayed: Option<Delay>,
+    /// What the comparison of the planes had found when it began. Since ruleset 11.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub worse: Option<WorsePlane>,
+}
+
+/// A plane that did worse than usual, compared with the other.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct WorsePlane {
+    /// Which.
+    pub plane: PlaneName,
+    /// What was measured.
+    pub finding: Reason,
 }
 
 /// Most steps that a record keeps. Further ones, such as repeated attempts by an operator, are not recorded.

@@ -133,6 +133,7 @@ impl World {
                 log_entries: crate::kernel::controller::limits::LOG_ENTRIES,
                 ruleset: crate::kernel::ledger::RULESET,
                 raise: crate::kernel::controller::Raise::AtOnce,
+                learned: Default::default(),
             },
             clock: Clock,
             write: Box::new(move |batch| {
@@ -144,6 +145,7 @@ impl World {
             prober,
             probed,
             tools: Tools {
+                query: Arc::new(|_, _| Box::pin(async { Ok(Vec::new()) })),
                 names: Names::of_system(),
                 ask_dns: self.ask_dns(),
                 check: Arc::new(|_| Box::pin(async { Err("the test has no checks".to_owned()) })),
@@ -320,6 +322,7 @@ fn a_fresh_node_that_nobody_answers_sleeps_between_its_timers() {
         log_entries: crate::kernel::controller::limits::LOG_ENTRIES,
         ruleset: crate::kernel::ledger::RULESET,
         raise: crate::kernel::controller::Raise::AtOnce,
+        learned: Default::default(),
     };
     let mut controller = Controller::start(now, boot).unwrap();
     let mut in_vain = 0;

@@ -58,6 +58,11 @@ fn unexplained(view: Option<&View>, effect: &Effect) -> Option<String> {
             });
             (!wanted).then(|| format!("{id} is not where its hook `{}` is run", order.hook))
         }
+        Effect::Query { .. } => cluster
+            .comparison
+            .prometheus
+            .is_none()
+            .then(|| "a query is run without settings".to_owned()),
         Effect::Check(check) => {
             let drills = view.ledger.drills();
             let mut live = drills.live.keys().filter_map(|group| cluster.groups.get(group));

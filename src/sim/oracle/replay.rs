@@ -164,14 +164,14 @@ fn digest_view(into: &mut Digest, states: &mut States, view: &View) {
         ledger,
         gateways,
         holders,
-        prober,
-        so_far,
+        details,
         seen,
         apart,
         applied_by,
         warnings,
         upgrade: _,
         awaited: _,
+        learned: _,
         made: _,
     } = view;
     into.value_of(&(member, applied, term, leader, in_quorum));
@@ -179,7 +179,7 @@ fn digest_view(into: &mut Digest, states: &mut States, view: &View) {
     states.digest_shared(into, States::OTHERS + 1, zones);
     states.digest(into, ledger);
     into.value_of(&(cut_off_since, heard, started, wall, cards));
-    into.value_of(&(gateways, holders, prober, so_far, seen, apart, applied_by, warnings));
+    into.value_of(&(gateways, holders, details, seen, apart, applied_by, warnings));
 }
 
 /// Takes an output into a digest: what tells one run from another, and costs little.

@@ -140,6 +140,7 @@ mod tests {
             log_entries: 100,
             ruleset: crate::kernel::ledger::RULESET,
             raise: crate::kernel::controller::Raise::AtOnce,
+            learned: Arc::default(),
         };
         let mut now = Moment::ZERO;
         let mut first = Controller::start(now, boot)?;

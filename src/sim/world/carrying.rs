@@ -191,6 +191,11 @@ impl World {
                 let outcome = Ok(ReceiptOutcome::Passed);
                 processes.local(env, place, MS, Input::Receipt(Receipt { id, outcome }));
             }
+            // There is no simulated Prometheus.
+            Effect::Query { .. } => {
+                let outcome = Ok(ReceiptOutcome::Samples(Vec::new()));
+                processes.local(env, place, MS, Input::Receipt(Receipt { id, outcome }));
+            }
             Effect::Hook(order) => {
                 if self.programs.again(&order) {
                     env.see(Class::ProgramAgain);

@@ -117,6 +117,7 @@ impl Node {
             log_entries: env.params.log_entries,
             ruleset: self.ruleset,
             raise: if env.params.old_version { Raise::ByHand } else { Raise::AtOnce },
+            learned: Arc::default(),
         }
     }
 

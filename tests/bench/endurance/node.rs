@@ -125,6 +125,7 @@ impl Node {
             log_entries: LOG_ENTRIES,
             ruleset: biplane::kernel::ledger::RULESET,
             raise: biplane::kernel::controller::Raise::AtOnce,
+            learned: Arc::default(),
         };
         let controller = Controller::start(now, boot.clone()).unwrap();
         let settings = JournalSettings::new(&self.dir, JOURNAL_MIB).expect("it may take room");

@@ -193,7 +193,7 @@ impl Trio {
             }
             Effect::KnockFrontDoor { .. } => Ok(ReceiptOutcome::FrontDoor),
             Effect::Notify { .. } => Ok(ReceiptOutcome::Told),
-            Effect::Check(_) => Err("it has no such checks".to_owned()),
+            Effect::Check(_) | Effect::Query { .. } => Err("it has no such checks".to_owned()),
             Effect::Hook(_) => Err("no programs here".to_owned()),
             Effect::CutOff { .. } => Err("it has no device".to_owned()),
         }

@@ -97,6 +97,7 @@ fn say(bad: bool) {
         "backup",
         "check",
         "clock",
+        "comparison",
         "dns-behind",
         "failover",
         "gateway-behind",

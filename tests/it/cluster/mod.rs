@@ -21,7 +21,7 @@ mod modes;
 mod observers;
 mod pasts;
 mod released;
-mod senses;
+pub(crate) mod senses;
 mod service;
 mod shifts;
 mod systemd;

@@ -46,14 +46,14 @@ impl Health {
     }
 }
 
-/// Debian's Prometheus, which watches itself; nothing where it is not installed.
-struct Prometheus {
+/// Debian's Prometheus, which watches itself or other targets; nothing where it is not installed.
+pub(crate) struct Prometheus {
     _process: Running,
-    address: SocketAddr,
+    pub(crate) address: SocketAddr,
 }
 
 impl Prometheus {
-    fn start(dir: &Path) -> Option<Self> {
+    pub(crate) fn start(dir: &Path, target: Option<SocketAddr>) -> Option<Self> {
         let asked = Command::new("prometheus")
             .arg("--version")
             .stdout(Stdio::null())
@@ -66,10 +66,10 @@ impl Prometheus {
         let free = TcpListener::bind("127.0.0.1:0").unwrap();
         let address = free.local_addr().unwrap();
         drop(free);
-        let file = dir.join("prometheus.yml");
+        let (file, target) = (dir.join("prometheus.yml"), target.unwrap_or(address));
         let text = format!(
             "global: {{ scrape_interval: 200ms, scrape_timeout: 200ms }}\n\
-             scrape_configs:\n- job_name: itself\n  static_configs: [{{ targets: ['{address}'] }}]\n"
+             scrape_configs:\n- job_name: itself\n  static_configs: [{{ targets: ['{target}'] }}]\n"
         );
         fs::write(&file, text).unwrap();
         // Ends with the thread that started it, also when the tests are killed.
@@ -179,7 +179,7 @@ fn every_kind_of_check_sees_the_real_thing() {
     });
     let health = Health::start();
     health.set(ServingStatus::Serving);
-    let prometheus = Prometheus::start(&world.file("."));
+    let prometheus = Prometheus::start(&world.file("."), None);
     let file = with_senses(&world, &health, prometheus.as_ref());
     until(LIMIT, || match world.biplane(&["config", "apply", &file]) {
         (Some(0), _) => Ok(()),

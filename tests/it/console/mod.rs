@@ -1,6 +1,7 @@
 //! The web console, in a real browser in front of a real cluster.
 
 mod actions;
+mod comparison;
 mod outages;
 mod page;
 mod server;

@@ -80,6 +80,8 @@ const CONFIGURE: &[Step] = &[
 ];
 
 const SWITCH: &[Step] = &[
+    Page("plane-comparison"),
+    Run("biplane compare"),
     Page("switchovers"),
     Await("west --dry-run"),
     Run("INC-4711"),

@@ -201,7 +201,11 @@ fn table_faults(manual: &Manual) -> Vec<String> {
 /// A setting in the text, such as `mode = "ask"`, must be valid in some table.
 fn span_faults(manual: &Manual) -> Vec<String> {
     let mut places: Vec<&str> = TABLES.iter().flat_map(|row| row.2).copied().collect();
-    places.extend(["cluster/members/c", "cluster/services/web/checks/certificate"]);
+    places.extend([
+        "cluster/members/c",
+        "cluster/services/web/checks/certificate",
+        "cluster/comparison/prometheus",
+    ]);
     let mut seen = BTreeSet::new();
     let mut faults = Vec::new();
     for span in &manual.spans {

@@ -65,6 +65,7 @@ async fn an_empty_switch_goes_to_the_other_plane() {
 async fn a_dry_run_shows_the_plan() {
     let node = Node::with_table(4, "east");
     let plan = Plan {
+        advice: None,
         group: shop(),
         epoch: Epoch { generation: 1, counter: 7 },
         from: "east".to_owned(),

@@ -228,6 +228,7 @@ impl Shows for Shown {
     fn explain(&self, _now: Moment, group: &GroupName) -> Option<Explanation> {
         assert_ne!(group.as_str(), "panics", "as ordered by a test");
         (group.as_str() == "shop").then(|| Explanation {
+            comparison: None,
             group: group_status(0),
             guards: Vec::new(),
             would_switch_if: vec!["the sky falls".to_owned()],
@@ -260,6 +261,7 @@ impl Shows for Shown {
 fn group_status(number: usize) -> GroupStatus {
     let name = if number == 0 { "shop".to_owned() } else { format!("shop-{number}") };
     GroupStatus {
+        comparison: None,
         reasons: Reasons::default(),
         name: GroupName::new(&name).unwrap(),
         plane: plane("east"),
@@ -364,6 +366,7 @@ pub(super) fn view(applied: u64, in_quorum: bool) -> Arc<View> {
         devices: BTreeMap::new(),
         freezes: BTreeMap::new(),
         goals: crate::kernel::ledger::Goals::default(),
+        comparison: Default::default(),
         rules: BTreeMap::new(),
         timing: Timing {
             tick: unit,
@@ -378,6 +381,7 @@ pub(super) fn view(applied: u64, in_quorum: bool) -> Arc<View> {
         },
     };
     Arc::new(View {
+        learned: Arc::default(),
         awaited: Arc::default(),
         made: Moment::ZERO,
         upgrade: UpgradeShown::default(),
@@ -397,8 +401,7 @@ pub(super) fn view(applied: u64, in_quorum: bool) -> Arc<View> {
         ledger: Arc::default(),
         gateways: Arc::default(),
         holders: Arc::default(),
-        so_far: BTreeMap::new(),
-        prober: None,
+        details: None,
         apart: BTreeSet::new(),
         seen: BTreeMap::new(),
         applied_by: BTreeMap::new(),

@@ -75,7 +75,11 @@ async fn a_share_of_the_clients_goes_to_the_other_plane_and_whoever_went_there_g
     }
     world.share(5, 0).await;
     assert_eq!(world.ask_from(before[0]).await, EAST);
-    assert!(world.gateway().report().traffic.is_empty());
+    assert_eq!(
+        (world.counted("east"), world.counted("west")),
+        ((1, 0), (0, 0)),
+        "the load is counted without a shift too"
+    );
 }
 
 #[tokio::test]

@@ -203,6 +203,7 @@ const fn patience(kind: AlarmKind) -> Duration {
         | AlarmKind::Stuck
         | AlarmKind::Logins
         | AlarmKind::Notify
+        | AlarmKind::Comparison
         | AlarmKind::DeviceFailed => Duration::ZERO,
         AlarmKind::GatewayBehind | AlarmKind::Ahead => limits::GATEWAY_BEHIND,
         AlarmKind::Agent => limits::AGENT_AWAY,

@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use super::conditions::Conditions;
 use super::raise::Alarming;
 use super::send::Notifying;
+use crate::kernel::controller::compare::advice;
 use crate::kernel::controller::drill::report::{left_away, overdue_drills};
 use crate::kernel::controller::gateway::newer::conditions_of_newer;
 use crate::kernel::controller::gateway::silent::conditions_of_silent;
@@ -62,6 +63,7 @@ impl Survey<'_> {
         self.conditions_of_others(&mut all);
         self.soft.upkeep.conditions(self.cx, &mut all);
         self.soft.raising.conditions(self.cx, &mut all);
+        advice::conditions(&self.cx.ledger, self.soft.comparing.learned(), &mut all);
         // An older member would refuse the whole entry.
         let ruleset = self.cx.ledger.ruleset();
         all.0.retain(|(kind, _), _| kind.needs_ruleset() <= ruleset);
@@ -74,7 +76,8 @@ impl Survey<'_> {
             // What a person certifies or proposes is approved by its own name alone.
             let by_name = ask.certifies.is_some() || ask.proposes.is_some();
             let which = if by_name { ask.id.to_string() } else { group.to_string() };
-            let text = reasons::approval_pending(&ask.question(), &which);
+            let advice = advice::for_request(&self.cx.ledger, self.soft.comparing.learned(), ask);
+            let text = reasons::approval_pending(&ask.question(), &which, &advice);
             // Who has seen the one of a rehearsal has not seen that of a real outage.
             let drill = ledger::rehearsed(&self.cx.ledger, group)
                 .map(|drill| format!("{group} for {drill}"));

@@ -29,6 +29,9 @@ pub struct DrillPlan {
     pub steps: Vec<String>,
     /// What would keep it from beginning now; empty when nothing would.
     pub obstacles: Vec<String>,
+    /// What would not prevent it, and should be known before.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub warnings: Vec<String>,
 }
 
 /// A drill with the records of its switchovers: `GET /v1/drills/{id}`.
@@ -40,6 +43,9 @@ pub struct DrillReport {
     /// What it waits for, and what to do about it, where that is not time alone.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub waits_for: Option<String>,
+    /// While it runs: why the other plane may not carry the load.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub capacity_warning: Option<String>,
     /// While it is away: in so many milliseconds it is brought home.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub left_ms: Option<u64>,
@@ -168,7 +174,9 @@ impl View {
             }
         };
         let obstacles = ledger::against_drill(&self.ledger, (group, kind), overrides, stay_ms);
+        let warnings = self.capacity_warning(group, &to).into_iter().collect();
         Some(DrillPlan {
+            warnings,
             group: group.clone(),
             kind,
             home,
@@ -193,7 +201,17 @@ impl View {
         let left_ms = away.map(|until| until.0.saturating_sub(self.ledger.time().0));
         let waits_for = self.drill_waits_for(&drill);
         let instead = self.interrupted_by(&drill);
-        Some(DrillReport { drill, waits_for, left_ms, there, home_again, instead })
+        let moves = drill.state != State::Ended && drill.to != drill.home;
+        let capacity_warning = self.capacity_warning(&drill.group, &drill.to).filter(|_| moves);
+        Some(DrillReport {
+            drill,
+            waits_for,
+            capacity_warning,
+            left_ms,
+            there,
+            home_again,
+            instead,
+        })
     }
 
     /// The switchover that ended a drill: the first one of the group since that is not its own.

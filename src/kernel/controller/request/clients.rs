@@ -10,9 +10,9 @@ use sha2::{Digest as _, Sha256};
 use super::configure::{configure_command, resend_after};
 use super::reads::Reads;
 use super::refusals::refusal;
-use crate::kernel::controller::lease::holders::Holders;
 use crate::kernel::controller::output::{Output, Refusal, RefusalKind, Response};
 use crate::kernel::controller::sink::LeaderAt;
+use crate::kernel::controller::soft_state::SoftState;
 use crate::kernel::controller::switchover::plan::plan;
 use crate::kernel::controller::{Action, ClientRequest, ConfigRequest, SwitchKind, SwitchRequest};
 use crate::kernel::controller::{Context, RequestId, Sink};
@@ -136,7 +136,7 @@ impl Requests {
         cx: &Context,
         out: &mut Sink,
         leader_at: LeaderAt,
-        holders: &Holders,
+        soft: &SoftState,
         id: RequestId,
         switch: &SwitchRequest,
     ) {
@@ -176,7 +176,7 @@ impl Requests {
         };
         if switch.dry_run {
             let by = if switch.proposed { By::Two } else { By::One };
-            let response = plan(cx, holders, &command, by);
+            let response = plan(cx, soft, &command, by);
             return self.reply(out, id, response);
         }
         let proposed = switch.proposed;

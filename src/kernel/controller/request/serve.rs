@@ -90,7 +90,7 @@ impl Controller {
                     &self.cx,
                     &mut self.out,
                     leader_at,
-                    &self.soft.holders,
+                    &self.soft,
                     *id,
                     &switch,
                 ),

@@ -13,6 +13,7 @@ impl View {
         let to = self.ledger.config()?.other_plane(&home)?.clone();
         let obstacles = ledger::against_shift(&self.ledger, group, &steps);
         Some(ShiftPlan {
+            warnings: self.capacity_warning(group, &to).into_iter().collect(),
             group: group.clone(),
             home,
             to,
@@ -29,7 +30,8 @@ impl View {
     /// One shift, and how it goes.
     pub fn shift(&self, id: ShiftId) -> Option<ShiftReport> {
         let shift = self.ledger.shifts().kept.get(&id)?.shown();
-        Some(ShiftReport { shift, so_far: self.so_far.get(&id).cloned() })
+        let so_far = self.details.as_ref().and_then(|it| it.so_far.get(&id)).cloned();
+        Some(ShiftReport { shift, so_far })
     }
 
     /// The evacuation that goes on, in words.

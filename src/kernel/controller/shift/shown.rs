@@ -19,6 +19,9 @@ pub struct ShiftPlan {
     pub steps: Vec<u8>,
     /// What would keep it from beginning now; empty when nothing would.
     pub obstacles: Vec<String>,
+    /// What would not prevent it, and should be known before.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub warnings: Vec<String>,
 }
 
 /// What gateways have counted of both planes since the step of a shift began.

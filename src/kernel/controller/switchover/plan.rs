@@ -1,7 +1,10 @@
 //! The dry run of a switch: what would happen, what is in the way, and what a person should know before.
 
+use crate::kernel::controller::compare::advice;
+use crate::kernel::controller::compare::shown::Advice;
 use crate::kernel::controller::lease::holders::Holders;
 use crate::kernel::controller::request::refusals::refusal;
+use crate::kernel::controller::soft_state::SoftState;
 use crate::kernel::controller::{Context, Plan, Response};
 use crate::kernel::ledger::{self, By, Evidence, Move, RefusalReason, SwitchCommand};
 use crate::kernel::policy::{Facts, WhenBothDown};
@@ -10,7 +13,7 @@ use crate::kernel::switchover::{
 };
 
 /// Reads, changes nothing. The ledger judges it as it judges the command.
-pub(crate) fn plan(cx: &Context, holders: &Holders, command: &SwitchCommand, by: By) -> Response {
+pub(crate) fn plan(cx: &Context, soft: &SoftState, command: &SwitchCommand, by: By) -> Response {
     let SwitchCommand { moved, kind, .. } = command;
     let Move { group, to, .. } = moved;
     let against = ledger::against_switch(&cx.ledger, command, by);
@@ -31,7 +34,10 @@ pub(crate) fn plan(cx: &Context, holders: &Holders, command: &SwitchCommand, by:
     if *kind == Kind::Planned && !there {
         obstacles.extend(not_up(&facts, exclusive));
     }
-    let mut warnings = before_a_switch(cx, holders, moved, *kind);
+    let mut warnings = before_a_switch(cx, &soft.holders, moved, *kind);
+    let learned = soft.comparing.learned();
+    warnings.extend(learned.capacity_warning(&cx.ledger, group, to).map(|it| it.to_string()));
+    let advice = advice::now(&cx.ledger, learned, group).filter(|_| *to != route.plane);
     if *kind == Kind::Forced && *to != route.plane && !facts.target.good() {
         let words = facts.target.words();
         warnings
@@ -54,6 +60,7 @@ pub(crate) fn plan(cx: &Context, holders: &Holders, command: &SwitchCommand, by:
         steps: steps.iter().map(|step| (*step).to_owned()).collect(),
         obstacles,
         warnings,
+        advice: advice.map(Advice::from),
     })
 }
 

@@ -173,6 +173,7 @@ impl Verifying {
                 | ReceiptOutcome::Refused(_)
                 | ReceiptOutcome::Busy { .. }
                 | ReceiptOutcome::Absent
+                | ReceiptOutcome::Samples(_)
                 | ReceiptOutcome::CutOff { .. }
                 | ReceiptOutcome::Hook(_)
                 | ReceiptOutcome::Passed,

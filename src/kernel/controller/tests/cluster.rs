@@ -8,7 +8,7 @@ use super::super::*;
 use super::visitors::Visitors;
 use super::written::write;
 use crate::kernel::domain::{
-    GroupName, HostName, PlaneName, ProbeFault, ProbeOrder, ProbeResult, ProbeTimings,
+    Endpoint, GroupName, HostName, PlaneName, ProbeFault, ProbeOrder, ProbeResult, ProbeTimings,
 };
 use crate::kernel::policy::Mode;
 use crate::kernel::switchover::Hook;
@@ -20,10 +20,6 @@ pub(crate) fn group(name: &str) -> GroupName {
 
 pub(crate) fn plane(name: &str) -> PlaneName {
     PlaneName::new(name).expect("a good name")
-}
-
-fn ms(millis: u64) -> Duration {
-    Duration::from_millis(millis)
 }
 
 pub(super) struct Node {
@@ -80,8 +76,8 @@ pub(super) struct Trio {
     pub(super) lost_receipts: usize,
     /// Nobody's DNS server answers verification.
     pub(super) deaf_dns: bool,
-    /// Every probe that passes takes a while.
-    pub(super) slow: bool,
+    /// How long a probe takes.
+    pub(super) takes: fn(&Endpoint) -> Duration,
     /// Programs that were run, and what each comes to; they end well where that is not said.
     pub(super) ran: std::cell::RefCell<Vec<Hook>>,
     /// Groups whose lag was asked, in order.
@@ -119,7 +115,7 @@ impl Trio {
             stalled_receipts: Vec::new(),
             lost_receipts: 0,
             deaf_dns: false,
-            slow: false,
+            takes: |_| Duration::ZERO,
             ran: std::cell::RefCell::default(),
             lags_asked: Vec::new(),
             says: BTreeMap::new(),
@@ -164,6 +160,10 @@ impl Trio {
     }
 
     pub(super) fn restart(&mut self, id: MemberId) {
+        self.restart_with(id, Learned::default());
+    }
+
+    pub(super) fn restart_with(&mut self, id: MemberId, learned: Learned) {
         let disk = self.disks.get_mut(&id).expect("a disk for each member");
         disk.incarnation.0 += 1;
         let boot = Boot {
@@ -177,6 +177,7 @@ impl Trio {
             log_entries: limits::LOG_ENTRIES,
             ruleset: crate::kernel::ledger::RULESET,
             raise: Raise::AtOnce,
+            learned: Arc::new(learned),
         };
         let controller = Controller::start(self.now, boot).expect("a sound disk");
         self.nodes.insert(id, Node { controller, wake: self.now, view: None });
@@ -351,7 +352,7 @@ impl Trio {
             began: self.now,
             outcome,
             timings: ProbeTimings {
-                total: if self.slow { ms(50) } else { Duration::ZERO },
+                total: (self.takes)(&order.target.endpoint),
                 ..ProbeTimings::default()
             },
         }
@@ -370,6 +371,7 @@ impl Trio {
                 Ok(ReceiptOutcome::Dns(record))
             }
             Effect::KnockFrontDoor { .. } => Ok(ReceiptOutcome::FrontDoor),
+            Effect::Query { .. } => Err("connection refused".to_owned()),
             Effect::Hook(order) => {
                 if order.switchover.is_some() {
                     self.ran.borrow_mut().push(order.hook);

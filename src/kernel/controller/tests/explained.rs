@@ -165,7 +165,7 @@ fn hold_degraded() {
             }
         }
     });
-    trio.slow = true;
+    trio.takes = |_| Duration::from_millis(50);
     trio.run(Duration::from_secs(5));
     holds(&mut trio, "source", "no outage", "a critical service is down, or degraded_is_out");
 }

@@ -5,6 +5,7 @@ mod agreement;
 mod alarms;
 mod bounds;
 mod cluster;
+mod comparing;
 mod configure;
 mod detected;
 mod disk;

@@ -38,6 +38,7 @@ impl Alone {
             log_entries: limits::LOG_ENTRIES,
             ruleset: crate::kernel::ledger::RULESET,
             raise: Raise::AtOnce,
+            learned: Default::default(),
         };
         let controller = Controller::start(now, boot).expect("an empty disk is sound");
         let mut alone = Self { controller, now, index: 0, orders: Vec::new() };

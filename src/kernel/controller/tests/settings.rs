@@ -50,6 +50,7 @@ pub(super) fn cluster(mode: Mode) -> Cluster {
         slow: None,
     };
     let service = Service {
+        calls: Vec::new(),
         critical: true,
         checks: BTreeMap::from([(CheckName::new("tcp").expect("a good name"), check)]),
         require: Require::All,
@@ -72,6 +73,7 @@ pub(super) fn cluster(mode: Mode) -> Cluster {
         devices: BTreeMap::new(),
         freezes: BTreeMap::new(),
         goals: crate::kernel::ledger::Goals::default(),
+        comparison: Default::default(),
         rules: BTreeMap::new(),
         timing: Timing {
             tick: ms(50),

@@ -37,6 +37,7 @@ impl View {
             sums: self.sums(config, group),
             observers: self.observers_explained(config, group, now),
             probes: self.probe_words(config, group),
+            comparison: self.group_comparison(group),
             group: status,
         })
     }
@@ -85,12 +86,12 @@ impl View {
     }
 
     fn probe_words(&self, config: &Cluster, group: &GroupName) -> ProbeWords {
-        let (Some(prober), Some(settings)) = (&self.prober, config.groups.get(group)) else {
+        let (Some(details), Some(settings)) = (&self.details, config.groups.get(group)) else {
             return BTreeMap::new();
         };
         let mut words = BTreeMap::new();
         for service in &settings.services {
-            let Some([first, second]) = prober.describe(service) else { continue };
+            let Some([first, second]) = details.prober.describe(service) else { continue };
             let [one, two] = &config.planes;
             let planes = [(one.name.clone(), first), (two.name.clone(), second)];
             words.insert(service.clone(), planes.into_iter().collect());

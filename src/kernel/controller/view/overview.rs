@@ -9,6 +9,7 @@ use serde::{Deserialize, Serialize};
 
 use super::status::{MemberStatus, PlaneStatus, SwitchoverRecord};
 use super::waiting::{AlarmStatus, AskStatus};
+use crate::kernel::controller::compare::shown::ComparisonSummary;
 use crate::kernel::controller::drill::next::NextDrill;
 use crate::kernel::domain::{
     DrillId, Epoch, GatewayName, GroupName, MemberName, PlaneName, ServiceName, ShiftId, WallTime,
@@ -72,6 +73,9 @@ pub struct Counts {
     pub unhealthy: usize,
     /// Other groups that are not healthy on their standby plane.
     pub without_standby: usize,
+    /// Groups for which the comparison of the planes has found something unusual.
+    #[serde(default)]
+    pub unusual: usize,
     /// Frozen groups.
     pub frozen: usize,
     /// Open approval requests.
@@ -145,6 +149,9 @@ pub struct GroupRow {
     pub next_drill: Option<NextDrill>,
     /// Its health on each plane.
     pub health: BTreeMap<PlaneName, PlaneHealth>,
+    /// How its planes compare, if that is unusual.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub comparison: Option<ComparisonSummary>,
 }
 
 /// The critical services of a group on one plane.

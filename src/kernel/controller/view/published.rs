@@ -6,6 +6,7 @@ use std::sync::Arc;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
+use crate::kernel::controller::compare::learned::Learned;
 use crate::kernel::controller::lease::heard::HoldersHeard;
 use crate::kernel::controller::shift::shown::SoFar;
 use crate::kernel::controller::versions::UpgradeShown;
@@ -59,10 +60,8 @@ pub struct View {
     pub gateways: Arc<GatewaysShown>,
     /// When agents and gateways that hold leases were heard last, by any member.
     pub holders: Arc<HoldersHeard>,
-    /// This node's probes; only in the answer to a read.
-    pub prober: Option<Arc<Prober>>,
-    /// What gateways have counted of each shift's last step; only in the answer to a read.
-    pub so_far: BTreeMap<ShiftId, SoFar>,
+    /// Only in the answer to a read.
+    pub details: Option<Arc<ReadDetails>>,
     /// What each observer has seen of a group's services; only in the answer to who wants it explained.
     pub seen: BTreeMap<MemberId, Arc<Seen>>,
     /// The members that take no part in consensus though they run, as far as this node knows; itself, too.
@@ -75,6 +74,17 @@ pub struct View {
     pub upgrade: UpgradeShown,
     /// Whom verifications wait for, as the leader said last.
     pub awaited: Arc<BTreeMap<SwitchoverId, Vec<String>>>,
+    /// What this node has learned by comparing the planes.
+    pub learned: Arc<Learned>,
+}
+
+/// What changes too often to be published.
+#[derive(Clone, Debug, Serialize)]
+pub struct ReadDetails {
+    /// This node's probes.
+    pub prober: Prober,
+    /// What gateways have counted of each shift's last step.
+    pub so_far: BTreeMap<ShiftId, SoFar>,
 }
 
 /// What a member told of itself.
@@ -138,7 +148,7 @@ const fn is_none(share: &u8) -> bool {
 }
 
 impl RouteEntry {
-    /// Whether gateways count what becomes of its connections.
+    /// Whether a shift or a drill depends on what gateways count of its connections.
     pub const fn counts(&self) -> bool {
         self.share > 0 || self.counted
     }

@@ -288,6 +288,7 @@ impl View {
                 .map(|id| id.to_string()),
             lease: listener.lease_status(&self.ledger, config, name),
             lag: ledger::known_lag(&self.ledger, name).map(LagStatus::from),
+            comparison: self.comparison_summary(name),
             services,
         })
     }

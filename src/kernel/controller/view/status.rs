@@ -6,6 +6,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::leases::{FencingRecord, LeaseStatus};
+use crate::kernel::controller::compare::shown::{Advice, ComparisonSummary, GroupComparison};
 use crate::kernel::controller::drill::next::NextDrill;
 use crate::kernel::domain::{
     AskId, CheckName, DrillId, Epoch, EvacuationId, GatewayName, GroupName, HealthState,
@@ -161,6 +162,9 @@ pub struct GroupStatus {
     /// How far the plane that does not act is behind, as it was said last; absent where nobody has said it, or is asked.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub lag: Option<LagStatus>,
+    /// How its planes compare; absent if the group is excluded from the comparison.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub comparison: Option<ComparisonSummary>,
     /// Its services.
     pub services: Vec<ServiceStatus>,
     /// The structured form of the text fields.
@@ -336,6 +340,9 @@ pub struct ImpactRecord {
     /// What kept Biplane from moving the group for longest while its plane was out, if that was a second or more.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub delayed: Option<Delay>,
+    /// Whether it could help the users, by what was known when it began; absent in records of rulesets below 3.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub advice: Option<Advice>,
 }
 
 /// What came of a program of a switchover.
@@ -395,6 +402,9 @@ pub struct Explanation {
     pub observers: BTreeMap<MemberName, ObserverExplained>,
     /// This node's own last probes: service → plane → check → in words.
     pub probes: BTreeMap<ServiceName, BTreeMap<PlaneName, BTreeMap<CheckName, String>>>,
+    /// How its planes compare, with the measurements.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub comparison: Option<GroupComparison>,
 }
 
 /// One guard.

@@ -6,6 +6,8 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::published::View;
+use crate::kernel::controller::compare::advice;
+use crate::kernel::controller::compare::shown::Advice;
 use crate::kernel::domain::{
     AlarmId, AskId, Epoch, GroupName, LedgerTime, PlaneName, Reasons, SwitchoverId, WallTime,
 };
@@ -49,6 +51,12 @@ pub struct AskStatus {
     /// Why it is over without one.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub why: Option<String>,
+    /// Whether the switchover would help now; absent once the request has ended, and for a fencing confirmation.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub advice: Option<Advice>,
+    /// Why the target may not carry the load.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub capacity_warning: Option<String>,
     /// The structured form of the text fields.
     #[serde(default, skip_serializing_if = "Reasons::is_empty")]
     pub reasons: Reasons,
@@ -108,14 +116,21 @@ pub struct AlarmStatus {
 impl View {
     /// Every ask that the ledger still holds, newest first.
     pub fn asks(&self) -> Vec<AskStatus> {
-        let now = self.ledger.time();
-        self.ledger.asks().values().rev().map(|ask| ask_status(ask, now)).collect()
+        self.ledger.asks().values().rev().map(|ask| self.advised(ask)).collect()
     }
 
     /// One of them.
     pub fn ask(&self, id: AskId) -> Option<AskStatus> {
-        let now = self.ledger.time();
-        self.ledger.asks().get(&id).map(|ask| ask_status(ask, now))
+        self.ledger.asks().get(&id).map(|ask| self.advised(ask))
+    }
+
+    fn advised(&self, ask: &Ask) -> AskStatus {
+        let mut status = ask_status(ask, self.ledger.time());
+        if ask.state.live() && ask.certifies.is_none() {
+            status.advice = advice::now(&self.ledger, &self.learned, &ask.group).map(Advice::from);
+            status.capacity_warning = self.capacity_warning(&ask.group, &ask.to);
+        }
+        status
     }
 
     /// Every open alarm, oldest first.
@@ -190,6 +205,8 @@ fn ask_status(ask: &Ask, now: LedgerTime) -> AskStatus {
         answered,
         switchover,
         why: why.map(ToString::to_string),
+        advice: None,
+        capacity_warning: None,
         reasons: Reasons::of("cause", &ask.cause).and("why", &why),
     }
 }

@@ -55,7 +55,7 @@ fn service(checks: &[(&str, Check)], require: Require) -> Service {
     let checks = checks
         .iter()
         .map(|(text, check)| (CheckName::new(text).expect("a good name"), check.clone()));
-    Service { critical: true, checks: checks.collect(), require }
+    Service { critical: true, checks: checks.collect(), require, calls: Vec::new() }
 }
 
 /// A prober with a world around it, in which every target passes unless it is told otherwise.

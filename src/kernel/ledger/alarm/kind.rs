@@ -4,7 +4,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use crate::kernel::ledger::named::named;
-use crate::kernel::ledger::{RESTORE_SINCE, WATCHED_SINCE};
+use crate::kernel::ledger::{INSIGHT_SINCE, RESTORE_SINCE, WATCHED_SINCE};
 
 named! {
     /// What an alarm is about.
@@ -64,6 +64,8 @@ named! {
         OldController = "old-controller",
         /// The controllers have run different versions for a week.
         Upgrade = "upgrade",
+        /// One plane responds more slowly or fails more often than usual, compared with the other.
+        Comparison = "comparison",
         /// More of a kind stands against the cluster than alarms of it are kept.
         More = "more",
     }
@@ -86,6 +88,7 @@ impl AlarmKind {
                 | Self::Backup
                 | Self::Restore
                 | Self::Upgrade
+                | Self::Comparison
         )
     }
 
@@ -99,6 +102,7 @@ impl AlarmKind {
         match self {
             Self::Failover | Self::Check | Self::DnsBehind | Self::Ahead => WATCHED_SINCE,
             Self::Backup | Self::Restore | Self::OldController | Self::Upgrade => RESTORE_SINCE,
+            Self::Comparison => INSIGHT_SINCE,
             _ => crate::kernel::ledger::since::ALARMS_SINCE,
         }
     }

@@ -12,6 +12,7 @@ use crate::kernel::ledger::author::{Done, shortened};
 use crate::kernel::ledger::named::named;
 use crate::kernel::ledger::store::store;
 use crate::kernel::ledger::{Cluster, limits};
+use crate::kernel::switchover::WorsePlane;
 
 /// What an alarm is raised for.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -96,6 +97,15 @@ impl Alarms {
     /// The open alarm about this.
     pub fn about(&self, kind: AlarmKind, subject: &str) -> Option<&Arc<Alarm>> {
         self.of_kind(kind).find(|alarm| alarm.condition.subject == subject)
+    }
+
+    /// What the newest alarm `comparison` of a group says.
+    pub fn worse_plane(&self, group: &GroupName) -> Option<WorsePlane> {
+        let all = self.of_kind(AlarmKind::Comparison).map(|alarm| &alarm.condition);
+        let Condition { plane, text, .. } =
+            all.filter(|it| it.group.as_ref() == Some(group)).last()?;
+        let finding = text.field("finding").unwrap_or(text).clone();
+        Some(WorsePlane { plane: plane.clone()?, finding })
     }
 
     /// How many more alarms of a kind there is room for. Each kind has places of its own, so that what outsiders can

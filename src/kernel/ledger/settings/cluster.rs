@@ -6,6 +6,7 @@ use std::time::Duration;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
+use super::comparison::ComparisonSettings;
 use crate::kernel::domain::{
     Address, DeviceName, Endpoint, FreezeName, GroupName, HostName, MemberId, MemberName,
     NotifyName, PlaneName, ProbeKind, Quorum, RuleName, ServiceName, SiteName,
@@ -15,8 +16,8 @@ use crate::kernel::health::Service;
 use crate::kernel::lease::Exclusive;
 use crate::kernel::ledger::alarm::format::Format;
 use crate::kernel::ledger::since::{
-    ALARMS_SINCE, DRILLS_SINCE, KINDS_SINCE, LEASES_SINCE, MONTHS_SINCE, WATCHED_SINCE,
-    WITNESS_SINCE,
+    ALARMS_SINCE, DRILLS_SINCE, INSIGHT_SINCE, KINDS_SINCE, LEASES_SINCE, MONTHS_SINCE,
+    WATCHED_SINCE, WITNESS_SINCE,
 };
 use crate::kernel::policy::{ASK_EXPIRES, OutWhen, Policy, Rule};
 use crate::kernel::schedule::Written;
@@ -316,6 +317,9 @@ pub struct Cluster {
     /// How soon outages are to be over.
     #[serde(default, skip_serializing_if = "Goals::are_usual")]
     pub goals: Goals,
+    /// How the planes are compared.
+    #[serde(default, skip_serializing_if = "ComparisonSettings::is_default")]
+    pub comparison: ComparisonSettings,
     /// Times.
     pub timing: Timing,
 }
@@ -388,6 +392,8 @@ impl Cluster {
         let months = self.groups.values().any(counted) || self.goals.drill.is_some();
         let newest = if months { MONTHS_SINCE } else { newest };
         let newest = if self.needs_watching() { WATCHED_SINCE } else { newest };
+        let calls = self.services.values().any(|service| !service.calls.is_empty());
+        let newest = if calls || !self.comparison.is_default() { INSIGHT_SINCE } else { newest };
         probes.max(alarms).max(witness).max(leases).max(drills).max(newest)
     }
 

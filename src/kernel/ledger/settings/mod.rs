@@ -2,6 +2,7 @@
 
 pub(super) mod apply;
 pub(super) mod cluster;
+pub(super) mod comparison;
 pub(super) mod diff;
 pub(super) mod kept;
 pub(super) mod words;

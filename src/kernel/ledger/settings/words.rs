@@ -1,6 +1,8 @@
 //! A cluster's settings in the words of its file: the keys and the values that a person writes there. What a file may
 //! leave out stands here with the value that holds.
 
+mod zones;
+
 use std::collections::BTreeMap;
 use std::time::Duration;
 
@@ -10,6 +12,7 @@ use super::cluster::{
     Cluster, Device, DoorCheck, FreezeWindow, GatewayRoute, Goals, Group, Member, Notify,
     NotifyKind, OnSwitch, Timing,
 };
+use super::comparison::{ComparisonSettings, MetricSource};
 use crate::kernel::domain::{
     BasicAuth, Decimal, Endpoint, PlaneName, ProbeKind, ProbeTarget, RequestFields, span_words,
 };
@@ -20,7 +23,6 @@ use crate::kernel::ledger::alarm::format::Format;
 use crate::kernel::policy::{Demand, OutWhen, Policy, Rule, WhenBothDown};
 use crate::kernel::schedule::{Window, Written};
 use crate::kernel::switchover::{HookProgram, Hooks, Replication};
-use crate::kernel::zone::{CutOff, FixedSet, NameServer, ZoneName, ZoneSettings, absolute};
 
 /// The cluster file's top table, as JSON: times are texts like `5s`, endpoints `HOST:PORT`, and what has a name stands
 /// under it.
@@ -37,7 +39,7 @@ pub fn as_written(cluster: &Cluster) -> Map<String, Value> {
         ),
         ("services", named(&cluster.services, service)),
         ("groups", named(&cluster.groups, group)),
-        ("zones", named(&cluster.zones, zone)),
+        ("zones", named(&cluster.zones, zones::zone)),
         ("routes", named(&cluster.routes, route)),
         ("references", json!(cluster.references)),
         ("notify", named(&cluster.notify, notify)),
@@ -45,6 +47,7 @@ pub fn as_written(cluster: &Cluster) -> Map<String, Value> {
         ("freezes", named(&cluster.freezes, freeze)),
         ("rules", named(&cluster.rules, rule)),
         ("goals", goals(cluster.goals)),
+        ("comparison", comparison(&cluster.comparison)),
         ("timing", timing(&cluster.timing)),
     ];
     let mut top = Map::new();
@@ -117,6 +120,28 @@ fn goals(Goals { detect, locate, recover, drill }: Goals) -> Value {
     words
 }
 
+fn comparison(settings: &ComparisonSettings) -> Value {
+    let ComparisonSettings { window, learn, exclude, prometheus } = settings;
+    let mut words = json!({ "window": span(*window), "learn": learn });
+    put(&mut words, "exclude", (!exclude.is_empty()).then(|| json!(exclude)));
+    put(&mut words, "prometheus", prometheus.as_deref().map(metric_source));
+    words
+}
+
+fn metric_source(source: &MetricSource) -> Value {
+    let mut words = probe(&ProbeKind::Prometheus(source.request.clone()));
+    words.as_object_mut().map(|table| table.remove("kind"));
+    match source.single() {
+        Some(endpoint) => put(&mut words, "endpoint", Some(json!(endpoint))),
+        None => put(&mut words, "endpoints", Some(json!(source.endpoints))),
+    }
+    for (metric, query) in &source.queries {
+        put(&mut words, metric.key(), filled(query));
+    }
+    put(&mut words, "labels", Some(json!(source.labels)));
+    words
+}
+
 fn rule(rule: &Rule) -> Value {
     let Rule { demand, of, on } = rule;
     let mut words = match demand {
@@ -133,7 +158,7 @@ fn rule(rule: &Rule) -> Value {
 
 /// A service's own endpoints are those of most of its checks: the others write theirs.
 fn service(service: &Service) -> Value {
-    let Service { critical, checks, require } = service;
+    let Service { critical, checks, require, calls } = service;
     let mut shared: BTreeMap<Endpoints<'_>, usize> = BTreeMap::new();
     for check in checks.values() {
         *shared.entry(endpoints(check)).or_default() += 1;
@@ -146,12 +171,14 @@ fn service(service: &Service) -> Value {
         Require::Any => json!("any"),
         Require::AtLeast(count) => json!({ "at_least": count }),
     };
-    json!({
+    let mut words = json!({
         "critical": critical,
         "require": require,
         "checks": named(checks, |one| check(one, &own)),
         "endpoints": own,
-    })
+    });
+    put(&mut words, "calls", (!calls.is_empty()).then(|| json!(calls)));
+    words
 }
 
 fn check(check: &Check, own: &Endpoints<'_>) -> Value {
@@ -393,52 +420,6 @@ fn policy(policy: &Policy) -> Value {
     put(&mut words, "license", license.map(|license| json!(span(license))));
     put(&mut words, "failback", failback.map(|after| json!({ "after": span(after) })));
     words
-}
-
-fn zone(zone: &ZoneSettings) -> Value {
-    let ZoneSettings { ttl, soa, name_servers, names, fixed, cut_off, .. } = zone;
-    let server = |s: &NameServer| (s.name.clone(), json!(s.addresses));
-    let name = |name: &ZoneName| {
-        let ZoneName { name, group, addresses, aliases } = name;
-        let mut words = json!(addresses);
-        for (plane, target) in aliases {
-            put(&mut words, plane.as_str(), Some(json!([absolute(target)])));
-        }
-        put(&mut words, "group", Some(json!(group)));
-        (name.clone(), words)
-    };
-    let cut_off = match cut_off {
-        CutOff::ServeStale => json!("serve-stale"),
-        CutOff::Servfail(after) => json!({ "servfail": span(*after) }),
-    };
-    let mut words = json!({
-        "ttl": ttl,
-        "fixed_ttl": fixed.ttl,
-        "mname": soa.mname,
-        "rname": soa.rname,
-        "refresh": soa.refresh,
-        "retry": soa.retry,
-        "expire": soa.expire,
-        "negative_ttl": soa.negative_ttl,
-        "name_servers": table(name_servers.iter().map(server)),
-        "names": table(names.iter().map(name)),
-        "cut_off": cut_off,
-    });
-    if !fixed.records.is_empty() {
-        put(&mut words, "records", Some(named(&fixed.records, |sets| records(sets))));
-    }
-    words
-}
-
-fn records(sets: &[FixedSet]) -> Value {
-    table(sets.iter().map(|FixedSet { ttl, data }| {
-        let texts = json!(data.to_texts());
-        let words = match ttl {
-            Some(ttl) => json!({ "ttl": ttl, "data": texts }),
-            None => texts,
-        };
-        (data.kind().to_owned(), words)
-    }))
 }
 
 fn route(route: &GatewayRoute) -> Value {

@@ -95,6 +95,7 @@ pub(crate) fn begin_switchover(
         }
     }
     switchover.impact.delayed = delayed(ledger, &switchover);
+    switchover.impact.worse = ledger.alarms_kept().worse_plane(&switchover.group);
     let form = ledger.form();
     switchover.convert_reasons(form);
     switchover.note("decided", ledger.time, ledger.wall, entry.term);

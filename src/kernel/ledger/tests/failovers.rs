@@ -7,7 +7,12 @@ use crate::kernel::ledger::{FAILBACK, MONTHS_SINCE, WATCHED_SINCE};
 fn crowd(ruleset: u32, more: usize) -> Book {
     let mut cluster = Cluster { notify: asking().notify, ..cluster() };
     for name in (0..more).map(|number| format!("g{number}")) {
-        let served = Service { critical: true, checks: BTreeMap::new(), require: Require::All };
+        let served = Service {
+            critical: true,
+            checks: BTreeMap::new(),
+            require: Require::All,
+            calls: Vec::new(),
+        };
         cluster.services.insert(service(&name), served);
         cluster.groups.insert(group(&name), settings(&[&name]));
     }

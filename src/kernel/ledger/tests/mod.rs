@@ -30,6 +30,7 @@ mod requests;
 mod restores;
 mod rules;
 mod ruleset_10;
+mod ruleset_11;
 mod ruleset_9;
 mod schedules;
 mod settings;
@@ -408,7 +409,12 @@ fn cluster() -> Cluster {
         };
         (member.id, member)
     };
-    let served = |critical| Service { critical, checks: BTreeMap::new(), require: Require::All };
+    let served = |critical| Service {
+        critical,
+        checks: BTreeMap::new(),
+        require: Require::All,
+        calls: Vec::new(),
+    };
     Cluster {
         name: MemberName::new("test").expect("a good name"),
         planes: ["east", "west"].map(|name| Plane { name: plane(name), site: site(name) }),
@@ -428,6 +434,7 @@ fn cluster() -> Cluster {
         devices: BTreeMap::new(),
         freezes: BTreeMap::new(),
         goals: Goals::default(),
+        comparison: Default::default(),
         rules: BTreeMap::new(),
         timing: Timing {
             tick: Duration::from_millis(50),
@@ -478,7 +485,12 @@ fn token() -> TokenChange {
 /// [`cluster`] with a group, a service and a zone more.
 fn wider() -> Cluster {
     let mut wider = cluster();
-    let served = Service { critical: true, checks: BTreeMap::new(), require: Require::All };
+    let served = Service {
+        critical: true,
+        checks: BTreeMap::new(),
+        require: Require::All,
+        calls: Vec::new(),
+    };
     wider.services.insert(service("dav"), served);
     let files = Group { home: plane("west"), ..settings(&["dav"]) };
     wider.groups.insert(group("files"), files);

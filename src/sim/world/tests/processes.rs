@@ -39,6 +39,7 @@ fn other_outputs_of_the_same_inputs_are_found() {
         log_entries: 100,
         ruleset: crate::kernel::ledger::RULESET,
         raise: crate::kernel::controller::Raise::AtOnce,
+        learned: Default::default(),
     };
     let mut controller = Controller::start(Moment::ZERO, boot.clone()).expect("an empty disk");
     let mut faithful = Recorder::new(Moment::ZERO, boot.clone());

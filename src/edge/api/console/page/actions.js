@@ -244,9 +244,9 @@ export function startShift({ group, kind, steps, bake }) {
     effects: ["This moves real users. They go back if the new plane does worse.",
       bake.trim() && /^\d+\s*[a-z]+$/i.test(bake.trim()) && `Each step lasts at least ${bake.trim()}.`],
     plan: async values => {
-      const { home, to, steps: shares, obstacles } = await dryRun(request(values));
+      const { home, to, steps: shares, obstacles, warnings } = await dryRun(request(values));
       const last = trial ? `send all users back to ${home}` : `switch all users to ${to}`;
-      return { basis: home, obstacles, steps: [...shares.map(share => `send ${share} % of the users to ${to}, and compare`), last] };
+      return { basis: home, obstacles, warnings, steps: [...shares.map(share => `send ${share} % of the users to ${to}, and compare`), last] };
     },
     command: ({ reason }) => commandLine(["shift", "start", group], {
       steps: given().steps?.join(), bake: given().bake_ms && spanWord(given().bake_ms), trial, reason,

@@ -2,6 +2,7 @@
 
 import { certify, freeze, otherPlane, switchTo, thaw } from "./actions.js";
 import { query } from "./api.js";
+import { comparisonSection, unusual } from "./compare.js";
 import { buttons } from "./confirm.js";
 import { h } from "./dom.js";
 import { span, stop } from "./format.js";
@@ -64,6 +65,7 @@ function details(explained, name) {
   const { group, guards, would_switch_if: conditions } = explained;
   return [
     group.lease && lease(group),
+    explained.comparison && comparisonSection(explained.comparison, live.overview.planes.map(plane => plane.name)),
     services(explained),
     section("What a failover needs",
       conditions.length > 0 && [h("p", "It fails over when all of this is true:"),
@@ -87,7 +89,7 @@ export function groupView(name) {
   // After an aborted switchover an exclusive group may run nowhere. A switch to its own plane starts it again.
   const closed = explained.data?.group.lease && !explained.data.group.lease.plane && running.length === 0;
   return [
-    heading(condition(row), [
+    heading(row.comparison && !row.unhealthy ? unusual(row) : condition(row), [
       `Epoch ${row.epoch}. ${MODES[row.mode] ?? ""} `, row.frozen != null && `${stop(frozenWords(row))} `,
       (row.unhealthy || row.decision !== "stay") && ["Why it has not moved: ", prose(stop(row.because))],
     ]),

@@ -2,6 +2,7 @@
 
 import { acknowledge, approve, deny } from "./actions.js";
 import { query } from "./api.js";
+import { advised, findingCard, unusual } from "./compare.js";
 import { buttons, field } from "./confirm.js";
 import { h } from "./dom.js";
 import { count, seconds, stop } from "./format.js";
@@ -29,11 +30,13 @@ export function headline() {
   const sick = groups.find(it => it.unhealthy);
   const exposed = groups.find(it => Object.values(it.health).some(health => health.verdict !== "up"));
   const [last] = switchovers;
+  const slow = groups.find(it => it.comparison);
   if (counts.asks) return [counts.asks > 1 ? `${count(counts.asks, "decision")} are waiting for an answer` : question(asks[0]), true];
   if (stuck) return [title(stuck), true];
   if (counts.unhealthy > 1) return [`${count(counts.unhealthy, "group")} are unhealthy on their active plane`, true];
   if (sick && running?.group !== sick.name) return [condition(sick), true];
   if (running) return [counts.moving > 1 ? `${count(counts.moving, "group")} are moving` : title(running), false];
+  if (slow) return [counts.unusual > 1 ? `${count(counts.unusual, "group")} are worse than usual` : unusual(slow), true];
   if (last?.state === "undone") return [title(last), true];
   if (last && isOutage(last) && last.state === "done") return [title(last), false];
   if (counts.without_standby > 1) return [`Users are served, but ${count(counts.without_standby, "group")} have no healthy standby`, true];
@@ -45,12 +48,13 @@ export function headline() {
 
 /** The totals, in one line. */
 export function totals() {
-  const { groups, unhealthy, without_standby: exposed, frozen, alarms } = live.overview.counts;
+  const { groups, unhealthy, without_standby: exposed, unusual: slow, frozen, alarms } = live.overview.counts;
   const waiting = live.overview.switchovers.filter(needsPerson).length;
   return [
     `${(groups - unhealthy).toLocaleString("en")} of ${count(groups, "group")} healthy`,
     waiting && `${count(waiting, "switchover")} waiting for an operator`,
     exposed && `${exposed.toLocaleString("en")} without a standby`,
+    slow && `${slow.toLocaleString("en")} worse than usual`,
     frozen && `${frozen.toLocaleString("en")} frozen`,
     alarms && count(alarms, "open alarm"),
   ].filter(Boolean).join(" · ");
@@ -75,6 +79,7 @@ export function askCard(open) {
     planes(group, ask.to),
     (ask.proposed_by || ask.certifies) && h("p", prose(stop(ask.cause))),
     buttons({ ...approve(ask), main: group.health[ask.to].verdict === "up" }, deny(ask, group.plane)),
+    advised(ask),
     live.overview.counts.asks <= 3 && lastFault(group),
     h("p.small", `If nobody answers, ${group.name} stays ${ask.certifies ? "without an active plane" : `on ${group.plane}`}. `,
       group.drilled ? `Its last successful drill was ${ago(group.drilled)}. ` : "It has not passed a drill yet. ",
@@ -93,6 +98,7 @@ function doing(row) {
   if (switchover) return h("a", { href: `#/switchover/${switchover}` }, moving("Switchover under way"));
   if (unhealthy || decision !== "stay") return prose(because);
   if (drill || shift) return h("a", { href: "#/practice" }, moving(drill ? "Drill running" : "Gradual shift running"));
+  if (row.comparison) return h("b.wrong", `Worse than usual on ${row.comparison.plane ?? "both planes"}`);
   if (frozen != null) return frozenWords(row);
   if (standby) return `Healthy, but it cannot fail over to ${standby[0]}`;
   return h("span.soft", mode === "observe" ? "Healthy; only observed" : "Healthy");
@@ -135,6 +141,7 @@ export function nowView() {
       h("div.stack.wide",
         asks.map(askCard),
         counts.asks > asks.length && h("p", `${counts.asks - asks.length} more requests follow when these are answered.`),
+        current && groups.filter(it => it.comparison).slice(0, 3).map(findingCard),
         switchovers.filter(prominent).map(card),
         others.length > 0 && section("Other recent switchovers", h("ul.list", others.map(it => h("li", { key: it.id },
           h("p", switchoverLink(it.id, title(it)), it.drill && " (drill)"), h("p.small.soft", ago(it.steps.at(-1).wall)))))),

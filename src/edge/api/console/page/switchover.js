@@ -85,6 +85,7 @@ export function summary(record) {
       : kind === "approved" ? `${by} approved the failover to ${to}.`
       : record.evacuation ? `It was part of the evacuation of ${from}, by ${by}.`
       : `A ${kind} switchover to ${to} was started by ${by}${cause ? ` (${cause})` : ""}.`,
+    record.advice && `By what was known then, ${record.advice.text}.`,
     delayed && `It was held back for ${span(delayed.ms)}: ${stop(delayed.why)}`,
     within && (kind === "forced" || step(record, "accepted") ? `Users were sent there within ${within}, without all checks.`
       : converging.length ? `Users were sent there within ${within}.` : `Users were served there within ${within}.`),

@@ -133,6 +133,7 @@ impl Survey<'_> {
             counts.unhealthy += usize::from(unhealthy);
             counts.without_standby += usize::from(exposed && !unhealthy);
             counts.frozen += usize::from(state.frozen.is_some());
+            counts.unusual += usize::from(self.view.learned.is_unusual(name));
             if !name.as_str().contains(&search) {
                 continue;
             }
@@ -184,7 +185,8 @@ impl Survey<'_> {
         let moves = last.is_some_and(|it| !it.state.ended())
             || ledger.drills().live.contains_key(name)
             || ledger.shifts().live.contains_key(name);
-        let reasons = [waits, unhealthy, moves, exposed, state.frozen.is_some(), true];
+        let unusual = self.view.learned.is_unusual(name);
+        let reasons = [waits, unhealthy, moves, exposed, unusual, state.frozen.is_some(), true];
         reasons.into_iter().zip(0..).find_map(|(holds, rank)| holds.then_some(rank)).unwrap_or(0)
     }
 
@@ -199,6 +201,7 @@ impl Survey<'_> {
             epoch: group.epoch,
             share: ledger.routes().get(name)?.share,
             mode: group.mode,
+            comparison: group.comparison.filter(|it| it.result.is_unusual()),
             exclusive: group.lease.is_some(),
             unhealthy: self.trouble(name)?.0,
             decision: group.decision,

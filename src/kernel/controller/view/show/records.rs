@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use crate::kernel::controller::compare::advice;
 use crate::kernel::controller::view::guards::guard_words;
 use crate::kernel::controller::view::published::View;
 use crate::kernel::controller::{
@@ -76,6 +77,7 @@ impl View {
             impact: ImpactRecord {
                 connections_lost: s.impact.connections_lost,
                 delayed: s.impact.delayed.as_ref().map(Delay::shown),
+                advice: advice::in_retrospect(s),
                 seen_within_ms: ledger::seen_within_ms(&self.ledger, &s.group),
             },
             stuck_in: s.stuck_in.map(|state| state.to_string()),

@@ -5,6 +5,7 @@
 mod access;
 mod alarm;
 mod approval;
+mod comparison;
 mod drill;
 mod entry;
 mod evacuation;
@@ -28,6 +29,7 @@ mod upgrade;
 pub use access::*;
 pub use alarm::*;
 pub use approval::*;
+pub use comparison::*;
 pub use drill::*;
 pub use entry::Entry;
 pub use evacuation::*;
@@ -54,6 +56,7 @@ pub(super) const FILES: &[&[Entry]] = &[
     access::ENTRIES,
     alarm::ENTRIES,
     approval::ENTRIES,
+    comparison::ENTRIES,
     drill::ENTRIES,
     evacuation::ENTRIES,
     failover::ENTRIES,

@@ -1,0 +1,51 @@
+//! The comparison of the planes, as the controller that answers has measured it.
+
+use std::sync::Arc;
+
+use axum::response::Response;
+
+use super::extract::Named;
+use super::operation::{Operation, get, of};
+use super::problem::{Problem, ProblemKind};
+use super::read::{Seen, no_such_group};
+use crate::kernel::controller::GroupComparison;
+use crate::kernel::domain::GroupName;
+
+pub(super) const OPERATIONS: &[Operation] = &[
+    get(
+        "/v1/comparison",
+        "How the planes of each group compare, as this controller has measured",
+        &[(
+            200,
+            "By the name of the group; without excluded groups.",
+            Some(of::<Vec<GroupComparison>>),
+        )],
+    ),
+    get(
+        "/v1/comparison/{name}",
+        "How the planes of one group compare, its likely culprits and its capacity",
+        &[(200, "The comparison.", Some(of::<GroupComparison>))],
+    ),
+];
+
+pub(super) async fn all(seen: Seen) -> Result<Response, Problem> {
+    let view = Arc::clone(seen.view());
+    seen.answer(move |_, _| Ok(view.comparisons().collect::<Vec<_>>())).await
+}
+
+pub(super) async fn one(Named(name): Named, seen: Seen) -> Result<Response, Problem> {
+    let view = Arc::clone(seen.view());
+    seen.answer(move |_, _| {
+        let group = GroupName::new(&name).ok().filter(|it| view.routes.contains_key(it));
+        let group = group.ok_or_else(|| no_such_group(&name, view.cluster.as_deref()))?;
+        view.group_comparison(&group).ok_or_else(|| {
+            let next = "remove it from `exclude` under [comparison] in cluster.toml";
+            Problem::new(
+                ProblemKind::NotFound,
+                format!("the planes of `{group}` are not compared"),
+                next,
+            )
+        })
+    })
+    .await
+}

@@ -1,0 +1,47 @@
+// The comparison of the planes: which one does worse than usual, the likely culprit, and whether to switch.
+
+import { h } from "./dom.js";
+import { stop } from "./format.js";
+import { groupLink, marked, prose, section, table, when } from "./parts.js";
+
+/** "shop is worse than usual on east", for a row of the overview that has a comparison. */
+export const unusual = ({ name, comparison: { plane } }) => `${name} is worse than usual on ${plane ?? "both planes"}`;
+
+/** Whether to switch, and why the target may not carry the load. */
+export const advised = ({ advice, capacity_warning: warning }) => [
+  advice && h("p", h("b", stop(advice.text))),
+  warning && h("p.notice", prose(stop(warning))),
+];
+
+function finding(compared) {
+  const { finding: text, since, culprits = [] } = compared;
+  return [
+    text && h("p", marked("wrong", "warn", "Unusual"), ` since ${when(since)}: ${text}.`),
+    culprits.length > 0 && h("p", culprits.length > 1 ? "Likely culprits: " : "Likely culprit: ", h("b", culprits.join(", then ")), "."),
+  ];
+}
+
+/** For the first view. */
+export const findingCard = row => h("section.card", { key: `compare/${row.name}` },
+  h("h2", unusual(row)), finding(row.comparison), advised(row.comparison), h("p.links.small", "All measurements of ", groupLink(row.name)));
+
+function cell(seen) {
+  if (!seen) return h("span.soft", "no data");
+  const { latency_us: us, requests, failures } = seen;
+  return [us != null && `${(us / 1000).toFixed(us < 10000 ? 1 : 0)} ms`, failures > 0 && `${failures} of ${requests} failed`]
+    .filter(Boolean).join(", ");
+}
+
+const CALM = { learning: "Biplane is still learning how the planes usually differ.", usual: "The planes differ no more than usual." };
+
+/** For the view of a group. */
+export function comparisonSection(compared, planeNames) {
+  const { result, advice, services, capacity, remarks = [], problems = [] } = compared;
+  return section("Comparison of the planes",
+    CALM[result] ? h("p", CALM[result]) : [finding(compared), advised({ advice })],
+    capacity && h(capacity.enough ? "p" : "p.notice", prose(stop(capacity.text))),
+    remarks.map(text => h("p.soft", stop(text))),
+    problems.map(text => h("p.notice", prose(stop(text)))),
+    table(["Service", "Measured by", ...planeNames], services.slice(0, 50), it => `${it.service}/${it.source}`,
+      it => [it.service, it.source, ...planeNames.map(plane => cell(it.planes[plane]))], "No measurements yet."));
+}

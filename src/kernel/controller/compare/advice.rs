@@ -1,0 +1,126 @@
+//! Findings in words, and whether a switchover would help: for `status`, approval requests, dry runs, reports and the alarm.
+
+use super::group::{Found, compared_services};
+use super::learned::Learned;
+use super::shown::{Advice, MeasuredBy};
+use crate::kernel::controller::alarm::conditions::Conditions;
+use crate::kernel::domain::{GroupName, PlaneName, Reason, Reasons, ServiceName, reasons};
+use crate::kernel::insight::{Finding, Signal};
+use crate::kernel::ledger::{AlarmKind, Ask, Cluster, Evidence, INSIGHT_SINCE, Ledger};
+use crate::kernel::switchover::Switchover;
+
+/// Whether switching helps, if that is known, and the same in words.
+pub(crate) struct Advised(Option<bool>, Reason);
+
+impl Advised {
+    fn new(helps: Option<bool>, to: &PlaneName, why: &Reason) -> Self {
+        let words = match helps {
+            Some(true) => reasons::switch_helps,
+            Some(false) => reasons::switch_no_help,
+            None => reasons::switch_may_help,
+        };
+        Self(helps, words(to, why))
+    }
+}
+
+impl From<Advised> for Advice {
+    fn from(Advised(helps, text): Advised) -> Self {
+        Self { helps, text: text.to_string(), reasons: Reasons::of("text", &text) }
+    }
+}
+
+/// Whether moving the group to its other plane would help now. The verdicts of the quorum come before the comparison.
+pub(crate) fn now(ledger: &Ledger, learned: &Learned, group: &GroupName) -> Option<Advised> {
+    let (config, facts) = (ledger.config()?, ledger.facts(group, Evidence::Reports)?);
+    let (from, to) = (&ledger.routes().get(group)?.plane, &facts.target_name);
+    let compared = learned.group(group);
+    let found = compared.and_then(|it| it.found());
+    let (helps, why) = match found.map(|it| it.plane.map(|plane| &config.planes[plane].name)) {
+        _ if let Some(service) = facts.shared_down => {
+            (Some(false), reasons::why_dependency_down(service))
+        }
+        _ if !facts.target.good() => (Some(false), reasons::why_unhealthy(to)),
+        _ if facts.source.rehearsed => (Some(false), reasons::why_rehearsed(from)),
+        _ if facts.source.out(facts.out_when, facts.policy.degraded_is_out) => {
+            (Some(true), reasons::why_only_down(from, to))
+        }
+        Some(Some(plane)) => (Some(plane == from), reasons::why_only_worse(plane)),
+        Some(None) => (Some(false), reasons::why_both_worse()),
+        None if !facts.source.good() => {
+            (None, reasons::why_uncertain(from, &facts.source.reason()))
+        }
+        None => match compared {
+            None => (None, reasons::why_not_compared()),
+            Some(it) if it.is_learning() => (None, reasons::why_learning()),
+            Some(_) => (Some(false), reasons::why_usual()),
+        },
+    };
+    Some(Advised::new(helps, to, &why))
+}
+
+/// The same for a switchover, by what its record holds of the moment when it began.
+pub(crate) fn in_retrospect(switchover: &Switchover) -> Option<Advice> {
+    let Switchover { from, to, guards, drill, impact, .. } = switchover;
+    let guards = guards.as_ref()?;
+    let (helps, why) = match &impact.worse {
+        _ if !guards.target_good => (false, reasons::why_unhealthy(to)),
+        _ if guards.source_out && drill.is_none() => (true, reasons::why_only_down(from, to)),
+        Some(worse) => (worse.plane == *from, worse.finding.clone()),
+        None => (false, reasons::why_none_worse()),
+    };
+    Some(Advised::new(Some(helps), to, &why).into())
+}
+
+/// What the alarm of an approval request adds: the advice, and a warning about capacity.
+pub(crate) fn for_request(ledger: &Ledger, learned: &Learned, ask: &Ask) -> Vec<Reason> {
+    if ask.certifies.is_some() || ledger.ruleset() < INSIGHT_SINCE {
+        return Vec::new();
+    }
+    let advice = now(ledger, learned, &ask.group).map(|Advised(_, text)| text);
+    advice.into_iter().chain(learned.capacity_warning(ledger, &ask.group, &ask.to)).collect()
+}
+
+/// One alarm for each group of which one plane is worse. What both planes share is no matter for a failover controller.
+pub(crate) fn conditions(ledger: &Ledger, learned: &Learned, all: &mut Conditions) {
+    let Some(config) = ledger.config() else { return };
+    for compared in &learned.groups {
+        let Some(found @ Found { plane: Some(plane), .. }) = compared.found() else { continue };
+        let (group, plane) = (&compared.name, &config.planes[plane].name);
+        let Some((finding, culprits)) = described(config, group, found) else { continue };
+        let advice = now(ledger, learned, group).map(|Advised(_, text)| text);
+        let text = reasons::plane_worse(group, &finding, &culprits, &advice);
+        let condition = all.add(AlarmKind::Comparison, &format!("{group} on {plane}"), text);
+        (condition.group, condition.plane) = (Some(group.clone()), Some(plane.clone()));
+    }
+}
+
+/// What was measured, and the likely culprits.
+pub(super) fn described(
+    config: &Cluster,
+    group: &GroupName,
+    found: Found<'_>,
+) -> Option<(Reason, Vec<ServiceName>)> {
+    let Finding { service, signal, values, usual, culprits, .. } = found.finding;
+    let services = compared_services(config.groups.get(group)?);
+    let name = |place: usize| services.clone().nth(place).cloned();
+    let (subject, culprits) = if found.by == MeasuredBy::Gateways {
+        (reasons::gateway_traffic(group), Vec::new())
+    } else {
+        (
+            name(*service)?.to_string().into(),
+            culprits.iter().filter_map(|it| name(it.service)).collect(),
+        )
+    };
+    let words = match (signal, found.plane) {
+        (Signal::Latency, Some(_)) => reasons::plane_slow,
+        (Signal::Latency, None) => reasons::both_slow,
+        (Signal::Failures, Some(_)) => reasons::plane_fails,
+        (Signal::Failures, None) => reasons::both_fail,
+    };
+    let one = found.plane.unwrap_or_default();
+    let [plane, other] = [one, 1 - one].map(|place| &config.planes[place].name);
+    Some((
+        words(&subject, plane, &values[one], other, &values[1 - one], &usual[one], &usual[1 - one]),
+        culprits,
+    ))
+}

@@ -1,0 +1,275 @@
+//! What a controller has learned about one group, from each source of measurements.
+
+use std::hash::{DefaultHasher, Hash as _, Hasher as _};
+
+use serde::{Deserialize, Serialize};
+
+use super::load::{Carried, Load, Unit};
+use super::shown::{MeasuredBy, Measurement};
+use crate::kernel::domain::{GroupName, ServiceName, WallTime};
+use crate::kernel::insight::{Assessment, Calls, Comparison, Finding, Range, Reading, Unusual};
+use crate::kernel::ledger::{Cluster, Group};
+
+/// A plane serves a load well if at most one request in so many fails.
+const FAILS_ONE_IN: u64 = 100;
+
+/// The services that are compared for a group: its own, then those that both planes share. Indexes refer to this order.
+pub(super) fn compared_services(group: &Group) -> impl Iterator<Item = &ServiceName> + Clone {
+    group.services.iter().chain(&group.shared)
+}
+
+/// What users sent to both planes in one window.
+#[derive(Clone, Copy, Debug, Default, Serialize, Deserialize)]
+pub(super) struct Traffic {
+    /// Thousandths a second.
+    pub(super) rates: [u64; 2],
+    pub(super) readings: [Reading; 2],
+}
+
+/// Everything that one window says about a group.
+pub(super) struct Observed {
+    pub(super) wall: WallTime,
+    /// The active plane, and the share of the other.
+    pub(super) route: (usize, u8),
+    /// By plane: whether every critical service is up.
+    pub(super) healthy: [bool; 2],
+    /// By service.
+    pub(super) checks: Vec<[Reading; 2]>,
+    /// By service; empty if the queries know none of them.
+    pub(super) queries: Vec<Traffic>,
+    pub(super) gateways: Option<Traffic>,
+    /// The traffic that counts as the group's load.
+    pub(super) load: Option<(Unit, Traffic)>,
+    pub(super) calls: Calls,
+}
+
+/// A reading in twelve bytes: microseconds or zero, requests, failures.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+struct Last([u32; 3]);
+
+impl Last {
+    fn of(reading: Reading) -> Self {
+        let latency = reading.median_us.map_or(0, |us| us.max(1));
+        Self(
+            [latency, reading.requests(), reading.failures]
+                .map(|it| u32::try_from(it).unwrap_or(u32::MAX)),
+        )
+    }
+
+    fn shown(self) -> Option<Measurement> {
+        let [latency, requests, failures] = self.0.map(u64::from);
+        let latency_us = Some(latency).filter(|us| *us > 0);
+        (self != Self::default()).then_some(Measurement { latency_us, requests, failures })
+    }
+}
+
+/// The comparison by one source, and its last readings.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+struct Source {
+    by: MeasuredBy,
+    comparison: Comparison,
+    last: Vec<[Last; 2]>,
+}
+
+/// What is unusual about a group.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Found<'a> {
+    /// The plane that is worse; none if both are.
+    pub(super) plane: Option<usize>,
+    pub(super) by: MeasuredBy,
+    pub(super) finding: &'a Finding,
+}
+
+/// One group.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub(super) struct Compared {
+    pub(super) name: GroupName,
+    /// A hash of the settings that the measurements depend on.
+    basis: u64,
+    /// As [`Observed::route`], in the last window of any process.
+    route: (u8, u8),
+    /// Whether this process has closed a window. Until then, findings may be old.
+    pub(super) current: bool,
+    /// Those that have delivered anything, in the order of [`MeasuredBy`].
+    sources: Vec<Source>,
+    /// The response time of each service on the active plane, by its health check.
+    ranges: Vec<Range>,
+    /// The services whose response time is outside its range.
+    pub(super) unusual: Vec<(usize, Unusual)>,
+    pub(super) load: Option<Box<Load>>,
+    /// When the present finding began.
+    pub(super) since: Option<WallTime>,
+}
+
+impl Compared {
+    pub(super) fn new(name: GroupName, basis: u64) -> Self {
+        Self {
+            name,
+            basis,
+            route: (0, 0),
+            current: false,
+            sources: Vec::new(),
+            ranges: Vec::new(),
+            unusual: Vec::new(),
+            load: None,
+            since: None,
+        }
+    }
+
+    /// What must stay the same for old measurements to be comparable with new ones.
+    pub(super) fn basis_of(config: &Cluster, group: &Group) -> u64 {
+        // Its keys are fixed.
+        let mut hasher = DefaultHasher::new();
+        (config.comparison.window, config.comparison.learn, &config.planes[0].name)
+            .hash(&mut hasher);
+        for name in compared_services(group) {
+            let check = config.services.get(name).and_then(|service| service.timed_check());
+            name.hash(&mut hasher);
+            for target in check.iter().flat_map(|(_, check)| check.targets.values()) {
+                (&target.endpoint, &target.kind).hash(&mut hasher);
+            }
+        }
+        hasher.finish()
+    }
+
+    pub(super) const fn has_basis(&self, basis: u64) -> bool {
+        self.basis == basis
+    }
+
+    /// Forgets what the queries have taught, because they have changed.
+    pub(super) fn forget_queries(&mut self) {
+        self.sources.retain(|source| source.by != MeasuredBy::Queries);
+        self.load.take_if(|load| load.unit() == Unit::Requests);
+    }
+
+    /// Takes a window.
+    pub(super) fn observe(&mut self, seen: &Observed, config: &Cluster) {
+        self.follow_route(seen.route);
+        let before = self.found().map(|found| found.plane);
+        let rate = seen.load.map(|(_, it)| it.rates[0].saturating_add(it.rates[1]) / 1_000);
+        let learn = config.comparison.learn;
+        self.feed(MeasuredBy::Checks, &seen.checks, rate, &seen.calls, learn);
+        let readings: Vec<[Reading; 2]> = seen.queries.iter().map(|it| it.readings).collect();
+        let mut weighted = seen.calls.clone();
+        for (service, traffic) in seen.queries.iter().enumerate() {
+            if let rate @ 1.. = traffic.rates[0].saturating_add(traffic.rates[1]) {
+                weighted.set_rate(service, rate);
+            }
+        }
+        self.feed(MeasuredBy::Queries, &readings, rate, &weighted, learn);
+        let carried = seen.gateways.map(|it| it.readings);
+        self.feed(MeasuredBy::Gateways, carried.as_slice(), rate, &Calls::default(), learn);
+        self.current = true;
+        let found = self.found().map(|found| (found.plane, found.finding.windows));
+        if found.map(|(plane, _)| plane) != before {
+            let window_ms = u64::try_from(config.comparison.window.as_millis()).unwrap_or(u64::MAX);
+            let began = |(_, windows)| {
+                seen.wall.0.saturating_sub(window_ms.saturating_mul(u64::from(windows)))
+            };
+            self.since = found.map(began).map(WallTime);
+        }
+        self.observe_ranges(seen);
+        self.observe_load(seen);
+    }
+
+    /// The usual difference depends on where the load is. Gateways compare only while both planes have users, whatever their share.
+    fn follow_route(&mut self, (plane, share): (usize, u8)) {
+        let route = (u8::from(plane == 1), share);
+        let was = std::mem::replace(&mut self.route, route);
+        for source in &mut self.sources {
+            if was.0 != route.0 || (was.1 != route.1 && source.by != MeasuredBy::Gateways) {
+                source.comparison.forget();
+            }
+        }
+    }
+
+    fn feed(
+        &mut self,
+        by: MeasuredBy,
+        readings: &[[Reading; 2]],
+        rate: Option<u64>,
+        calls: &Calls,
+        learn: u32,
+    ) {
+        let place = match self.sources.binary_search_by_key(&by, |source| source.by) {
+            Ok(place) => place,
+            Err(_) if readings.is_empty() => return,
+            Err(place) => {
+                let comparison = Comparison::new(readings.len(), learn);
+                self.sources.reserve_exact(1);
+                self.sources.insert(place, Source { by, comparison, last: Vec::new() });
+                place
+            }
+        };
+        let source = &mut self.sources[place];
+        source.comparison.observe(readings, rate, calls);
+        source.last = readings.iter().map(|planes| planes.map(Last::of)).collect();
+    }
+
+    fn observe_ranges(&mut self, seen: &Observed) {
+        self.ranges.reserve_exact(seen.checks.len().saturating_sub(self.ranges.len()));
+        self.ranges.resize_with(seen.checks.len(), Range::default);
+        let judge = |(service, (range, planes)): (usize, (&mut Range, &[Reading; 2]))| {
+            let latency = i64::try_from(planes[seen.route.0].median_us?).ok()?;
+            Some((service, range.observe(seen.wall.0 / 1_000, latency)?))
+        };
+        self.unusual =
+            self.ranges.iter_mut().zip(&seen.checks).enumerate().filter_map(judge).collect();
+    }
+
+    fn observe_load(&mut self, seen: &Observed) {
+        let worse = self.found().map(|found| found.plane);
+        // While the query for requests fails, connections do not replace what it has taught.
+        if let Some((unit, _)) = seen.load
+            && self.load.as_ref().is_none_or(|load| load.unit() != unit && unit == Unit::Requests)
+        {
+            self.load = Some(Box::new(Load::new(unit)));
+        }
+        let Some(load) = &mut self.load else { return };
+        let carried = seen.load.filter(|(unit, _)| *unit == load.unit()).map(|(_, traffic)| {
+            let well = |plane: usize| {
+                let reading = traffic.readings[plane];
+                seen.healthy[plane]
+                    && worse.is_none_or(|worse| worse == Some(1 - plane))
+                    && reading.failures.saturating_mul(FAILS_ONE_IN) <= reading.requests()
+            };
+            Carried { rates: traffic.rates, well: [0, 1].map(well) }
+        });
+        load.observe(seen.wall.0 / 1_000, carried);
+    }
+
+    /// What the sources have found. If they blame different planes, both are worse.
+    pub(super) fn found(&self) -> Option<Found<'_>> {
+        let all = self.sources.iter().filter(|_| self.current).filter_map(|source| {
+            let assessment = source.comparison.assessment();
+            Some(Found {
+                plane: assessment.worse_plane(),
+                by: source.by,
+                finding: assessment.finding()?,
+            })
+        });
+        all.reduce(|first, next| match (first.plane, next.plane) {
+            (Some(one), Some(other)) if one != other => Found { plane: None, ..first },
+            // Health checks may miss a problem that users have on both planes.
+            (Some(_), None) => next,
+            _ => first,
+        })
+    }
+
+    /// Whether no source knows yet what is usual.
+    pub(super) fn is_learning(&self) -> bool {
+        let learning =
+            |it: &Source| matches!(it.comparison.assessment(), Assessment::Learning { .. });
+        !self.current || self.sources.iter().all(learning)
+    }
+
+    /// The last window: source, service, and what was measured on each plane.
+    pub(super) fn measurements(
+        &self,
+    ) -> impl Iterator<Item = (MeasuredBy, usize, [Option<Measurement>; 2])> {
+        self.sources.iter().filter(|_| self.current).flat_map(|source| {
+            let rows = source.last.iter().enumerate();
+            rows.map(|(service, planes)| (source.by, service, planes.map(Last::shown)))
+        })
+    }
+}

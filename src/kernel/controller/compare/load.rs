@@ -1,0 +1,133 @@
+//! The load of one group, and the highest load that each plane has served well.
+
+use std::collections::VecDeque;
+
+use serde::{Deserialize, Serialize};
+
+use crate::kernel::insight::{Capacity, Range, Room, Unusual};
+
+/// Windows whose median counts as the load. A finding takes two, so a load that causes one never counts as served well.
+const STEADY_WINDOWS: usize = 5;
+
+/// What a load counts.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) enum Unit {
+    /// Requests, from a query.
+    Requests,
+    /// Connections, from gateways.
+    Connections,
+}
+
+impl Unit {
+    pub(super) const fn as_str(self) -> &'static str {
+        match self {
+            Self::Requests => "requests",
+            Self::Connections => "connections",
+        }
+    }
+}
+
+/// One window, by plane.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) struct Carried {
+    /// Thousandths a second.
+    pub(super) rates: [u64; 2],
+    /// Whether the plane served that well.
+    pub(super) well: [bool; 2],
+}
+
+impl Carried {
+    pub(super) const fn total(&self) -> u64 {
+        self.rates[0].saturating_add(self.rates[1])
+    }
+}
+
+/// Rates are in thousandths a second.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub(super) struct Load {
+    unit: Unit,
+    recent: VecDeque<Carried>,
+    room: Room,
+    range: Range,
+    unusual: Option<Unusual>,
+}
+
+impl Load {
+    pub(super) fn new(unit: Unit) -> Self {
+        Self {
+            unit,
+            recent: VecDeque::new(),
+            room: Room::default(),
+            range: Range::default(),
+            unusual: None,
+        }
+    }
+
+    pub(super) const fn unit(&self) -> Unit {
+        self.unit
+    }
+
+    /// Takes a window that ended at this second of the wall clock; none if its load is unknown.
+    pub(super) fn observe(&mut self, second: u64, window: Option<Carried>) {
+        self.unusual = None;
+        let Some(window) = window else { return self.recent.clear() };
+        self.recent.truncate(STEADY_WINDOWS - 1);
+        self.recent.push_front(window);
+        if self.recent.len() < STEADY_WINDOWS {
+            return;
+        }
+        let total = self.median(Carried::total);
+        self.room.observe(second, total);
+        self.unusual = self.range.observe(second, i64::try_from(total).unwrap_or(i64::MAX));
+        for plane in [0, 1] {
+            let rate = self.median(|window| window.rates[plane]);
+            if rate > 0 && self.recent.iter().all(|window| window.well[plane]) {
+                self.room.served_well(plane, second, rate);
+            }
+        }
+    }
+
+    fn median(&self, of: impl Fn(&Carried) -> u64) -> u64 {
+        let mut rates: Vec<u64> = self.recent.iter().map(of).collect();
+        rates.sort_unstable();
+        rates[rates.len() / 2]
+    }
+
+    pub(super) fn capacity(&self, plane: usize, second: u64) -> Capacity {
+        self.room.capacity(plane, second)
+    }
+
+    pub(super) fn served(&self, plane: usize) -> Option<u64> {
+        self.room.served(plane).map(|best| best.rate)
+    }
+
+    /// The present load, if it is outside its range.
+    pub(super) const fn unusual(&self) -> Option<Unusual> {
+        self.unusual
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn carry(load: &mut Load, windows: usize, rate: u64, well: bool) {
+        for _ in 0..windows {
+            load.observe(0, Some(Carried { rates: [rate, 0], well: [well, true] }));
+        }
+    }
+
+    #[test]
+    fn a_load_that_makes_a_plane_worse_does_not_count_as_served_well() {
+        let mut load = Load::new(Unit::Requests);
+        carry(&mut load, 5, 100, true);
+        // It takes two windows to notice.
+        carry(&mut load, 2, 900, true);
+        carry(&mut load, 9, 900, false);
+        carry(&mut load, 9, 100, true);
+        assert_eq!((load.served(0), load.served(1)), (Some(100), None));
+        assert_eq!(load.capacity(1, 0), Capacity::NotProven { served: 0, needed: 1_350 });
+        carry(&mut load, 3, 400, true);
+        assert_eq!(load.served(0), Some(400));
+    }
+}

@@ -1,0 +1,193 @@
+//! Collects the measurements of a window, and hands them to the groups when it ends.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use serde::{Deserialize, Serialize};
+
+use super::gateways::GatewayFeeds;
+use super::group::{Observed, Traffic, compared_services};
+use super::learned::Learned;
+use super::load::Unit;
+use super::queries::{Queries, Results};
+use crate::kernel::controller::{Context, Receipt, Sink, limits};
+use crate::kernel::domain::{
+    GatewayName, GroupName, HealthState, Moment, ProbeFault, ProbeResult, ServiceName,
+};
+use crate::kernel::health::{Prober, Verdict};
+use crate::kernel::insight::{Calls, Reading, Window};
+use crate::kernel::ledger::{self, Cluster, Group};
+use crate::kernel::shift;
+
+/// A window that has ended, and whose groups are judged a few at a time.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+struct Closed {
+    checks: BTreeMap<ServiceName, [Reading; 2]>,
+    queries: Results,
+    gateways: BTreeMap<GroupName, Traffic>,
+    /// The place of the next group.
+    next: usize,
+}
+
+/// This controller's comparison of the planes.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+pub(crate) struct Comparing {
+    learned: Arc<Learned>,
+    /// What an earlier process has learned. It is kept until the first window ends: a start applies old configurations again.
+    inherited: Option<Arc<Learned>>,
+    /// The health checks of the open window, by the place of the service and by plane.
+    checks: Vec<[Window; 2]>,
+    queries: Queries,
+    gateways: GatewayFeeds,
+    /// When the open window ends.
+    ends: Moment,
+    closed: Option<Closed>,
+}
+
+impl Comparing {
+    pub(crate) fn new(inherited: Arc<Learned>) -> Self {
+        Self { learned: Arc::clone(&inherited), inherited: Some(inherited), ..Self::default() }
+    }
+
+    pub(crate) const fn learned(&self) -> &Arc<Learned> {
+        &self.learned
+    }
+
+    /// The configuration has changed: a new window begins.
+    pub(crate) fn configure(&mut self, cx: &Context) {
+        let Some(config) = cx.ledger.config() else { return };
+        let inherited = self.inherited.take();
+        *self = Self {
+            learned: Arc::new(self.learned.for_config(config, inherited.as_deref())),
+            inherited,
+            checks: vec![Default::default(); config.services.len()],
+            ends: cx.now + config.comparison.window,
+            ..Self::default()
+        };
+    }
+
+    /// Call it before the prober takes the result.
+    pub(crate) fn on_probed(&mut self, prober: &Prober, result: &ProbeResult) {
+        let micros = u64::try_from(result.timings.total.as_micros()).unwrap_or(u64::MAX);
+        for (service, plane) in prober.timed_by(result.id) {
+            let Some(planes) = self.checks.get_mut(service) else { continue };
+            match result.outcome {
+                Ok(()) => planes[plane].answer(micros),
+                Err(ProbeFault::NotProbed(_)) => {}
+                Err(_) => planes[plane].fail(),
+            }
+        }
+    }
+
+    pub(crate) fn on_traffic(
+        &mut self,
+        cx: &Context,
+        gateway: &GatewayName,
+        traffic: &BTreeMap<GroupName, shift::Traffic>,
+    ) {
+        self.gateways.on_traffic(cx, gateway, traffic);
+    }
+
+    /// Takes the receipt of a query; false when it is not one.
+    pub(crate) fn on_receipt(&mut self, cx: &Context, receipt: &Receipt) -> bool {
+        cx.ledger.config().is_some_and(|config| self.queries.on_receipt(config, receipt))
+    }
+
+    /// Needs no timer: the ticks of consensus bring a turn often enough.
+    pub(crate) fn turn(&mut self, cx: &Context, out: &mut Sink, prober: &Prober) {
+        let Some(config) = cx.ledger.config() else { return };
+        let window = config.comparison.window;
+        if cx.now + window / 2 >= self.ends {
+            self.queries.ask(config, out, window / 2);
+        }
+        if cx.now >= self.ends && self.closed.is_none() {
+            self.closed = Some(self.close(cx, config, prober));
+            (self.ends, self.inherited) = (cx.now + window, None);
+        }
+        let Some(mut closed) = self.closed.take() else { return };
+        let learned = Arc::make_mut(&mut self.learned);
+        let mut services = 0;
+        while services < limits::COMPARED_AT_ONCE
+            && let Some(group) = learned.groups.get_mut(closed.next)
+        {
+            if let Some(seen) = closed.observed(cx, config, &group.name, &self.queries) {
+                Arc::make_mut(group).observe(&seen, config);
+                services += seen.checks.len();
+            }
+            closed.next += 1;
+        }
+        if closed.next < learned.groups.len() {
+            self.closed = Some(closed);
+        } else {
+            (learned.problems, learned.at) = (closed.queries.problems, cx.wall_now());
+            learned.revision = learned.revision.wrapping_add(1);
+            out.view_changed();
+        }
+    }
+
+    fn close(&mut self, cx: &Context, config: &Cluster, prober: &Prober) -> Closed {
+        let read = |(name, planes): (&ServiceName, &mut [Window; 2])| {
+            let readings = planes.each_mut().map(Window::take);
+            // An outage is for the quorum, and has its own alarms.
+            let down =
+                prober.reports().get(name).is_some_and(|it| it.0.contains(&HealthState::Down));
+            (name.clone(), if down { Default::default() } else { readings })
+        };
+        Closed {
+            checks: config.services.keys().zip(&mut self.checks).map(read).collect(),
+            queries: self.queries.close(config),
+            gateways: self.gateways.close(cx.now, config.comparison.window),
+            next: 0,
+        }
+    }
+}
+
+impl Closed {
+    fn observed(
+        &self,
+        cx: &Context,
+        config: &Cluster,
+        name: &GroupName,
+        queries: &Queries,
+    ) -> Option<Observed> {
+        let (group, route) = (config.groups.get(name)?, cx.ledger.routes().get(name)?);
+        let services = compared_services(group);
+        let queried = |service| self.queries.traffic(service, config.comparison.window);
+        let gateways = self.gateways.get(name).copied();
+        let front = group.services.first().filter(|it| self.queries.knows_load(it));
+        let requests = front.and_then(queried).map(|it| (Unit::Requests, it));
+        let critical = group
+            .services
+            .iter()
+            .filter(|it| config.services.get(*it).is_some_and(|it| it.critical));
+        let up = |plane: usize| {
+            critical.clone().all(|it| ledger::verdicts(&cx.ledger, it)[plane] == Verdict::Up)
+        };
+        let known = services.clone().any(|service| queried(service).is_some());
+        Some(Observed {
+            wall: cx.wall_now(),
+            route: (config.plane_index(&route.plane)?, route.share),
+            healthy: [0, 1].map(up),
+            checks: services
+                .clone()
+                .map(|it| self.checks.get(it).copied().unwrap_or_default())
+                .collect(),
+            queries: services.filter(|_| known).map(|it| queried(it).unwrap_or_default()).collect(),
+            gateways,
+            load: requests.or_else(|| Some((Unit::Connections, gateways?))),
+            calls: calls(config, group, queries),
+        })
+    }
+}
+
+/// Who calls whom within a group, by the configuration and by the query.
+fn calls(config: &Cluster, group: &Group, queries: &Queries) -> Calls {
+    let places: BTreeMap<&ServiceName, usize> = compared_services(group).zip(0..).collect();
+    let mut calls = Calls::default();
+    for (name, caller) in &places {
+        let configured = config.services.get(*name).into_iter().flat_map(|it| &it.calls);
+        let callees = configured.chain(queries.callees(name)).filter_map(|it| places.get(it));
+        callees.for_each(|callee| calls.add(*caller, *callee));
+    }
+    calls
+}

@@ -1,0 +1,287 @@
+//! Runs the queries of `[comparison.prometheus]` once in each window, and sorts their samples by service and plane.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use serde::{Deserialize, Serialize};
+
+use super::group::Traffic;
+use crate::kernel::controller::{Effect, EffectId, Receipt, ReceiptOutcome, Sink};
+use crate::kernel::domain::{MetricSample, ServiceName};
+use crate::kernel::insight::Reading;
+use crate::kernel::ledger::{Cluster, Metric, MetricSource};
+
+/// A query that is under way.
+#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
+struct Asked {
+    effect: EffectId,
+    metric: Metric,
+    /// The plane of its server; none if one server knows both.
+    plane: Option<usize>,
+}
+
+/// One service on one plane, in millionths: of a second, and of requests a second.
+#[derive(Clone, Copy, Debug, Default, Serialize, Deserialize)]
+struct Values {
+    latency: Option<u64>,
+    requests: Option<u64>,
+    failures: Option<u64>,
+}
+
+/// The results of one window.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+pub(super) struct Results {
+    values: BTreeMap<ServiceName, [Values; 2]>,
+    /// By plane: whether the query for failures was answered. A service without a sample then has none.
+    failures_known: [bool; 2],
+    /// For people.
+    pub(super) problems: Vec<String>,
+}
+
+impl Results {
+    /// None for a service of which no query knows anything.
+    pub(super) fn traffic(&self, service: &ServiceName, window: Duration) -> Option<Traffic> {
+        let values = self.values.get(service)?;
+        let count = |rate: u64| {
+            let count = (u128::from(rate) * window.as_millis() + 500_000_000) / 1_000_000_000;
+            u64::try_from(count).unwrap_or(u64::MAX)
+        };
+        let reading = |plane: usize| {
+            let Values { latency, requests, failures } = values[plane];
+            match requests.map(count) {
+                Some(0) => Reading::default(),
+                Some(all) if self.failures_known[plane] => {
+                    let failures = failures.map_or(0, count).min(all);
+                    Reading { median_us: latency, answers: all - failures, failures }
+                }
+                Some(_) | None => Reading { median_us: latency, ..Reading::default() },
+            }
+        };
+        let rates = values.map(|it| it.requests.unwrap_or_default() / 1_000);
+        Some(Traffic { rates, readings: [0, 1].map(reading) })
+    }
+
+    /// Whether the requests of a service are known on any plane.
+    pub(super) fn knows_load(&self, service: &ServiceName) -> bool {
+        self.values.get(service).is_some_and(|it| it.iter().any(|it| it.requests.is_some()))
+    }
+}
+
+/// The queries of the open window.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+pub(super) struct Queries {
+    /// None until they are ordered.
+    asked: Option<Vec<Asked>>,
+    results: Results,
+    /// Caller and callees, as the server of each plane said last. They outlast a query that fails.
+    calls: [BTreeMap<ServiceName, BTreeSet<ServiceName>>; 2],
+}
+
+impl Queries {
+    /// Orders the queries of this window, once.
+    pub(super) fn ask(&mut self, config: &Cluster, out: &mut Sink, timeout: Duration) {
+        let Some(source) = config.comparison.prometheus.as_deref() else { return };
+        if self.asked.is_some() {
+            return;
+        }
+        let servers = if source.single().is_some() { vec![None] } else { vec![Some(0), Some(1)] };
+        let asked = self.asked.insert(Vec::new());
+        for (metric, query) in &source.queries {
+            for plane in &servers {
+                let name = &config.planes[plane.unwrap_or_default()].name;
+                let Some(target) = source.target(name, query, timeout) else { continue };
+                let effect = Effect::Query { target, labels: source.labels_of(*metric) };
+                asked.push(Asked {
+                    effect: out.perform(effect, timeout),
+                    metric: *metric,
+                    plane: *plane,
+                });
+            }
+        }
+    }
+
+    /// Takes the receipt of a query; false when it is not one.
+    pub(super) fn on_receipt(&mut self, config: &Cluster, receipt: &Receipt) -> bool {
+        let Some(all) = &mut self.asked else { return false };
+        let Some(place) = all.iter().position(|it| it.effect == receipt.id) else { return false };
+        let asked = all.remove(place);
+        match &receipt.outcome {
+            Ok(ReceiptOutcome::Samples(samples)) => self.take(config, asked, samples),
+            Ok(_) => {}
+            Err(why) => self.note(config, asked, &format!("failed: {why}")),
+        }
+        true
+    }
+
+    fn take(&mut self, config: &Cluster, asked: Asked, samples: &[MetricSample]) {
+        let known = if asked.metric == Metric::Calls {
+            self.take_calls(config, asked, samples)
+        } else {
+            samples.iter().filter(|sample| self.take_value(config, asked, sample).is_some()).count()
+        };
+        if asked.metric == Metric::Failures && (known > 0 || samples.is_empty()) {
+            let planes = asked.plane.map_or(0..2, |plane| plane..plane + 1);
+            self.results.failures_known[planes].fill(true);
+        }
+        let Some(source) = config.comparison.prometheus.as_deref() else { return };
+        match samples.first() {
+            Some(sample) if known == 0 => self.note(config, asked, &unknown(source, asked, sample)),
+            None if asked.metric != Metric::Failures => self.note(config, asked, "has no result"),
+            Some(_) | None => {}
+        }
+    }
+
+    /// None if its labels name no service and plane.
+    fn take_value(&mut self, config: &Cluster, asked: Asked, sample: &MetricSample) -> Option<()> {
+        let [service, plane] = &sample.labels;
+        let named =
+            config.planes.iter().position(|it| plane.eq_ignore_ascii_case(it.name.as_str()));
+        // A server of one plane may know the other too. That one is asked about itself.
+        let plane = match (asked.plane, named) {
+            (Some(own), Some(named)) => (own == named).then_some(own)?,
+            (own, named) => own.or(named)?,
+        };
+        let values =
+            &mut self.results.values.entry(known_service(config, service)?).or_default()[plane];
+        let add = |sum: Option<u64>| match (sum, sample.millionths) {
+            (Some(sum), Some(more)) => Some(sum.saturating_add(more)),
+            (sum, more) => sum.or(more),
+        };
+        match asked.metric {
+            Metric::Latency => values.latency = values.latency.max(sample.millionths),
+            Metric::Requests => values.requests = add(values.requests),
+            Metric::Failures => values.failures = add(values.failures),
+            Metric::Calls => {}
+        }
+        Some(())
+    }
+
+    /// Returns how many samples name two services.
+    fn take_calls(&mut self, config: &Cluster, asked: Asked, samples: &[MetricSample]) -> usize {
+        let calls = &mut self.calls[asked.plane.unwrap_or_default()];
+        calls.clear();
+        let mut known = 0;
+        for MetricSample { labels, millionths } in samples {
+            let [Some(caller), Some(callee)] =
+                labels.each_ref().map(|it| known_service(config, it))
+            else {
+                continue;
+            };
+            known += 1;
+            if millionths.is_some_and(|rate| rate > 0) {
+                calls.entry(caller).or_default().insert(callee);
+            }
+        }
+        known
+    }
+
+    fn note(&mut self, config: &Cluster, asked: Asked, what: &str) {
+        let plane = asked.plane.map(|plane| format!(" for {}", config.planes[plane].name));
+        let (key, plane) = (asked.metric.key(), plane.unwrap_or_default());
+        self.results.problems.push(format!("the query `{key}`{plane} {what}"));
+    }
+
+    /// The services that `caller` calls.
+    pub(super) fn callees(&self, caller: &ServiceName) -> impl Iterator<Item = &ServiceName> {
+        self.calls.iter().filter_map(move |calls| calls.get(caller)).flatten()
+    }
+
+    /// Ends the window. A receipt that comes later is ignored.
+    pub(super) fn close(&mut self, config: &Cluster) -> Results {
+        for late in self.asked.take().unwrap_or_default() {
+            self.note(config, late, "was not answered within half a window");
+        }
+        let mut results = std::mem::take(&mut self.results);
+        results.problems.sort_unstable();
+        results
+    }
+}
+
+fn known_service(config: &Cluster, label: &str) -> Option<ServiceName> {
+    ServiceName::new(&label.to_ascii_lowercase()).ok().filter(|it| config.services.contains_key(it))
+}
+
+fn unknown(source: &MetricSource, asked: Asked, sample: &MetricSample) -> String {
+    let ([one, other], [first, second]) = (source.labels_of(asked.metric), &sample.labels);
+    format!(
+        "has no sample with names from cluster.toml; one has {one}={first:?} and {other}={second:?}. Check `labels` under \
+         [comparison.prometheus]"
+    )
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::kernel::controller::tests::fixture::*;
+    use crate::kernel::domain::{Endpoint, PrometheusProbe};
+    use crate::kernel::ledger::MetricLabels;
+
+    /// A server for each plane, and queries for latency, requests and failures.
+    fn config() -> Cluster {
+        let server = |name: &str| (plane(name), Endpoint { host: name.to_owned(), port: 9090 });
+        let [service, plane, client, callee] = ["app", "dc", "", ""].map(str::to_owned);
+        let mut config = shared();
+        config.comparison.prometheus = Some(Box::new(MetricSource {
+            endpoints: [server("east"), server("west")].into(),
+            request: PrometheusProbe::default(),
+            queries: Metric::ALL
+                .into_iter()
+                .take(3)
+                .map(|(key, it)| (it, key.to_owned()))
+                .collect(),
+            labels: MetricLabels { service, plane, client, server: callee },
+        }));
+        config
+    }
+
+    /// One window, in which the six queries get these samples.
+    fn window(answers: [Option<&[(&str, &str, u64)]>; 6]) -> Results {
+        let (config, mut f, mut queries) = (config(), Fixture::new(shared()), Queries::default());
+        queries.ask(&config, &mut f.out, MS);
+        queries.ask(&config, &mut f.out, MS);
+        for (id, samples) in f.effects::<6>().into_iter().zip(answers) {
+            let sample = |(service, plane, value): &(&str, &str, u64)| MetricSample {
+                labels: [service, plane].map(|it| (*it).to_owned()),
+                millionths: Some(*value),
+            };
+            let Some(samples) = samples else { continue };
+            let outcome = ReceiptOutcome::Samples(samples.iter().map(sample).collect());
+            assert!(queries.on_receipt(&config, &passed(id, outcome)));
+        }
+        queries.close(&config)
+    }
+
+    #[test]
+    fn samples_become_readings_of_the_plane_of_their_server() {
+        let results = window([
+            Some(&[("Web", "", 30_000), ("web", "west", 999), ("other", "", 1)]),
+            Some(&[("web", "WEST", 20_000)]),
+            Some(&[("web", "", 60_000_000), ("web", "", 40_000_000)]),
+            Some(&[("web", "", 5_000_000)]),
+            Some(&[("web", "", 2_500_000)]),
+            Some(&[]),
+        ]);
+        let traffic = results.traffic(&ServiceName::new("web").unwrap(), MS * 10_000).unwrap();
+        let reading = |us, answers, failures| Reading { median_us: Some(us), answers, failures };
+        assert_eq!(traffic.readings, [reading(30_000, 975, 25), reading(20_000, 50, 0)]);
+        assert_eq!((traffic.rates, results.problems.len()), ([100_000, 5_000], 0));
+    }
+
+    #[test]
+    fn a_query_that_says_nothing_is_a_problem_and_no_proof_of_success() {
+        let rate = Some(&[("web", "", 5_000_000)][..]);
+        let results = window([Some(&[("wep", "", 1)]), Some(&[]), rate, rate, None, Some(&[])]);
+        let traffic = results.traffic(&ServiceName::new("web").unwrap(), MS * 10_000).unwrap();
+        assert_eq!(traffic.readings.map(|it| it.answers), [0, 50]);
+        let wanted = [
+            "`failures` for east was not answered",
+            "one has app=\"wep\"",
+            "`latency` for west has no result",
+        ];
+        assert_eq!(results.problems.len(), wanted.len());
+        assert!(
+            results.problems.iter().zip(wanted).all(|(it, part)| it.contains(part)),
+            "{results:?}"
+        );
+    }
+}

@@ -1,0 +1,131 @@
+//! Renders what a controller has learned.
+
+use super::advice;
+use super::group::{Compared, compared_services};
+use super::shown::{
+    Advice, Capacity, ComparisonResult, ComparisonSummary, GroupComparison, ServiceMeasured,
+};
+use crate::kernel::controller::View;
+use crate::kernel::domain::{GroupName, PlaneName, Reasons, ServiceName, reasons};
+use crate::kernel::insight::{self, Side, Unusual};
+use crate::kernel::ledger::Cluster;
+
+impl View {
+    /// `GET /v1/comparison`: every group that is compared, in the order of their names.
+    pub fn comparisons(&self) -> impl Iterator<Item = GroupComparison> {
+        self.learned.groups.iter().filter_map(|group| self.group_comparison(&group.name))
+    }
+
+    /// One of them.
+    pub fn group_comparison(&self, group: &GroupName) -> Option<GroupComparison> {
+        let (config, compared) = (self.cluster.as_deref()?, self.learned.group(group)?);
+        let active = self.routes.get(group)?.plane.clone();
+        let standby = config.other_plane(&active)?.clone();
+        let names: Vec<&ServiceName> = compared_services(config.groups.get(group)?).collect();
+        let services = compared.measurements().filter_map(|(source, service, planes)| {
+            let planes = config.planes.iter().zip(planes);
+            let planes =
+                planes.filter_map(|(plane, seen)| Some((plane.name.clone(), seen?))).collect();
+            Some(ServiceMeasured { service: (*names.get(service)?).clone(), source, planes })
+        });
+        let advice = advice::now(&self.ledger, &self.learned, group).map(Advice::from);
+        Some(GroupComparison {
+            group: group.clone(),
+            summary: ComparisonSummary { advice, ..self.comparison_summary(group)? },
+            window_ms: u64::try_from(config.comparison.window.as_millis()).unwrap_or(u64::MAX),
+            services: services.collect(),
+            capacity: self.capacity(config, compared, &standby),
+            remarks: remarks(compared, &names, &active),
+            problems: self.learned.problems.clone(),
+            active,
+            standby,
+        })
+    }
+
+    /// Why `to` may not carry the group for the next hour; none if it has served that load before, or the load is unknown.
+    pub fn capacity_warning(&self, group: &GroupName, to: &PlaneName) -> Option<String> {
+        self.learned.capacity_warning(&self.ledger, group, to).map(|it| it.to_string())
+    }
+
+    pub(crate) fn comparison_summary(&self, group: &GroupName) -> Option<ComparisonSummary> {
+        let (config, compared) = (self.cluster.as_deref()?, self.learned.group(group)?);
+        let Some(found) = compared.found() else {
+            let calm = if compared.is_learning() {
+                ComparisonResult::Learning
+            } else {
+                ComparisonResult::Usual
+            };
+            return Some(ComparisonSummary::of(calm));
+        };
+        let active = &self.routes.get(group)?.plane;
+        let plane = found.plane.map(|plane| config.planes[plane].name.clone());
+        let result = match &plane {
+            Some(plane) if plane == active => ComparisonResult::ActiveWorse,
+            Some(_) => ComparisonResult::StandbyWorse,
+            None => ComparisonResult::Shared,
+        };
+        let (finding, culprits) = advice::described(config, group, found)?;
+        let standby =
+            config.other_plane(active).filter(|_| result == ComparisonResult::ActiveWorse);
+        Some(ComparisonSummary {
+            result,
+            plane,
+            since: compared.since,
+            finding: Some(finding.to_string()),
+            culprits,
+            advice: advice::now(&self.ledger, &self.learned, group).map(Advice::from),
+            capacity_warning: standby.and_then(|standby| self.capacity_warning(group, standby)),
+            reasons: Reasons::of("finding", &finding),
+        })
+    }
+
+    fn capacity(
+        &self,
+        config: &Cluster,
+        compared: &Compared,
+        standby: &PlaneName,
+    ) -> Option<Capacity> {
+        let (load, (capacity, text)) =
+            (compared.load.as_ref()?, self.learned.capacity(config, &compared.name, standby)?);
+        let (enough, expected_milli) = match capacity {
+            insight::Capacity::Enough { needed, .. } => (true, needed),
+            insight::Capacity::NotProven { needed, .. } => (false, needed),
+            insight::Capacity::Unknown => return None,
+        };
+        let planes = config.planes.iter().enumerate();
+        Some(Capacity {
+            unit: load.unit().as_str().to_owned(),
+            expected_milli,
+            proven_milli: planes
+                .filter_map(|(at, it)| Some((it.name.clone(), load.served(at)?)))
+                .collect(),
+            enough,
+            text: text.to_string(),
+        })
+    }
+}
+
+/// Long response times, and loads of either kind. A short response time needs no remark.
+fn remarks(compared: &Compared, names: &[&ServiceName], active: &PlaneName) -> Vec<String> {
+    let rank = |Unusual { side, days, record, .. }: &Unusual| match (side, record) {
+        (Side::High, true) => reasons::value_highest(days),
+        (Side::Low, true) => reasons::value_lowest(days),
+        (Side::High, false) => reasons::value_above(days),
+        (Side::Low, false) => reasons::value_below(days),
+    };
+    let slow = compared.unusual.iter().filter(|(_, it)| it.side == Side::High).filter_map(
+        |(service, it)| {
+            Some(reasons::unusual_latency(
+                names.get(*service)?,
+                active,
+                &it.value.unsigned_abs(),
+                &rank(it),
+            ))
+        },
+    );
+    let load = compared.load.iter().filter_map(|load| {
+        let it = load.unusual()?;
+        Some(reasons::unusual_load(&it.value.unsigned_abs(), &load.unit().as_str(), &rank(&it)))
+    });
+    slow.chain(load).filter(|_| compared.current).map(|it| it.to_string()).collect()
+}

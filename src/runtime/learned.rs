@@ -1,0 +1,72 @@
+//! Keeps what a controller has learned by comparing the planes over a restart, and shows it as metrics.
+//!
+//! The file is a cache: without it, the controller learns again.
+
+use std::io::{ErrorKind, Read as _};
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+
+use tokio::sync::watch;
+use tokio::time::{Instant, MissedTickBehavior, interval};
+
+use super::limits::{GAUGES_EVERY, LEARNED_BYTES, LEARNED_SAVED_EVERY};
+use crate::edge::storage::write_whole;
+use crate::edge::telemetry::{LABELLED_GROUPS, record_comparison};
+use crate::kernel::controller::{Learned, View};
+
+/// Its name in the data directory.
+const FILE: &str = "comparison.json";
+
+/// What an earlier process has saved; nothing if the file is missing or unreadable.
+pub(super) fn load(data_dir: &Path) -> Arc<Learned> {
+    let file = data_dir.join(FILE);
+    let mut bytes = Vec::new();
+    let read =
+        std::fs::File::open(&file).and_then(|it| it.take(LEARNED_BYTES).read_to_end(&mut bytes));
+    let learned = match read {
+        Err(error) if error.kind() == ErrorKind::NotFound => Ok(Learned::default()),
+        Err(error) => Err(error.to_string()),
+        Ok(_) => Learned::from_json(&bytes),
+    };
+    Arc::new(learned.unwrap_or_else(|why| {
+        tracing::warn!(
+            "cannot read {}: {why}. The comparison of the planes learns again",
+            file.display()
+        );
+        Learned::default()
+    }))
+}
+
+/// Writes the file. A failure is logged.
+pub(super) async fn save(data_dir: &Path, learned: Arc<Learned>) {
+    let file = data_dir.join(FILE);
+    let write = move || {
+        if let Err(error) = write_whole(&file, &learned.to_json()) {
+            tracing::warn!(
+                "cannot write {}: {error}. After a restart, the comparison of the planes learns again",
+                file.display()
+            );
+        }
+    };
+    // It reports its own failure.
+    let _ = tokio::task::spawn_blocking(write).await;
+}
+
+/// Updates the gauges after each window, and saves from time to time, until it is dropped.
+pub(super) async fn keep(data_dir: PathBuf, views: watch::Receiver<Option<Arc<View>>>) {
+    let mut turn = interval(GAUGES_EVERY);
+    turn.set_missed_tick_behavior(MissedTickBehavior::Delay);
+    let (mut shown, mut saved) = (None, Instant::now());
+    loop {
+        turn.tick().await;
+        let Some(view) = views.borrow().clone() else { continue };
+        if shown.replace(view.learned.revision()) == Some(view.learned.revision()) {
+            continue;
+        }
+        record_comparison(view.comparisons().take(LABELLED_GROUPS));
+        if saved.elapsed() >= LEARNED_SAVED_EVERY {
+            saved = Instant::now();
+            save(&data_dir, Arc::clone(&view.learned)).await;
+        }
+    }
+}

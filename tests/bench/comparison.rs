@@ -1,0 +1,137 @@
+//! What the comparison of the planes costs a controller with 1,000 services.
+//!
+//! One controller's kernel runs on virtual time, with and without the comparison. Its wall clock jumps a day for each window, so
+//! that the ranges of 28 days fill up.
+
+use std::collections::VecDeque;
+use std::fmt::Write as _;
+use std::sync::Arc;
+use std::time::Duration;
+
+use biplane::config::parse_cluster;
+use biplane::kernel::consensus::Recovered;
+use biplane::kernel::controller::{
+    Boot, ComparisonResult, Controller, Input, Learned, Output, Raise, limits,
+};
+use biplane::kernel::domain::{MemberId, Moment, ProbeResult, ProbeTimings, WallTime};
+use biplane::kernel::insight::Window;
+use biplane::kernel::ledger::RULESET;
+use rustix::time::{ClockId, clock_gettime};
+
+const SERVICES: usize = 1_000;
+const WINDOWS: u32 = 34;
+const WINDOW: Duration = Duration::from_secs(10);
+/// Copies of the learned state that are held at once, so that pages of memory can measure one.
+const COPIES: usize = 40;
+
+/// Measures.
+pub(crate) fn run(rounds: usize) {
+    let mut kept = Vec::new();
+    for size in [10, 1] {
+        let (mut with, mut without, mut learned) = (Duration::MAX, Duration::MAX, Vec::new());
+        for _ in 0..rounds {
+            without = without.min(live(size, false).0);
+            let (spent, controller) = live(size, true);
+            let view = controller.view();
+            assert!(view.comparisons().all(|it| it.summary.result == ComparisonResult::Usual));
+            (with, learned) = (with.min(spent), view.learned.to_json());
+        }
+        let percent = |spent: Duration| 100.0 * spent.div_duration_f64(WINDOW * WINDOWS);
+        let before = resident();
+        // Nothing is freed before the end: memory that is used again would not show.
+        kept.extend((0..COPIES).map(|_| Learned::from_json(&learned).unwrap()));
+        let bytes = (resident() - before) / COPIES + SERVICES * size_of::<[Window; 2]>();
+        println!(
+            "    {SERVICES} services in groups of {size}: the kernel takes {:.2} % of a core, and {:.2} % without the comparison \
+             (goal: 2 % more); the comparison keeps {} kB (goal: 1,000)",
+            percent(with),
+            percent(without),
+            bytes / 1_000
+        );
+    }
+}
+
+/// Bytes of this process in memory.
+fn resident() -> usize {
+    let status = std::fs::read_to_string("/proc/self/status").unwrap();
+    let line = status.lines().find_map(|line| line.strip_prefix("RssAnon:")).unwrap();
+    line.trim().trim_end_matches(" kB").parse::<usize>().unwrap() * 1_024
+}
+
+fn cluster_file(size: usize, compared: bool) -> String {
+    let mut text = String::from(
+        "cluster = \"bench\"\nplanes = { east.site = \"east\", west.site = \"west\" }\n\
+         members.a = { id = 1, site = \"east\", member = \"127.0.0.1:1\", api = \"127.0.0.1:2\", dns = \"127.0.0.1:3\" }\n",
+    );
+    for service in 0..SERVICES {
+        let port = 1_000 + service;
+        let calls =
+            if (service + 1) % size > 0 { format!("\"s{}\"", service + 1) } else { String::new() };
+        let _ = writeln!(
+            text,
+            "[services.s{service}]\nendpoints = {{ east = \"192.0.2.1:{port}\", west = \"192.0.2.2:{port}\" }}\n\
+             calls = [{calls}]\nchecks.p = {{ kind = \"tcp\", fast_interval = \"1s\" }}"
+        );
+    }
+    let groups = 0..SERVICES / size;
+    for group in groups.clone() {
+        let services: Vec<String> = (0..size).map(|it| format!("s{}", group * size + it)).collect();
+        let _ = writeln!(text, "[groups.g{group}]\nservices = {services:?}");
+    }
+    let excluded: Vec<String> = groups.filter(|_| !compared).map(|it| format!("g{it}")).collect();
+    text + &format!("[comparison]\nexclude = {excluded:?}\n")
+}
+
+/// The processor time of a controller's life, and the controller. Nothing is sent: probes are answered here.
+fn live(size: usize, compared: bool) -> (Duration, Controller) {
+    let boot = Boot {
+        me: MemberId(1),
+        founders: None,
+        cluster: Arc::new(parse_cluster("bench", &cluster_file(size, compared)).unwrap().cluster),
+        text: Arc::from(""),
+        certificate_until: None,
+        recovered: Recovered::default(),
+        seed: 7,
+        log_entries: limits::LOG_ENTRIES,
+        ruleset: RULESET,
+        raise: Raise::AtOnce,
+        learned: Arc::default(),
+    };
+    let used = || Duration::try_from(clock_gettime(ClockId::ThreadCPUTime)).unwrap();
+    let (began, mut now) = (used(), Moment::ZERO);
+    let mut controller = Controller::start(now, boot).unwrap();
+    // The shell holds the last view, so the kernel must copy what it changes.
+    let mut _view = None;
+    for day in 0..WINDOWS {
+        let mut inputs =
+            VecDeque::from([Input::WallClock(WallTime(u64::from(20_000 + day) * 86_400_000))]);
+        let (ends, mut wake) = (now + WINDOW, now);
+        while now < ends {
+            if inputs.is_empty() {
+                now = wake.max(now + Duration::from_millis(1));
+            }
+            controller.handle(now, inputs.pop_front().unwrap_or(Input::TimePassed));
+            while let Some(output) = controller.poll() {
+                match output {
+                    Output::Persist(batch) => {
+                        inputs.push_back(Input::Persisted { number: batch.number })
+                    }
+                    Output::Probe(order) => {
+                        let total = Duration::from_micros(20_000 + order.id.0 * 7_919 % 2_000);
+                        let timings = ProbeTimings { total, ..ProbeTimings::default() };
+                        inputs.push_back(Input::Probed(ProbeResult {
+                            id: order.id,
+                            began: now,
+                            outcome: Ok(()),
+                            timings,
+                        }));
+                    }
+                    Output::Publish(view) => _view = Some(view),
+                    Output::WaitUntil(moment, _) => wake = moment,
+                    _ => {}
+                }
+            }
+        }
+    }
+    (used() - began, controller)
+}
