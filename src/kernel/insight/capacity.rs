@@ -104,7 +104,7 @@ impl Room {
         }
         let rank = (steps.len() * PERCENTILE).div_ceil(100) - 1;
         let bound = root(peak) + *steps.select_nth_unstable(rank).1;
-        Some((bound * bound).div_ceil(1 << 24))
+        Some((bound * bound).div_ceil(1 << 24).max(peak.into()))
     }
 
     /// Whether a plane has served as much as the next hour may need.

@@ -5,16 +5,15 @@ use serde::{Deserialize, Serialize};
 use super::culprits::{Calls, Culprit, culprits};
 use super::failures::Failures;
 use super::finding::{Assessment, Evidence, Finding, Place, Signal};
-use super::latency::{Latency, Peers, Sample};
+use super::latency::Latency;
 use super::load::Classes;
+use super::sample::{Peers, Sample};
 use super::window::Reading;
 
 /// The length of a window that the rules are made for.
 pub const WINDOW_SECONDS: u64 = 10;
 /// Windows to learn before the first finding: five minutes.
 pub const LEARNING_WINDOWS: u32 = 30;
-/// Services that it takes to tell what most of them do.
-const PEERS_NEEDED: usize = 3;
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 struct Service {
@@ -66,6 +65,14 @@ impl Comparison {
         self.services.len()
     }
 
+    /// The memory that its services take, in bytes.
+    pub fn bytes(&self) -> usize {
+        self.services
+            .iter()
+            .map(|service| size_of::<Service>() + service.latency.heap_bytes())
+            .sum()
+    }
+
     /// The result of the last window.
     pub const fn assessment(&self) -> &Assessment {
         &self.assessment
@@ -96,10 +103,11 @@ impl Comparison {
                 service.latency.read(&readings, &load, learning)
             })
             .collect();
-        let peers = Peers { common_rise: common_rise(&samples), caution };
+        let usual = self.services.iter().map(|service| service.latency.usual_difference(load.slot));
+        let peers = Peers::of(&samples, usual, caution);
         for (service, sample) in self.services.iter_mut().zip(samples) {
             if let Some(sample) = sample {
-                service.latency.judge(sample, peers, &load, learning);
+                service.latency.judge(sample, peers, &load);
             }
         }
         self.assessment = self.assess(calls);
@@ -140,35 +148,32 @@ impl Comparison {
     /// What is confirmed at a place. Failures come before latency.
     fn finding(&self, place: Place, calls: &Calls) -> Option<Finding> {
         [Signal::Failures, Signal::Latency].into_iter().find_map(|signal| {
-            let confirmed = |service: usize| {
+            let shown = |service: usize| {
                 let evidence = self.services[service].evidence(signal)?;
                 (evidence.place == place).then_some((service, evidence))
             };
-            let clearest =
-                (0..self.services.len()).filter_map(confirmed).max_by_key(|(_, e)| e.strength)?;
+            let confirmed = (0..self.services.len()).filter_map(shown).filter(|(_, e)| e.confirmed);
+            let clearest = confirmed.max_by_key(|(_, evidence)| evidence.rise())?;
             let rises: Vec<_> = self.services.iter().map(|s| s.rise(signal, place)).collect();
             let mut culprits = culprits(&rises, calls);
             let (service, evidence) =
-                culprits.iter().find_map(|c| confirmed(c.service)).unwrap_or(clearest);
+                culprits.iter().find_map(|c| shown(c.service)).unwrap_or(clearest);
             if culprits.is_empty() {
                 culprits.push(Culprit {
                     service,
-                    rise: evidence.strength,
-                    own_rise: evidence.strength,
+                    rise: evidence.rise(),
+                    own_rise: evidence.rise(),
                 });
             }
             let (values, usual) = (evidence.values.now, evidence.values.usual);
-            Some(Finding { service, signal, values, usual, windows: evidence.windows, culprits })
+            Some(Finding {
+                service,
+                signal,
+                values,
+                usual,
+                windows: evidence.windows.max(clearest.1.windows),
+                culprits,
+            })
         })
     }
-}
-
-/// The median of the rises that both planes have. Zero where that is a fall, or where services are few.
-fn common_rise(samples: &[Option<Sample>]) -> i64 {
-    let mut rises: Vec<i64> = samples.iter().flatten().map(Sample::shared_rise).collect();
-    if rises.len() < PEERS_NEEDED {
-        return 0;
-    }
-    let middle = (rises.len() - 1) / 2;
-    (*rises.select_nth_unstable(middle).1).max(0)
 }

@@ -14,6 +14,7 @@ pub struct Calls {
     /// Caller and callee.
     edges: BTreeSet<(usize, usize)>,
     rates: BTreeMap<usize, u64>,
+    exempt: BTreeSet<usize>,
 }
 
 impl Calls {
@@ -28,6 +29,11 @@ impl Calls {
     /// A service without a rate counts with the mean of the known rates.
     pub fn set_rate(&mut self, service: usize, rate: u64) {
         self.rates.insert(service, rate);
+    }
+
+    /// Keeps a service from being named. Its rise still explains that of its callers.
+    pub fn exempt(&mut self, service: usize) {
+        self.exempt.insert(service);
     }
 
     fn callees(&self, caller: usize) -> impl Iterator<Item = usize> {
@@ -79,7 +85,7 @@ pub fn culprits(rises: &[Option<i64>], calls: &Calls) -> Vec<Culprit> {
             let own = outside.map(weighted).fold(weighted(service), i128::saturating_sub);
             (Reverse(own), service)
         })
-        .filter(|(Reverse(own), _)| *own > 0)
+        .filter(|(Reverse(own), service)| *own > 0 && !calls.exempt.contains(service))
         .collect();
     ranked.sort_unstable();
     ranked

@@ -224,18 +224,19 @@ impl Failures {
         Values { now: run.counts.map(Count::ppm), usual: self.usual() }
     }
 
-    /// The problem that is confirmed, if one is. Where both planes fail, one is named only at four times the other's share.
+    /// The problem that is confirmed, if one is. While both planes fail, one is named only at four times the other's share.
     pub(super) fn evidence(&self) -> Option<Evidence> {
-        let shared = self.runs[2].confirmed;
-        self.runs.iter().zip(PLACES).filter(|(run, _)| run.confirmed).find_map(|(run, place)| {
-            let values = self.values(run);
-            let lopsided = values.now[0].max(values.now[1]) >= 4 * values.now[0].min(values.now[1]);
-            (place == Place::Both || lopsided || !shared).then(|| Evidence {
-                place,
-                strength: values.rise(place),
-                windows: run.windows.into(),
-                values,
-            })
+        let both = &self.runs[2];
+        let [first, second] = both.counts.map(Count::ppm);
+        let shared = i64::from(both.sum) >= STEP && first.max(second) < 4 * first.min(second);
+        let mut runs = self.runs.iter().zip(PLACES);
+        let (run, place) =
+            runs.find(|(run, place)| run.confirmed && (*place == Place::Both || !shared))?;
+        Some(Evidence {
+            place,
+            confirmed: true,
+            windows: run.windows.into(),
+            values: self.values(run),
         })
     }
 

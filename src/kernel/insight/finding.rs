@@ -92,15 +92,21 @@ pub(super) enum Place {
     Both,
 }
 
-/// A confirmed problem in one signal of one service.
+/// A problem in one signal of one service.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Evidence {
     pub(super) place: Place,
-    /// Orders the evidence of one signal: more is clearer.
-    pub(super) strength: i64,
+    /// Whether it has lasted long enough to be reported.
+    pub(super) confirmed: bool,
     /// Windows since it began.
     pub(super) windows: u32,
     pub(super) values: Values,
+}
+
+impl Evidence {
+    pub(super) fn rise(&self) -> i64 {
+        self.values.rise(self.place)
+    }
 }
 
 /// Present and usual values of one signal, by plane.

@@ -37,6 +37,11 @@ pub(super) fn stored(level: i64) -> i32 {
     i32::try_from(level).unwrap_or(if level < 0 { i32::MIN } else { i32::MAX })
 }
 
+/// Moves a stored mean one step of so many towards a value.
+pub(super) fn follow(mean: &mut i32, value: i64, steps: u16) {
+    *mean = stored(i64::from(*mean) + (value - i64::from(*mean)) / i64::from(steps.max(1)));
+}
+
 /// `a - b`, or the nearest number that fits.
 pub(super) fn difference(a: u64, b: u64) -> i64 {
     a.checked_signed_diff(b).unwrap_or(if a > b { i64::MAX } else { i64::MIN })

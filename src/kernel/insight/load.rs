@@ -25,14 +25,20 @@ pub(super) struct Load {
     pub(super) slot: usize,
     /// Whether the slot held another class, or none, until now.
     pub(super) fresh: bool,
+    /// Whether the load has risen by two classes or more since the last window.
+    pub(super) surge: bool,
     /// The slots that may stand for this load, the best first.
     pub(super) like: Vec<usize>,
+    /// The slot of the class just below, which stands for this load only with an allowance.
+    pub(super) below: Option<usize>,
 }
 
 impl Classes {
     /// Notes a window's requests a second.
     pub(super) fn enter(&mut self, rate: Option<u64>) -> Load {
         let class: Class = rate.and_then(|rate| u8::try_from(level(rate) * 4 / DOUBLING).ok());
+        let last = self.slots.iter().max_by_key(|(_, seen)| *seen).and_then(|(class, _)| *class);
+        let surge = class.zip(last).is_some_and(|(now, last)| now.saturating_sub(last) >= 2);
         self.window = self.window.saturating_add(1);
         let known = self.slots.iter().position(|(seen, _)| *seen == class);
         let slot = known.unwrap_or_else(|| {
@@ -49,6 +55,8 @@ impl Classes {
             })
             .collect();
         like.sort_unstable_by_key(|at| self.slots[*at].0);
-        Load { slot, fresh: known.is_none(), like }
+        let lower = class.and_then(|class| class.checked_sub(1));
+        let below = self.slots.iter().position(|(seen, _)| lower.is_some() && *seen == lower);
+        Load { slot, fresh: known.is_none(), surge, like, below }
     }
 }

@@ -12,7 +12,12 @@ mod latency;
 mod level;
 mod load;
 mod range;
+mod sample;
+mod usual;
 mod window;
+
+#[cfg(test)]
+mod tests;
 
 pub use capacity::{Capacity, Room, Served};
 pub use comparison::{Comparison, LEARNING_WINDOWS, WINDOW_SECONDS};

@@ -6,6 +6,8 @@ use serde::{Deserialize, Serialize};
 const DAYS_KEPT: u64 = 28;
 /// Days with values that it takes before any value is unusual.
 const DAYS_NEEDED: usize = 2;
+/// Days with values from which on the most extreme day is left out. Of fewer days, that would leave too narrow a range.
+const DAYS_TO_TRIM: usize = 4;
 /// Usual values in a row that end an episode.
 const QUIET_VALUES: u8 = 12;
 /// How far outside the range an unusual value is, in percent of the range's width.
@@ -31,7 +33,7 @@ pub struct Unusual {
     pub side: Side,
     /// The value.
     pub value: i64,
-    /// The usual range: the second-lowest daily minimum and the second-highest daily maximum.
+    /// The usual range: the second-lowest daily minimum and the second-highest daily maximum; of under four days, the extremes.
     pub usual: [i64; 2],
     /// Days with values behind that range, 2 to 28.
     pub days: u32,
@@ -59,6 +61,8 @@ struct Ends {
 /// The daily minima and maxima of one signal, in at most 800 bytes.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Range {
+    /// The second of the first value.
+    origin: Option<u64>,
     /// The oldest first, today last.
     days: Vec<Day>,
     ends: Option<Ends>,
@@ -67,9 +71,9 @@ pub struct Range {
 }
 
 impl Range {
-    /// Judges a value and learns it. Days begin at multiples of 86,400 seconds; a value from an earlier day counts for the latest.
+    /// Judges a value and learns it. Days are counted from the first value; a value from an earlier day counts for the latest.
     pub fn observe(&mut self, second: u64, value: i64) -> Option<Unusual> {
-        let number = second / DAY;
+        let number = second.saturating_sub(*self.origin.get_or_insert(second)) / DAY;
         match self.days.last_mut() {
             Some(today) if today.number >= number => {
                 (today.low, today.high) = (today.low.min(value), today.high.max(value));
@@ -118,8 +122,8 @@ impl Ends {
         let mut highs: Vec<i64> = days.iter().map(|day| day.high).collect();
         lows.sort_unstable();
         highs.sort_unstable_by(|a, b| b.cmp(a));
-        // Two days that do not overlap have their second ends the wrong way round.
-        let usual = [lows[1].min(highs[1]), lows[1].max(highs[1])];
+        let end = usize::from(days.len() >= DAYS_TO_TRIM);
+        let usual = [lows[end], highs[end]];
         Some(Self { usual, record: [lows[0], highs[0]], days: u32::try_from(days.len()).ok()? })
     }
 }

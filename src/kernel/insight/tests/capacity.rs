@@ -1,0 +1,57 @@
+//! Capacity.
+
+use super::*;
+
+const HOUR: u64 = 3_600;
+
+#[test]
+fn a_plane_has_enough_once_it_has_served_the_bound() {
+    let mut room = Room::default();
+    assert_eq!(room.capacity(1, 0), Capacity::Unknown);
+    room.observe(10, 600);
+    room.observe(20, 100);
+    assert_eq!(room.capacity(1, 20), Capacity::NotProven { served: 0, needed: 900 });
+    room.served_well(1, 30, 900);
+    room.served_well(1, 40, 240);
+    assert_eq!(room.served(1), Some(Served { rate: 900, second: 30 }));
+    assert_eq!(room.capacity(1, 2 * HOUR - 1), Capacity::Enough { served: 900, needed: 900 });
+    assert_eq!(room.capacity(0, 40), Capacity::NotProven { served: 0, needed: 900 });
+    assert_eq!(room.capacity(1, 2 * HOUR), Capacity::Unknown);
+}
+
+#[test]
+fn a_steady_load_needs_no_more_than_itself() {
+    let mut room = Room::default();
+    (0..30).for_each(|hour| room.observe(hour * HOUR, 777));
+    assert_eq!(room.bound(29 * HOUR), Some(777));
+}
+
+#[test]
+fn the_bound_holds_in_about_95_of_100_hours() {
+    let (mut dice, mut room, mut held) = (Dice::new(1), Room::default(), 0);
+    for hour in 0..1_100_u64 {
+        let rate = (200 + 60 * (hour % 24).abs_diff(12)) * (700 + dice.below(600)) / 1_000;
+        held += u32::from(hour >= 100 && room.bound(hour * HOUR).unwrap() >= rate);
+        room.observe(hour * HOUR, rate);
+    }
+    assert!((930..=975).contains(&held), "{held}");
+    assert!(postcard::to_stdvec(&room).unwrap().len() < 672 * 3 + 20);
+}
+
+#[test]
+fn for_any_input_the_bound_is_at_least_the_last_rate() {
+    for seed in 1..=50 {
+        let (mut dice, mut room, mut second) = (Dice::new(seed), Room::default(), 0_u64);
+        for _ in 0..100 {
+            second = if dice.below(60) == 0 {
+                dice.wild()
+            } else {
+                second.saturating_add(dice.below(HOUR))
+            };
+            let rate = dice.wild();
+            room.observe(second, rate);
+            room.served_well(dice.below(3) as usize, second, rate);
+            assert!(room.bound(second).unwrap() >= rate.min(u32::MAX.into()), "{seed}");
+        }
+    }
+}

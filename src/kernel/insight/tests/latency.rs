@@ -1,0 +1,156 @@
+//! The comparison by latency.
+
+use super::*;
+
+const SLOW_CART: [u64; 3] = [10, 60, 30];
+
+fn times(work: [u64; 3], factor: u64) -> [u64; 3] {
+    work.map(|millis| millis * factor)
+}
+
+#[test]
+fn it_learns_for_its_windows_and_again_after_forgetting() {
+    let mut shop = Shop::new(1);
+    let results = shop.run(30, [WELL; 2]);
+    assert_eq!(results[28], Assessment::Learning { windows: 29, needed: 30 });
+    assert_eq!(results[29], Assessment::Normal);
+    assert_eq!(shop.run(2, [SLOW_CART, WELL])[1].worse_plane(), Some(0));
+    shop.comparison.forget();
+    assert_eq!(shop.comparison, Comparison::new(3, 30));
+}
+
+#[test]
+fn a_slow_service_is_named_in_its_second_window_and_cleared_when_it_recovers() {
+    for plane in [0, 1] {
+        let (mut shop, mut work) = (Shop::learned(2), [WELL; 2]);
+        work[plane] = SLOW_CART;
+        let results = shop.run(5, work);
+        assert_eq!(results[0], Assessment::Normal);
+        assert!(
+            results[1..].iter().all(|result| result.worse_plane() == Some(plane)),
+            "{results:?}"
+        );
+        let finding = results[4].finding().unwrap();
+        assert_eq!((finding.service, finding.signal, finding.windows), (1, Signal::Latency, 5));
+        assert_eq!(finding.culprits[0].service, 1);
+        assert!(finding.values[plane].abs_diff(60_000) < 3_000, "{finding:?}");
+        assert!(finding.values[1 - plane].abs_diff(20_000) < 1_000, "{finding:?}");
+        assert!(
+            finding.usual[plane].abs_diff(20_000) < 500 && finding.usual_difference().abs() < 500
+        );
+        assert_eq!(shop.run(1, [WELL; 2]), [Assessment::Normal]);
+    }
+}
+
+#[test]
+fn a_finding_stands_for_over_an_hour_and_a_lasting_change_becomes_usual() {
+    let mut shop = Shop::learned(3);
+    let results = shop.run(1_500, [SLOW_CART, WELL]);
+    assert!(results[1..500].iter().all(|result| result.worse_plane() == Some(0)));
+    assert_eq!(results[1_499], Assessment::Normal);
+    assert!(names_no_plane(&shop.run(100, [WELL; 2])));
+}
+
+#[test]
+fn a_finding_outlasts_a_stall_of_the_other_plane_and_returns_after_a_shared_slowdown() {
+    let mut shop = Shop::learned(3);
+    shop.run(3, [SLOW_CART, WELL]);
+    let stall = [shop.run(1, [SLOW_CART, times(WELL, 4)]), shop.run(10, [SLOW_CART, WELL])];
+    assert!(stall.concat().iter().all(|result| result.worse_plane() == Some(0)), "{stall:?}");
+    assert!(is_shared(&shop.run(10, [[10, 460, 430], [10, 420, 430]])));
+    assert_eq!(shop.run(20, [SLOW_CART, WELL])[19].worse_plane(), Some(0));
+}
+
+#[test]
+fn a_slowdown_of_both_planes_is_shared_and_so_is_one_on_each() {
+    for work in [[SLOW_CART; 2], [times(WELL, 3); 2], [SLOW_CART, [10, 20, 90]]] {
+        let results = Shop::learned(4).run(10, work);
+        assert!(names_no_plane(&results) && is_shared(&results), "{work:?}: {results:?}");
+    }
+}
+
+#[test]
+fn a_slow_service_is_named_while_everything_is_slow() {
+    let mut shop = Shop::learned(5);
+    shop.run(5, [times(WELL, 2); 2]);
+    assert_eq!(shop.run(3, [times(WELL, 2), times(SLOW_CART, 2)])[2].worse_plane(), Some(1));
+}
+
+#[test]
+fn a_plane_that_gets_faster_is_no_fault_of_the_other_even_if_both_then_slow_down() {
+    for pause in [1, 3, 10, 50] {
+        let mut shop = Shop::learned(6);
+        let mut results = shop.run(pause, [WELL, [5, 10, 15]]);
+        results.extend(shop.run(20, [times(WELL, 2), WELL]));
+        assert!(names_no_plane(&results), "{pause}: {results:?}");
+    }
+    let mut shop = Shop::learned(6);
+    assert!(names_no_plane(&[shop.run(20, [WELL, [5, 10, 15]]), shop.run(60, [WELL; 2])].concat()));
+}
+
+#[test]
+fn a_plane_that_was_slow_while_learning_recovers_without_blame_and_a_relapse_is_found() {
+    for after in [WELL, times(WELL, 3)] {
+        let mut shop = Shop::new(7);
+        shop.run(60, [WELL, times(WELL, 3)]);
+        assert!(names_no_plane(&shop.run(60, [after; 2])));
+    }
+    let mut shop = Shop::new(7);
+    shop.run(60, [WELL, SLOW_CART]);
+    shop.run(60, [WELL; 2]);
+    assert_eq!(shop.run(3, [WELL, SLOW_CART])[2].worse_plane(), Some(1));
+}
+
+#[test]
+fn a_plane_that_is_still_the_faster_one_is_not_worse() {
+    let mut shop = Shop::new(8);
+    shop.run(60, [WELL, times(WELL, 5)]);
+    assert!(names_no_plane(&shop.run(20, [SLOW_CART, times(WELL, 5)])));
+}
+
+#[test]
+fn load_on_the_active_plane_is_no_fault_but_a_fault_under_that_load_is_found() {
+    let mut shop = Shop::new(9);
+    for (rate, factor) in [(100, 1), (400, 3), (100, 1), (400, 3)] {
+        shop.rate = Some(rate);
+        assert!(names_no_plane(&shop.run(40, [times(WELL, factor), WELL])), "{rate}");
+    }
+    assert_eq!(shop.run(3, [times(SLOW_CART, 3), WELL])[2].worse_plane(), Some(0));
+}
+
+#[test]
+fn missing_readings_are_no_evidence_and_a_finding_expires_without_any() {
+    let (mut shop, calls) = (Shop::learned(10), Calls::default());
+    let alone = [[Reading::latency(900_000), Reading::default()]; 3];
+    for _ in 0..50 {
+        assert_eq!(shop.comparison.observe(&alone, None, &calls), &Assessment::Normal);
+    }
+    shop.run(3, [SLOW_CART, WELL]);
+    let planes: Vec<_> =
+        (0..19).map(|_| shop.comparison.observe(&[], None, &calls).worse_plane()).collect();
+    assert_eq!((planes[17], planes[18]), (Some(0), None));
+}
+
+#[test]
+fn single_answers_are_collected_over_several_windows() {
+    let mut comparison = Comparison::new(1, 5);
+    let mut see = |micros: [u64; 2]| {
+        let readings = micros.map(|us| Reading { median_us: Some(us), answers: 1, failures: 0 });
+        comparison.observe(&[readings], None, &Calls::default()).worse_plane()
+    };
+    for window in 0..60 {
+        assert_eq!(see([if window % 3 == 0 && window > 30 { 90_000 } else { 9_000 }, 9_000]), None);
+    }
+    assert_eq!((1..=20).find(|_| see([9_000, 90_000]) == Some(1)), Some(9));
+}
+
+#[test]
+fn less_than_a_millisecond_is_no_difference() {
+    for (slow, named) in [(1_100, None), (1_300, Some(0))] {
+        let mut comparison = Comparison::new(1, 5);
+        for micros in [200; 10].into_iter().chain([slow; 5]) {
+            comparison.observe(&[[micros, 200].map(Reading::latency)], None, &Calls::default());
+        }
+        assert_eq!(comparison.assessment().worse_plane(), named);
+    }
+}

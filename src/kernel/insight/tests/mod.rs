@@ -1,0 +1,88 @@
+//! Tests of the rules through their public interface.
+
+mod capacity;
+mod culprits;
+mod failures;
+mod latency;
+mod range;
+mod state;
+
+use super::*;
+
+/// A seeded source of numbers (xorshift).
+struct Dice(u64);
+
+impl Dice {
+    const fn new(seed: u64) -> Self {
+        Self(seed.wrapping_mul(0x9E37_79B9_7F4A_7C15) | 1)
+    }
+
+    const fn below(&mut self, bound: u64) -> u64 {
+        self.0 ^= self.0 << 13;
+        self.0 ^= self.0 >> 7;
+        self.0 ^= self.0 << 17;
+        self.0 % bound
+    }
+
+    /// A number of any size, with the ends of the range often.
+    const fn wild(&mut self) -> u64 {
+        match self.below(4) {
+            0 => self.below(3),
+            1 => u64::MAX - self.below(3),
+            _ => self.below(u64::MAX) >> self.below(64),
+        }
+    }
+}
+
+/// `web` (0) calls `cart` (1); `pay` (2) stands alone. Each is probed 30 times a window.
+struct Shop {
+    comparison: Comparison,
+    dice: Dice,
+    rate: Option<u64>,
+    /// By plane and service, in a thousand requests.
+    failing: [[u64; 3]; 2],
+}
+
+/// Milliseconds of each service's own work on a healthy plane.
+const WELL: [u64; 3] = [10, 20, 30];
+
+impl Shop {
+    fn new(seed: u64) -> Self {
+        let comparison = Comparison::new(3, LEARNING_WINDOWS);
+        Self { comparison, dice: Dice::new(seed), rate: None, failing: [[0; 3]; 2] }
+    }
+
+    /// After ten healthy minutes.
+    fn learned(seed: u64) -> Self {
+        let mut shop = Self::new(seed);
+        shop.run(60, [WELL; 2]);
+        shop
+    }
+
+    /// The results of so many windows in which each service does this much own work, by plane.
+    fn run(&mut self, windows: usize, work: [[u64; 3]; 2]) -> Vec<Assessment> {
+        let window = |_| {
+            let mut reading = |service: usize, plane: usize| {
+                let millis = work[plane][service] + if service == 0 { work[plane][1] } else { 0 };
+                let failing = self.failing[plane][service];
+                let failures = (0..30)
+                    .filter(|_| failing > 0 && self.dice.below(1_000) < failing)
+                    .count() as u64;
+                let median_us =
+                    Some(millis * (950 + self.dice.below(100))).filter(|_| failures < 30);
+                Reading { median_us, answers: 30 - failures, failures }
+            };
+            let readings = [0, 1, 2].map(|service| [reading(service, 0), reading(service, 1)]);
+            self.comparison.observe(&readings, self.rate, &[(0, 1)].into_iter().collect()).clone()
+        };
+        (0..windows).map(window).collect()
+    }
+}
+
+fn names_no_plane(results: &[Assessment]) -> bool {
+    results.iter().all(|result| result.worse_plane().is_none())
+}
+
+fn is_shared(results: &[Assessment]) -> bool {
+    matches!(results.last(), Some(Assessment::Shared { .. }))
+}
