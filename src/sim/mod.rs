@@ -12,6 +12,7 @@ pub mod certificates;
 pub mod client;
 pub mod clock;
 pub mod cluster;
+pub mod comparison;
 pub mod counts;
 pub mod cuts;
 pub mod disk;

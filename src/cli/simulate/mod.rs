@@ -1,6 +1,7 @@
 //! `biplane simulate`: scenarios, or many seeds, in the simulator. Standard output is the same for every run of the
 //! same seeds; times and speeds go to standard error.
 
+mod compare;
 mod drawn;
 mod files;
 mod own;
@@ -24,11 +25,15 @@ use crate::sim::trace;
 #[derive(Clone, Debug, Args)]
 pub struct SimulateArgs {
     /// Scenario files to run
-    #[arg(value_name = "FILE", required_unless_present_any = ["seeds", "search", "time", "shrink", "trace", "cluster"])]
+    #[arg(value_name = "FILE", required_unless_present_any = ["seeds", "search", "time", "shrink", "trace", "cluster", "compare"])]
     files: Vec<PathBuf>,
     /// Search for violated guarantees: one random run for each seed [default: 2000 seeds]
     #[arg(long, conflicts_with = "files")]
     search: bool,
+    /// Test the plane comparison on a model of services: faults for each seed, and a day without faults for every 100
+    /// [default: 1000 seeds]
+    #[arg(long, conflicts_with_all = ["files", "search", "time", "cluster", "trial", "shrink", "out", "profile", "storage", "trace", "story"])]
+    compare: bool,
     /// Seeds to run: a count starting at 1, or a range such as 40..60
     #[arg(long, value_name = "N|A..B", conflicts_with = "files", value_parser = parse_seeds)]
     seeds: Option<RangeInclusive<u64>>,
@@ -144,6 +149,9 @@ pub(super) fn run(args: &SimulateArgs, context: &Context) -> Result<Exit, Failur
     // A panic of the kernel is a finding with a seed, not a message here.
     std::panic::set_hook(Box::new(trace::remember_panic));
     let json = context.shared.json;
+    if args.compare {
+        return compare::run(args, json);
+    }
     // Clap ignores a required option if another given option excludes it.
     if args.trial.is_some() && args.cluster.is_none() {
         return Err(Failure::usage("--trial needs a cluster file", "add --cluster FILE"));

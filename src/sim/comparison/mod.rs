@@ -1,0 +1,19 @@
+//! Tests the plane comparison on a model: services that call each other on two planes, under noisy probes, load and faults.
+//!
+//! The model feeds the kernel's [`Window`](crate::kernel::insight::Window)s answer by answer, and its
+//! [`Comparison`](crate::kernel::insight::Comparison) window by window, as a controller does. It leaves out the cluster, so a
+//! simulated day takes a fraction of a second. Factors are in thousandths.
+
+mod demand;
+mod faults;
+mod oracle;
+mod probes;
+mod run;
+mod stack;
+
+pub use faults::Kind;
+pub use oracle::{Mistake, Outcome, Score};
+pub use run::{calm_day, with_faults};
+
+/// A factor of one.
+const ONE: u64 = 1_000;

@@ -1,0 +1,155 @@
+//! Judges the comparison's results against the faults that were injected.
+
+use std::collections::BTreeMap;
+
+use serde::Serialize;
+
+use super::faults::{Episode, Kind};
+use crate::kernel::insight::{Assessment, Signal, WINDOW_SECONDS};
+
+/// A plane that was named although it had no fault of its own.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
+pub struct Mistake {
+    /// The seed of the run.
+    pub seed: u64,
+    /// When the plane was first named, from the start of the run.
+    pub second: u64,
+    /// 0 or 1.
+    pub plane: usize,
+    /// By which signal.
+    pub signal: Signal,
+    /// The episode that was under way or had ended last; `None` before the first.
+    pub during: Option<Kind>,
+}
+
+/// How the episodes of one kind were answered.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Score {
+    /// Episodes in which some service was at least twice as slow, or at least 60 probes failed.
+    pub episodes: u64,
+    /// Those that got the right result (their plane, or "shared"), counted by the seconds that it took.
+    pub delays: BTreeMap<u64, u64>,
+    /// Those found that have one service as their cause.
+    pub with_culprit: u64,
+    /// Those of them in which it was the first culprit at once.
+    pub culprit_first: u64,
+}
+
+impl Score {
+    /// Episodes that got the right result.
+    pub fn found(&self) -> u64 {
+        self.delays.values().sum()
+    }
+
+    /// The seconds within which so many of a hundred found episodes were found.
+    pub fn delay(&self, percent: u64) -> Option<u64> {
+        let (wanted, mut seen) = (self.found() * percent, 0);
+        self.delays.iter().find_map(|(seconds, count)| {
+            seen += count * 100;
+            (seen >= wanted).then_some(*seconds)
+        })
+    }
+}
+
+/// What one run or many showed.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Outcome {
+    /// Simulated seconds.
+    pub seconds: u64,
+    /// Each time that a plane without a fault was named.
+    pub mistakes: Vec<Mistake>,
+    /// By kind of episode.
+    pub scores: BTreeMap<Kind, Score>,
+}
+
+impl Outcome {
+    /// Adds another run.
+    pub fn add(&mut self, other: Self) {
+        self.seconds += other.seconds;
+        self.mistakes.extend(other.mistakes);
+        for (kind, more) in other.scores {
+            let score = self.scores.entry(kind).or_default();
+            score.episodes += more.episodes;
+            score.with_culprit += more.with_culprit;
+            score.culprit_first += more.culprit_first;
+            for (seconds, count) in more.delays {
+                *score.delays.entry(seconds).or_default() += count;
+            }
+        }
+    }
+}
+
+/// Follows one run.
+#[derive(Debug)]
+pub(super) struct Oracle<'a> {
+    seed: u64,
+    episodes: &'a [Episode],
+    /// Probes of each service and plane in a window.
+    answers: u64,
+    /// By episode: whether it counts, and whether it was found.
+    progress: Vec<(bool, bool)>,
+    /// The plane that was named by mistake in the last window.
+    mistaken: Option<usize>,
+    outcome: Outcome,
+}
+
+impl<'a> Oracle<'a> {
+    pub(super) fn new(seed: u64, episodes: &'a [Episode], answers: u64) -> Self {
+        let progress = vec![(false, false); episodes.len()];
+        Self { seed, episodes, answers, progress, mistaken: None, outcome: Outcome::default() }
+    }
+
+    /// Notes that the episode which begins in this window is large enough that the comparison should find it.
+    pub(super) fn expect(&mut self, episode: usize) {
+        self.progress[episode].0 = true;
+        self.outcome.scores.entry(self.episodes[episode].kind).or_default().episodes += 1;
+    }
+
+    /// Judges the result after a window.
+    pub(super) fn see(&mut self, window: u32, assessment: &Assessment) {
+        self.outcome.seconds += WINDOW_SECONDS;
+        let before = self.mistaken.take();
+        let Some(finding) = assessment.finding() else { return };
+        if let Some(plane) = assessment.worse_plane()
+            && !self.was_harmed(plane, window, finding.signal)
+        {
+            self.mistaken = Some(plane);
+            if before != self.mistaken {
+                let during =
+                    self.episodes.iter().rfind(|e| e.windows.start <= window).map(|e| e.kind);
+                let (seed, second, signal) = (self.seed, self.outcome.seconds, finding.signal);
+                self.outcome.mistakes.push(Mistake { seed, second, plane, signal, during });
+            }
+        }
+        let Some(at) = self.episodes.iter().position(|e| e.windows.contains(&window)) else {
+            return;
+        };
+        let (episode, windows) = (&self.episodes[at], window + 1 - self.episodes[at].windows.start);
+        // A result in the first window is left over from the episode before.
+        if self.progress[at] == (true, false)
+            && windows > 1
+            && assessment.worse_plane() == episode.harmed()
+        {
+            self.progress[at].1 = true;
+            let score = self.outcome.scores.entry(episode.kind).or_default();
+            *score.delays.entry(u64::from(windows) * WINDOW_SECONDS).or_default() += 1;
+            if let Some(service) = episode.faults[0].service {
+                score.with_culprit += 1;
+                score.culprit_first += u64::from(finding.culprits[0].service == service);
+            }
+        }
+    }
+
+    /// Whether a plane has a fault of its own, or had one too recently for the probes to show that it is over.
+    fn was_harmed(&self, plane: usize, window: u32, signal: Signal) -> bool {
+        // A dozen answers show that a service is fast again. That 5 % no longer fail takes 600.
+        let answers: u64 = if signal == Signal::Latency { 12 } else { 600 };
+        let grace = 3 + u32::try_from(answers / self.answers).unwrap_or(0);
+        (self.episodes.iter().filter(|episode| episode.harmed() == Some(plane)))
+            .any(|episode| (episode.windows.start..episode.windows.end + grace).contains(&window))
+    }
+
+    pub(super) fn finish(self) -> Outcome {
+        self.outcome
+    }
+}

@@ -1,0 +1,90 @@
+//! Probes: what observers measure of the truth, with the noise of real machines and networks.
+
+use super::ONE;
+use super::stack::Truth;
+use crate::kernel::insight::{Reading, Window};
+use crate::sim::rng::Rng;
+
+/// Windows after a stall in which the same plane has no other. Two in a row would be a slowdown.
+const STALLS_APART: u32 = 6;
+
+/// A factor that drifts around one, and takes about five windows to forget.
+#[derive(Clone, Copy, Debug, Default)]
+struct Drift(i64);
+
+impl Drift {
+    /// The next factor. Its standard deviation is about `size`.
+    fn next(&mut self, rng: &mut Rng, size: u64) -> u64 {
+        self.0 = self.0 * 4 / 5 + rng.between(0, 2 * size).cast_signed() - size.cast_signed();
+        ONE.saturating_add_signed(self.0)
+    }
+}
+
+#[derive(Clone, Debug)]
+pub(super) struct Probes {
+    rng: Rng,
+    /// Probes of each service and plane in a window.
+    answers: u64,
+    /// The most that an ordinary answer takes longer than the truth.
+    jitter: u64,
+    /// How far each service on each plane drifts by itself.
+    drift: u64,
+    /// The observers' own speed, which both planes share.
+    common: Drift,
+    windows: Vec<[(Window, Drift); 2]>,
+    /// By plane, the window of the last stall.
+    stalled: [u32; 2],
+}
+
+impl Probes {
+    pub(super) fn draw(mut rng: Rng, services: usize) -> Self {
+        Self {
+            answers: *rng.pick(&[30, 30, 30, 15, 6, 2]),
+            jitter: rng.between(100, 800),
+            drift: rng.between(10, 50),
+            common: Drift::default(),
+            windows: vec![Default::default(); services],
+            stalled: [0; 2],
+            rng,
+        }
+    }
+
+    /// Probes of each service and plane in a window.
+    pub(super) const fn answers(&self) -> u64 {
+        self.answers
+    }
+
+    /// Probes every service for one window. `truths` is by plane and service.
+    pub(super) fn measure(&mut self, window: u32, truths: &[Vec<Truth>; 2]) -> Vec<[Reading; 2]> {
+        let rng = &mut self.rng;
+        let common = self.common.next(rng, 70);
+        for (plane, truths) in truths.iter().enumerate() {
+            // Now and then a plane stalls for a window, drops all probes for up to five seconds, or is not heard of.
+            let stalls = rng.chance(2) && window > self.stalled[plane] + STALLS_APART;
+            let stall = if stalls { rng.between(1_500, 4_000) } else { ONE };
+            if stalls {
+                self.stalled[plane] = window;
+            }
+            let dropped = if rng.chance(1) { rng.between(1, self.answers / 2) } else { 0 };
+            let probes = if rng.chance(5) { 0 } else { self.answers };
+            for (windows, truth) in self.windows.iter_mut().zip(truths) {
+                let (collected, drift) = &mut windows[plane];
+                let micros =
+                    truth.micros * common / ONE * stall / ONE * drift.next(rng, self.drift) / ONE;
+                for probe in 0..probes {
+                    if probe < dropped || rng.below(1_000_000) < truth.failing_ppm {
+                        collected.fail();
+                    } else if rng.chance(20) {
+                        collected.answer(micros * rng.between(2, 10));
+                    } else {
+                        collected.answer(micros * (ONE + rng.small(self.jitter)) / ONE);
+                    }
+                }
+            }
+        }
+        self.windows
+            .iter_mut()
+            .map(|planes| planes.each_mut().map(|(window, _)| window.take()))
+            .collect()
+    }
+}

@@ -1,0 +1,95 @@
+//! The services of one group, and how they truly do on each plane.
+
+use super::ONE;
+use super::faults::{Effect, Fault};
+use crate::kernel::insight::Calls;
+use crate::sim::rng::Rng;
+
+const MILLION: u64 = 1_000_000;
+
+#[derive(Clone, Debug)]
+struct Service {
+    /// Its own work on each idle plane, in microseconds.
+    work: [u64; 2],
+    /// What it waits for the store that both planes share, in microseconds.
+    store: u64,
+    /// Services with a higher index, which it calls one after the other.
+    callees: Vec<usize>,
+    /// The share of its requests that always fail, in parts per million.
+    failing: u64,
+}
+
+/// What a probe of one service on one plane would see without noise.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(super) struct Truth {
+    pub(super) micros: u64,
+    pub(super) failing_ppm: u64,
+}
+
+/// Two to eight services on two planes of unequal speed.
+#[derive(Clone, Debug)]
+pub(super) struct Stack {
+    services: Vec<Service>,
+    /// From the observers to each plane and back, in microseconds.
+    round_trip: [u64; 2],
+}
+
+impl Stack {
+    pub(super) fn draw(rng: &mut Rng) -> Self {
+        let count = 2 + rng.place(7);
+        let speeds = [(); 2].map(|()| rng.between(850, 1_150));
+        let failing = *rng.pick(&[0, 0, 200, 2_000, 10_000]);
+        let services = (0..count)
+            .map(|index| {
+                let work = rng.between(2_000, 40_000);
+                let mut callees: Vec<usize> =
+                    (index + 1..count).filter(|_| rng.chance(300)).collect();
+                callees.truncate(2);
+                Service {
+                    work: speeds.map(|speed| work * speed / ONE * rng.between(950, 1_050) / ONE),
+                    store: if rng.chance(500) { rng.between(1_000, 10_000) } else { 0 },
+                    callees,
+                    failing: rng.below(failing),
+                }
+            })
+            .collect();
+        Self { services, round_trip: [(); 2].map(|()| rng.between(200, 2_000)) }
+    }
+
+    pub(super) const fn services(&self) -> usize {
+        self.services.len()
+    }
+
+    pub(super) fn calls(&self) -> Calls {
+        let services = self.services.iter().enumerate();
+        services
+            .flat_map(|(caller, s)| s.callees.iter().map(move |callee| (caller, *callee)))
+            .collect()
+    }
+
+    /// By service, how a plane does under these faults while queues stretch all work by `queueing`.
+    pub(super) fn truth(&self, plane: usize, queueing: u64, faults: &[&Fault]) -> Vec<Truth> {
+        let mut truths = vec![Truth::default(); self.services.len()];
+        for (index, service) in self.services.iter().enumerate().rev() {
+            let (mut work, mut store) = (service.work[plane] * queueing / ONE, service.store);
+            let (mut extra, mut good) = (0, MILLION - service.failing);
+            for fault in faults.iter().filter(|fault| fault.touches(index, plane)) {
+                match fault.effect {
+                    Effect::Work(factor) => work = work * factor / ONE,
+                    Effect::Extra(factor) => {
+                        extra += service.work[plane] * queueing / ONE * factor / ONE
+                    }
+                    Effect::Store(factor) => store = store * factor / ONE,
+                    Effect::Failing(ppm) => good = good * (MILLION - ppm) / MILLION,
+                }
+            }
+            for callee in &service.callees {
+                work += truths[*callee].micros;
+                good = good * (MILLION - truths[*callee].failing_ppm) / MILLION;
+            }
+            truths[index] = Truth { micros: work + extra + store, failing_ppm: MILLION - good };
+        }
+        truths.iter_mut().for_each(|truth| truth.micros += self.round_trip[plane]);
+        truths
+    }
+}
