@@ -10,6 +10,7 @@
 mod agent;
 mod approvals;
 mod audit;
+mod backtest;
 mod backup;
 mod certificate;
 mod check_files;
@@ -183,6 +184,8 @@ pub enum Command {
     Simulate(simulate::SimulateArgs),
     /// Replay a controller's journal, and check that it gives the same outputs
     Replay(replay::ReplayArgs),
+    /// Run the detection over your own history, from a file or Prometheus: unusual values, plane comparison and culprits
+    Backtest(Box<backtest::BacktestArgs>),
     /// Generate shell completions
     Completions(man_pages::CompletionsArgs),
     /// Generate man pages, one for each command
@@ -247,6 +250,7 @@ const WITHOUT_A_CLUSTER: &[&[&str]] = &[
     &["recover"],
     &["simulate"],
     &["replay"],
+    &["backtest"],
     &["completions"],
 ];
 
@@ -319,6 +323,7 @@ fn run(command: Command, context: &Context) -> Result<Exit, Failure> {
         Command::Upgrade(command) => upgrade::run(command, context),
         Command::Simulate(args) => simulate::run(&args, context),
         Command::Replay(args) => replay::run(&args, context),
+        Command::Backtest(args) => backtest::run(&args, context),
         Command::Completions(args) => man_pages::completions(&args),
         Command::Man(args) => man_pages::man(&args),
         Command::DemoPlane(args) => demo::plane::run(args),

@@ -10,6 +10,7 @@
 )]
 
 mod alerts;
+mod backtest;
 mod chaos;
 mod cluster;
 mod config;

@@ -10,6 +10,7 @@ mod exec;
 mod fault;
 mod files;
 mod grpc;
+mod history;
 mod http;
 mod http1;
 mod http2;
@@ -24,6 +25,7 @@ mod tls;
 mod verify;
 
 pub use exec::Programs;
+pub use history::{History, RangeSeries};
 pub use runner::{Checks, ProbeRunner, ProbeSettings};
 
 #[cfg(test)]

@@ -72,7 +72,7 @@ where
 }
 
 /// Every byte that is not a letter, a digit or one of `-._~` by its number (RFC 3986, section 2.1).
-fn escaped(text: &str) -> String {
+pub(super) fn escaped(text: &str) -> String {
     let mut escaped = String::with_capacity(text.len() * 3);
     for byte in text.bytes() {
         if byte.is_ascii_alphanumeric() || b"-._~".contains(&byte) {

@@ -4,7 +4,7 @@ use super::super::room::in_a_room;
 use super::tour::Step::{self, Await, Do, InputOf, OutputOf, Page, Replace, Run};
 use super::tour::take;
 
-pub(super) const TOUR: &[&[Step]] = &[README, TIMERS, CHECKS];
+pub(super) const TOUR: &[&[Step]] = &[README, TIMERS, BACKTEST, CHECKS];
 
 const README: &[Step] = &[
     Page("README"),
@@ -22,6 +22,9 @@ const TIMERS: &[Step] = &[
     Replace("--seeds 4\n", "--seeds 4; [ $? = 1 ]\n"),
     Run("--trial hiccup"),
 ];
+
+const BACKTEST: &[Step] =
+    &[Page("backtest"), Run("orders.csv"), Run("shop.csv"), Run("incidents.json")];
 
 /// Writes a cluster file that ends with the exclusive group `db`, and has the default timers.
 const EXCLUSIVE: &str = r#"sed '/^\[services/,$ d' prod/cluster.toml | cat - "$TESTS/web.toml" |

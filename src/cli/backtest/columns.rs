@@ -1,0 +1,83 @@
+//! What the columns of a table mean: single signals, or services on two planes.
+
+use std::collections::BTreeMap;
+
+use super::History;
+use super::planes::{Figure, Planes};
+use super::signals::Series;
+use super::table::{Column, Table};
+use super::words::quoted;
+use crate::cli::exit::Failure;
+
+/// What a column of a table of planes holds.
+#[derive(Clone, Copy, Debug, PartialEq)]
+enum Unit {
+    /// Latency, with the microseconds in its unit.
+    Latency(f64),
+    Failed,
+    Requests,
+}
+
+/// Service, plane and unit of a name such as `cart.east.us`.
+fn parts(name: &str) -> Option<(&str, &str, Unit)> {
+    let mut parts = name.rsplitn(3, '.').map(str::trim);
+    let unit = match parts.next()?.to_lowercase().as_str() {
+        "us" | "µs" => Unit::Latency(1.0),
+        "ms" => Unit::Latency(1e3),
+        "s" => Unit::Latency(1e6),
+        "failed" => Unit::Failed,
+        "requests" => Unit::Requests,
+        _ => return None,
+    };
+    let plane = parts.next()?;
+    Some((parts.next()?, plane, unit))
+}
+
+/// The history in a table. `requests` stands in for `requests` columns that are missing.
+pub(super) fn history(
+    table: Table,
+    requests: u64,
+    notes: &mut Vec<String>,
+) -> Result<History, Failure> {
+    let Table { seconds, columns, labels } = table;
+    let points = |values: &[f64]| seconds.iter().copied().zip(values.iter().copied()).collect();
+    if columns.iter().filter(|column| parts(&column.name).is_some()).count() < 2 {
+        let series = |Column { name, values }| Series { name, points: points(&values) };
+        return Ok(History::Signals(columns.into_iter().map(series).collect(), labels));
+    }
+    let (mut figures, mut rates) = (BTreeMap::new(), Vec::new());
+    // Without a count, the most failures in a row show how many requests there were at least.
+    let failed =
+        columns.iter().filter(|column| matches!(parts(&column.name), Some((_, _, Unit::Failed))));
+    let requests = failed
+        .flat_map(|column| &column.values)
+        .fold(requests as f64, |most, failed| most.max(*failed));
+    for Column { name, values } in &columns {
+        let Some((service, plane, unit)) = parts(name) else {
+            if name.eq_ignore_ascii_case("rate") {
+                rates = points(values);
+            } else if values.iter().any(|value| !value.is_nan()) {
+                notes.push(format!(
+                    "column {} left out: its name is not SERVICE.PLANE.UNIT.",
+                    quoted(name)
+                ));
+            }
+            continue;
+        };
+        let (figure, values) = match unit {
+            Unit::Latency(micros) => {
+                (Figure::Micros, values.iter().map(|value| value * micros).collect())
+            }
+            Unit::Failed => (Figure::Failed, values.clone()),
+            Unit::Requests => (Figure::Requests, values.clone()),
+        };
+        if figures.insert((service.to_owned(), plane.to_owned(), figure), points(&values)).is_some()
+        {
+            return Err(Failure::failed(
+                format!("column {} repeats another one", quoted(name)),
+                "remove one of them",
+            ));
+        }
+    }
+    Planes::new(figures, rates, requests).map(History::Planes)
+}

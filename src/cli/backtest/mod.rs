@@ -1,0 +1,141 @@
+//! `biplane backtest`: runs the detection rules over a user's own history. It needs no cluster.
+//!
+//! `table` and `prometheus` read a history; `signals`, `planes` and `incidents` each apply one rule of the kernel to it.
+
+mod cells;
+mod columns;
+mod incidents;
+mod planes;
+mod prometheus;
+mod scale;
+mod signals;
+mod table;
+mod words;
+
+use std::fs::File;
+use std::io::Read as _;
+use std::path::{Path, PathBuf};
+
+use serde::Serialize;
+
+use super::exit::{Exit, Failure};
+use super::{Context, print, print_json};
+use crate::kernel::insight::LEARNING_WINDOWS;
+
+/// Maximum size of a history file, in bytes.
+const FILE_BYTES: u64 = 64 << 20;
+
+/// Options of `biplane backtest`.
+#[derive(Clone, Debug, clap::Args)]
+pub struct BacktestArgs {
+    /// History to read: `second,value` lines, a table of two planes, or incidents as JSON. `-` reads standard input
+    #[arg(value_name = "FILE", required_unless_present = "prometheus", conflicts_with = "Source")]
+    file: Option<PathBuf>,
+    /// Call relations for the likely culprits, such as web=cart,pay. Repeat it for each caller
+    #[arg(long, value_name = "CALLER=CALLEES", value_parser = parse_calls)]
+    calls: Vec<(String, Vec<String>)>,
+    /// Windows that the plane comparison learns before it reports
+    #[arg(long, value_name = "N", default_value_t = LEARNING_WINDOWS, value_parser = clap::value_parser!(u32).range(2..))]
+    learn: u32,
+    /// Requests of a service on a plane in one row, where a table has `failed` columns but no `requests` columns
+    #[arg(long, value_name = "N", default_value_t = 30, value_parser = clap::value_parser!(u64).range(1..))]
+    requests: u64,
+    #[command(flatten)]
+    source: prometheus::Source,
+}
+
+fn parse_calls(text: &str) -> Result<(String, Vec<String>), String> {
+    let (caller, callees) = text.split_once('=').unwrap_or_default();
+    let callees: Vec<String> = callees.split(',').map(|name| name.trim().to_owned()).collect();
+    if caller.trim().is_empty() || callees.iter().any(String::is_empty) {
+        return Err("write a caller and its callees, such as web=cart,pay".to_owned());
+    }
+    Ok((caller.trim().to_owned(), callees))
+}
+
+/// What a file or a Prometheus holds.
+enum History {
+    Signals(Vec<signals::Series>, signals::Labels),
+    Planes(planes::Planes),
+}
+
+/// The result, with the field `kind` in JSON.
+#[derive(Serialize)]
+#[serde(tag = "kind", rename_all = "snake_case")]
+enum Report {
+    Values(signals::Report),
+    Planes(planes::Report),
+    Incidents(incidents::Report),
+}
+
+#[derive(Serialize)]
+struct Output {
+    #[serde(flatten)]
+    report: Report,
+    /// What was assumed or left out while reading.
+    notes: Vec<String>,
+}
+
+pub(super) fn run(args: &BacktestArgs, context: &Context) -> Result<Exit, Failure> {
+    let mut notes = Vec::new();
+    let report = match &args.file {
+        Some(path) => of_file(path, args, &mut notes)?,
+        None => judge(args.source.fetch(&mut notes)?, args, &mut notes)?,
+    };
+    if !args.calls.is_empty() && !matches!(report, Report::Planes(_)) {
+        notes.push("--calls has no effect: this history does not compare two planes.".to_owned());
+    }
+    if context.shared.json {
+        print_json(&Output { report, notes })?;
+    } else {
+        print(&match &report {
+            Report::Values(report) => report.text(),
+            Report::Planes(report) => report.text(),
+            Report::Incidents(report) => report.text(),
+        });
+        notes.iter().for_each(|note| print(&words::paragraph(&format!("Note: {note}"))));
+    }
+    Ok(Exit::Done)
+}
+
+fn of_file(path: &Path, args: &BacktestArgs, notes: &mut Vec<String>) -> Result<Report, Failure> {
+    let named = |failure: Failure| Failure {
+        what: format!("{}: {}", path.display(), failure.what),
+        ..failure
+    };
+    let text = read(path).map_err(named)?;
+    if text.trim_start().starts_with('{') {
+        return incidents::rank(&text).map(Report::Incidents).map_err(named);
+    }
+    let table = table::read(&text, notes).map_err(named)?;
+    judge(columns::history(table, args.requests, notes).map_err(named)?, args, notes)
+}
+
+fn judge(
+    history: History,
+    args: &BacktestArgs,
+    notes: &mut Vec<String>,
+) -> Result<Report, Failure> {
+    Ok(match history {
+        History::Signals(series, labels) => Report::Values(signals::judge(series, &labels, notes)),
+        History::Planes(planes) => {
+            let calls = planes.calls(&args.calls)?;
+            Report::Planes(planes.compare(&calls, args.learn, notes))
+        }
+    })
+}
+
+fn read(path: &Path) -> Result<String, Failure> {
+    let mut bytes = Vec::new();
+    let read = if path == Path::new("-") {
+        std::io::stdin().take(FILE_BYTES + 1).read_to_end(&mut bytes)
+    } else {
+        File::open(path).and_then(|file| file.take(FILE_BYTES + 1).read_to_end(&mut bytes))
+    };
+    let next = "check the path, and that this user may read the file";
+    if read.map_err(|error| Failure::failed(error.to_string(), next))? as u64 > FILE_BYTES {
+        let what = format!("the file is longer than {} MiB", FILE_BYTES >> 20);
+        return Err(Failure::failed(what, "export a shorter time, or fewer columns"));
+    }
+    Ok(table::decode(&bytes))
+}

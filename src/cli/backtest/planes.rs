@@ -1,0 +1,266 @@
+//! The plane comparison over a history of services on two planes.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use serde::Serialize;
+
+use super::words::{Second, count, detail, number, paragraph, quoted};
+use crate::cli::exit::Failure;
+use crate::kernel::insight::{Assessment, Calls, Comparison, Finding, Reading, Signal};
+
+/// Maximum number of windows times services in a backtest of two planes.
+const MAX_READINGS: usize = 20_000_000;
+/// Windows without readings after which the comparison has dropped every finding, so that more of them change nothing.
+const GAP_WINDOWS: u64 = 31;
+
+/// What is known of a service on a plane in a window.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Figure {
+    /// Median latency.
+    Micros,
+    Failed,
+    /// Good and failed ones.
+    Requests,
+}
+
+/// Seconds with their values, in any order. NaN and negative values are missing ones.
+pub(super) type Points = Vec<(f64, f64)>;
+/// By service, plane and figure.
+pub(super) type Figures = BTreeMap<(String, String, Figure), Points>;
+
+/// A series that is read once, in order of time.
+#[derive(Debug, Default)]
+struct Feed(Points);
+
+impl Feed {
+    fn new(mut points: Points) -> Self {
+        points.retain(|(_, value)| value.is_finite() && *value >= 0.0);
+        points.sort_by(|a, b| b.0.total_cmp(&a.0).then(a.1.total_cmp(&b.1)));
+        points.dedup_by(|a, b| a.0 == b.0);
+        Self(points)
+    }
+
+    /// The value at a second; of several, the lowest.
+    fn at(&mut self, second: f64) -> Option<f64> {
+        self.0.pop_if(|(at, _)| *at <= second).map(|(_, value)| value)
+    }
+}
+
+/// Services on two planes, window by window.
+#[derive(Debug)]
+pub(super) struct Planes {
+    services: Vec<String>,
+    planes: [String; 2],
+    /// In order, each once.
+    seconds: Vec<f64>,
+    /// By service, plane and figure.
+    feeds: Vec<[[Feed; 3]; 2]>,
+    rates: Feed,
+    /// Requests in a window, where only failures are counted.
+    requests: f64,
+}
+
+/// Windows in a row with the same result. The figures are those of the first.
+#[derive(Debug, Serialize)]
+struct Episode {
+    /// The window in which the comparison first reports it.
+    second: Second,
+    /// The last such window.
+    until: Second,
+    /// The plane that is worse; none if the problem is shared.
+    plane: Option<String>,
+    service: String,
+    signal: Signal,
+    /// By plane: microseconds, or failures in a million requests.
+    values: BTreeMap<String, u64>,
+    usual: BTreeMap<String, u64>,
+    culprits: Vec<String>,
+}
+
+#[derive(Debug, Serialize)]
+pub(super) struct Report {
+    planes: [String; 2],
+    services: Vec<String>,
+    windows: usize,
+    /// Those of them after learning.
+    judged: usize,
+    /// One plane is worse.
+    alarms: Vec<Episode>,
+    /// Both are.
+    shared: Vec<Episode>,
+}
+
+impl Planes {
+    /// Fails unless the figures name exactly two planes, and some service is on both.
+    pub(super) fn new(figures: Figures, rates: Points, requests: f64) -> Result<Self, Failure> {
+        let names: BTreeSet<&String> = figures.keys().map(|(_, plane, _)| plane).collect();
+        let &[first, second] = &names.iter().copied().collect::<Vec<_>>()[..] else {
+            let shown: Vec<String> = names.iter().take(5).map(|name| quoted(name)).collect();
+            let what = format!(
+                "the history has {}, not two: {}",
+                count(names.len(), "plane"),
+                shown.join(", ")
+            );
+            return Err(Failure::failed(
+                what,
+                "select exactly two planes, and spell each in one way",
+            ));
+        };
+        let planes = [first.clone(), second.clone()];
+        let mut by_service: BTreeMap<String, [[Feed; 3]; 2]> = BTreeMap::new();
+        let mut seconds: Vec<f64> =
+            figures.values().chain([&rates]).flatten().map(|(second, _)| *second).collect();
+        seconds.sort_by(f64::total_cmp);
+        seconds.dedup();
+        for ((service, plane, figure), points) in figures {
+            by_service.entry(service).or_default()[usize::from(plane == planes[1])]
+                [figure as usize] = Feed::new(points);
+        }
+        let (services, feeds): (Vec<_>, Vec<_>) = by_service.into_iter().unzip();
+        if !feeds
+            .iter()
+            .any(|both| both.iter().all(|feeds| feeds.iter().any(|feed| !feed.0.is_empty())))
+        {
+            return Err(Failure::failed(
+                "no service has values on both planes",
+                "give each service the same name on both",
+            ));
+        }
+        if seconds.len().saturating_mul(services.len()) > MAX_READINGS {
+            let what = format!("the history has more than {MAX_READINGS} windows times services");
+            return Err(Failure::failed(what, "select a shorter time, or fewer services"));
+        }
+        Ok(Self { services, planes, seconds, feeds, rates: Feed::new(rates), requests })
+    }
+
+    /// Call relations by name. Fails for a name that is no service.
+    pub(super) fn calls(&self, named: &[(String, Vec<String>)]) -> Result<Calls, Failure> {
+        let index = |name: &String| {
+            self.services.binary_search(name).map_err(|_| {
+                let known: Vec<String> =
+                    self.services.iter().take(10).map(|name| quoted(name)).collect();
+                let what =
+                    format!("--calls names {}, which is no service in the history", quoted(name));
+                Failure::usage(what, format!("use its names, such as {}", known.join(", ")))
+            })
+        };
+        let pairs = named
+            .iter()
+            .flat_map(|(caller, callees)| callees.iter().map(move |callee| (caller, callee)));
+        pairs.map(|(caller, callee)| Ok((index(caller)?, index(callee)?))).collect()
+    }
+
+    /// Feeds every window to the comparison.
+    pub(super) fn compare(mut self, calls: &Calls, learn: u32, notes: &mut Vec<String>) -> Report {
+        let mut steps: Vec<f64> = self.seconds.windows(2).map(|pair| pair[1] - pair[0]).collect();
+        steps.sort_by(f64::total_cmp);
+        let step = steps.get(steps.len() / 2).copied().unwrap_or(1.0);
+        let mut comparison = Comparison::new(self.services.len(), learn);
+        let (mut episodes, mut judged, mut last) = (Vec::<Episode>::new(), 0, None);
+        for &second in &self.seconds {
+            let missed =
+                last.replace(second).map_or(0.0, |last| ((second - last) / step).round() - 1.0);
+            for _ in 0..GAP_WINDOWS.min(missed as u64) {
+                comparison.observe(&[], None, calls);
+            }
+            let before =
+                comparison.assessment().finding().map(|_| comparison.assessment().worse_plane());
+            let readings: Vec<[Reading; 2]> = (self.feeds.iter_mut())
+                .map(|both| both.each_mut().map(|feeds| reading(feeds, second, self.requests)))
+                .collect();
+            let rate = self.rates.at(second).map(|rate| rate.round() as u64);
+            let assessment = comparison.observe(&readings, rate, calls);
+            judged += usize::from(!matches!(assessment, Assessment::Learning { .. }));
+            let (Some(finding), plane) = (assessment.finding(), assessment.worse_plane()) else {
+                continue;
+            };
+            match episodes.last_mut() {
+                Some(episode) if before == Some(plane) => episode.until = Second(second),
+                _ => episodes.push(self.episode(Second(second), plane, finding)),
+            }
+        }
+        if judged == 0 {
+            notes.push(format!(
+                "nothing was judged: the comparison learns for {learn} windows first."
+            ));
+        }
+        let (alarms, shared) = episodes.into_iter().partition(|episode| episode.plane.is_some());
+        Report {
+            planes: self.planes,
+            services: self.services,
+            windows: self.seconds.len(),
+            judged,
+            alarms,
+            shared,
+        }
+    }
+
+    fn episode(&self, second: Second, plane: Option<usize>, finding: &Finding) -> Episode {
+        let by_plane = |values: [u64; 2]| self.planes.iter().cloned().zip(values).collect();
+        Episode {
+            second,
+            until: second,
+            plane: plane.map(|plane| self.planes[plane].clone()),
+            service: self.services[finding.service].clone(),
+            signal: finding.signal,
+            values: by_plane(finding.values),
+            usual: by_plane(finding.usual),
+            culprits: finding
+                .culprits
+                .iter()
+                .map(|culprit| self.services[culprit.service].clone())
+                .collect(),
+        }
+    }
+}
+
+fn reading(feeds: &mut [Feed; 3], second: f64, assumed: f64) -> Reading {
+    let [micros, failed, requests] = feeds.each_mut().map(|feed| feed.at(second));
+    let whole = |number: f64| number.round() as u64;
+    // Exports write a latency of zero where nothing answered.
+    let median_us = micros.filter(|micros| *micros > 0.0).map(whole);
+    let failures = failed.map_or(0, whole);
+    let requests = requests.or_else(|| failed.map(|_| assumed)).map_or(0, whole);
+    Reading { median_us, answers: requests.saturating_sub(failures), failures }
+}
+
+impl Episode {
+    fn text(&self) -> String {
+        let figures = |values: &BTreeMap<String, u64>| {
+            let shown = values.iter().map(|(plane, value)| match self.signal {
+                Signal::Latency => format!("{} ms on {plane}", number(*value as f64 / 1e3)),
+                Signal::Failures => format!("{} % on {plane}", number(*value as f64 / 1e4)),
+            });
+            shown.collect::<Vec<_>>().join(", ")
+        };
+        let result = self.plane.as_ref().map_or_else(
+            || "both planes are worse than usual".to_owned(),
+            |plane| format!("{plane} is worse"),
+        );
+        let lasts = if self.until > self.second {
+            format!(" for {}", self.second.until(self.until))
+        } else {
+            String::new()
+        };
+        let does = if self.signal == Signal::Latency { "answers in" } else { "fails" };
+        paragraph(&format!("{}: {result}{lasts}", self.second.text()))
+            + &detail(&format!("{} {does} {}", self.service, figures(&self.values)))
+            + &detail(&format!("usually {}", figures(&self.usual)))
+            + &detail(&format!("likely culprits: {}", self.culprits.join(", ")))
+    }
+}
+
+impl Report {
+    pub(super) fn text(&self) -> String {
+        let mut episodes: Vec<&Episode> = self.alarms.iter().chain(&self.shared).collect();
+        episodes.sort_by(|a, b| a.second.0.total_cmp(&b.second.0));
+        let summary = format!(
+            "{} on one plane and {} shared, in {} of {}.",
+            count(self.alarms.len(), "problem"),
+            self.shared.len(),
+            count(self.windows, "window"),
+            count(self.services.len(), "service"),
+        );
+        episodes.into_iter().map(Episode::text).collect::<String>() + &paragraph(&summary)
+    }
+}

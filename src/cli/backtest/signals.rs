@@ -1,0 +1,187 @@
+//! Unusual values in single signals, and their score against known anomalies.
+
+use serde::Serialize;
+
+use super::scale::Scale;
+use super::words::{Second, count, detail, number, paragraph};
+use crate::kernel::insight::{Range, Side};
+
+const WEEK: f64 = 7.0 * 86_400.0;
+
+/// One signal: seconds with their values, in any order. NaN is a missing value.
+#[derive(Debug)]
+pub(super) struct Series {
+    pub(super) name: String,
+    pub(super) points: Vec<(f64, f64)>,
+}
+
+/// What the comments of a file say about its anomalies.
+#[derive(Debug, Default, PartialEq)]
+pub(super) struct Labels {
+    /// `# judged from second N`: earlier values are only learned.
+    judged_from: Option<f64>,
+    /// `# anomaly FROM TO`
+    anomalies: Vec<(f64, f64)>,
+}
+
+impl Labels {
+    pub(super) fn of<'a>(comments: impl Iterator<Item = &'a str>) -> Self {
+        let time = |word: &str| {
+            word.parse()
+                .ok()
+                .filter(|n: &f64| n.is_finite())
+                .or_else(|| super::cells::date_time(word))
+        };
+        let mut labels = Self::default();
+        for comment in comments {
+            let comment = comment.trim_matches(['#', ' ', '\t', '"', ',', ';']).to_lowercase();
+            match comment.split_whitespace().collect::<Vec<_>>()[..] {
+                ["judged", "from", "second", from] | ["judged", "from", from] => {
+                    labels.judged_from = time(from)
+                }
+                ["anomaly", from, to] => labels.anomalies.extend(time(from).zip(time(to))),
+                _ => {}
+            }
+        }
+        labels
+    }
+
+    /// An alarm counts where it begins. `alarms` are in order of time.
+    fn score(&self, alarms: &[Alarm]) -> Option<Score> {
+        if *self == Self::default() {
+            return None;
+        }
+        let mut anomalies = self.anomalies.clone();
+        anomalies.sort_by(|a, b| a.0.total_cmp(&b.0));
+        let (mut found, mut inside, mut counted) = (0, 0, 0);
+        for (from, to) in anomalies {
+            let first = alarms.partition_point(|alarm| alarm.second.0 < from);
+            let end = alarms.partition_point(|alarm| alarm.second.0 <= to);
+            found += usize::from(end > first);
+            inside += end.saturating_sub(first.max(counted));
+            counted = counted.max(end);
+        }
+        Some(Score { anomalies: self.anomalies.len(), found, false_alarms: alarms.len() - inside })
+    }
+}
+
+/// Unusual values with fewer than 12 usual ones between them.
+#[derive(Debug, Serialize)]
+struct Alarm {
+    /// When it begins.
+    second: Second,
+    /// Its last unusual value.
+    until: Second,
+    series: String,
+    /// Of its first value, like the next three.
+    side: Side,
+    value: f64,
+    usual_low: f64,
+    usual_high: f64,
+}
+
+#[derive(Debug, Serialize)]
+struct Score {
+    anomalies: usize,
+    found: usize,
+    false_alarms: usize,
+}
+
+#[derive(Debug, Serialize)]
+pub(super) struct Report {
+    series: usize,
+    values: usize,
+    /// The time that was judged, summed over the series.
+    weeks: f64,
+    alarms: Vec<Alarm>,
+    /// Only if the file names its anomalies.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    score: Option<Score>,
+}
+
+pub(super) fn judge(all: Vec<Series>, labels: &Labels, notes: &mut Vec<String>) -> Report {
+    let mut report =
+        Report { series: all.len(), values: 0, weeks: 0.0, alarms: Vec::new(), score: None };
+    let mut missing = 0;
+    for mut series in all {
+        missing += series.points.extract_if(.., |(_, value)| !value.is_finite()).count();
+        // Sorted by value too, so that the order of the lines never matters.
+        series.points.sort_by(|a, b| a.0.total_cmp(&b.0).then(a.1.total_cmp(&b.1)));
+        series.points.dedup();
+        report.add(&series, labels.judged_from.unwrap_or(f64::NEG_INFINITY));
+    }
+    report.alarms.sort_by(|a, b| a.second.0.total_cmp(&b.second.0));
+    report.score = labels.score(&report.alarms);
+    if missing > 0 {
+        notes.push(format!("{} left out.", count(missing, "missing value")));
+    }
+    if report.weeks == 0.0 {
+        notes.push("nothing was judged: the rule learns for two days first.".to_owned());
+    }
+    report
+}
+
+impl Report {
+    fn add(&mut self, Series { name, points }: &Series, judged_from: f64) {
+        let Some(&(start, _)) = points.first() else { return };
+        let scale = Scale::of(points.iter().map(|(_, value)| *value));
+        let (mut range, mut last, mut open) = (Range::default(), start, false);
+        for &(second, value) in points {
+            let unusual = range.observe((second - start) as u64, scale.whole(value));
+            let judged = second >= judged_from && range.usual().is_some();
+            self.weeks += if judged { (second - last.max(judged_from)) / WEEK } else { 0.0 };
+            last = second;
+            let Some(unusual) = unusual.filter(|_| judged) else { continue };
+            if unusual.begins {
+                let [usual_low, usual_high] = unusual.usual.map(|end| scale.back(end));
+                let (second, series, side) = (Second(second), name.clone(), unusual.side);
+                self.alarms.push(Alarm {
+                    second,
+                    until: second,
+                    series,
+                    side,
+                    value,
+                    usual_low,
+                    usual_high,
+                });
+                open = true;
+            } else if let Some(alarm) = self.alarms.last_mut().filter(|_| open) {
+                alarm.until = Second(second);
+            }
+        }
+        self.values += points.len();
+    }
+
+    pub(super) fn text(&self) -> String {
+        let mut text = String::new();
+        for alarm in &self.alarms {
+            let side = if alarm.side == Side::High { "high" } else { "low" };
+            let lasts = if alarm.until > alarm.second {
+                format!(" for {}", alarm.second.until(alarm.until))
+            } else {
+                String::new()
+            };
+            text += &paragraph(&format!(
+                "{}: {} is unusually {side}{lasts}",
+                alarm.second.text(),
+                alarm.series
+            ));
+            let [value, low, high] = [alarm.value, alarm.usual_low, alarm.usual_high].map(number);
+            text += &detail(&format!("{value}; usually {low} to {high}"));
+        }
+        text += &paragraph(&format!(
+            "{} in {} of {} series; {:.1} weeks judged.",
+            count(self.alarms.len(), "unusual period"),
+            count(self.values, "value"),
+            self.series,
+            self.weeks
+        ));
+        if let Some(Score { anomalies, found, false_alarms }) = self.score {
+            text += &format!(
+                "Known anomalies: {found} of {anomalies} found, with {}.\n",
+                count(false_alarms, "false alarm")
+            );
+        }
+        text
+    }
+}

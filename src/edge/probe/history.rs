@@ -1,0 +1,178 @@
+//! Range queries of a Prometheus (`/api/v1/query_range`), for `biplane backtest`.
+
+use std::collections::BTreeMap;
+use std::ops::RangeInclusive;
+use std::sync::Arc;
+use std::time::Duration;
+
+use bytes::Bytes;
+use http_body_util::{BodyExt as _, Empty, LengthLimitError, Limited};
+use hyper::client::conn::http1;
+use hyper::header::{AUTHORIZATION, CONNECTION, HOST, USER_AGENT};
+use hyper::{Request, Uri};
+use hyper_util::rt::TokioIo;
+use rustls::ClientConfig;
+use rustls::pki_types::ServerName;
+use serde::Deserialize;
+use tokio::io::{AsyncRead, AsyncWrite};
+use tokio::time::Instant;
+use tokio_rustls::TlsConnector;
+
+use super::http::authority;
+use super::prometheus::escaped;
+use crate::edge::names::Names;
+use crate::kernel::domain::{Endpoint, read_json};
+
+/// Maximum size of Prometheus' answer to one page of a backtest, in bytes.
+const PAGE_BYTES: usize = 64 << 20;
+const CONNECT: Duration = Duration::from_secs(10);
+/// A little longer than Prometheus' own default limit for a query.
+const ANSWER: Duration = Duration::from_secs(130);
+const AGENT: &str = concat!("biplane-backtest/", env!("CARGO_PKG_VERSION"));
+
+/// One series of an answer.
+#[derive(Clone, Debug, PartialEq, Deserialize)]
+pub struct RangeSeries {
+    /// Its labels.
+    #[serde(default)]
+    pub metric: BTreeMap<String, String>,
+    /// Seconds since 1970, each with its value as text. Empty for a native histogram.
+    #[serde(default)]
+    pub values: Vec<(f64, String)>,
+}
+
+#[derive(Deserialize)]
+struct Answer {
+    #[serde(default)]
+    error: String,
+    data: Option<Data>,
+}
+
+#[derive(Deserialize)]
+struct Data {
+    result: Vec<RangeSeries>,
+}
+
+/// A Prometheus, or a server with the same query API.
+#[derive(Clone)]
+pub struct History {
+    endpoint: Endpoint,
+    https: bool,
+    /// What comes before `/api/v1`.
+    prefix: String,
+    tls: Option<Arc<ClientConfig>>,
+    token: Option<String>,
+    names: Names,
+}
+
+impl std::fmt::Debug for History {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.debug_struct("History").field("endpoint", &self.endpoint).finish_non_exhaustive()
+    }
+}
+
+impl History {
+    /// For `http[s]://HOST[:PORT][/PREFIX]`. `tls` says whom to trust, and `token` is sent as a bearer token.
+    ///
+    /// # Errors
+    /// With what is wrong with the URL. The text does not repeat it, since it may hold a password.
+    pub fn new(
+        url: &str,
+        tls: Option<Arc<ClientConfig>>,
+        token: Option<String>,
+    ) -> Result<Self, &'static str> {
+        let uri: Uri = url.parse().map_err(|_| "is not a URL")?;
+        let https = match uri.scheme_str() {
+            Some("https") => true,
+            Some("http") => false,
+            _ => return Err("does not start with http:// or https://"),
+        };
+        let at = uri.authority().filter(|at| !at.host().is_empty()).ok_or("names no host")?;
+        if at.as_str().contains('@') || uri.query().is_some() {
+            return Err("has a user, a password or a query");
+        }
+        let port = match &at.as_str()[at.host().len()..] {
+            "" if https => 443,
+            "" => 80,
+            _ => at.port_u16().ok_or("has no valid port")?,
+        };
+        let endpoint = Endpoint { host: at.host().trim_matches(['[', ']']).to_owned(), port };
+        let path = uri.path().trim_end_matches('/');
+        let prefix = path.rsplit_once("/api/v1").map_or(path, |(prefix, _)| prefix).to_owned();
+        Ok(Self { endpoint, https, prefix, tls, token, names: Names::of_system() })
+    }
+
+    /// The series of a query over these seconds since 1970, with a value every `step` seconds.
+    ///
+    /// # Errors
+    /// With what went wrong, in words: Prometheus' own, where it refuses the query.
+    pub async fn range(
+        &self,
+        query: &str,
+        seconds: RangeInclusive<u64>,
+        step: u64,
+    ) -> Result<Vec<RangeSeries>, String> {
+        let (prefix, query, (start, end)) = (&self.prefix, escaped(query), seconds.into_inner());
+        let target = format!(
+            "{prefix}/api/v1/query_range?query={query}&start={start}&end={end}&step={step}"
+        );
+        let (status, body) = (tokio::time::timeout(ANSWER, self.get(&target)).await)
+            .map_err(|_| format!("no answer within {} s", ANSWER.as_secs()))??;
+        match read_json::<Answer>(&body) {
+            Ok(Answer { data: Some(data), .. }) if status == 200 => Ok(data.result),
+            Ok(Answer { error, .. }) if !error.is_empty() => Err(super::fault::short(error)),
+            _ if status == 200 => Err("the answer is not that of a Prometheus".to_owned()),
+            _ => Err(format!("HTTP status {status}")),
+        }
+    }
+
+    async fn get(&self, target: &str) -> Result<(u16, Bytes), String> {
+        let stream = (self.names.connect(&self.endpoint, Instant::now() + CONNECT).await)
+            .map_err(|error| format!("no connection: {error}"))?;
+        if !self.https {
+            return self.exchange(stream, target).await;
+        }
+        let tls = self.tls.clone().ok_or("this system trusts no certificate authority")?;
+        let name = ServerName::try_from(self.endpoint.host.trim_end_matches('.').to_owned())
+            .map_err(|error| format!("TLS: {error}"))?;
+        let stream = TlsConnector::from(tls).connect(name, stream).await;
+        self.exchange(stream.map_err(|error| format!("TLS: {error}"))?, target).await
+    }
+
+    async fn exchange<S>(&self, stream: S, target: &str) -> Result<(u16, Bytes), String>
+    where
+        S: AsyncRead + AsyncWrite + Unpin,
+    {
+        let broke = |error: &dyn std::fmt::Display| format!("the connection broke: {error}");
+        let mut request = Request::get(target)
+            .header(HOST, authority(&self.endpoint, "", self.https))
+            .header(USER_AGENT, AGENT)
+            .header(CONNECTION, "close");
+        if let Some(token) = &self.token {
+            request = request.header(AUTHORIZATION, format!("Bearer {token}"));
+        }
+        let request = request.body(Empty::<Bytes>::new()).map_err(|error| error.to_string())?;
+        let (mut sender, connection) =
+            http1::handshake(TokioIo::new(stream)).await.map_err(|error| broke(&error))?;
+        let answer = async {
+            let (head, body) =
+                sender.send_request(request).await.map_err(|error| broke(&error))?.into_parts();
+            match Limited::new(body, PAGE_BYTES).collect().await {
+                Ok(body) => Ok((head.status.as_u16(), body.to_bytes())),
+                Err(error) if error.is::<LengthLimitError>() => {
+                    Err(format!("the answer is longer than {} MiB", PAGE_BYTES >> 20))
+                }
+                Err(error) => Err(broke(&error)),
+            }
+        };
+        // What ends the connection reaches the exchange too, in its own words.
+        let drive = async {
+            let _ = connection.await;
+            std::future::pending().await
+        };
+        tokio::select! {
+            answer = answer => answer,
+            never = drive => never,
+        }
+    }
+}

@@ -1,0 +1,164 @@
+//! Histories from a real Prometheus.
+
+use std::fmt::Write as _;
+use std::fs;
+use std::net::TcpListener;
+use std::path::Path;
+use std::process::Command;
+use std::time::Duration;
+
+use serde_json::{Value, json};
+
+use super::{beginnings, list, refusal, report};
+use crate::process::Running;
+
+/// 2024-01-01T00:00:00Z.
+const START: i64 = 1_704_067_200;
+/// Steps of 20 s: more than Prometheus returns at once.
+const STEPS: i64 = 14_000;
+const SLOW: std::ops::Range<i64> = 300..320;
+const FAILING: std::ops::Range<i64> = 400..420;
+/// From here on the load is fourfold, which slows east alone.
+const BUSY: i64 = 500;
+
+/// `orders` for 78 hours with a peak near the end, and 200 minutes of two services on two planes.
+fn openmetrics() -> String {
+    let mut text = String::new();
+    let mut series =
+        |name: String, steps: &mut dyn Iterator<Item = i64>, value: &dyn Fn(i64) -> i64| {
+            steps.for_each(|step| {
+                writeln!(text, "{name} {} {}", value(step), START + step * 20).unwrap()
+            });
+        };
+    // Prometheus repeats a value for five minutes, so that few samples give many points.
+    series("orders{shop=\"a&b\"}".into(), &mut (0..STEPS).step_by(10), &|step| {
+        if step == 13_500 { 900 } else { 100 + step % 70 }
+    });
+    series("requests".into(), &mut (0..600), &|step| if step >= BUSY { 400 } else { 100 });
+    let places = [("web", "east"), ("web", "west"), ("cart", "east"), ("cart", "west")];
+    for (service, plane) in places {
+        let millis = |step: i64| {
+            let slow =
+                (plane == "west" && SLOW.contains(&step)) || (plane == "east" && step >= BUSY);
+            (if service == "web" { 30 } else { 20 }) + step % 2 + if slow { 60 } else { 0 }
+        };
+        series(format!("millis{{app=\"{service}\",plane=\"{plane}\"}}"), &mut (0..600), &millis);
+    }
+    for (service, plane) in places {
+        let percent = |step| {
+            if (service, plane) == ("web", "east") && FAILING.contains(&step) { 10 } else { 0 }
+        };
+        series(format!("failed{{app=\"{service}\",plane=\"{plane}\"}}"), &mut (0..600), &percent);
+    }
+    text + "# EOF\n"
+}
+
+/// A Prometheus with that history, and its URL.
+fn prometheus(dir: &Path) -> Option<(Running, String)> {
+    if ["prometheus", "promtool"]
+        .iter()
+        .any(|tool| Command::new(tool).arg("--version").output().is_err())
+    {
+        println!("SKIPPED: backtests over a Prometheus (prometheus or promtool is missing)");
+        return None;
+    }
+    fs::write(dir.join("history.txt"), openmetrics()).unwrap();
+    fs::write(dir.join("prometheus.yml"), "").unwrap();
+    let made = Command::new("promtool")
+        .args([
+            "tsdb",
+            "create-blocks-from",
+            "--max-block-duration=500h",
+            "openmetrics",
+            "history.txt",
+            "data",
+        ])
+        .current_dir(dir)
+        .output()
+        .unwrap();
+    assert!(made.status.success(), "{made:?}");
+    let address = TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap();
+    let mut command = Command::new("setpriv");
+    command
+        .args([
+            "--pdeathsig",
+            "KILL",
+            "prometheus",
+            "--config.file=prometheus.yml",
+            "--storage.tsdb.path=data",
+        ])
+        .args(["--storage.tsdb.retention.time=100y", "--web.route-prefix=/prom"])
+        .arg(format!("--web.listen-address={address}"))
+        .current_dir(dir);
+    let mut process = Running::start(&mut command);
+    process.says("Server is ready to receive web requests", Duration::from_secs(60));
+    Some((process, format!("http://{address}/prom/")))
+}
+
+/// Plane, signal, first culprit and step of each alarm.
+fn alarms(said: &Value) -> Value {
+    let step = |alarm: &Value| (alarm["second"].as_i64().unwrap() - START) / 20;
+    list(said, "alarms")
+        .iter()
+        .map(|a| json!([a["plane"], a["signal"], a["culprits"][0], step(a)]))
+        .collect()
+}
+
+#[test]
+fn a_history_is_read_from_prometheus_in_pages() {
+    let dir = tempfile::tempdir().unwrap();
+    let Some((mut process, url)) = prometheus(dir.path()) else { return };
+    let end = (START + (STEPS - 1) * 20).to_string();
+    let long = ["--prometheus", &url, "--step", "20s", "--from", "2024-01-01", "--to", &end];
+    let said = report(&[&long[..], &["--query", "orders{shop=\"a&b\"}"]].concat());
+    assert_eq!((&said["values"], beginnings(&said)), (&json!(STEPS), vec![START + 13_500 * 20]));
+    assert_eq!(said["alarms"][0]["series"], "orders{shop=\"a&b\"}");
+
+    let short =
+        ["--prometheus", &url, "--step", "20s", "--from", "199m", "--to", "2024-01-01T03:19:00Z"];
+    let with =
+        |options: &[&'static str]| [&short[..], &["--service-label", "app"], options].concat();
+    let (slow, failing) =
+        (json!(["west", "latency", "cart", 301]), json!(["east", "failures", "web", 402]));
+    let labelled = with(&[
+        "--latency",
+        "millis / 1000",
+        "--failures",
+        "failed / 100",
+        "--rate",
+        "requests",
+        "--calls",
+        "web=cart",
+    ]);
+    assert_eq!(alarms(&report(&labelled)), json!([slow, failing]));
+    let each = with(&[
+        "--latency",
+        "east=sum by (app) (millis{plane=\"east\"}) / 1000",
+        "--latency",
+        "west=sum by (app) (millis{plane=\"west\"}) / 1000",
+        "--calls",
+        "web=cart",
+    ]);
+    // Without the rate, the load looks like a fault.
+    assert_eq!(alarms(&report(&each)), json!([slow, ["east", "latency", "cart", BUSY + 1]]));
+
+    for (args, why) in [
+        (with(&["--query", "sum("]), "parse error"),
+        (with(&["--query", "nothing"]), "no values in that time"),
+        (with(&["--latency", "requests"]), "without the label `plane`"),
+        (with(&["--failures", "failed"]), "not a share"),
+        ([&short[..], &["--latency", "millis"]].concat(), "several series"),
+        (vec!["--prometheus", url.trim_end_matches("prom/"), "--query", "up"], "HTTP status 404"),
+    ] {
+        let said = refusal(&args, 1);
+        assert!(said.contains(why), "{said}");
+    }
+    assert!(refusal(&short, 2).contains("needs a query"));
+    assert!(
+        refusal(&["--prometheus", &url, "--query", "up", "--step", "1s"], 2)
+            .contains("1000000 steps")
+    );
+    let secret = refusal(&["--prometheus", &url.replace("//", "//me:hush@"), "--query", "up"], 2);
+    assert!(secret.contains("password") && !secret.contains("hush"), "{secret}");
+    process.kill();
+}

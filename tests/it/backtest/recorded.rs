@@ -1,0 +1,108 @@
+//! The rules on recorded data in `../shared/insight`, which is not part of the project.
+
+use std::fs;
+use std::path::{Path, PathBuf};
+
+use serde_json::{Value, json};
+
+use super::{beginnings, list, report};
+
+fn data(name: &str) -> Option<PathBuf> {
+    let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("../shared/insight").join(name);
+    if !path.exists() {
+        println!("SKIPPED: the backtest of {name} was not run (../shared/insight is missing)");
+    }
+    path.exists().then_some(path)
+}
+
+#[test]
+fn unusual_values_find_14_of_23_anomalies_with_at_most_9_false_alarms() {
+    let Some(dir) = data("signals") else { return };
+    let (mut anomalies, mut found, mut false_alarms, mut weeks) = (0, 0, 0, 0.0);
+    for file in fs::read_dir(dir).unwrap().map(|entry| entry.unwrap().path()) {
+        let (text, said) = (fs::read_to_string(&file).unwrap(), report(&[file.to_str().unwrap()]));
+        let windows: Vec<_> =
+            (text.lines().filter_map(|line| line.strip_prefix("# anomaly ")?.split_once(' ')))
+                .map(|(from, to)| from.parse::<i64>().unwrap()..=to.parse().unwrap())
+                .collect();
+        let alarms = beginnings(&said);
+        let hits =
+            windows.iter().filter(|window| alarms.iter().any(|at| window.contains(at))).count();
+        let misses =
+            alarms.iter().filter(|at| !windows.iter().any(|window| window.contains(at))).count();
+        assert_eq!(
+            said["score"],
+            json!({ "anomalies": windows.len(), "found": hits, "false_alarms": misses })
+        );
+        (anomalies, found, false_alarms) =
+            (anomalies + windows.len(), found + hits, false_alarms + misses);
+        #[expect(clippy::float_arithmetic, reason = "the command reports weeks as a fraction")]
+        let sum = weeks + said["weeks"].as_f64().unwrap();
+        weeks = sum;
+    }
+    println!("{found} of {anomalies} anomalies, {false_alarms} false alarms in {weeks:.1} weeks");
+    assert!(anomalies == 23 && found >= 14 && false_alarms <= 9 && weeks > 57.0);
+}
+
+#[test]
+fn the_culprit_is_first_in_8_of_8_incidents_by_failures_and_6_of_8_by_latency() {
+    let Some(file) = data("services.json") else { return };
+    let said = report(&[file.to_str().unwrap()]);
+    println!("{}", said["score"]);
+    assert_eq!(said["score"]["failed"], json!({ "incidents": 8, "first": 8, "among_three": 8 }));
+    let latency = &said["score"]["latency"];
+    assert!(
+        latency["incidents"] == 8
+            && latency["first"].as_u64() >= Some(6)
+            && latency["among_three"] == 8
+    );
+}
+
+#[test]
+fn the_comparison_names_the_slowed_plane_and_never_another() {
+    let Some(file) = data("planes.csv") else { return };
+    let (text, said) = (
+        fs::read_to_string(&file).unwrap(),
+        report(&[file.to_str().unwrap(), "--calls", "web=cart"]),
+    );
+    let rows = text
+        .lines()
+        .filter_map(|line| Some((line.split(',').next()?.parse().ok()?, line.rsplit(',').next()?)));
+    let rows: Vec<(i64, &str)> = rows.collect();
+    // What was made slower in each window of a finding. A change reaches into the window after it.
+    let during = |finding: &Value| -> Vec<String> {
+        let seconds = finding["second"].as_i64().unwrap()..=finding["until"].as_i64().unwrap();
+        let pairs = rows.windows(2).filter(|pair| seconds.contains(&pair[1].0));
+        pairs.map(|pair| format!("{} {}", pair[0].1, pair[1].1)).collect()
+    };
+    let mut named = Vec::new();
+    for alarm in list(&said, "alarms") {
+        let (plane, slower) = (alarm["plane"].as_str().unwrap(), during(alarm));
+        assert!(slower.iter().all(|slower| slower.contains(plane)), "{alarm}: {slower:?}");
+        let culprit = format!("{plane}.{}=", alarm["culprits"][0].as_str().unwrap());
+        assert!(
+            slower[0].contains(&culprit) || slower[0].contains(&format!("{plane}=")),
+            "{alarm}"
+        );
+        named.push(slower[0].clone());
+    }
+    let mut shared = Vec::new();
+    for finding in list(&said, "shared") {
+        let slower = during(finding);
+        assert!(
+            slower.iter().all(|slower| slower.contains("all=") || slower.contains("store=")),
+            "{finding}"
+        );
+        shared.push(slower[0].clone());
+    }
+    let twice = |found: &[String], fault: &str| {
+        found.iter().filter(|slower| slower.contains(fault)).count() >= 2
+    };
+    assert!(
+        ["east.cart=3", "west.pay=2", "west=2", "east.web=3"]
+            .iter()
+            .all(|fault| twice(&named, fault)),
+        "{named:?}"
+    );
+    assert!(["store=4", "all=2", "all=3"].iter().all(|fault| twice(&shared, fault)), "{shared:?}");
+}

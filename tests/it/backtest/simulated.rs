@@ -1,0 +1,26 @@
+//! A short round of `tests/campaign comparison`.
+
+use std::process::Command;
+
+use serde_json::Value;
+
+use super::list;
+use crate::process::BIPLANE;
+
+#[test]
+fn in_the_simulator_faults_are_found_and_no_plane_is_named_wrongly() {
+    let ended = Command::new(BIPLANE)
+        .args(["simulate", "--compare", "--seeds", "40", "--json"])
+        .output()
+        .unwrap();
+    assert!(ended.status.success(), "{ended:?}");
+    let said: Value = serde_json::from_slice(&ended.stdout).unwrap();
+    assert!(list(&said, "wrong_plane").is_empty() && list(&said, "false_alarms").is_empty());
+    assert_eq!(said["calm_days"], 1);
+    let kinds = said["faults"].as_object().unwrap();
+    assert!(
+        kinds.len() == 7 && kinds.values().all(|kind| kind["found"].as_u64() > Some(0)),
+        "{said}"
+    );
+    assert!(kinds["slow_service"]["median_seconds"].as_u64().unwrap() <= 30, "{said}");
+}
