@@ -1,6 +1,7 @@
 //! `biplane report`: an incident report for a switchover: user impact, and recovery times against the goals.
 
 mod incident;
+mod months;
 mod write;
 
 use std::time::Duration;
@@ -32,8 +33,8 @@ pub struct ReportArgs {
     /// or 1m,5m,10m]
     #[arg(long, value_name = "TIME,TIME,TIME", value_parser = goals)]
     goals: Option<Goals>,
-    /// Show outages by month, and how many met the goals, instead of one switchover. With `--goals`, only stored
-    /// switchovers count
+    /// Show outages by month instead of one switchover: how many met the goals, and the outage minutes with and without
+    /// failover. With `--goals`, only stored switchovers count
     #[arg(long)]
     months: bool,
 }
@@ -67,17 +68,20 @@ pub(super) fn run(args: ReportArgs, context: &Context) -> Result<Exit, Failure> 
     let format = if context.shared.json { Format::Json } else { format };
     let reach = Reach::open(&context.shared)?;
     if months {
+        let counted = block_on(reach.show("/v1/months"))??;
         let months = match goals {
-            None => Month::counted(block_on(reach.show("/v1/months"))??),
+            None => Month::counted(counted),
             Some(goals) => {
                 let all: Vec<SwitchoverRecord> = block_on(reach.show("/v1/switchovers"))??;
-                Month::of(&all, &goals)
+                let mut months = Month::of(&all, &goals);
+                months.iter_mut().for_each(|month| month.add_times(&counted));
+                months
             }
         };
         if format == Format::Json {
             print_json(&months)?;
         } else {
-            print(&write::months(&months, format));
+            print(&months::write(&months, format));
         }
         return reach.shown();
     }

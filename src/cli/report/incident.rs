@@ -241,6 +241,12 @@ pub(super) struct Month {
     /// The longest time from a fault to the recovery.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(super) longest_ms: Option<u64>,
+    /// How long groups were without service, summed over all groups.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(super) with_failover_ms: Option<u64>,
+    /// The same, had each group stayed on the plane that failed.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(super) without_failover_ms: Option<u64>,
 }
 
 impl Month {
@@ -257,9 +263,19 @@ impl Month {
                 located_in_time,
                 recovered_in_time,
                 longest_ms,
+                with_failover_ms: counts.with_failover_ms,
+                without_failover_ms: counts.without_failover_ms,
             }
         };
         newest_first.map(month).collect()
+    }
+
+    /// Takes the cluster's outage times, which depend on no goal.
+    pub(super) fn add_times(&mut self, counted: &Months) {
+        if let Some(counts) = counted.get(&self.month) {
+            self.with_failover_ms = counts.with_failover_ms;
+            self.without_failover_ms = counts.without_failover_ms;
+        }
     }
 
     /// Counts of the stored switchovers by other goals; the newest month first.

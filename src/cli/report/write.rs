@@ -2,8 +2,7 @@
 
 use std::fmt::Write as _;
 
-use super::Format;
-use super::incident::{Incident, Located, Month, Stage, clock};
+use super::incident::{Incident, Located, Stage, clock};
 use crate::cli::page;
 use crate::cli::render::{Table, millis, printable};
 use crate::cli::trouble::{self, Trouble};
@@ -144,47 +143,12 @@ pub(super) fn html(incident: &Incident) -> String {
     page::page(&title, &body)
 }
 
-/// The outages of each month.
-pub(super) fn months(months: &[Month], format: Format) -> String {
-    if months.is_empty() {
-        return "no stored outages\n".to_owned();
-    }
-    let head =
-        ["MONTH", "OUTAGES", "DETECTED IN TIME", "LOCATED IN TIME", "RECOVERED IN TIME", "LONGEST"];
-    let rows = months.iter().map(|month| {
-        let counts =
-            [month.outages, month.detected_in_time, month.located_in_time, month.recovered_in_time];
-        let [outages, detected, located, recovered] = counts.map(|count| count.to_string());
-        let longest = month.longest_ms.map(millis).unwrap_or_default();
-        [month.month.clone(), outages, detected, located, recovered, longest]
-    });
-    if format == Format::Text {
-        let mut table = Table::new(&head);
-        rows.for_each(|row| table.row(row));
-        return table.render();
-    }
-    let head = head.map(str::to_lowercase);
-    if format == Format::Html {
-        let cells = |cells: &[String], tag: &str| {
-            let cells = cells.iter().map(|cell| format!("<{tag}>{}</{tag}>", page::text(cell)));
-            format!("<tr>{}</tr>\n", cells.collect::<String>())
-        };
-        let rows: String = rows.map(|row| cells(&row, "td")).collect();
-        let body = format!("<h1>Outages</h1>\n<table>\n{}{rows}</table>\n", cells(&head, "th"));
-        return page::page("Outages", &body);
-    }
-    let mut text = format!("| {} |\n|{}\n", head.join(" | "), "---|".repeat(head.len()));
-    rows.for_each(|row| {
-        let _ = writeln!(text, "| {} |", row.join(" | "));
-    });
-    text
-}
-
 #[cfg(test)]
 mod tests {
     use std::time::Duration;
 
-    use super::super::Goals;
+    use super::super::incident::Month;
+    use super::super::{Format, Goals};
     use super::*;
     use crate::kernel::controller::SwitchoverRecord;
 
@@ -293,7 +257,7 @@ mod tests {
             ("2026-12", 3, 2)
         );
         for format in [Format::Text, Format::Md, Format::Html] {
-            assert!(super::months(&months, format).contains("2026-12"));
+            assert!(super::super::months::write(&months, format).contains("2026-12"));
         }
     }
 

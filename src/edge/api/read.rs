@@ -20,7 +20,7 @@ use crate::kernel::controller::{
     Action, Explanation, Response as Reply, ServiceStatus, SwitchoverRecord, View,
 };
 use crate::kernel::domain::{GroupName, Moment, Principal, nearest};
-use crate::kernel::ledger::Cluster;
+use crate::kernel::ledger::{Cluster, months_until};
 
 /// The word that stands for the newest switchover.
 pub(super) const LAST: &str = "last";
@@ -291,7 +291,7 @@ pub(super) async fn service(Named(name): Named, seen: Seen) -> Result<Response, 
 
 pub(super) async fn months(seen: Seen) -> Result<Response, Problem> {
     let view = Arc::clone(seen.view());
-    seen.answer(move |_, _| Ok(view.ledger.months().clone())).await
+    seen.answer(move |_, _| Ok(months_until(&view.ledger, view.wall))).await
 }
 
 pub(super) async fn switchovers(

@@ -9,7 +9,7 @@ use super::Cluster;
 use super::approval::ask::ApprovalKey;
 use super::drill::state::DrillKey;
 use super::freeze::placed::{FreezeKey, Placed};
-use super::outage::month::OutageKey;
+use super::outage::month::{Downtime, OutageKey};
 use super::question::state::QuestionKey;
 use super::shift::state::ShiftKey;
 use super::store::store;
@@ -59,6 +59,9 @@ pub struct GroupState {
     /// When the outage was detected that its users are in.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub outage: Option<Stamp>,
+    /// Its running outage times, with and without failover.
+    #[serde(default, skip_serializing_if = "Downtime::is_empty")]
+    pub downtime: Downtime,
     /// Since when its plane is out.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub out_since: Option<Stamp>,
@@ -127,6 +130,7 @@ owners! {
     drill_mut(DrillKey) -> DrillFields { drilled: Option<WallTime>, scheduled: Option<WallTime> }
     shift_mut(ShiftKey) -> ShiftFields { tried: Option<Arc<Tried>> }
     outage_mut(OutageKey) -> OutageFields {
-        ill_since: Option<Stamp>, outage: Option<Stamp>, out_since: Option<Stamp>
+        ill_since: Option<Stamp>, outage: Option<Stamp>, out_since: Option<Stamp>,
+        downtime: Downtime
     }
 }

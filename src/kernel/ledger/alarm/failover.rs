@@ -11,7 +11,7 @@ use super::state::{Alarm, Condition};
 use crate::kernel::domain::{
     Field, GroupName, HealthState, PlaneName, Reason, ServiceName, SwitchoverId, reasons,
 };
-use crate::kernel::ledger::outage::months::seen_within_ms;
+use crate::kernel::ledger::outage::times::seen_within_ms;
 use crate::kernel::ledger::state::{Entry, Ledger};
 use crate::kernel::ledger::{Applied, FAILBACK, WATCHED_SINCE, limits};
 use crate::kernel::switchover::{Kind, State, Switchover};

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
+use crate::kernel::domain::{PlaneName, Stamp};
 use crate::kernel::ledger::store::store;
 
 /// The outages of a month: `GET /v1/months`.
@@ -22,6 +23,40 @@ pub struct Month {
     /// The longest time from a fault until it was over for users, in milliseconds.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub longest_ms: Option<u64>,
+    /// How long groups were without service, in milliseconds, summed over all groups. An outage counts in the month in which it
+    /// began. Absent if all outages of the month began before ruleset 11.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub with_failover_ms: Option<u64>,
+    /// The same, had each group stayed on the plane that failed until that plane was healthy again.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub without_failover_ms: Option<u64>,
+}
+
+/// The outage times of a group that are still running. Since ruleset 11.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Downtime {
+    /// When the outage was detected that its users are in.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) with_failover: Option<Stamp>,
+    /// The failed plane on which they would still be without failover.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) without_failover: Option<FailedPlane>,
+}
+
+impl Downtime {
+    /// Whether no time is running.
+    pub const fn is_empty(&self) -> bool {
+        self.with_failover.is_none() && self.without_failover.is_none()
+    }
+}
+
+/// A plane that failed for a group and is not healthy yet.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) struct FailedPlane {
+    pub(super) plane: PlaneName,
+    pub(super) detected: Stamp,
+    /// Whether the reports have shown the failure. Ballots can show it before them.
+    pub(super) reported: bool,
 }
 
 /// By month, as `2026-12`.

@@ -4,38 +4,12 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use super::downtime::{begin_downtime, end_downtime};
 use super::month::OutageKey;
-use crate::kernel::domain::{GroupName, Stamp, WallTime};
-use crate::kernel::health::Check;
+use super::times::{after_fault, month_of, seen_within_ms};
+use crate::kernel::domain::{GroupName, Stamp};
 use crate::kernel::ledger::{Ledger, MONTHS_SINCE, limits};
 use crate::kernel::switchover::Switchover;
-
-fn month_of(at: WallTime) -> String {
-    at.to_string().chars().take(7).collect()
-}
-
-/// A fault of a critical service of a group is told by an observer within so many milliseconds: until the next check begins, and for as
-/// long as so many in a row take that fail.
-pub fn seen_within_ms(ledger: &Ledger, group: &GroupName) -> Option<u64> {
-    let config = ledger.config()?;
-    let services = config.groups.get(group)?.services.iter();
-    let critical = services.filter_map(|name| config.services.get(name)).filter(|s| s.critical);
-    let met = |check: &Check| {
-        let timeout = check.targets.values().map(|target| target.timeout).max();
-        let timeout = timeout.unwrap_or_default();
-        let each = check.fast_interval.max(timeout);
-        check.interval + timeout + each * check.fall.saturating_sub(1)
-    };
-    // Only one of them may be able to tell.
-    let slowest = critical.flat_map(|service| service.checks.values()).map(met).max()?;
-    u64::try_from(slowest.as_millis()).ok()
-}
-
-/// Milliseconds from a fault until now, or until this, at the most: it was there for a while before anybody could see it.
-fn after_fault(ledger: &Ledger, group: &GroupName, detected: Stamp, until: Stamp) -> u64 {
-    let before = seen_within_ms(ledger, group).unwrap_or_default();
-    before.saturating_add(until.at.0.saturating_sub(detected.at.0))
-}
 
 /// A group has to leave its plane, whether it can or not. Whatever is tried for it, it is one outage until its users are served.
 pub(crate) fn begin_outage(
@@ -65,6 +39,7 @@ pub(crate) fn begin_outage(
     while months.len() > limits::MONTHS_KEPT {
         months.pop_first();
     }
+    begin_downtime(ledger, group, detected);
 }
 
 /// The users of a group are served, as far as anybody can say.
@@ -73,6 +48,7 @@ pub(crate) fn end_outage(ledger: &mut Ledger, group: &GroupName) {
     if let Some(state) = ledger.groups.outage_mut(group, OutageKey(())) {
         *state.outage = None;
     }
+    end_downtime(ledger, group);
     let now = ledger.stamp();
     let took = after_fault(ledger, group, detected, now);
     let in_time = u128::from(took) <= ledger.settings.goals().recover.as_millis();

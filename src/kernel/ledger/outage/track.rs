@@ -2,13 +2,15 @@
 
 use std::collections::BTreeSet;
 
+use super::downtime::look_at_failed_plane;
 use super::month::OutageKey;
 use super::months::{begin_outage, end_outage, first_seen};
 use crate::kernel::domain::{GroupName, HealthState, ServiceName, Stamp};
 use crate::kernel::ledger::state::{Entry, Ledger};
 use crate::kernel::ledger::switchover::delay::begin_delays;
 use crate::kernel::ledger::switchover::failback::look_home;
-use crate::kernel::ledger::{Applied, Evidence, KINDS_SINCE, MONTHS_SINCE};
+use crate::kernel::ledger::{Applied, Evidence, INSIGHT_SINCE, KINDS_SINCE, MONTHS_SINCE};
+use crate::kernel::switchover::State;
 
 /// Something was said of services, or a group moved.
 pub(crate) fn look_at_planes(ledger: &mut Ledger, entry: &Entry) {
@@ -37,6 +39,8 @@ pub(crate) fn look_at_planes(ledger: &mut Ledger, entry: &Entry) {
     let mut timers = false;
     for group in groups {
         look_at_source(ledger, &group, entry.routed.contains(&group));
+        let moving = is_moving(ledger, &group);
+        look_at_failed_plane(ledger, &group, moving);
         timers |= *ledger.settings.sends_home() && look_home(ledger, &group);
     }
     if timers {
@@ -47,6 +51,19 @@ pub(crate) fn look_at_planes(ledger: &mut Ledger, entry: &Entry) {
 /// Whether a switchover of the group is not over.
 fn is_moving(ledger: &Ledger, group: &GroupName) -> bool {
     ledger.last_switchover(group).is_some_and(|last| !last.state.ended())
+}
+
+/// Whether a switchover got stuck during the group's outage, so that users may still be sent to the plane that failed. They are
+/// served anyway once that plane is healthy again, unless it is fenced.
+fn is_stuck(ledger: &Ledger, group: &GroupName) -> bool {
+    let outage = ledger.groups().get(group).and_then(|state| state.outage);
+    let (Some(outage), Some(last)) = (outage, ledger.last_switchover(group)) else { return false };
+    let in_outage = last.steps.last().is_some_and(|step| step.at >= outage.at);
+    if ledger.ruleset() < INSIGHT_SINCE || last.state != State::Stuck || !in_outage {
+        return false;
+    }
+    let healthy = |plane| ledger.sum(group, plane, Evidence::Reports).good();
+    ledger.is_exclusive(group) || !(healthy(0) && healthy(1))
 }
 
 /// Whether any observer says that a critical service is not well on a plane.
@@ -95,8 +112,10 @@ fn look_at_source(ledger: &mut Ledger, group: &GroupName, moved: bool) {
             let seen = first_seen(ledger, group, ill, located);
             begin_outage(ledger, group, seen, located);
         }
-        // While a switchover is under way nobody has seen yet that users are served.
-        None if sum.good() && !is_moving(ledger, group) => end_outage(ledger, group),
+        // While a switchover is under way or stuck, nobody has seen yet that users are served.
+        None if sum.good() && !is_moving(ledger, group) && !is_stuck(ledger, group) => {
+            end_outage(ledger, group);
+        }
         None => {}
     }
 }

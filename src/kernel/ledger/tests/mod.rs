@@ -11,6 +11,7 @@ mod controllers;
 mod cut_short;
 mod devices;
 mod doors;
+mod downtime;
 mod drills;
 mod dry_runs;
 mod dwells;

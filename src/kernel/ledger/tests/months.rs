@@ -16,7 +16,7 @@ fn counting() -> Book {
 }
 
 /// Its plane is down; users are on the other one after so long.
-fn outage(book: &mut Book, said: &str, to: &str, after: u64) -> SwitchoverId {
+pub(super) fn outage(book: &mut Book, said: &str, to: &str, after: u64) -> SwitchoverId {
     let question = book.ask("shop");
     book.all_vote(question, said);
     let applied = book.decide(question, "shop", to);

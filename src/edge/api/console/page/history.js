@@ -30,10 +30,11 @@ export function switchoverTable(records) {
 
 function months(all) {
   const share = (met, outages) => (met === outages ? good : bad)(`${met} of ${outages}`);
-  const columns = ["Month", "Outages", "Detected in time", "Located in time", "Recovered in time", "Longest"];
+  const columns = ["Month", "Outages", "Detected in time", "Located in time", "Recovered in time", "Longest",
+    "Outage time", "Without failover"];
   return table(columns, Object.entries(all).reverse(), ([month]) => month, ([month, it]) => [
     month, it.outages, ...[it.detected_in_time, it.located_in_time, it.recovered_in_time].map(met => share(met, it.outages)),
-    span(it.longest_ms),
+    span(it.longest_ms), ...[it.with_failover_ms, it.without_failover_ms].map(ms => (ms === undefined ? "not counted" : span(ms))),
   ], "No outages yet.");
 }
 

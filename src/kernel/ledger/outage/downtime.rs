@@ -1,0 +1,102 @@
+//! Outage time by month: how long groups were without service, and how long they would have been had they stayed on the plane that
+//! failed. Since ruleset 11.
+
+use std::sync::Arc;
+
+use super::month::{Downtime, FailedPlane, Month, Months, OutageKey};
+use super::times::{after_fault, month_of};
+use crate::kernel::domain::{GroupName, LedgerTime, Stamp, WallTime};
+use crate::kernel::ledger::{Evidence, INSIGHT_SINCE, Ledger};
+
+/// The outages of each month. Outages that are not over count up to `now`.
+pub fn months_until(ledger: &Ledger, now: WallTime) -> Months {
+    let mut months = ledger.months().clone();
+    let idle = now.0.saturating_sub(ledger.wall().0);
+    let now = Stamp { at: LedgerTime(ledger.time().0.saturating_add(idle)), wall: now };
+    for (group, state) in ledger.groups() {
+        let mut running = |detected, total| {
+            add(&mut months, detected, total, after_fault(ledger, group, detected, now));
+        };
+        if let Some(detected) = state.downtime.with_failover {
+            running(detected, Total::WithFailover);
+        }
+        if let Some(failed) = &state.downtime.without_failover {
+            running(failed.detected, Total::WithoutFailover);
+        }
+    }
+    months
+}
+
+/// An outage begins on the plane that serves the group.
+pub(super) fn begin_downtime(ledger: &mut Ledger, group: &GroupName, detected: Stamp) {
+    let route = ledger.routes().get(group).filter(|_| ledger.ruleset() >= INSIGHT_SINCE);
+    let Some(plane) = route.map(|route| route.plane.clone()) else { return };
+    change(ledger, group, |downtime| {
+        downtime.with_failover = Some(detected);
+        // If the plane that failed first is still down, the group would still be there.
+        downtime.without_failover.get_or_insert(FailedPlane { plane, detected, reported: false });
+    });
+    for total in [Total::WithFailover, Total::WithoutFailover] {
+        add(Arc::make_mut(&mut ledger.outages.months), detected, total, 0);
+    }
+}
+
+/// The users of the group are served again.
+pub(super) fn end_downtime(ledger: &mut Ledger, group: &GroupName) {
+    let state = ledger.groups().get(group);
+    let Some(detected) = state.and_then(|state| state.downtime.with_failover) else { return };
+    change(ledger, group, |downtime| downtime.with_failover = None);
+    count(ledger, group, detected, Total::WithFailover);
+}
+
+/// Ends the time without failover once the plane that failed is healthy again.
+pub(super) fn look_at_failed_plane(ledger: &mut Ledger, group: &GroupName, moving: bool) {
+    let state = ledger.groups().get(group);
+    let Some(failed) = state.and_then(|state| state.downtime.without_failover.clone()) else {
+        return;
+    };
+    let plane = ledger.settings.plane_index(&failed.plane);
+    let healthy = plane.is_none_or(|plane| ledger.sum(group, plane, Evidence::Reports).good());
+    if healthy && (failed.reported || !moving) {
+        change(ledger, group, |downtime| downtime.without_failover = None);
+        count(ledger, group, failed.detected, Total::WithoutFailover);
+    } else if !healthy && !failed.reported {
+        let failed = FailedPlane { reported: true, ..failed };
+        change(ledger, group, |downtime| downtime.without_failover = Some(failed));
+    }
+}
+
+/// One of the two sums of a month.
+#[derive(Clone, Copy)]
+enum Total {
+    WithFailover,
+    WithoutFailover,
+}
+
+impl Total {
+    const fn of(self, month: &mut Month) -> &mut Option<u64> {
+        match self {
+            Self::WithFailover => &mut month.with_failover_ms,
+            Self::WithoutFailover => &mut month.without_failover_ms,
+        }
+    }
+}
+
+fn change(ledger: &mut Ledger, group: &GroupName, change: impl FnOnce(&mut Downtime)) {
+    if let Some(state) = ledger.groups.outage_mut(group, OutageKey(())) {
+        change(state.downtime);
+    }
+}
+
+/// Adds the time from the fault until now.
+fn count(ledger: &mut Ledger, group: &GroupName, detected: Stamp, total: Total) {
+    let ms = after_fault(ledger, group, detected, ledger.stamp());
+    add(Arc::make_mut(&mut ledger.outages.months), detected, total, ms);
+}
+
+fn add(months: &mut Months, detected: Stamp, total: Total, ms: u64) {
+    if let Some(month) = months.get_mut(&month_of(detected.wall)) {
+        let sum = total.of(month);
+        *sum = Some(sum.unwrap_or(0).saturating_add(ms));
+    }
+}
