@@ -258,7 +258,7 @@ fn group_of_kind(path: &str) -> Option<&str> {
 }
 
 /// A change as the file would show it; a new table comes with its keys.
-fn lines(change: &Change) -> Vec<String> {
+pub(super) fn lines(change: &Change) -> Vec<String> {
     let Change { path, was, is, added, removed } = change;
     let one = |line: String| vec![line];
     match (was, is) {

@@ -181,7 +181,7 @@ pub enum Command {
     Upgrade(upgrade::UpgradeCommand),
     /// Run failure scenarios in the simulator
     Simulate(simulate::SimulateArgs),
-    /// Replay a controller's journal, and check that it gives the same outputs
+    /// Replay a controller's journal to check its outputs or to try another policy
     Replay(replay::ReplayArgs),
     /// Generate shell completions
     Completions(man_pages::CompletionsArgs),

@@ -1,6 +1,10 @@
 //! `biplane replay`.
 
-use std::path::PathBuf;
+mod policy;
+mod what_if;
+
+use std::io;
+use std::path::{Path, PathBuf};
 
 use serde_json::{Value, json};
 
@@ -20,10 +24,15 @@ pub struct ReplayArgs {
     /// Print the events that the controller logged at the time
     #[arg(long)]
     tell: bool,
+    #[command(flatten)]
+    what_if: what_if::WhatIfArgs,
 }
 
 pub(super) fn run(args: &ReplayArgs, context: &Context) -> Result<Exit, Failure> {
     let json = context.shared.json;
+    if args.what_if.are_given() {
+        return what_if::run(&args.journal, &args.what_if, json);
+    }
     let mut told = Vec::new();
     let mut tell = |one: Told<'_>| {
         if args.tell && json {
@@ -33,18 +42,9 @@ pub(super) fn run(args: &ReplayArgs, context: &Context) -> Result<Exit, Failure>
         }
     };
     let report = quietly(|| replay(&args.journal, &mut tell));
-    let dir = args.journal.display();
-    let report = report.map_err(|error| {
-        Failure::failed(
-            format!("{dir}: {error}"),
-            "name a controller's data directory (`data_dir` in node.toml), as a user who may read it",
-        )
-    })?;
+    let report = report.map_err(|error| unreadable(&args.journal, &error))?;
     if report.segments.is_empty() {
-        return Err(Failure::failed(
-            format!("there is no journal in {dir}"),
-            "name a controller's data directory; it has no journal if `journal_mib` in node.toml is 0",
-        ));
+        return Err(no_journal(&args.journal));
     }
     if json {
         let mut value = serde_json::to_value(&report).map_err(|error| Failure {
@@ -60,6 +60,20 @@ pub(super) fn run(args: &ReplayArgs, context: &Context) -> Result<Exit, Failure>
         print(&text(&report));
     }
     Ok(if report.is_good() { Exit::Done } else { Exit::Failed })
+}
+
+fn unreadable(dir: &Path, error: &io::Error) -> Failure {
+    Failure::failed(
+        format!("{}: {error}", dir.display()),
+        "name a controller's data directory (`data_dir` in node.toml), as a user who may read it",
+    )
+}
+
+fn no_journal(dir: &Path) -> Failure {
+    Failure::failed(
+        format!("there is no journal in {}", dir.display()),
+        "name a controller's data directory; it has no journal if `journal_mib` in node.toml is 0",
+    )
 }
 
 /// Hides panics: if the controller panicked, the replay panics too, and the report shows it.

@@ -4,7 +4,6 @@ use biplane_edge::edge;
 use biplane_kernel::kernel;
 #[cfg(test)]
 use biplane_runtime::runtime;
-#[cfg(test)]
 use biplane_sim::sim;
 
 #[path = "mod.rs"]

@@ -1,4 +1,4 @@
-//! The twin (F8): a journal replayed, in a kernel beside the real one.
+//! The twin (F8): a journal replayed in a kernel beside the real one, or under another policy.
 
 #![allow(
     clippy::disallowed_types,
@@ -9,6 +9,7 @@
 mod replay;
 mod report;
 mod run;
+pub mod what_if;
 
 #[cfg(test)]
 mod tests;

@@ -7,7 +7,7 @@ use std::path::Path;
 use sha2::{Digest, Sha256};
 
 use super::report::{Difference, Outcome, Report, SegmentReport, Told};
-use super::run::Run;
+use super::run::{Listener, Run};
 use crate::edge::journal::{
     Beginning, End, Gap, Header, Part, SegmentReader, Trouble, build, find, open, write_kernel,
 };
@@ -29,13 +29,27 @@ struct Last {
 /// # Errors
 /// The directory cannot be read.
 pub fn replay(dir: &Path, tell: &mut dyn FnMut(Told<'_>)) -> io::Result<Report> {
+    replay_to(dir, &mut Events(tell))
+}
+
+/// Listens to events only.
+struct Events<'a>(&'a mut dyn FnMut(Told<'_>));
+
+impl Listener for Events<'_> {
+    fn tells(&mut self, told: Told<'_>) {
+        (self.0)(told);
+    }
+}
+
+/// Like [`replay`], for a listener that follows every turn.
+pub(super) fn replay_to(dir: &Path, listener: &mut dyn Listener) -> io::Result<Report> {
     let found = find(dir)?;
     let mut report = Report { dir: found.dir, build: build(), segments: Vec::new() };
     let mut last = None;
     for path in found.segments {
         let name = path.file_name().map(|name| name.to_string_lossy().into_owned());
         let mut segment = SegmentReport::unread(name.unwrap_or_default());
-        last = one(&path, &mut segment, last, &report.build, tell);
+        last = one(&path, &mut segment, last, &report.build, listener);
         report.segments.push(segment);
     }
     Ok(report)
@@ -110,7 +124,7 @@ fn one(
     report: &mut SegmentReport,
     before: Option<Last>,
     build: &str,
-    tell: &mut dyn FnMut(Told<'_>),
+    listener: &mut dyn Listener,
 ) -> Option<Last> {
     let opened = catch_unwind(AssertUnwindSafe(|| open(path)));
     let segment = match opened {
@@ -135,7 +149,8 @@ fn one(
         report.differs(difference);
         return None;
     }
-    let started = catch_unwind(AssertUnwindSafe(|| Run::start(&header, segment.beginning, tell)));
+    let started =
+        catch_unwind(AssertUnwindSafe(|| Run::start(&header, segment.beginning, listener)));
     let mut run = match started {
         Ok(Ok(run)) => run,
         Ok(Err(what)) => {

@@ -6,6 +6,24 @@ use crate::kernel::domain::{Moment, WallTime};
 
 use super::report::{Difference, Told, name_of};
 
+/// Follows a replay.
+pub(super) trait Listener {
+    /// A segment begins with this kernel.
+    fn begins(&mut self, _header: &Header, _kernel: &Controller) {}
+
+    /// The kernel is about to handle an input.
+    fn takes(&mut self, _now: Moment, _input: &Input) {}
+
+    /// It gave an output.
+    fn gives(&mut self, _output: &Output) {}
+
+    /// It logged an event.
+    fn tells(&mut self, _told: Told<'_>) {}
+
+    /// Its turn has ended, with the recorded outputs.
+    fn turned(&mut self, _kernel: &Controller) {}
+}
+
 /// A kernel in the middle of its replay.
 pub(super) struct Run<'a> {
     kernel: Controller,
@@ -22,19 +40,20 @@ pub(super) struct Run<'a> {
     pub(super) left: usize,
     /// The input that is being handled.
     handling: &'static str,
-    tell: &'a mut dyn FnMut(Told<'_>),
+    listener: &'a mut dyn Listener,
 }
 
 impl<'a> Run<'a> {
     pub(super) fn start(
         header: &Header,
         beginning: Beginning,
-        tell: &'a mut dyn FnMut(Told<'_>),
+        listener: &'a mut dyn Listener,
     ) -> Result<Self, String> {
         let kernel = match beginning {
             Beginning::Boot(boot) => Controller::start(header.begins, *boot)?,
             Beginning::Kernel(kernel) => *kernel,
         };
+        listener.begins(header, &kernel);
         Ok(Self {
             kernel,
             header: header.clone(),
@@ -45,7 +64,7 @@ impl<'a> Run<'a> {
             inputs: 0,
             left: 0,
             handling: "",
-            tell,
+            listener,
         })
     }
 
@@ -86,6 +105,7 @@ impl<'a> Run<'a> {
                 self.first_wall = *wall;
             }
         }
+        self.listener.takes(self.now, &input);
         self.kernel.handle(self.now, input);
         let mut then = outputs.iter();
         let mut place = 0;
@@ -94,8 +114,9 @@ impl<'a> Run<'a> {
             if let Output::Event(event) = &output {
                 let at = self.wall();
                 let input = self.header.inputs + self.inputs;
-                (self.tell)(Told { member: self.header.member, at, input, event });
+                self.listener.tells(Told { member: self.header.member, at, input, event });
             }
+            self.listener.gives(&output);
             let digest = OutputDigest::of(&output);
             self.digest.join(digest);
             let (then, now) = (then.next(), Turn::note(output.kind(), digest));
@@ -103,10 +124,11 @@ impl<'a> Run<'a> {
                 return Err(self.difference(Some(place), name_of(then), name_of(Some(&now))));
             }
         }
-        match then.next() {
-            None => Ok(()),
-            missing => Err(self.difference(Some(place + 1), name_of(missing), name_of(None))),
+        if let missing @ Some(_) = then.next() {
+            return Err(self.difference(Some(place + 1), name_of(missing), name_of(None)));
         }
+        self.listener.turned(&self.kernel);
+        Ok(())
     }
 
     fn difference(&self, output: Option<usize>, then: String, now: String) -> Difference {

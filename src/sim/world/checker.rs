@@ -48,6 +48,12 @@ impl Checker {
         }
     }
 
+    /// Asks no oracle from now on. A panic still ends the run.
+    pub(super) fn dismiss(&mut self) {
+        self.oracles.clear();
+        self.hear_turns.clear();
+    }
+
     /// Another log begins.
     pub(super) fn begin_again(&mut self, cluster: &Arc<Cluster>, params: &Params) {
         let fresh = oracle::all(cluster, compared(params.seed));

@@ -33,6 +33,7 @@ mod probes;
 mod processes;
 mod replacing;
 mod running;
+mod scripted;
 mod sites;
 mod truth;
 mod turn;
@@ -81,6 +82,7 @@ use using::Resolvers;
 
 pub use checker::Violation;
 pub use params::Params;
+pub use scripted::{ProbeReply, Scripted};
 pub use watching::{Mark, Watch};
 
 /// The world.

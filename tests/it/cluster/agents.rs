@@ -7,6 +7,7 @@ mod hooks;
 mod interventions;
 mod looked_at;
 mod set_up;
+mod what_if;
 
 use std::path::{Path, PathBuf};
 use std::time::Duration;

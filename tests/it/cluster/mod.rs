@@ -27,6 +27,7 @@ mod shifts;
 mod systemd;
 mod told;
 mod two_sites;
+mod what_if;
 mod witness;
 
 use std::net::SocketAddr;

@@ -62,6 +62,8 @@ const FAILOVER: &[Step] = &[
     Await("--tell"),
     Replace("/var/lib/biplane", "prod/a/data"),
     Await("same outputs"),
+    Replace("/var/lib/biplane", "prod/a/data"),
+    Await("--approve-after"),
 ];
 
 const NO_QUORUM: &[Step] = &[Do("kill -9 $b $c"), Page("troubleshooting"), Fails("NO QUORUM")];

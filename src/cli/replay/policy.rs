@@ -1,0 +1,209 @@
+//! The policy of a what-if replay: a cluster file, or the recorded one, with the changes of `--set`.
+
+use std::path::Path;
+
+use toml::{Table, Value};
+
+use crate::cli::exit::Failure;
+use crate::cli::render::printable;
+use crate::cli::{reach, toml_values};
+use crate::config::{Faults, parse_cluster};
+use crate::kernel::ledger::{Cluster, as_written};
+use crate::twin::what_if::Recording;
+
+/// Keys that apply to all checks when they are written alone. Other single keys apply to all groups.
+const OF_CHECKS: [&str; 6] = ["interval", "fast_interval", "timeout", "fall", "rise", "slow"];
+/// Tables whose keys are names. `--set` adds nothing to them, so a misspelt name is an error.
+const NAMED: [&str; 5] = ["groups", "services", "checks", "zones", "routes"];
+
+/// One `--set KEY=VALUE`.
+#[derive(Clone, Debug, PartialEq)]
+pub(super) struct Setting {
+    path: Vec<String>,
+    value: Value,
+}
+
+/// Parses `KEY=VALUE`. A value that is not TOML is a string, so `5s` needs no quotes.
+pub(super) fn setting(text: &str) -> Result<Setting, String> {
+    let wrong = || "write KEY=VALUE, for example fall=5 or groups.shop.mode=auto".to_owned();
+    let (key, value) = text.split_once('=').ok_or_else(wrong)?;
+    let mut quoted = false;
+    let parts = key.split(|c| {
+        quoted ^= c == '"';
+        c == '.' && !quoted
+    });
+    let mut path: Vec<String> =
+        parts.map(|part| part.trim().trim_matches('"').to_owned()).collect();
+    let value = value.trim();
+    if value.is_empty() || path.iter().any(String::is_empty) {
+        return Err(wrong());
+    }
+    let all: &[&str] = match path[0].as_str() {
+        key if OF_CHECKS.contains(&key) => &["services", "*", "checks", "*"],
+        "budget" | "flap_limit" => &["groups", "*"],
+        _ if path.len() == 1 => &["groups", "*"],
+        _ => &[],
+    };
+    path.splice(..0, all.iter().map(|part| (*part).to_owned()));
+    Ok(Setting { path, value: value.parse().unwrap_or_else(|_| Value::from(value)) })
+}
+
+/// Reads a cluster file: its text and its settings.
+pub(super) fn read(file: &Path) -> Result<(String, Cluster), Failure> {
+    let text = reach::read(file)?;
+    let cluster = parse_cluster(&file.display().to_string(), &text)?.cluster;
+    Ok((text, cluster))
+}
+
+/// The recorded cluster file: its text and its settings.
+pub(super) fn recorded(recording: &Recording) -> (String, Cluster) {
+    let cluster = recording.cluster();
+    let written = || toml_values::lines(&as_written(cluster)).join("\n");
+    (recording.cluster_file().map_or_else(written, str::to_owned), cluster.clone())
+}
+
+/// A cluster file with some settings changed, checked like any other.
+pub(super) fn changed(
+    text: &str,
+    cluster: Cluster,
+    settings: &[Setting],
+) -> Result<Cluster, Failure> {
+    if settings.is_empty() {
+        return Ok(cluster);
+    }
+    let mut table: Table = text.trim_start_matches('\u{feff}').parse().map_err(|error| {
+        let what = format!("--set cannot change the cluster file: {error}");
+        Failure::failed(what, "edit a copy of the file, and pass it with --what-if")
+    })?;
+    // The default home is the first plane of the file, and a table does not keep that order.
+    for (name, group) in &cluster.groups {
+        let written = table.get_mut("groups").and_then(|groups| groups.get_mut(name.as_str()));
+        if let Some(written) = written.and_then(Value::as_table_mut) {
+            written.entry("home").or_insert_with(|| group.home.as_str().into());
+        }
+    }
+    for Setting { path, value } in settings {
+        set(&mut table, "", path, value).map_err(|why| {
+            let what = printable(&format!("--set {}: {why}", path.join(".")));
+            Failure::usage(what, "use the names of the cluster file, or * for all of them")
+        })?;
+    }
+    let mut changed = parse_cluster("--set", &table.to_string()).map_err(invalid)?.cluster;
+    if changed.planes[0].name == cluster.planes[1].name {
+        changed.planes.reverse();
+    }
+    Ok(changed)
+}
+
+/// Lists the faults by key: their lines are those of a generated text.
+fn invalid(faults: Faults) -> Failure {
+    let shown = faults.list().iter().take(5);
+    let lines = shown.map(|fault| {
+        let advice =
+            if fault.write.is_empty() { String::new() } else { format!("; {}", fault.write) };
+        format!("\n  {}", printable(&format!("{}: {}{advice}", fault.path, fault.what)))
+    });
+    let what = format!("--set makes the configuration invalid{}", lines.collect::<String>());
+    Failure::usage(what, "correct the value, or also set the keys that depend on it")
+}
+
+/// Sets a value below `table`, which has the key `parent`.
+fn set(table: &mut Table, parent: &str, path: &[String], value: &Value) -> Result<(), String> {
+    let Some((key, rest)) = path.split_first() else { return Ok(()) };
+    if rest.is_empty() {
+        table.insert(key.clone(), value.clone());
+        return Ok(());
+    }
+    let named = NAMED.contains(&parent);
+    if !named && key != "*" {
+        table.entry(key).or_insert_with(|| Table::new().into());
+    }
+    let mut found = false;
+    for (name, inner) in table.iter_mut().filter(|(name, _)| key == "*" || *name == key) {
+        let inner = inner.as_table_mut().ok_or_else(|| format!("`{name}` is not a table"))?;
+        set(inner, if named { "" } else { name }, rest, value)?;
+        found = true;
+    }
+    if found { Ok(()) } else { Err(format!("the cluster file has no `{key}` in [{parent}]")) }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::kernel::ledger::changes;
+    use crate::sim::rng::mix;
+
+    const EXAMPLE: &str = include_str!("../../../config/cluster.toml");
+
+    /// The changes that these settings make to a file, as `KEY=VALUE`.
+    fn changes_of(text: &str, settings: &[&str]) -> Result<Vec<String>, String> {
+        let before = parse_cluster("cluster.toml", text).unwrap().cluster;
+        let settings: Vec<_> =
+            settings.iter().map(|text| setting(text)).collect::<Result<_, _>>()?;
+        let after = changed(text, before.clone(), &settings).map_err(|failure| failure.what)?;
+        let (changes, _) = changes(&before, &after);
+        Ok(changes
+            .iter()
+            .map(|it| format!("{}={}", it.path, it.is.clone().unwrap_or_default()))
+            .collect())
+    }
+
+    #[test]
+    fn a_setting_changes_its_keys_and_no_others() {
+        let cases: [(&str, &[&str]); 5] = [
+            ("mode=ask", &["groups.shop.mode=\"ask\""]),
+            (" groups.*.dwell = \"5s\"", &["groups.shop.dwell=\"5s\""]),
+            ("budget.switches=9", &["groups.shop.budget.switches=9"]),
+            ("zones.\"gslb.example.com\".ttl=1", &["zones.\"gslb.example.com\".ttl=1"]),
+            (
+                "fall=1",
+                &[
+                    "services.search.checks.port.fall=1",
+                    "services.web.checks.page.fall=1",
+                    "services.web.checks.port.fall=1",
+                ],
+            ),
+        ];
+        for (setting, wanted) in cases {
+            assert_eq!(changes_of(EXAMPLE, &[setting]).unwrap(), wanted, "{setting}");
+        }
+    }
+
+    #[test]
+    fn the_order_of_the_planes_and_the_line_ends_change_nothing() {
+        let text = EXAMPLE.replace("home = \"east\"", "").replace("east", "zurich");
+        let text = text.replace('\n', "\r\n");
+        assert_eq!(changes_of(&text, &["mode=ask"]).unwrap(), ["groups.shop.mode=\"ask\""]);
+    }
+
+    #[test]
+    fn a_wrong_setting_is_named() {
+        for (setting, said) in [
+            ("mode", "write KEY=VALUE"),
+            ("groups..mode=ask", "write KEY=VALUE"),
+            ("groups.shpo.mode=ask", "no `shpo` in [groups]"),
+            ("groups.shop.mode.x=ask", "`mode` is not a table"),
+            ("mode=sometimes", "groups.shop.mode: "),
+            ("dwel=5s", "groups.shop.dwel"),
+            ("fall=30", "timing.question_window: is too short"),
+        ] {
+            let error = changes_of(EXAMPLE, &[setting]).unwrap_err();
+            assert!(error.contains(said), "{setting}: {error}");
+        }
+    }
+
+    #[test]
+    fn no_setting_panics() {
+        let parts =
+            ["groups", "shop", "*", ".", ".", "=", "\"", "fall", "[", "{a=1}", "é", "\n", "1"];
+        for seed in 0..300_u64 {
+            let part = |nth: u64| parts[usize::try_from(mix(seed * 8 + nth) % 13).unwrap()];
+            let text: String = (0..7).map(part).collect();
+            let Ok(Setting { path, value }) = setting(&text) else { continue };
+            let mut table: Table = "groups.shop.mode = 1".parse().unwrap();
+            if set(&mut table, "", &path, &value).is_ok() {
+                assert!(table.to_string().parse::<Table>().is_ok(), "{text:?}");
+            }
+        }
+    }
+}

@@ -1,0 +1,132 @@
+//! A cluster whose health checks and operators follow a script. No oracle judges it, because the script is not the planes' true state.
+
+use std::sync::Arc;
+
+use super::event::{Event, HolderEvent};
+use super::{Params, Violation, World};
+use crate::kernel::controller::{Action as Request, ClientRequest, Input, RequestId};
+use crate::kernel::domain::{ProbeFault, ProbeTarget, WallTime};
+use crate::kernel::ledger::{Cluster, Ledger};
+use crate::sim::action::{Action, AgentTrouble, Who};
+use crate::sim::clock::wall_at;
+use crate::sim::holders::{AGENTS, plane_of};
+use crate::sim::plane::{Target, timeout_of};
+use crate::sim::queue::{MS, Micros};
+
+/// What a probe of a service meets.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct ProbeReply {
+    /// How long it takes. A probe with a shorter timeout times out.
+    pub after: Micros,
+    /// Passed, or why not.
+    pub outcome: Result<(), ProbeFault>,
+}
+
+/// A world with a fair network and fair disks, in which the caller answers the probes.
+#[derive(Debug)]
+pub struct Scripted {
+    world: World,
+    /// The newest state that a controller has published.
+    ledger: Arc<Ledger>,
+}
+
+impl Scripted {
+    /// Starts a cluster that [`crate::sim::adopt`] made. Its wall clocks start at `wall`, but not before November 2023.
+    pub fn new(cluster: Arc<Cluster>, wall: WallTime) -> Self {
+        let mut world = World::new(Params {
+            cluster: Some(cluster),
+            probe_spread: 100,
+            drift_ppm: 0,
+            replay: false,
+            ahead: wall.0.saturating_sub(wall_at(0).0).saturating_mul(MS),
+            ..Params::fair(1)
+        });
+        world.env.checker.dismiss();
+        Self { world, ledger: Arc::default() }
+    }
+
+    /// The time since the start.
+    pub const fn now(&self) -> Micros {
+        self.world.now()
+    }
+
+    /// The newest state that a controller has published.
+    pub const fn ledger(&self) -> &Arc<Ledger> {
+        &self.ledger
+    }
+
+    /// Runs until the ledger changes, and at most until `until`. Returns whether it changed. `script` gets the place of the
+    /// observer (members first), the target, and when the probe began.
+    ///
+    /// # Errors
+    /// A controller panicked or never waits. The run cannot go on.
+    pub fn step(
+        &mut self,
+        until: Micros,
+        script: &dyn Fn(usize, &ProbeTarget, Micros) -> ProbeReply,
+    ) -> Result<bool, Violation> {
+        while let Some((at, event)) = self.world.env.queue.take(until) {
+            self.world.env.now = at;
+            self.happen(event, script);
+            if let Some(violation) = self.world.violation() {
+                return Err(violation.clone());
+            }
+            let mut views = self.world.processes.nodes.iter().filter_map(|node| node.view.as_ref());
+            if let Some(view) = views.find(|view| view.applied > self.ledger.index()) {
+                self.ledger = Arc::clone(&view.ledger);
+                return Ok(true);
+            }
+        }
+        self.world.env.now = until.max(self.now());
+        Ok(false)
+    }
+
+    fn happen(&mut self, event: Event, script: &dyn Fn(usize, &ProbeTarget, Micros) -> ProbeReply) {
+        match event {
+            Event::Probed { node, life, mut probe }
+                if probe.outcome.is_none()
+                    && matches!(probe.target, Some(Target::Service { .. })) =>
+            {
+                let (began, timeout) = (probe.began.1, timeout_of(&probe.order));
+                let ProbeReply { after, outcome } = script(node, &probe.order.target, began);
+                probe.outcome =
+                    Some(if after < timeout { outcome } else { Err(ProbeFault::TimedOut) });
+                // What is left is an answer on its way: the oracles' records of probes are not needed.
+                probe.target = None;
+                let at = (began + after.min(timeout)).max(self.now());
+                self.world.env.queue.put(at, Event::Probed { node, life, probe });
+            }
+            // Only the oracles look at users and their writes.
+            Event::UsersTick | Event::Holder(HolderEvent::AppWrites { .. }) => {}
+            event => self.world.happen(event),
+        }
+    }
+
+    /// Whether a controller leads, so that a request can be committed.
+    pub fn has_leader(&self) -> bool {
+        self.world.leader().is_some()
+    }
+
+    /// An operator sends a request to the leader. Its effect shows in the ledger; without a leader it has none.
+    pub fn request(&mut self, request: Request) {
+        let Some(leader) = self.world.leader() else { return };
+        let id = RequestId(self.world.env.next_number());
+        let request = ClientRequest::new(id, "operator".to_owned(), request);
+        self.world.feed(leader, Input::Request(request));
+    }
+
+    /// Cuts off the agents of a plane (0 or 1) from `from` to `to`.
+    pub fn cut_off_agents(&mut self, plane: usize, from: Micros, to: Micros) {
+        let (trouble, span) = (AgentTrouble::CutOff, to.saturating_sub(from));
+        for which in (0..AGENTS).filter(|which| plane_of(*which) == plane) {
+            self.world.act_at(from, Action::Agent { which, trouble, span });
+        }
+    }
+
+    /// Kills the member or observer at this place at `from`, and starts it again at `to`.
+    pub fn silence(&mut self, place: usize, from: Micros, to: Micros) {
+        let beside = place.checked_sub(self.world.cluster().members.len());
+        let who = beside.map_or(Who::Node(place), Who::Observer);
+        self.world.act_at(from, Action::Crash { who, down: Some(to.saturating_sub(from)) });
+    }
+}

@@ -1,0 +1,165 @@
+//! Moves and holds of each group, read from one state of a ledger after the other. The same code follows the real cluster and the
+//! simulated one.
+
+use std::collections::BTreeMap;
+
+use super::report::{Held, Moved};
+use super::spans::Spans;
+use super::{limits, millis};
+use crate::kernel::domain::{Field, GroupName, PlaneName, Reason, WallTime};
+use crate::kernel::ledger::{Evidence, FAILBACK, GroupState, Ledger};
+use crate::kernel::policy::{Decision, Hold};
+use crate::kernel::switchover::{Kind, State, Switchover};
+
+/// When a state of the ledger was seen.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Seen {
+    pub(super) at: u64,
+    /// What is new in it happened after this. Earlier than `at` only while a controller catches up.
+    pub(super) after: u64,
+}
+
+impl Seen {
+    /// A state that is seen as soon as it is committed.
+    pub(super) const fn now(at: u64) -> Self {
+        Self { at, after: at }
+    }
+
+    /// When something happened that the leader logged with this time.
+    pub(super) fn when(self, logged: WallTime) -> u64 {
+        logged.0.max(self.after).min(self.at)
+    }
+}
+
+/// What happened to one group.
+#[derive(Clone, Debug)]
+pub(super) struct Track {
+    /// Where it was at first.
+    pub(super) start: PlaneName,
+    pub(super) moves: Vec<Moved>,
+    pub(super) holds: Vec<Held>,
+    /// Whether a switchover that moved it got stuck.
+    pub(super) stuck: bool,
+    /// When it was fenced on a plane whose agents did not confirm their stop.
+    pub(super) lost_agents: Vec<(PlaneName, u64)>,
+    /// Holds that have not ended, and since when they last.
+    open: Vec<(Reason, u64)>,
+}
+
+impl Track {
+    fn plane(&self) -> &PlaneName {
+        self.moves.last().map_or(&self.start, |moved| &moved.to)
+    }
+
+    /// When, within `from..to`, its route led to this plane.
+    pub(super) fn time_on(&self, plane: &PlaneName, from: u64, to: u64) -> Spans {
+        let mut spans = Spans::default();
+        spans.set(from, self.start == *plane);
+        for moved in &self.moves {
+            spans.set(moved.at.0.max(from), moved.to == *plane);
+        }
+        spans.set(to, false);
+        spans
+    }
+
+    /// These reasons hold the group from now on, and no others.
+    fn held_by(&mut self, at: u64, reasons: Vec<Reason>) {
+        let over = |(known, _): &mut (Reason, u64)| !reasons.iter().any(|why| known.is_like(why));
+        for (why, since) in self.open.extract_if(.., over) {
+            let ms = at.saturating_sub(since);
+            if ms >= millis(limits::SHORTEST_HOLD) {
+                let kind = why.kind().unwrap_or_default().to_owned();
+                self.holds.push(Held { at: WallTime(since), ms, kind, why: why.to_string() });
+            }
+        }
+        for why in reasons {
+            if !self.open.iter().any(|(known, _)| known.is_like(&why)) {
+                self.open.push((why, at));
+            }
+        }
+    }
+}
+
+/// What happened to all groups.
+#[derive(Clone, Debug, Default)]
+pub(super) struct History {
+    pub(super) groups: BTreeMap<GroupName, Track>,
+}
+
+impl History {
+    /// Takes the next state. Returns the switchovers that changed a route since the last one.
+    pub(super) fn see<'a>(&mut self, seen: Seen, ledger: &'a Ledger) -> Vec<&'a Switchover> {
+        let mut routed = Vec::new();
+        for (group, state) in ledger.groups() {
+            let Some(route) = ledger.routes().get(group) else { continue };
+            let track = self.groups.entry(group.clone()).or_insert_with(|| Track {
+                start: route.plane.clone(),
+                moves: Vec::new(),
+                holds: Vec::new(),
+                stuck: false,
+                lost_agents: Vec::new(),
+                open: Vec::new(),
+            });
+            let last = state.switchover.and_then(|id| ledger.switchovers().get(&id));
+            if *track.plane() != route.plane {
+                let step = last.and_then(|last| last.steps.iter().find(|it| it.step == "routed"));
+                let at = step.map_or(seen.at, |step| seen.when(step.wall));
+                let at = WallTime(at).max(track.moves.last().map_or(WallTime(0), |last| last.at));
+                let kind = last.map_or("planned", |last| kind_of(last, &route.plane));
+                let (from, to) = (track.plane().clone(), route.plane.clone());
+                let fenced_ago = last.and_then(|last| fenced_without_agents(ledger, last));
+                track
+                    .lost_agents
+                    .extend(fenced_ago.map(|ago| (from.clone(), at.0.saturating_sub(ago))));
+                track.moves.push(Moved { at, from, to, kind });
+                routed.extend(last.map(AsRef::as_ref).filter(|last| last.to == route.plane));
+            }
+            track.stuck |=
+                !track.moves.is_empty() && last.is_some_and(|it| it.state == State::Stuck);
+            track.held_by(seen.at, holds(ledger, group, state));
+        }
+        routed
+    }
+
+    /// Ends the holds that still last.
+    pub(super) fn end(&mut self, at: u64) {
+        for track in self.groups.values_mut() {
+            track.held_by(at, Vec::new());
+            track.holds.sort_by_key(|held| held.at);
+        }
+    }
+}
+
+/// How many milliseconds ago a switchover fenced its source, if it then needed a fencing device or waited longer than agents need
+/// to stop.
+fn fenced_without_agents(ledger: &Ledger, switchover: &Switchover) -> Option<u64> {
+    let terms = ledger.config()?.groups.get(&switchover.group)?.exclusive?.terms;
+    let step = |name| switchover.steps.iter().find(|step| step.step == name).map(|step| step.at);
+    let (began, ended) = (step("fencing")?, step("fenced")?);
+    let lost = !switchover.fencing.is_empty() || ended.since(began) > terms.stop;
+    lost.then(|| millis(ledger.time().since(began)))
+}
+
+fn kind_of(switchover: &Switchover, to: &PlaneName) -> &'static str {
+    match switchover.kind {
+        _ if switchover.to != *to => "rollback",
+        _ if switchover.drill.is_some() => "drill",
+        _ if switchover.by == FAILBACK => "failback",
+        Kind::Planned => "planned",
+        Kind::Forced => "forced",
+        Kind::Automatic => "automatic",
+        Kind::Approved => "approved",
+    }
+}
+
+/// What keeps a group on a plane that an observer sees unhealthy.
+fn holds(ledger: &Ledger, group: &GroupName, state: &GroupState) -> Vec<Reason> {
+    if (state.ill_since.is_none() && state.out_since.is_none()) || ledger.in_flight(group) {
+        return Vec::new();
+    }
+    match ledger.decision(group, Evidence::Reports) {
+        Some(Decision::Hold(holds)) => holds.iter().map(Field::reason).collect(),
+        Some(Decision::Ask) => vec![Hold::Asks.reason()],
+        Some(Decision::Stay | Decision::Switch) | None => Vec::new(),
+    }
+}

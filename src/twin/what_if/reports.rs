@@ -1,0 +1,54 @@
+//! What each observer reported, as the recorded ledger shows it.
+
+use std::collections::BTreeMap;
+
+use super::millis;
+use super::spans::Spans;
+use crate::kernel::domain::{HealthState, MemberName, PlaneName, ServiceName};
+use crate::kernel::ledger::{Cluster, Ledger, ObserverState};
+
+/// The reports of one observer.
+#[derive(Clone, Debug, Default)]
+pub(super) struct Reported {
+    /// When it reported a service down.
+    pub(super) down: BTreeMap<(ServiceName, PlaneName), Spans>,
+    /// When the leader did not hear it.
+    pub(super) silent: Spans,
+    last: ObserverState,
+}
+
+/// By the observer's name.
+pub(super) type Reports = BTreeMap<MemberName, Reported>;
+
+/// Records what has changed in the ledger.
+pub(super) fn note_reports(reports: &mut Reports, at: u64, ledger: &Ledger, config: &Cluster) {
+    for (id, name, _) in config.all_observers() {
+        let reported = reports.entry(name.clone()).or_default();
+        let Some(state) = ledger.observers().get(&id) else {
+            // It has not spoken since the cluster was founded.
+            reported.silent.set(at, true);
+            continue;
+        };
+        let word = |state: &ObserverState| (state.incarnation, state.seq, state.lost);
+        if word(state) == word(&reported.last) {
+            continue;
+        }
+        let noticed_after = if state.lost { millis(config.timing.observer_silence) } else { 0 };
+        reported.silent.set(at.saturating_sub(noticed_after), state.lost);
+        let is_down = |service: &ServiceName, plane: &PlaneName| {
+            let said = state.states.get(service).zip(config.plane_index(plane));
+            !state.lost && said.is_some_and(|(pair, plane)| pair.0[plane] == HealthState::Down)
+        };
+        for (service, pair) in state.states.iter() {
+            for (said, plane) in pair.0.iter().zip(&config.planes) {
+                if *said == HealthState::Down {
+                    reported.down.entry((service.clone(), plane.name.clone())).or_default();
+                }
+            }
+        }
+        for ((service, plane), spans) in &mut reported.down {
+            spans.set(at, is_down(service, plane));
+        }
+        reported.last = state.clone();
+    }
+}

@@ -1,0 +1,25 @@
+//! A what-if replay of an exclusive group whose agent died with its plane.
+
+use super::super::super::world::{EAST, WEST};
+use super::super::alone;
+use super::super::what_if::{CLOSE_MS, courses, down, journal, last};
+use super::with_agents;
+
+#[test]
+fn a_replay_waits_for_the_lease_of_an_agent_that_was_lost() {
+    let _turn = alone();
+    let (mut world, storage, mut agents) = with_agents();
+    agents[0].kill();
+    let pid = std::fs::read_to_string(world.file("east.pid")).unwrap();
+    let pid = pid.trim().parse().ok().and_then(rustix::process::Pid::from_raw).unwrap();
+    rustix::process::kill_process(pid, rustix::process::Signal::KILL).unwrap();
+    world.kill_plane(EAST);
+    storage.is_written_by("west");
+    world.users_are_on(WEST);
+    last(1);
+    let journal = journal(&mut world);
+    let (recorded, same) = courses(&world, &journal, &["--set", "mode=auto"]);
+    assert!(down(&recorded).abs_diff(down(&same)) < CLOSE_MS, "{recorded} {same}");
+    let (_, shorter) = courses(&world, &journal, &["--set", "groups.shop.lease.length=2s"]);
+    assert!(down(&shorter) + 1_500 < down(&same), "{shorter} {same}");
+}

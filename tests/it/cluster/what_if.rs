@@ -1,0 +1,180 @@
+//! An incident of real processes, replayed under its own policy and under others, and its minutes in the monthly report.
+
+use std::path::Path;
+use std::time::Duration;
+
+use serde_json::Value;
+
+use super::super::process::until;
+use super::super::world::{EAST, LIMIT, WEST, World};
+use super::alone;
+
+/// How far a replay may be from the recording: the probes of a busy machine are late, and those of the simulator are not.
+pub(super) const CLOSE_MS: u64 = 1_500;
+
+/// The recorded checks need 2 s to declare a failure, so that a policy can be faster or slower.
+fn world(mode: &str) -> World {
+    let edit = |text: String| {
+        let text = text
+            .replace("fall = 2", "fall = 20")
+            .replace("timeout = \"200ms\"", "timeout = \"1s\"");
+        text.replace("mode = \"auto\"", &format!("mode = \"{mode}\""))
+    };
+    World::steady_of(edit)
+}
+
+/// Lets the incident last.
+pub(super) fn last(seconds: u64) {
+    std::thread::sleep(Duration::from_secs(seconds));
+}
+
+/// Stops controller `a`, which completes its journal.
+pub(super) fn journal(world: &mut World) -> String {
+    world.signal_node(0, rustix::process::Signal::TERM);
+    world.node_ended(0);
+    world.journal("a").to_str().expect("ASCII").to_owned()
+}
+
+/// The recorded and the simulated course of `shop`.
+pub(super) fn courses(world: &World, journal: &str, options: &[&str]) -> (Value, Value) {
+    let (code, said) = world.biplane(&[&["replay", journal, "--json"], options].concat());
+    assert_eq!(code, Some(0), "{said}");
+    let shop = &serde_json::from_str::<Value>(&said).unwrap()["groups"][0];
+    assert_eq!(shop["group"], "shop");
+    println!("{options:?}: {} ms, what if {} ms", down(&shop["recorded"]), down(&shop["what_if"]));
+    (shop["recorded"].clone(), shop["what_if"].clone())
+}
+
+pub(super) fn down(course: &Value) -> u64 {
+    course["without_service_ms"].as_u64().unwrap()
+}
+
+/// One field of each of a course's moves or holds.
+fn all<'a>(course: &'a Value, list: &str, field: &str) -> Vec<&'a str> {
+    course[list].as_array().unwrap().iter().map(|it| it[field].as_str().unwrap()).collect()
+}
+
+fn refused(world: &World, args: &[&str], why: &str) {
+    let (code, said) = world.biplane(&[&["replay"], args].concat());
+    assert!(code == Some(1) && said.contains(why) && said.contains("next: "), "{said}");
+}
+
+#[test]
+fn a_recorded_failover_is_replayed_under_its_own_policy_and_under_others() {
+    let _turn = alone();
+    let mut world = world("auto");
+    let (file, live) = (world.file("cluster.toml"), world.journal("a"));
+    let file = file.to_str().expect("ASCII");
+    until(LIMIT, || match world.biplane(&["replay", live.to_str().unwrap(), "--what-if", file]) {
+        (Some(1), said) if said.contains("the journal has no incident") => Ok(()),
+        (_, said) => Err(said),
+    });
+    world.kill_plane(EAST);
+    world.users_are_on(WEST);
+    assert_eq!(world.last_ended()["state"], "done");
+    last(5);
+    world.start_plane(EAST);
+    world.is_well(WEST);
+    the_monthly_report_has_both_times(&world);
+    let journal = journal(&mut world);
+
+    let (recorded, same) = courses(&world, &journal, &["--what-if", file]);
+    for course in [&recorded, &same] {
+        assert_eq!(
+            (all(course, "moves", "to"), all(course, "moves", "kind")),
+            (vec!["west"], vec!["automatic"])
+        );
+    }
+    assert!(down(&recorded).abs_diff(down(&same)) < CLOSE_MS, "{recorded} {same}");
+    let (_, faster) = courses(&world, &journal, &["--set", "fall=2"]);
+    let (_, slower) = courses(&world, &journal, &["--set", "fall=45"]);
+    assert!(down(&faster) + 1_000 < down(&same) && down(&same) + 1_500 < down(&slower));
+    assert_eq!(all(&slower, "moves", "kind"), ["automatic"]);
+    let (_, manual) = courses(&world, &journal, &["--set", "mode=ask"]);
+    assert_eq!(
+        (all(&manual, "moves", "kind"), all(&manual, "holds", "kind")),
+        (vec![], vec!["hold_asks"])
+    );
+    assert!(down(&manual) >= down(&recorded) + 4_000, "{manual}");
+    let (_, approved) = courses(&world, &journal, &["--set", "mode=ask", "--approve-after", "2s"]);
+    assert_eq!(all(&approved, "moves", "kind"), ["approved"]);
+    assert!((1_500..3_000).contains(&(down(&approved) - down(&same))), "{approved}");
+
+    let (_, text) = world.biplane(&["replay", &journal, "--set", "mode=observe"]);
+    println!("{text}");
+    for part in ["groups.shop.mode", "moves to west (automatic)", "held for ", "Assumptions:"] {
+        assert!(text.contains(part), "{part}: {text}");
+    }
+    assert!(text.lines().all(|line| line.chars().count() <= 80), "{text}");
+    let other = world.file("other.toml");
+    let renamed = std::fs::read_to_string(file).unwrap().replace("groups.shop", "groups.store");
+    std::fs::write(&other, renamed.replace("group = \"shop\"", "group = \"store\"")).unwrap();
+    refused(
+        &world,
+        &[&journal, "--what-if", other.to_str().unwrap()],
+        "group store is not in the journal",
+    );
+    a_cut_journal_is_named(&world, Path::new(&journal));
+}
+
+fn the_monthly_report_has_both_times(world: &World) {
+    let (_, said) = world.biplane(&["report", "--months", "--json"]);
+    let month = &serde_json::from_str::<Value>(&said).unwrap()[0];
+    let [with, without] = ["with", "without"].map(|it| month[format!("{it}_failover_ms")].as_u64());
+    assert!(with.is_some_and(|with| with > 0 && Some(with + 3_000) < without), "{said}");
+    let (_, text) = world.biplane(&["report", "--months", "--goals", "1m,2m,3m"]);
+    assert!(text.contains("MINUTES WITHOUT FAILOVER"), "{text}");
+}
+
+/// Wherever the journal is cut, the replay either refuses or says what is missing.
+fn a_cut_journal_is_named(world: &World, journal: &Path) {
+    let first = std::fs::read_dir(journal).unwrap().map(|it| it.unwrap().path()).min().unwrap();
+    let (whole, dir) = (std::fs::read(&first).unwrap(), tempfile::tempdir().unwrap());
+    let (cut, args) = (
+        dir.path().join(first.file_name().unwrap()),
+        [dir.path().to_str().unwrap(), "--set", "mode=observe"],
+    );
+    std::fs::write(&cut, &whole[..100]).unwrap();
+    refused(world, &args, "no readable part of the journal");
+    for third in [1, 2] {
+        std::fs::write(&cut, &whole[..whole.len() * third / 3]).unwrap();
+        let (code, said) = world.biplane(&[&["replay"], &args[..]].concat());
+        assert!(matches!(code, Some(0 | 1)) && said.contains("incomplete"), "{said}");
+    }
+}
+
+#[test]
+fn a_recorded_freeze_approval_and_manual_switch_happen_again() {
+    let _turn = alone();
+    let mut world = world("ask");
+    let run = |world: &World, args: &[&str]| {
+        let (code, said) = world.biplane(args);
+        assert_eq!(code, Some(0), "{args:?}: {said}");
+    };
+    run(&world, &["freeze", "shop", "--reason", "release"]);
+    world.kill_plane(EAST);
+    last(5);
+    until(LIMIT, || match world.biplane(&["approve", "shop", "--reason", "east is down"]) {
+        (Some(0), _) => Ok(()),
+        (_, said) => Err(said),
+    });
+    world.users_are_on(WEST);
+    // The simulated approval may come a little later, and must still find the plane down.
+    last(2);
+    world.start_plane(EAST);
+    world.is_well(WEST);
+    run(&world, &["thaw", "shop"]);
+    run(&world, &["switch", "shop", "--to", "east", "--reason", "repaired"]);
+    world.is_well(EAST);
+    last(1);
+    let journal = journal(&mut world);
+
+    let (recorded, same) = courses(&world, &journal, &["--set", "mode=ask"]);
+    for course in [&recorded, &same] {
+        assert_eq!(all(course, "moves", "kind"), ["approved", "planned"], "{course}");
+    }
+    assert!(down(&recorded).abs_diff(down(&same)) < CLOSE_MS, "{recorded} {same}");
+    let (_, auto) = courses(&world, &journal, &["--set", "mode=auto"]);
+    assert!(all(&auto, "moves", "kind").is_empty(), "{auto}");
+    assert!(all(&auto, "holds", "why").iter().any(|why| why.contains("release")), "{auto}");
+}
