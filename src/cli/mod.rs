@@ -185,7 +185,7 @@ pub enum Command {
     Upgrade(upgrade::UpgradeCommand),
     /// Run failure scenarios in the simulator
     Simulate(simulate::SimulateArgs),
-    /// Replay a controller's journal, and check that it gives the same outputs
+    /// Replay a controller's journal to check its outputs or to try another policy
     Replay(replay::ReplayArgs),
     /// Run the detection over your own history, from a file or Prometheus: unusual values, plane comparison and culprits
     Backtest(Box<backtest::BacktestArgs>),
