@@ -11,6 +11,7 @@ mod agent;
 mod approvals;
 mod audit;
 mod backup;
+mod capture;
 mod certificate;
 mod check_files;
 mod client_dir;
@@ -30,6 +31,7 @@ mod holder;
 pub mod init;
 mod known_generation;
 mod man_pages;
+mod mcp;
 mod member;
 mod member_text;
 mod new_cluster;
@@ -116,6 +118,8 @@ pub enum Command {
     Status(status::StatusArgs),
     /// Print a link that opens the web console, logged in with your token. It works once
     Console,
+    /// Serve an AI assistant over the Model Context Protocol, on standard input and output
+    Mcp,
     /// Switch a group to the other plane, and follow the switchover until it ends
     Switch(switch::SwitchArgs),
     /// Retry, skip, abort, pause or resume a switchover
@@ -290,6 +294,7 @@ fn run(command: Command, context: &Context) -> Result<Exit, Failure> {
         Command::Config(command) => config::run(command, context),
         Command::Status(args) => status::run(&args, context),
         Command::Console => console::run(context),
+        Command::Mcp => mcp::run(context),
         Command::Switch(args) => switch::run(args, context),
         Command::Switchover(command) => switchover::run(command, context),
         Command::Holder(command) => holder::run(command, context),
@@ -358,6 +363,9 @@ fn print(text: &str) {
 
 /// Prints a line to standard error, without control characters.
 fn say(text: &str) {
+    if capture::collect(|printed| printed.err.extend([text, "\n"])) {
+        return;
+    }
     // A closed standard error is no failure.
     let _ = writeln!(std::io::stderr(), "{}", legible::lines(text));
 }
@@ -376,6 +384,9 @@ fn reads_on(text: &str) -> bool {
 }
 
 fn write_out(text: &str) -> bool {
+    if capture::collect(|printed| printed.out.push_str(text)) {
+        return true;
+    }
     let mut out = std::io::stdout().lock();
     let Err(error) = out.write_all(text.as_bytes()).and_then(|()| out.flush()) else { return true };
     if error.kind() != std::io::ErrorKind::BrokenPipe {

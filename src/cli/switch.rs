@@ -110,7 +110,7 @@ async fn certify(
         .body;
     let json = context.shared.json;
     if !json {
-        print(&format!("{ask}: another person must approve it with `biplane approve {ask}`\n"));
+        print(&awaits_approval(&ask));
     }
     if no_wait {
         if json {
@@ -250,7 +250,7 @@ async fn propose(
     let sent = reach.client.post_json::<_, AskedBody>(&path, body, Some(key)).await;
     let AskedBody { ask, url } = sent.map_err(|error| unsettled(error, reach, key))?.body;
     if !json {
-        print(&format!("{ask}: another person must approve it with `biplane approve {ask}`\n"));
+        print(&awaits_approval(&ask));
     }
     match limit {
         Some(limit) => approvals::until_switched(reach, ask, limit, json).await,
@@ -261,6 +261,11 @@ async fn propose(
             Ok(Exit::Done)
         }
     }
+}
+
+/// The line for a new approval request.
+pub(super) fn awaits_approval(ask: &impl std::fmt::Display) -> String {
+    format!("{ask}: another person must approve it with `biplane approve {ask}`\n")
 }
 
 /// Reports how a switchover ended, and which agents may still run the service.

@@ -25,7 +25,7 @@ pub enum TokenCommand {
         /// Name of the person or program. Records of its actions show it
         #[arg(value_parser = PrincipalName::new)]
         name: PrincipalName,
-        /// viewer, gateway, operator or admin
+        /// viewer, proposer, gateway, operator or admin
         #[arg(long, value_name = "ROLE")]
         role: AccessRole,
         /// Limit the token to this group. Repeat the option for more groups [default: all groups]

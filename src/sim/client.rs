@@ -241,6 +241,7 @@ impl Op {
             accept_loss: None,
             overrides: Arc::default(),
             proposed: false,
+            proposer: false,
             idempotency_key: Some(format!("key-{}", self.serial)),
             reason: self.reason(),
         }

@@ -240,6 +240,7 @@ fn commands(page: &Page, said: Said) -> Vec<Command> {
                 idempotency: None,
                 accept_loss: None,
                 overrides: BTreeSet::new(),
+                proposer: false,
             };
             let id = SwitchoverId { index: next, nth: 0 };
             vec![Command::Switch(switch), step(id, Event::Fence, None)]

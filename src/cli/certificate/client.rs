@@ -17,7 +17,7 @@ pub(super) struct ClientArgs {
     /// Name of the person or program. Records of its actions show it
     #[arg(required = true, value_parser = PrincipalName::new)]
     name: Option<PrincipalName>,
-    /// viewer, gateway, operator or admin
+    /// viewer, proposer, gateway, operator or admin
     #[arg(long, value_name = "ROLE", required_unless_present = "observer")]
     role: Option<AccessRole>,
     /// Issue the certificate of an observer. It gives no access to the API

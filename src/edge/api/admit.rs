@@ -10,10 +10,13 @@ use axum::http::{HeaderMap, HeaderValue, Method, Uri, header};
 use axum::middleware::Next;
 use axum::response::{IntoResponse as _, Response};
 use futures_util::FutureExt as _;
+use serde::Deserialize;
 use tokio::sync::OwnedSemaphorePermit;
 
 use super::ApiState;
 use super::console::{self, cookie};
+use super::extract::read_body;
+use super::limits::BODY_BYTES;
 use super::login_rate::Knock;
 use super::parties::Visit;
 use super::problem::{Problem, ProblemKind};
@@ -64,8 +67,7 @@ pub(super) async fn admit(
     let entered = if roles::is_open(&route) {
         Ok(None)
     } else {
-        let known = know_them(&state, &method, request.uri()).await;
-        known.and_then(|()| enter(&state, &mut request, &route, is_console)).map(Some)
+        enter(&state, &mut request, &route, is_console).await.map(Some)
     };
     let mut response = match entered {
         Err(problem) => problem.into_response(),
@@ -143,18 +145,19 @@ async fn know_them(state: &ApiState, method: &Method, uri: &Uri) -> Result<(), P
 }
 
 /// Checks who asks, whether it may, then room.
-fn enter(
+async fn enter(
     state: &ApiState,
     request: &mut Request,
     route: &str,
     is_console: bool,
 ) -> Result<OwnedSemaphorePermit, Problem> {
+    know_them(state, request.method(), request.uri()).await?;
     let peer = request.extensions().get::<Peer>().cloned();
     let principal = authenticate(state, request.headers(), peer.as_ref())
         .map_err(|why| turned_away(state, peer.as_ref(), why))?;
     refuse_foreign(request.method(), request.headers())?;
     state.backend.visited(Visit::of(&principal, request.headers(), peer.as_ref()));
-    authorize(&principal, request.method(), route)?;
+    let allowed = authorize(&principal, request.method(), route)?;
     let (room, limit, whose) = if is_console {
         (&state.console.requests, state.limits.console_requests, " of consoles")
     } else {
@@ -167,25 +170,48 @@ fn enter(
             "try again in a second, or ask another node",
         )
     })?;
+    if let Allowed::DryRun { otherwise } = allowed {
+        let body =
+            read_body(std::mem::take(request.body_mut()), BODY_BYTES, state.limits.body).await?;
+        if !serde_json::from_slice::<DryRun>(&body).is_ok_and(|body| body.dry_run) {
+            return Err(otherwise);
+        }
+        *request.body_mut() = body.into();
+    }
     request.extensions_mut().insert(principal);
     Ok(permit)
 }
 
+/// What a role may do with a route.
+enum Allowed {
+    Everything,
+    /// Only a dry run. Any other request gets this refusal.
+    DryRun {
+        otherwise: Problem,
+    },
+}
+
+/// The part of a body that makes a request a dry run.
+#[derive(Deserialize)]
+struct DryRun {
+    dry_run: bool,
+}
+
 /// Whether the role may ask this. A path or method that the router does not know is told to everybody who is known.
-fn authorize(principal: &Principal, method: &Method, route: &str) -> Result<(), Problem> {
+fn authorize(principal: &Principal, method: &Method, route: &str) -> Result<Allowed, Problem> {
     let Some(row) = roles::row_of(method, route) else {
         // What the router does not know, it says itself; what only the table does not know, nobody may.
         if route == NO_ROUTE || roles::knows(route) {
-            return Ok(());
+            return Ok(Allowed::Everything);
         }
         let why = format!("no role has permission for {method} {route}");
         return Err(Problem::new(ProblemKind::Forbidden, why, "this is a bug: report it"));
     };
     if row.roles.contains(&principal.role) {
-        return Ok(());
+        return Ok(Allowed::Everything);
     }
     let may: Vec<&str> = row.roles.iter().map(|role| role.as_str()).collect();
-    Err(Problem::new(
+    let refusal = Problem::new(
         ProblemKind::Forbidden,
         format!(
             "`{}` has the role {}, but {} {} needs one of: {}",
@@ -196,7 +222,12 @@ fn authorize(principal: &Principal, method: &Method, route: &str) -> Result<(), 
             may.join(", ")
         ),
         "use a token of such a role; an admin creates one with `biplane token create`",
-    ))
+    );
+    if !row.dry_run.contains(&principal.role) {
+        return Err(refusal);
+    }
+    let next = format!("ask for a dry run, or {}", refusal.next);
+    Ok(Allowed::DryRun { otherwise: Problem { next, ..refusal } })
 }
 
 /// A failed login: counted, noted in the log as far as the address has not failed too often, and answered.

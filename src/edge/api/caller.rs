@@ -1,14 +1,16 @@
-//! Who sends a command, and under which idempotency key.
+//! Who sends a command, under which idempotency key, and whether the kernel may get it.
 
 use std::ops::Deref;
 
 use axum::extract::FromRequestParts;
 use axum::http::request::Parts;
 
+use super::ApiState;
 use super::extract::idempotency_key;
-use super::problem::Problem;
+use super::problem::{Problem, ProblemKind};
 use super::read::internal;
-use crate::kernel::domain::Principal;
+use crate::kernel::controller::{Action, Response as Reply, SwitchKind};
+use crate::kernel::domain::{AccessRole, Principal, reasons};
 
 /// The authenticated sender of a command.
 #[derive(Clone, Debug)]
@@ -16,6 +18,34 @@ pub(super) struct Caller {
     principal: Principal,
     /// The `Idempotency-Key` header, checked.
     pub(super) key: Option<String>,
+}
+
+impl Caller {
+    /// Checks the action itself, options included. The table of routes cannot see those.
+    ///
+    /// # Errors
+    /// 403 if a viewer would change anything, or a proposer anything but a request for approval of a planned switch.
+    fn may(&self, action: &Action) -> Result<(), Problem> {
+        let Principal { name, role, .. } = &self.principal;
+        let why = match (role, action) {
+            (AccessRole::Gateway | AccessRole::Operator | AccessRole::Admin, _) => return Ok(()),
+            (_, Action::Switch(switch)) if switch.dry_run => return Ok(()),
+            (AccessRole::Proposer, Action::Switch(switch))
+                if switch.proposed
+                    && switch.proposer
+                    && switch.kind == SwitchKind::Planned
+                    && switch.accept_loss.is_none()
+                    && switch.overrides.is_empty() =>
+            {
+                return Ok(());
+            }
+            (AccessRole::Proposer, _) => reasons::proposer_only_proposes(&name).to_string(),
+            (AccessRole::Viewer, _) => {
+                format!("`{name}` has the role viewer: it can change nothing")
+            }
+        };
+        Err(Problem::new(ProblemKind::Forbidden, why, "ask an operator to do this"))
+    }
 }
 
 impl Deref for Caller {
@@ -34,4 +64,19 @@ impl<S: Send + Sync> FromRequestParts<S> for Caller {
         let principal = principal.ok_or_else(|| internal("a command has an open route"))?;
         Ok(Self { principal, key: idempotency_key(&parts.headers)? })
     }
+}
+
+/// The kernel's reply. If none comes in time, the outcome is unknown. Every command passes through here.
+pub(super) async fn reply(
+    state: &ApiState,
+    principal: &Caller,
+    action: Action,
+) -> Result<Reply, Problem> {
+    principal.may(&action)?;
+    let settle = action.settled_by();
+    let asked = state.backend.command(principal.name.to_string(), action, principal.key.clone());
+    Ok(match tokio::time::timeout(state.limits.ask, asked).await {
+        Ok(Reply::Unknown { settle: told }) if told.is_empty() => Reply::Unknown { settle },
+        answered => answered.unwrap_or(Reply::Unknown { settle }),
+    })
 }

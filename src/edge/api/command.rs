@@ -12,7 +12,7 @@ use serde::{Deserialize, Serialize};
 
 use super::ApiState;
 use super::alarm::ReasonBody;
-use super::caller::Caller;
+use super::caller::{Caller, reply};
 use super::config::configured;
 use super::drill::begun;
 use super::extract::{Condition, Named, if_match, json_body, reason};
@@ -24,7 +24,7 @@ use crate::kernel::controller::{
     Action, DataPlaneHint, GatewayReport, Response as Reply, SwitchKind, SwitchRequest,
 };
 use crate::kernel::domain::{
-    AskId, Epoch, GatewayName, GroupName, Incarnation, PlaneName, RuleName, ServiceName,
+    AccessRole, AskId, Epoch, GatewayName, GroupName, Incarnation, PlaneName, RuleName, ServiceName,
 };
 use crate::kernel::ledger::{Cluster, Ledger};
 use crate::kernel::shift::Traffic;
@@ -169,7 +169,9 @@ pub(super) async fn propose(
     body: Body,
 ) -> Result<Response, Problem> {
     let request = read_switch(&state, &principal, &name, (headers, body)).await?;
-    command(&state, &principal, Action::Switch(SwitchRequest { proposed: true, ..request })).await
+    let proposer = principal.role == AccessRole::Proposer;
+    let request = SwitchRequest { proposed: true, proposer, ..request };
+    command(&state, &principal, Action::Switch(request)).await
 }
 
 async fn read_switch(
@@ -219,6 +221,7 @@ async fn read_switch(
         reason: reason(body.reason)?,
         idempotency_key: principal.key.clone(),
         proposed: false,
+        proposer: false,
     })
 }
 
@@ -437,17 +440,7 @@ pub(super) async fn command(
     principal: &Caller,
     action: Action,
 ) -> Result<Response, Problem> {
-    answer(reply(state, principal, action).await)
-}
-
-/// The kernel's reply. If none comes in time, the outcome is unknown.
-pub(super) async fn reply(state: &ApiState, principal: &Caller, action: Action) -> Reply {
-    let settle = action.settled_by();
-    let asked = state.backend.command(principal.name.to_string(), action, principal.key.clone());
-    match tokio::time::timeout(state.limits.ask, asked).await {
-        Ok(Reply::Unknown { settle: told }) if told.is_empty() => Reply::Unknown { settle },
-        answered => answered.unwrap_or(Reply::Unknown { settle }),
-    }
+    answer(reply(state, principal, action).await?)
 }
 
 pub(super) fn answer(reply: Reply) -> Result<Response, Problem> {

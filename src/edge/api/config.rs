@@ -13,8 +13,8 @@ use serde::{Deserialize, Serialize};
 use tokio::sync::SemaphorePermit;
 
 use super::ApiState;
-use super::caller::Caller;
-use super::command::{answer, rendered, reply};
+use super::caller::{Caller, reply};
+use super::command::{answer, rendered};
 use super::extract::{Condition, Named, entity_tag, json_body, reason};
 use super::limits::CONFIG_BYTES;
 use super::problem::{Problem, ProblemKind};
@@ -200,7 +200,7 @@ pub(super) async fn put(
     let (text, (cluster, warnings)) = checked(&state, text).await?;
     let wish =
         ConfigRequest { text, cluster: Arc::new(cluster), base, dry_run, reason: reason(why)? };
-    match reply(&state, &principal, Action::Configure(Arc::new(wish))).await {
+    match reply(&state, &principal, Action::Configure(Arc::new(wish))).await? {
         Reply::ConfigPlan(plan) => rendered(StatusCode::OK, &ConfigDryRun { plan, warnings }),
         other => answer(other),
     }

@@ -39,7 +39,11 @@ impl<S: Send + Sync> FromRequestParts<S> for Named {
 }
 
 /// Reads a body of at most `limit` bytes, which must arrive `within` this time.
-async fn read_body(body: Body, limit: usize, within: Duration) -> Result<Bytes, Problem> {
+pub(super) async fn read_body(
+    body: Body,
+    limit: usize,
+    within: Duration,
+) -> Result<Bytes, Problem> {
     let too_large = || {
         Problem::new(
             ProblemKind::TooLarge,

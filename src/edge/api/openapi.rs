@@ -120,6 +120,9 @@ fn operation(row: &RouteRow, told: &Operation, generator: &mut SchemaGenerator) 
         let roles: Vec<&str> = row.roles.iter().map(|role| role.as_str()).collect();
         operation["x-roles"] = json!(roles);
     }
+    if !row.dry_run.is_empty() {
+        operation["x-dry-run-roles"] = json!(row.dry_run);
+    }
     operation
 }
 

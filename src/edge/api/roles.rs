@@ -2,7 +2,7 @@
 
 use axum::http::Method;
 
-use crate::kernel::domain::AccessRole::{self, Admin, Gateway, Operator, Viewer};
+use crate::kernel::domain::AccessRole::{self, Admin, Gateway, Operator, Proposer, Viewer};
 
 /// One way to ask.
 #[derive(Clone, Copy, Debug)]
@@ -13,17 +13,27 @@ pub struct RouteRow {
     pub path: &'static str,
     /// Who may; nobody needs a token where this is empty.
     pub roles: &'static [AccessRole],
+    /// Who else may, but only with `"dry_run": true` in the body.
+    pub dry_run: &'static [AccessRole],
 }
 
 const OPEN: &[AccessRole] = &[];
-const READ: &[AccessRole] = &[Viewer, Operator, Admin];
-const FOLLOW: &[AccessRole] = &[Viewer, Gateway, Operator, Admin];
+const READ: &[AccessRole] = &[Viewer, Proposer, Operator, Admin];
+const FOLLOW: &[AccessRole] = &[Viewer, Proposer, Gateway, Operator, Admin];
 const TELL: &[AccessRole] = &[Gateway, Admin];
+const PROPOSE: &[AccessRole] = &[Proposer, Operator, Admin];
 const OPERATE: &[AccessRole] = &[Operator, Admin];
 const ADMIN: &[AccessRole] = &[Admin];
 
 const fn row(method: &'static str, path: &'static str, roles: &'static [AccessRole]) -> RouteRow {
-    RouteRow { method, path, roles }
+    RouteRow { method, path, roles, dry_run: &[] }
+}
+
+impl RouteRow {
+    /// Only for dry runs that start no program, write no entry and hold up no other request.
+    const fn dry_run_for(self, dry_run: &'static [AccessRole]) -> Self {
+        Self { dry_run, ..self }
+    }
 }
 
 /// The whole API. The page `docs/reference/roles.md` is made from it.
@@ -44,8 +54,8 @@ pub const ROUTES: &[RouteRow] = &[
     row("GET", "/v1/status", READ),
     row("GET", "/v1/groups", READ),
     row("GET", "/v1/groups/{name}", READ),
-    row("POST", "/v1/groups/{name}/switch", OPERATE),
-    row("POST", "/v1/groups/{name}/propose", OPERATE),
+    row("POST", "/v1/groups/{name}/switch", OPERATE).dry_run_for(&[Viewer, Proposer]),
+    row("POST", "/v1/groups/{name}/propose", PROPOSE).dry_run_for(&[Viewer]),
     row("POST", "/v1/groups/{name}/certify-fenced", OPERATE),
     row("POST", "/v1/groups/{name}/freeze", OPERATE),
     row("POST", "/v1/freeze", OPERATE),
@@ -83,15 +93,15 @@ pub const ROUTES: &[RouteRow] = &[
     row("POST", "/v1/asks/{id}/approve", OPERATE),
     row("POST", "/v1/asks/{id}/deny", OPERATE),
     row("GET", "/v1/drills", READ),
-    row("POST", "/v1/drills", OPERATE),
+    row("POST", "/v1/drills", OPERATE).dry_run_for(&[Viewer, Proposer]),
     row("GET", "/v1/drills/{id}", READ),
     row("POST", "/v1/drills/{id}/abort", OPERATE),
-    row("POST", "/v1/planes/{name}/evacuate", OPERATE),
+    row("POST", "/v1/planes/{name}/evacuate", OPERATE).dry_run_for(&[Viewer, Proposer]),
     row("GET", "/v1/evacuations", READ),
     row("POST", "/v1/evacuations/abort", OPERATE),
     row("GET", "/v1/evacuations/{id}", READ),
     row("GET", "/v1/shifts", READ),
-    row("POST", "/v1/shifts", OPERATE),
+    row("POST", "/v1/shifts", OPERATE).dry_run_for(&[Viewer, Proposer]),
     row("GET", "/v1/shifts/{id}", READ),
     row("POST", "/v1/shifts/{id}/pause", OPERATE),
     row("POST", "/v1/shifts/{id}/resume", OPERATE),
@@ -137,19 +147,22 @@ pub(super) fn is_open(path: &str) -> bool {
 pub fn page() -> String {
     let mut page = String::from(
         "# Roles\n\nThis page is generated from the routes of the API. A token that is limited to groups can switch and freeze only these\n\
-         groups. It cannot freeze all groups or exclude a plane. It can read everything that its role may read.\n\n| method | path |",
+         groups. It cannot freeze all groups or exclude a plane. It can read everything that its role may read.\n\
+         *Dry run* means only with `\"dry_run\": true` in the body.\n\n| method | path |",
     );
     for role in AccessRole::ALL {
         page.push_str(&format!(" {role} |"));
     }
-    page.push_str("\n|---|---|---|---|---|---|\n");
-    for RouteRow { method, path, roles } in ROUTES {
+    page.push_str(&format!("\n|---|---|{}\n", "---|".repeat(AccessRole::ALL.len())));
+    for RouteRow { method, path, roles, dry_run } in ROUTES {
         page.push_str(&format!("| {method} | `{path}` |"));
         for role in AccessRole::ALL {
             let may = if roles.is_empty() {
                 "open"
             } else if roles.contains(&role) {
                 "yes"
+            } else if dry_run.contains(&role) {
+                "dry run"
             } else {
                 "no"
             };

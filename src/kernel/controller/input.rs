@@ -366,6 +366,9 @@ pub struct SwitchRequest {
     /// It begins when another person has approved.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub proposed: bool,
+    /// Whether the client has the role `proposer`. Only with `proposed`.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub proposer: bool,
 }
 
 /// A drill of one group.

@@ -15,7 +15,7 @@ use super::{GroupName, PrincipalName};
 )]
 #[serde(rename_all = "lowercase")]
 pub enum AccessRole {
-    /// Read everything but tokens.
+    /// Read everything but tokens, and run dry runs.
     Viewer,
     /// Follow the routes, and tell what a gateway sees.
     Gateway,
@@ -23,16 +23,20 @@ pub enum AccessRole {
     Operator,
     /// Everything: the configuration and tokens, too.
     Admin,
+    /// What a viewer may; request approval of a planned switch. Since ruleset 11.
+    Proposer,
 }
 
 impl AccessRole {
     /// Every role, the least first.
-    pub const ALL: [Self; 4] = [Self::Viewer, Self::Gateway, Self::Operator, Self::Admin];
+    pub const ALL: [Self; 5] =
+        [Self::Viewer, Self::Proposer, Self::Gateway, Self::Operator, Self::Admin];
 
     /// Its name.
     pub const fn as_str(self) -> &'static str {
         match self {
             Self::Viewer => "viewer",
+            Self::Proposer => "proposer",
             Self::Gateway => "gateway",
             Self::Operator => "operator",
             Self::Admin => "admin",
@@ -48,7 +52,7 @@ impl fmt::Display for AccessRole {
 
 /// No role has this name.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("`{0}` is not a role: write viewer, gateway, operator or admin")]
+#[error("`{0}` is not a role: write viewer, proposer, gateway, operator or admin")]
 pub struct NoSuchRole(pub String);
 
 impl FromStr for AccessRole {

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use super::access::apply::{change_token, logins_failed};
+use super::access::proposer::beyond_role;
 use super::alarm::apply::{acknowledge, notified, update_alarms};
 use super::approval::answer::answer;
 use super::approval::apply::{ask_over, request_approval};
@@ -32,7 +33,8 @@ use super::switchover::step::Step;
 use super::upgrade::apply::finish_upgrade;
 use super::{
     ALARMS_SINCE, Applied, Command, LEASES_SINCE, MEMBERS_SINCE, MemberCommand, Outcome,
-    RECONFIGURE_SINCE, RESTORE_SINCE, RefusalReason, Refused, TOKENS_SINCE, WATCHED_SINCE,
+    PROPOSER_SINCE, RECONFIGURE_SINCE, RESTORE_SINCE, RefusalReason, Refused, TOKENS_SINCE,
+    WATCHED_SINCE,
 };
 
 /// Carries out one command. The match is a table with one line for each command.
@@ -40,6 +42,9 @@ use super::{
 pub(super) fn apply_command(l: &mut Ledger, e: &mut Entry, command: Command) {
     if let Some(reason) = unknown_in(l.ruleset(), &command) {
         return e.refuse(Refused::Command, reason);
+    }
+    if let Some((request, reason)) = beyond_role(l, &command) {
+        return once(l, e, request, |_, _| Outcome::Refused(reason));
     }
     match command {
         Command::Tick {} => {}
@@ -137,6 +142,9 @@ fn unknown_in(ruleset: u32, command: &Command) -> Option<RefusalReason> {
         Command::Reconfigure(_) => (RECONFIGURE_SINCE, "unknown variant `reconfigure`"),
         Command::Upgrade(_) => (RESTORE_SINCE, "unknown variant `upgrade`"),
         Command::Members(_) => (MEMBERS_SINCE, "unknown variant `members`"),
+        Command::Token { change, .. } if change.creates_proposer() => {
+            (PROPOSER_SINCE, "unknown variant `proposer`")
+        }
         Command::Token { .. } => (TOKENS_SINCE, "unknown variant `token`"),
         Command::Ask { .. } => (ALARMS_SINCE, "unknown variant `ask`"),
         Command::AskOver { .. } => (ALARMS_SINCE, "unknown variant `ask-over`"),

@@ -110,8 +110,8 @@ pub use shift::command::{ShiftCommand, Steer, SteerCommand};
 pub use shift::state::Shifts;
 pub use since::{
     ALARMS_SINCE, DRILLS_SINCE, GUARDS_SINCE, HEALTH_SINCE, INSIGHT_SINCE, KEYS_SINCE, KINDS_SINCE,
-    LEASES_SINCE, MEMBERS_SINCE, MONTHS_SINCE, REASONS_SINCE, RECONFIGURE_SINCE, RESTORE_SINCE,
-    TOKENS_SINCE, WATCHED_SINCE,
+    LEASES_SINCE, MEMBERS_SINCE, MONTHS_SINCE, PROPOSER_SINCE, REASONS_SINCE, RECONFIGURE_SINCE,
+    RESTORE_SINCE, TOKENS_SINCE, WATCHED_SINCE,
 };
 pub use snapshot::SnapshotError;
 pub use state::Ledger;
@@ -123,6 +123,7 @@ pub use switchover::failback::goes_home;
 pub use switchover::hooks::{caught_up, hooks_of, known_lag, prepared};
 pub use switchover::kept::{FAILBACK, GoesHome};
 pub use switchover::passed_over::passed_over;
+pub use switchover::propose::foregone_proposal;
 pub use upgrade::command::UpgradeCommand;
 
 /// Limits of the replicated state; nothing in it grows without one of these.
@@ -171,6 +172,12 @@ pub mod limits {
     pub const EPOCHS_RAISED: u64 = 1_000_000;
     /// Most closed approval requests that are kept for the people who asked or answered. The oldest are removed first.
     pub const ASKS_KEPT: usize = 200;
+    /// Most approval requests of one proposer within `ask_expires`, open or closed. Further ones are refused.
+    pub const PROPOSALS_EACH: usize = 8;
+    /// Most approval requests of all proposers together within `ask_expires`. Further ones are refused.
+    pub const PROPOSALS: usize = 32;
+    /// Most closed approval requests of proposers that are kept, in addition to [`ASKS_KEPT`]. The oldest are removed first.
+    pub const PROPOSALS_KEPT: usize = 64;
     /// A group without a successful drill in this time counts as not practised, unless `[goals] drill` sets another time.
     pub const DRILLED_WITHIN: Duration = Duration::from_secs(90 * 24 * 3600);
     /// Most drills under way at once. Further ones are refused.

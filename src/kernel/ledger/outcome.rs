@@ -209,6 +209,8 @@ pub enum RefusalReason {
     NoSuchRule(RuleName),
     /// The controllers cannot change so, or not now.
     Members(Reason),
+    /// A proposer may not do this, or not now. Since ruleset 11.
+    Proposer(Reason),
 }
 
 impl RefusalReason {
@@ -217,6 +219,7 @@ impl RefusalReason {
         if let Self::Unknown(why)
         | Self::Fixed(why)
         | Self::Members(why)
+        | Self::Proposer(why)
         | Self::WouldMove { what: why, .. }
         | Self::TargetNotUp(why)
         | Self::Behind(why)
@@ -406,7 +409,7 @@ impl Field for RefusalReason {
             Self::NoWayBack(plane) => reasons::no_way_back(&plane),
             Self::KindHeld(group, why) => reasons::group_kind_locked(&group, &why),
             Self::TwoPersons(group) => reasons::two_persons(&group),
-            Self::Members(why) => why.clone(),
+            Self::Members(why) | Self::Proposer(why) => why.clone(),
             Self::NoSuchRule(rule) => reasons::no_such_rule(&rule),
         }
     }

@@ -57,6 +57,9 @@ pub const RESTORE_SINCE: u32 = 9;
 /// The ruleset from which on the state records since when verdicts stand, and events tell of their changes.
 pub const HEALTH_SINCE: u32 = 10;
 
+/// The ruleset from which on there is the role `proposer`.
+pub const PROPOSER_SINCE: u32 = 11;
+
 /// The ruleset from which on every command can have an idempotency key.
 pub const KEYS_SINCE: u32 = 10;
 

@@ -213,6 +213,7 @@ async fn switch(shell: &Shell, kind: SwitchKind) -> Response {
         accept_loss: None,
         overrides: Arc::default(),
         proposed: false,
+        proposer: false,
         group: GroupName::new("shop").unwrap(),
         to: None,
         kind,

@@ -142,6 +142,7 @@ impl Life {
             accept_loss: None,
             overrides: Arc::default(),
             proposed: false,
+            proposer: false,
             group: self.groups[turn % self.groups.len()].clone(),
             to: None,
             kind: if turn.is_multiple_of(5) { SwitchKind::Forced } else { SwitchKind::Planned },

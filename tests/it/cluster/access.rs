@@ -29,6 +29,10 @@ impl Client {
         Self { dir }
     }
 
+    pub(super) fn dir(&self) -> &std::path::Path {
+        self.dir.path()
+    }
+
     pub(super) fn run(&self, args: &[&str]) -> (Option<i32>, String) {
         let mut command = Command::new(BIPLANE);
         let ended = command.args(args).env("BIPLANE_DIR", self.dir.path()).output().unwrap();
@@ -62,6 +66,8 @@ fn a_token_does_what_its_role_may_until_it_is_revoked_at_every_node() {
     let (code, said) = viewer.run(&["status"]);
     assert!(code == Some(0) && said.contains("shop"), "{said}");
     let (code, said) = viewer.run(&["switch", "shop", "--dry-run"]);
+    assert!(code == Some(0) && said.contains("shop would switch"), "{said}");
+    let (code, said) = viewer.run(&["switch", "shop"]);
     assert!(code == Some(1) && said.contains("`watcher` has the role viewer"), "{said}");
     let (code, said) = operator.run(&["freeze", "shop", "--reason", "night"]);
     assert_eq!(code, Some(0), "{said}");

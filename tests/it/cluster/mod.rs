@@ -3,6 +3,7 @@
 mod access;
 mod agents;
 mod alarms;
+mod assistants;
 mod audit;
 mod certificates;
 mod config;

@@ -113,6 +113,24 @@ fn viewers_and_scoped_operators(page: &mut Page, world: &World) {
     page.shows("You were logged out: the token of vic was revoked.");
     assert_eq!(page.0.value("document.body.innerText.includes('shop')"), false);
 
+    page.log_in(world.api_address(1), &token(world, "bot", &["proposer"]));
+    for (address, text) in views() {
+        page.view(&address, &text);
+        let offers = page.offers();
+        assert!(
+            offers.iter().all(|it| it.starts_with("Propose a switch")),
+            "#/{address}: {offers:?}"
+        );
+    }
+    page.view("group/pay", "bot is a proposer. Ask an operator to do this.");
+    page.press("Propose a switch to west…");
+    page.shows("--with-approval");
+    page.press("Request approval");
+    page.shows("The request waits for an operator.");
+    run(world, &["deny", "pay"]);
+    page.press("Log out");
+    page.shows("Log in to Biplane");
+
     page.log_in(world.api_address(1), &scoped);
     page.view("group/shop", "olga can act only on pay.");
     assert_eq!(page.offers(), [""; 0]);

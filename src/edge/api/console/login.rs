@@ -26,7 +26,7 @@ use crate::kernel::domain::{AccessRole, GroupName, Principal, PrincipalName, Wal
 #[derive(Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields, rename_all = "lowercase")]
 pub(super) enum LoginBody {
-    /// An API token of a viewer, operator or admin.
+    /// An API token of a viewer, proposer, operator or admin.
     Token(String),
     /// A code from `POST /v1/login/links`.
     Code(String),
@@ -115,7 +115,7 @@ pub(super) async fn login(
     let principal = owner_of(&state, &token).map_err(|why| refuse(why, next))?;
     if principal.role == AccessRole::Gateway {
         let why = format!("`{}` is a token for gateways, and opens no console", principal.name);
-        let next = "use the token of a viewer, an operator or an admin";
+        let next = "use the token of a viewer, a proposer, an operator or an admin";
         return Err(Problem::new(ProblemKind::Forbidden, why, next));
     }
     let mut response = rendered(StatusCode::OK, &shown(&state, principal, None))?;

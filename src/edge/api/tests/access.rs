@@ -38,6 +38,30 @@ async fn each_route_is_for_the_roles_of_its_row_and_no_other() {
     }
 }
 
+/// The second check, behind the table of routes.
+#[tokio::test]
+async fn a_proposal_reaches_the_kernel_with_its_role_and_without_options() {
+    let node = Node::with_table(4, "east");
+    let server = start(&node, Limits::default()).await;
+    let propose = async |token: &str, body: &str| {
+        let headers = [&with_token(token), "content-type: application/json", "if-match: *"];
+        bare_request(server.address, "POST", "/v1/groups/shop/propose", &headers, body.as_bytes())
+            .await
+    };
+    for body in [r#"{"kind":"forced"}"#, r#"{"override":["rule"]}"#] {
+        assert!(propose("proposer-token", body).await.problem(403).contains("planned switchover"));
+    }
+    propose("viewer-token", "[true]").await.problem(422);
+    propose("viewer-token", r#"{"dry_run":true,"typo":1}"#).await.problem(422);
+    assert!(node.asked.lock().unwrap().is_empty(), "nothing reached the kernel");
+    for token in ["proposer-token", "operator-token"] {
+        propose(token, "{}").await;
+    }
+    let marked =
+        |(_, action): &(String, Action)| matches!(action, Action::Switch(it) if it.proposer);
+    assert_eq!(node.asked.lock().unwrap().iter().map(marked).collect::<Vec<_>>(), [true, false]);
+}
+
 #[test]
 fn the_router_has_the_routes_of_the_table_and_no_other() {
     let router = concat!(

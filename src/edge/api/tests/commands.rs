@@ -35,6 +35,7 @@ async fn a_switch_reaches_the_kernel_whole_and_says_where_to_follow_it() {
         accept_loss: None,
         overrides: Arc::default(),
         proposed: false,
+        proposer: false,
         group: shop(),
         to: Some(plane("west")),
         kind: SwitchKind::Forced,

@@ -80,7 +80,11 @@ impl Controller {
             size("switchovers", state.switchovers().len(), switchovers),
             size("outcomes", state.outcomes_kept(), ledger::OUTCOMES_KEPT),
             size("events", state.events().kept.len(), ledger::EVENTS_KEPT),
-            size("asks", state.asks().len(), ledger::ASKS_KEPT + 3 * groups),
+            size(
+                "asks",
+                state.asks().len(),
+                ledger::ASKS_KEPT + ledger::PROPOSALS_KEPT + 3 * groups,
+            ),
             size("drills", state.drills().kept.len(), ledger::DRILLS_KEPT + ledger::DRILLS_AT_ONCE),
             size("agents that fell silent", unreturned, ledger::UNRETURNED_KEPT),
             size("months of outages", state.months().len(), ledger::MONTHS_KEPT),

@@ -3,12 +3,14 @@
 use crate::kernel::controller::{Action, DrillRequest, ShiftRequest, SwitchRequest};
 use crate::kernel::ledger::{
     ALARMS_SINCE, DRILLS_SINCE, DrillCommand, KINDS_SINCE, LEASES_SINCE, MEMBERS_SINCE,
-    MONTHS_SINCE, RequestKey, ShiftCommand, TOKENS_SINCE, WATCHED_SINCE,
+    MONTHS_SINCE, PROPOSER_SINCE, RequestKey, ShiftCommand, TOKENS_SINCE, WATCHED_SINCE,
 };
 
 /// The ruleset that every member must know before this can be logged.
 pub(crate) fn needs(action: &Action) -> u32 {
     match action {
+        Action::Token { change, .. } if change.creates_proposer() => PROPOSER_SINCE,
+        Action::Switch(SwitchRequest { proposer: true, .. }) => PROPOSER_SINCE,
         Action::Token { .. } => TOKENS_SINCE,
         Action::Answer { .. } | Action::Acknowledge { .. } => ALARMS_SINCE,
         Action::Drill(drill) if !drill.overrides.is_empty() => MONTHS_SINCE,

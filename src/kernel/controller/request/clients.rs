@@ -21,7 +21,7 @@ use crate::kernel::domain::{Moment, pairs};
 use crate::kernel::ledger::{
     AbortEvacuationCommand, By, ClientKey, Command, EvacuateCommand, InterveneCommand, KEYS_SINCE,
     Ledger, MemberCommand, Move, Outcome, RefusalReason, RequestKey, SteerCommand, SwitchCommand,
-    UpgradeCommand, outcome_of_key,
+    UpgradeCommand, foregone_proposal, outcome_of_key,
 };
 use crate::kernel::switchover::Kind;
 
@@ -173,11 +173,15 @@ impl Requests {
             idempotency,
             accept_loss: switch.accept_loss,
             overrides: switch.overrides.as_ref().clone(),
+            proposer: switch.proposer,
         };
         if switch.dry_run {
             let by = if switch.proposed { By::Two } else { By::One };
             let response = plan(cx, holders, &command, by);
             return self.reply(out, id, response);
+        }
+        if let Some(outcome) = foregone_proposal(&cx.ledger, &command) {
+            return self.reply(out, id, response_to(&cx.ledger, &outcome));
         }
         let proposed = switch.proposed;
         let command = if proposed { Command::Propose(command) } else { Command::Switch(command) };

@@ -151,6 +151,9 @@ const fn advice_on_conflict(reason: &RefusalReason) -> &'static str {
         RefusalReason::SamePerson(_) => {
             "two people must confirm it: ask another person to check and approve"
         }
+        RefusalReason::Proposer(_) => {
+            "ask an operator to act; `biplane pending --all` lists earlier requests"
+        }
         RefusalReason::Members(_) => "`biplane member list` shows the controllers",
         RefusalReason::NoSuchDevice(..) => "see [devices] in `biplane config show`",
         RefusalReason::TooManyTokens => {

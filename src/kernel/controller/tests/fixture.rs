@@ -174,6 +174,7 @@ impl Fixture {
             idempotency: None,
             accept_loss: None,
             overrides: BTreeSet::new(),
+            proposer: false,
         }));
         self.drive_to(state)
     }

@@ -16,6 +16,7 @@ mod hooks;
 mod leases;
 mod lost_gateways;
 mod overview;
+mod proposers;
 mod repaired;
 mod scheduling;
 mod settings;
@@ -313,6 +314,7 @@ fn switch(name: &str, to: Option<&str>, kind: SwitchKind) -> SwitchRequest {
         accept_loss: None,
         overrides: Arc::default(),
         proposed: false,
+        proposer: false,
     }
 }
 

@@ -4,7 +4,7 @@ use super::*;
 use crate::kernel::domain::ServiceName;
 use crate::kernel::drill::DrillKind;
 
-fn overview(trio: &Trio, at: u64, page: &GroupPage) -> Overview {
+pub(super) fn overview(trio: &Trio, at: u64, page: &GroupPage) -> Overview {
     trio.view(at).overview(trio.now, page)
 }
 

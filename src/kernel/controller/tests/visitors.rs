@@ -253,6 +253,7 @@ fn an_observer_that_speaks_as_a_member_or_for_another_is_turned_away() {
         idempotency: None,
         accept_loss: None,
         overrides: BTreeSet::new(),
+        proposer: false,
         reason: String::new(),
     });
     let report = Command::Report {

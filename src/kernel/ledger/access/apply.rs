@@ -47,6 +47,10 @@ fn create_token(
     if token.role == AccessRole::Admin && !token.groups.is_empty() {
         return Err(RefusalReason::NoScope);
     }
+    // A proposer's name can do nothing else, so this would take the admin's own access away.
+    if token.role == AccessRole::Proposer && token.made.by == name.as_str() {
+        return Err(RefusalReason::NameTaken(name));
+    }
     match ledger.tokens().get(&name) {
         // A request whose answer was lost, sent again.
         Some(known) if known.hash == token.hash && known.revoked.is_none() => return Ok(()),

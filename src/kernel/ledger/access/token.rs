@@ -52,6 +52,13 @@ pub enum TokenChange {
     Revoke {},
 }
 
+impl TokenChange {
+    /// Whether it creates a token with the role `proposer`, which older versions cannot read.
+    pub const fn creates_proposer(&self) -> bool {
+        matches!(self, Self::Create { role: AccessRole::Proposer, .. })
+    }
+}
+
 store! {
     /// Tokens and failed logins.
     AccessStore {

@@ -105,6 +105,12 @@ pub struct Ask {
 }
 
 impl Ask {
+    /// The name of the proposer that made this request. Nothing if the cluster or an operator made it.
+    pub fn proposer(&self) -> Option<&str> {
+        let switch = &self.proposes.as_ref()?.switch;
+        switch.proposer.then_some(&switch.by)
+    }
+
     /// What is asked, in words.
     pub fn question(&self) -> Reason {
         let Self { group, to, cause, certifies, .. } = self;
@@ -136,10 +142,20 @@ impl ApprovalStore {
         self.asks.values().filter(|ask| ask.state.live() && ask.certifies.is_some())
     }
 
-    /// What another person proposes for the group: to approve is to answer that.
+    /// Requests of proposers whose time is not over, closed ones too.
+    pub(crate) fn recent_of_proposers(&self, now: LedgerTime) -> impl Iterator<Item = &Arc<Ask>> {
+        self.asks.values().filter(move |ask| ask.proposer().is_some() && ask.until > now)
+    }
+
+    /// What another person proposes for the group: to approve is to answer that. A proposer's request never blocks an operator's.
     pub(crate) fn proposed_by_another(&self, switch: &SwitchCommand) -> Option<AskId> {
         let open = self.live_proposals().find(|(ask, _)| ask.group == switch.moved.group);
-        open.filter(|(_, known)| known.switch.by != switch.by).map(|(ask, _)| ask.id)
+        let blocks = |known: &SwitchCommand| match (known.proposer, switch.proposer) {
+            (true, false) => false,
+            (false, true) => true,
+            _ => known.by != switch.by,
+        };
+        open.filter(|(_, known)| blocks(&known.switch)).map(|(ask, _)| ask.id)
     }
 
     /// The ask that the same request made, sent again under its key.
@@ -153,10 +169,16 @@ impl ApprovalStore {
         self.asks.values().find(same).map(|ask| ask.id)
     }
 
-    /// Ended ones are kept for a while, so that who asked or answered can read what became of it.
+    /// Ended ones are kept for a while, so that who asked or answered can read what became of it. Those of proposers have places
+    /// of their own, so that they push out no others.
     pub(crate) fn forget_old(&mut self) {
-        let ended = |ask: &&Arc<Ask>| !ask.state.live();
-        let excess = self.asks.values().filter(ended).count().saturating_sub(limits::ASKS_KEPT);
+        self.keep_newest(limits::ASKS_KEPT, |ask| ask.proposer().is_none());
+        self.keep_newest(limits::PROPOSALS_KEPT, |ask| ask.proposer().is_some());
+    }
+
+    fn keep_newest(&mut self, most: usize, among: fn(&Ask) -> bool) {
+        let ended = |ask: &&Arc<Ask>| !ask.state.live() && among(ask);
+        let excess = self.asks.values().filter(ended).count().saturating_sub(most);
         let old: Vec<AskId> =
             self.asks.values().filter(ended).map(|ask| ask.id).take(excess).collect();
         for id in old {

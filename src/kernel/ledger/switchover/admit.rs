@@ -46,9 +46,22 @@ pub fn against_switch(ledger: &Ledger, command: &SwitchCommand, by: By) -> Vec<R
                 .extend(ledger.approvals.proposed_by_another(command).map(RefusalReason::AskOpen));
         }
     }
+    against.extend(against_proposer(ledger, command).map(RefusalReason::Proposer));
     against.extend(against_move(ledger, moved, *kind));
     against.extend(against_rules(ledger, moved, overrides));
     against
+}
+
+/// A proposer skips no check. It is not one of two persons either: an operator could then move the group alone, with an assistant.
+fn against_proposer(ledger: &Ledger, command: &SwitchCommand) -> Option<Reason> {
+    let SwitchCommand { moved, kind, accept_loss, overrides, by, proposer, .. } = command;
+    if !proposer {
+        return None;
+    }
+    if *kind != Kind::Planned || accept_loss.is_some() || !overrides.is_empty() {
+        return Some(reasons::proposer_only_proposes(&by));
+    }
+    takes_two(ledger, &moved.group).then(|| reasons::proposer_is_no_second_person(&moved.group))
 }
 
 pub(crate) fn admit_switch(

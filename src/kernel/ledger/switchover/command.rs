@@ -88,4 +88,7 @@ pub struct SwitchCommand {
     /// Safety rules that are not to stand in the way. Since ruleset 6.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub overrides: BTreeSet<RuleName>,
+    /// Whether `by` has the role `proposer`. Since ruleset 11.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub proposer: bool,
 }

@@ -18,6 +18,8 @@ use crate::kernel::switchover::{
 };
 
 pub(crate) fn switch(ledger: &mut Ledger, entry: &mut Entry, command: SwitchCommand) -> Outcome {
+    // A proposer's switch gets here only under an older ruleset, which ignores the mark.
+    let command = SwitchCommand { proposer: false, ..command };
     if let Some(outcome) = repeated(ledger, &command) {
         return outcome;
     }

@@ -2,13 +2,14 @@
 
 use std::sync::Arc;
 
-use super::admit::{By, admit_switch};
-use super::command::{Proposal, SwitchCommand};
+use super::admit::{By, admit_switch, against_switch, unless};
+use super::command::{Move, Proposal, SwitchCommand};
 use crate::kernel::domain::{AskId, reasons};
+use crate::kernel::ledger::access::proposer::is_from_proposer;
 use crate::kernel::ledger::approval::apply::{end_ask, insert_ask};
 use crate::kernel::ledger::author::shortened;
 use crate::kernel::ledger::state::{Entry, Ledger};
-use crate::kernel::ledger::{Ask, AskState, KINDS_SINCE, RefusalReason};
+use crate::kernel::ledger::{Ask, AskState, KINDS_SINCE, Outcome, RefusalReason, limits};
 use crate::kernel::policy::ASK_EXPIRES;
 
 pub(crate) fn propose(
@@ -18,6 +19,12 @@ pub(crate) fn propose(
 ) -> Result<AskId, RefusalReason> {
     if ledger.ruleset() < KINDS_SINCE {
         return Err(RefusalReason::NeedsRuleset(KINDS_SINCE));
+    }
+    let switch = SwitchCommand { proposer: is_from_proposer(ledger, &switch), ..switch };
+    if switch.proposer
+        && let Some(ask) = admit_proposer(ledger, &switch)?
+    {
+        return Ok(ask);
     }
     let group = switch.moved.group.clone();
     if let Some(ask) = ledger.approvals.proposed_before(&switch) {
@@ -31,7 +38,10 @@ pub(crate) fn propose(
         let rest =
             |it: &SwitchCommand| (it.kind, it.moved.clone(), it.accept_loss, it.overrides.clone());
         // The same word again, by a person who did not see the answer; or another one in its place.
-        if rest(&known.switch) == rest(&switch) {
+        if known.switch.proposer && !switch.proposer {
+            // An operator's request replaces a proposer's, unless it is refused.
+            unless(against_switch(ledger, &switch, By::Two))?;
+        } else if rest(&known.switch) == rest(&switch) {
             return Ok(ask);
         }
         let why = reasons::proposal_replaced(&switch.by);
@@ -67,4 +77,42 @@ pub(crate) fn propose(
     ledger.approvals.forget_old();
     ledger.set_timers();
     Ok(id)
+}
+
+/// The outcome of a proposer's request that would change nothing: a refusal, or the request that it repeats. A member answers
+/// these without an entry, so that a program in a loop fills neither the log nor the kept outcomes.
+pub fn foregone_proposal(ledger: &Ledger, switch: &SwitchCommand) -> Option<Outcome> {
+    let judged = switch.proposer.then(|| admit_proposer(ledger, switch))?;
+    judged
+        .map(|repeated| repeated.map(Outcome::Asked))
+        .unwrap_or_else(|why| Some(Outcome::Refused(why)))
+}
+
+/// Whether a proposer may make this request now. Returns the earlier request if this one repeats it.
+fn admit_proposer(ledger: &Ledger, switch: &SwitchCommand) -> Result<Option<AskId>, RefusalReason> {
+    if let Some(ask) = ledger.approvals.proposed_before(switch) {
+        return Ok(Some(ask));
+    }
+    unless(against_switch(ledger, switch, By::Two))?;
+    let Move { group, to, base } = &switch.moved;
+    let recent = || ledger.approvals.recent_of_proposers(ledger.time);
+    for ask in recent().filter(|ask| (&ask.group, &ask.to, &ask.base) == (group, to, base)) {
+        match &ask.state {
+            // It is this proposer's own: that of another one was an obstacle above.
+            AskState::Open {} => return Ok(Some(ask.id)),
+            AskState::Denied { done } => {
+                return Err(RefusalReason::Proposer(reasons::proposal_denied(&done.by, &ask.id)));
+            }
+            _ => {}
+        }
+    }
+    let own = recent().filter(|ask| ask.proposer() == Some(switch.by.as_str()));
+    let full = if own.count() >= limits::PROPOSALS_EACH {
+        reasons::too_many_own_proposals(&switch.by, &limits::PROPOSALS_EACH)
+    } else if recent().count() >= limits::PROPOSALS {
+        reasons::too_many_proposals(&limits::PROPOSALS)
+    } else {
+        return Ok(None);
+    };
+    Err(RefusalReason::Proposer(full))
 }

@@ -23,6 +23,7 @@ mod kinds;
 mod leases;
 mod members;
 mod months;
+mod proposers;
 mod questions;
 mod random;
 mod ratify;
@@ -211,6 +212,7 @@ impl Book {
             idempotency: None,
             accept_loss: None,
             overrides: BTreeSet::new(),
+            proposer: false,
         }
     }
 

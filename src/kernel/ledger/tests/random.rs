@@ -125,6 +125,7 @@ fn switch() -> impl Strategy<Value = Command> {
             reason: String::new(),
             accept_loss: None,
             overrides: BTreeSet::new(),
+            proposer: false,
             idempotency: k.map(|k| (k.to_string(), (counter % 2).to_string())),
         })
     })

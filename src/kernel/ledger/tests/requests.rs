@@ -121,6 +121,7 @@ fn nothing_is_frozen_or_drained_before_there_is_a_configuration() {
         idempotency: None,
         accept_loss: None,
         overrides: BTreeSet::new(),
+        proposer: false,
     };
     let outcome = book.settle(Command::Switch(command));
     assert_eq!(outcome, Outcome::Refused(RefusalReason::NotConfigured));

@@ -72,7 +72,21 @@ export function acknowledge({ id, kind, group, text }) {
   });
 }
 
+/** All that a proposer may do. */
+function propose(name, to) {
+  const request = ({ reason }, plan) => ({ path: `/v1/groups/${name}/propose`, match: plan?.epoch, body: { to, reason } });
+  return {
+    group: name, proposes: true, main: true, request,
+    label: `Propose a switch to ${to}`, verb: "Request approval", title: `Propose to switch ${name} to ${to}?`,
+    effects: ["Nothing moves until an operator approves."],
+    plan: values => dryRun(request(values)).then(routePlan),
+    command: ({ reason }, plan) => commandLine(["switch", name], { to, epoch: plan?.epoch, "with-approval": true, reason }),
+    done: () => ({ message: "The request waits for an operator.", go: "#/" }),
+  };
+}
+
 export function switchTo({ name, plane, exclusive }, to = otherPlane(plane), forced = false) {
+  if (live.who.role === "proposer" && !forced && to !== plane) return propose(name, to);
   const request = (values, plan) => ({
     path: `/v1/groups/${name}/${values.approval ? "propose" : "switch"}`,
     match: plan?.epoch,

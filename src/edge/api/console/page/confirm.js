@@ -3,6 +3,7 @@
 // An action has:
 //   title, verb     the question, and the words of the button that answers it; verbFor(v) if fields change those
 //   group | role    who may: an operator of this group; or "operator" of all groups, or "admin"
+//   proposes        true if it only requests approval of a planned switch, which a proposer may do too
 //   barred()        why it is not possible now, if that is known
 //   fields          [{ name, label, hint, value, type, options, more }]; every action but a `plain` one also has a reason
 //   effects         what it does, in sentences
@@ -23,7 +24,8 @@ export function whyNot(action) {
   const { name, role, groups } = live.who;
   if (!isLive()) return "The page is not live, so actions are off.";
   if (!live.overview.quorum) return "There is no quorum, so nothing can be changed.";
-  if (role === "viewer") return `${name} is a viewer. Ask ${action.role === "admin" ? "an admin" : "an operator"} to do this.`;
+  const acts = role === "operator" || role === "admin" || (role === "proposer" && action.proposes);
+  if (!acts) return `${name} is a ${role}. Ask ${action.role === "admin" ? "an admin" : "an operator"} to do this.`;
   if (action.role === "admin" && role !== "admin") return "Only an admin can do this.";
   if (groups.length && !groups.includes(action.group)) return `${name} can act only on ${groups.join(", ")}.`;
   if (showsOldAnswer()) return "This view could not be refreshed, so actions are off.";

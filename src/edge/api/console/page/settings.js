@@ -94,7 +94,7 @@ export function configuration() {
   return section("Configuration", active > 0 && loaded(read(`/v1/config/${active}`, { fixed: true }), versions), draft && editor());
 }
 
-const ROLES = { viewer: "viewer", operator: "operator", admin: "admin", gateway: "gateway" };
+const ROLES = { viewer: "viewer", proposer: "proposer", operator: "operator", admin: "admin", gateway: "gateway" };
 const hex = bytes => [...new Uint8Array(bytes)].map(byte => byte.toString(16).padStart(2, "0")).join("");
 
 function create() {

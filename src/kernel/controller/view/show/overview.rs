@@ -94,7 +94,14 @@ impl Survey<'_> {
             let expires = WallTime(expires / 1_000 * 1_000);
             Some(OpenAsk { ask: status, expires, group: self.row(&ask.group)? })
         };
-        open().filter_map(|ask| shown(ask)).take(limits::OVERVIEW_ITEMS).collect()
+        // Requests of proposers take only the places that others leave.
+        let (others, proposed): (Vec<_>, Vec<_>) = open().partition(|ask| ask.proposer().is_none());
+        others
+            .into_iter()
+            .chain(proposed)
+            .filter_map(|ask| shown(ask))
+            .take(limits::OVERVIEW_ITEMS)
+            .collect()
     }
 
     fn alarms(&self, counts: &mut Counts) -> Vec<AlarmStatus> {

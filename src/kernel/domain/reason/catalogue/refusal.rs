@@ -66,6 +66,12 @@ catalogue! {
     not_exclusive(group) = "group `{group}` is not exclusive";
     not_prepared() = "its hook `before` has not ended well" => "its hook `before` has not succeeded";
     other_configuration(version) = "configuration {version} is not in force";
+    proposal_denied(by, ask) =
+        "{by} denied this switchover in {ask}: a proposer can request it again when that request has expired";
+    proposer_is_no_second_person(group) =
+        "a switchover of `{group}` needs two operators, and a proposer does not count as one";
+    proposer_only_proposes(name) =
+        "`{name}` has the role proposer: it can only request approval of a planned switchover, without overrides";
     question_closed(question) = "the question {question} is closed" => "confirmation round {question} is closed";
     same_person(ask) = "whoever certified or proposed what {ask} is about does not approve of it, too"
         => "the person who made request {ask} cannot also approve it";
@@ -83,6 +89,10 @@ catalogue! {
         => "`{group}` was exclusive, and its service may still be running";
     target_behind(why) = "the target is not caught up: {why}";
     target_not_up(health) = "the target is not up: {health}";
+    too_many_own_proposals(name, limit) =
+        "`{name}` has reached the limit of {limit} approval requests within `ask_expires`";
+    too_many_proposals(limit) =
+        "proposers have reached the limit of {limit} approval requests within `ask_expires`";
     too_many_tokens(limit) =
         "there are {limit} tokens already, revoked ones among them, and none whose time is long over"
         => "the limit of {limit} tokens is reached, including revoked ones, and none has been expired long enough to \

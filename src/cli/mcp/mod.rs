@@ -1,0 +1,70 @@
+//! `biplane mcp`: a Model Context Protocol server on standard input and output.
+//!
+//! Each tool runs a command of this program in this process, so an assistant reads what a person would. The token decides what
+//! is allowed, not the list of tools.
+
+mod arguments;
+mod call;
+mod limits;
+mod output;
+mod server;
+mod tools;
+
+use std::io::IsTerminal as _;
+
+use rmcp::ServiceExt as _;
+use rmcp::service::ServerInitializeError;
+use rmcp::transport::async_rw::AsyncRwTransport;
+
+use super::exit::{Exit, Failure};
+use super::reach::Reach;
+use super::{Context, Shared, block_on, say};
+use crate::edge::api::Whoami;
+use crate::kernel::domain::AccessRole;
+use server::Server;
+
+/// Serves one client until it closes standard input.
+pub(super) fn run(context: &Context) -> Result<Exit, Failure> {
+    if std::io::stdin().is_terminal() {
+        say("biplane: waiting for an MCP client on standard input; Ctrl-D ends this");
+    }
+    let runtime = tokio::runtime::Builder::new_current_thread()
+        .enable_all()
+        .build()
+        .map_err(|error| Failure::failed(format!("cannot start the async runtime: {error}"), ""))?;
+    let shared = context.shared.clone();
+    runtime.spawn_blocking(move || warn_of_credential(&shared));
+    let served = runtime.block_on(serve(Server::new(context.shared.clone())));
+    // A read of standard input or a request to a silent controller may still wait.
+    runtime.shutdown_background();
+    served.map(|()| Exit::Done).map_err(|why| {
+        Failure::failed(
+            format!("the MCP connection failed: {}", output::short(&why)),
+            "let an MCP client start this command, with the transport stdio",
+        )
+    })
+}
+
+async fn serve(server: Server) -> Result<(), String> {
+    let (input, output) = rmcp::transport::stdio();
+    let transport =
+        AsyncRwTransport::new_server(input, output).with_max_line_length(limits::MESSAGE_BYTES);
+    match server.serve(transport).await {
+        Ok(running) => running.waiting().await.map(drop).map_err(|error| error.to_string()),
+        Err(ServerInitializeError::ConnectionClosed(_)) => Ok(()),
+        Err(error) => Err(error.to_string()),
+    }
+}
+
+/// Warns on standard error if the token can do more than an assistant should. Other problems reach the client with its first call.
+fn warn_of_credential(shared: &Shared) {
+    let Ok(reach) = Reach::open(shared) else { return };
+    if let Ok(Ok(Whoami { name, role, .. })) = block_on(reach.client.get_json("/v1/whoami"))
+        && matches!(role, AccessRole::Operator | AccessRole::Admin)
+    {
+        say(&format!(
+            "warning: `{name}` has the role {role}: an assistant that can read this\n  token can move traffic\n  \
+             next: give it its own: biplane token create NAME --role proposer"
+        ));
+    }
+}

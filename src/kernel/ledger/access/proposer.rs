@@ -1,0 +1,92 @@
+//! The role `proposer` in the log: it can request approval of a planned switch, and nothing else.
+//!
+//! The API checks roles first. Every member checks this role again when it applies a command. The log knows a proposer by its
+//! token, or, for certificates and token files, by [`SwitchCommand::proposer`].
+
+use crate::kernel::domain::{AccessRole, PrincipalName, reasons};
+use crate::kernel::ledger::{
+    Command, Ledger, MemberCommand, PROPOSER_SINCE, RefusalReason, RequestKey, SwitchCommand,
+};
+
+/// Whether the log holds a proposer's token of this name.
+fn has_proposer_token(ledger: &Ledger, name: &str) -> bool {
+    let token = PrincipalName::new(name).ok().and_then(|name| ledger.tokens().get(&name));
+    token.is_some_and(|token| token.role == AccessRole::Proposer)
+}
+
+/// Whether a proposer sent this command. Older rulesets ignore the mark, as older versions do.
+pub(crate) fn is_from_proposer(ledger: &Ledger, switch: &SwitchCommand) -> bool {
+    ledger.ruleset() >= PROPOSER_SINCE
+        && (switch.proposer || has_proposer_token(ledger, &switch.by))
+}
+
+/// The request and its refusal, if a proposer sent a command other than a proposal.
+pub(crate) fn beyond_role(
+    ledger: &Ledger,
+    command: &Command,
+) -> Option<(RequestKey, RefusalReason)> {
+    let (request, by) = author(command)?;
+    let proposer = match command {
+        Command::Propose(_) => false,
+        Command::Switch(switch) => is_from_proposer(ledger, switch),
+        _ => has_proposer_token(ledger, by),
+    };
+    proposer.then(|| (request, RefusalReason::Proposer(reasons::proposer_only_proposes(&by))))
+}
+
+/// The request and the name of the client that sent a command. Commands of members and agents have none.
+fn author(command: &Command) -> Option<(RequestKey, &str)> {
+    match command {
+        Command::Switch(it) | Command::Propose(it) => Some((it.request, &it.by)),
+        Command::Reconfigure(it) => Some((it.request, &it.by)),
+        Command::Upgrade(it) => Some((it.request, &it.by)),
+        Command::Intervene(it) => Some((it.request, &it.by)),
+        Command::Drill(it) => Some((it.request, &it.by)),
+        Command::Shift(it) => Some((it.request, &it.by)),
+        Command::Steer(it) => Some((it.request, &it.by)),
+        Command::Evacuate(it) => Some((it.request, &it.by)),
+        Command::AbortEvacuation(it) => Some((it.request, &it.by)),
+        Command::Members(MemberCommand::Request { request, by, .. })
+        | Command::Token { request, by, .. }
+        | Command::Freeze { request, by, .. }
+        | Command::Drain { request, by, .. }
+        | Command::Answer { request, by, .. }
+        | Command::Acknowledge { request, by, .. }
+        | Command::RemoveGateway { request, by, .. }
+        | Command::RemoveHolder { request, by, .. }
+        | Command::AbortDrill { request, by, .. }
+        | Command::Certify { request, by, .. } => Some((*request, by)),
+        Command::Members(MemberCommand::Step { .. } | MemberCommand::Release { .. })
+        | Command::Configure(_)
+        | Command::ConfigText { .. }
+        | Command::Tick {}
+        | Command::Raise { .. }
+        | Command::LoginsFailed { .. }
+        | Command::Report { .. }
+        | Command::ObserverLost { .. }
+        | Command::Question { .. }
+        | Command::Ballot { .. }
+        | Command::Decide { .. }
+        | Command::Advance { .. }
+        | Command::HookEnded { .. }
+        | Command::Lag { .. }
+        | Command::Lost { .. }
+        | Command::FreezeWindow { .. }
+        | Command::Ask { .. }
+        | Command::AskOver { .. }
+        | Command::Alarms { .. }
+        | Command::Notified { .. }
+        | Command::Outrank { .. }
+        | Command::Scheduled { .. }
+        | Command::CutShort { .. }
+        | Command::Compared { .. }
+        | Command::Register { .. }
+        | Command::Started { .. }
+        | Command::Return { .. }
+        | Command::ForgetSeats { .. }
+        | Command::Dissolve { .. }
+        | Command::AskDevice { .. }
+        | Command::Confirm { .. }
+        | Command::DeviceFailed { .. } => None,
+    }
+}

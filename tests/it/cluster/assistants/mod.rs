@@ -1,0 +1,39 @@
+//! `biplane mcp` and the roles of assistants, with a real cluster.
+
+mod protocol;
+mod python;
+mod routes;
+
+use super::access::{Client, admin};
+use crate::world::World;
+
+/// A cluster that moves nothing by itself, however busy the machine is.
+fn quiet_world() -> World {
+    World::steady_of(|text| {
+        let changes = [
+            ("mode = \"auto\"", "mode = \"observe\""),
+            ("timeout = \"200ms\"", "timeout = \"1s\""),
+            ("interval = \"200ms\"", "interval = \"1s\""),
+            ("election_min = \"200ms\"", "election_min = \"500ms\""),
+            ("election_max = \"400ms\"", "election_max = \"1s\""),
+            ("observer_silence = \"1s\"", "observer_silence = \"4s\""),
+        ];
+        changes.into_iter().fold(text, |text, (old, new)| {
+            assert!(text.contains(old), "{old}");
+            text.replace(old, new)
+        })
+    })
+}
+
+/// A new token that every controller knows.
+fn token(world: &World, name: &str, role: &str) -> String {
+    let token = admin(world, &["token", "create", name, "--role", role]);
+    for node in world.living() {
+        crate::process::until(crate::world::LIMIT, || world.api_of(node).get("/v1/tokens"));
+    }
+    token
+}
+
+fn client(world: &World, name: &str, role: &str) -> Client {
+    Client::with_token(world, &token(world, name, role))
+}

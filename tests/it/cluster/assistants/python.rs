@@ -1,0 +1,60 @@
+//! The official Python client calls every tool, with and without the handshake of older protocol versions.
+
+use std::process::Command;
+
+use serde_json::{Value, json};
+
+use super::{admin, client, quiet_world};
+use crate::cluster::alone;
+use crate::process::BIPLANE;
+use crate::world::{EAST, WEST};
+
+#[test]
+fn the_official_client_uses_every_tool_in_both_protocol_eras() {
+    let Some(python) = std::env::var_os("BIPLANE_MCP_PYTHON") else {
+        return println!("SKIPPED: the Python client of MCP is not installed (tests/run --all)");
+    };
+    let _turn = alone();
+    let world = quiet_world();
+    // `report` needs a switchover, and `drills` shows a drill.
+    admin(&world, &["switch", "shop", "--to", "west"]);
+    admin(&world, &["drill", "start", "shop", "--kind", "dry-run"]);
+    let proposer = client(&world, "bot", "proposer");
+    for (mode, version, from, to) in
+        [("auto", "2026-07-28", WEST, EAST), ("legacy", "2025-11-25", EAST, WEST)]
+    {
+        world.is_well(from);
+        let values = json!({ "group": "shop", "subject": "shop", "reason": format!("by {mode}") });
+        let mut command = Command::new(&python);
+        command.args(["-c", include_str!("client.py"), mode, &values.to_string(), BIPLANE]);
+        let ended = command.arg(proposer.dir()).output().unwrap();
+        assert!(ended.status.success(), "{}", String::from_utf8_lossy(&ended.stderr));
+        let seen: Value = serde_json::from_slice(&ended.stdout).unwrap();
+        assert_eq!(seen["version"], version);
+        assert!(seen["resources"][0].as_str().unwrap().starts_with("# Troubleshooting"));
+        let results = &seen["results"];
+        for (tool, result) in results.as_object().unwrap() {
+            assert!(result["error"] == false && result["text"] != "", "{tool}: {result}");
+        }
+        for (tool, field, words) in [
+            ("status", "/groups/0/name", "shop"),
+            ("explain", "/group/name", "shop"),
+            ("report", "/group", "shop"),
+            ("events", "/events/0/id", "switchover"),
+            ("alarms", "/alarms", "alarm"),
+            ("pending", "/pending", "no pending approval requests"),
+            ("drills", "/drills/0/id", "dry-run"),
+            ("plan_switch", "/steps/0", "shop would switch"),
+            ("propose_switch", "/ask", "another person must approve"),
+        ] {
+            let result = &results[tool];
+            let text = result["text"].as_str().unwrap_or_default();
+            assert!(result["json"].pointer(field).is_some(), "{tool}: {result}");
+            assert!(text.to_lowercase().contains(words), "{tool}: {text}");
+        }
+        world.users_are_on(from);
+        admin(&world, &["approve", results["propose_switch"]["json"]["ask"].as_str().unwrap()]);
+        world.users_are_on(to);
+        assert_eq!(world.last_ended()["cause"], values["reason"]);
+    }
+}
