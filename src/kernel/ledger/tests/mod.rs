@@ -24,6 +24,7 @@ mod kinds;
 mod leases;
 mod members;
 mod months;
+mod proposers;
 mod questions;
 mod random;
 mod ratify;
@@ -213,6 +214,7 @@ impl Book {
             idempotency: None,
             accept_loss: None,
             overrides: BTreeSet::new(),
+            proposer: false,
         }
     }
 
