@@ -67,6 +67,16 @@ pub(super) const TOOLS: &[Tool] = &[
         effect: Effect::Reads,
     },
     Tool {
+        name: "compare",
+        title: "Compare the planes",
+        about: "Show whether one plane is slower or fails more than usual compared with the other, the likely culprits, \
+                whether switching would help, and whether the other plane can carry the load. Use it when users \
+                complain although all health checks pass.",
+        command: &["compare"],
+        parameters: &[Parameter::new("group", Kind::Name, "Only this group")],
+        effect: Effect::Reads,
+    },
+    Tool {
         name: "report",
         title: "Incident report",
         about: "Report on one switchover: its cause, timeline, user impact and recovery times against the goals. Or count \

@@ -43,29 +43,26 @@ pub struct Unusual {
     pub begins: bool,
 }
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-struct Day {
-    number: u64,
-    low: i64,
-    high: i64,
-}
+/// The lowest and the highest value of a day, each as [`pack`] makes it. The lowest of a day without values is the higher one.
+type Day = [i32; 2];
+const EMPTY: Day = [i32::MAX, i32::MIN];
+/// Binary places of a kept value: it is exact up to 67 million, and within one part in 33 million above.
+const PLACES: u32 = 25;
 
 /// The ends of the days before today.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 struct Ends {
     usual: [i64; 2],
     record: [i64; 2],
     days: u32,
 }
 
-/// The daily minima and maxima of one signal, in at most 800 bytes.
+/// The daily minima and maxima of one signal, in at most 280 bytes.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Range {
-    /// The second of the first value.
-    origin: Option<u64>,
+    /// The second at which today began.
+    today: u64,
     /// The oldest first, today last.
     days: Vec<Day>,
-    ends: Option<Ends>,
     /// Usual values that it still takes to end the episode.
     unquiet: u8,
 }
@@ -73,17 +70,20 @@ pub struct Range {
 impl Range {
     /// Judges a value and learns it. Days are counted from the first value; a value from an earlier day counts for the latest.
     pub fn observe(&mut self, second: u64, value: i64) -> Option<Unusual> {
-        let number = second.saturating_sub(*self.origin.get_or_insert(second)) / DAY;
-        match self.days.last_mut() {
-            Some(today) if today.number >= number => {
-                (today.low, today.high) = (today.low.min(value), today.high.max(value));
+        let mut passed = second.saturating_sub(self.today) / DAY;
+        self.today += passed * DAY;
+        if self.days.is_empty() {
+            (self.today, passed) = (second, 1);
+        }
+        for _ in 0..passed.min(DAYS_KEPT + 1) {
+            if self.days.len() as u64 > DAYS_KEPT {
+                self.days.remove(0);
             }
-            _ => {
-                self.days.retain(|day| number.saturating_sub(day.number) <= DAYS_KEPT);
-                self.ends = Ends::of(&self.days);
-                self.days.reserve_exact(1);
-                self.days.push(Day { number, low: value, high: value });
-            }
+            self.days.reserve_exact(1);
+            self.days.push(EMPTY);
+        }
+        if let Some([low, high]) = self.days.last_mut() {
+            (*low, *high) = (pack(value).min(*low), pack(value).max(*high));
         }
         let unusual = self.judge(value);
         self.unquiet =
@@ -93,11 +93,25 @@ impl Range {
 
     /// The usual range, low and high. `None` until two days before today have values.
     pub fn usual(&self) -> Option<[i64; 2]> {
-        self.ends.map(|ends| ends.usual)
+        self.ends().map(|ends| ends.usual)
+    }
+
+    fn ends(&self) -> Option<Ends> {
+        // The most extreme value, then the next.
+        let (mut lows, mut highs, mut days) = ([i32::MAX; 2], [i32::MIN; 2], 0);
+        for [low, high] in self.days.split_last()?.1.iter().copied().filter(|day| *day != EMPTY) {
+            lows = [lows[0].min(low), lows[1].min(lows[0].max(low))];
+            highs = [highs[0].max(high), highs[1].max(highs[0].min(high))];
+            days += 1;
+        }
+        let end = usize::from(days >= DAYS_TO_TRIM);
+        let ends = |place: usize| [lows[place], highs[place]].map(unpack);
+        let counted = u32::try_from(days).ok()?;
+        (days >= DAYS_NEEDED).then(|| Ends { usual: ends(end), record: ends(0), days: counted })
     }
 
     fn judge(&self, value: i64) -> Option<Unusual> {
-        let Ends { usual, record, days } = self.ends?;
+        let Ends { usual, record, days } = self.ends()?;
         let [bottom, top] = usual.map(i128::from);
         // Both in hundredths, the margin in ten-thousandths.
         let width = ((top - bottom) * 100).max(top.abs().max(bottom.abs()) * WIDTH_PERCENT);
@@ -113,17 +127,17 @@ impl Range {
     }
 }
 
-impl Ends {
-    fn of(days: &[Day]) -> Option<Self> {
-        if days.len() < DAYS_NEEDED {
-            return None;
-        }
-        let mut lows: Vec<i64> = days.iter().map(|day| day.low).collect();
-        let mut highs: Vec<i64> = days.iter().map(|day| day.high).collect();
-        lows.sort_unstable();
-        highs.sort_unstable_by(|a, b| b.cmp(a));
-        let end = usize::from(days.len() >= DAYS_TO_TRIM);
-        let usual = [lows[end], highs[end]];
-        Some(Self { usual, record: [lows[0], highs[0]], days: u32::try_from(days.len()).ok()? })
-    }
+/// A sign, an exponent and a mantissa, which sort like the value.
+fn pack(value: i64) -> i32 {
+    let size = value.unsigned_abs();
+    let shift = size.max(1).ilog2().saturating_sub(PLACES);
+    let packed = i32::try_from((u64::from(shift) << PLACES) + (size >> shift)).unwrap_or(i32::MAX);
+    if value < 0 { -packed } else { packed }
+}
+
+fn unpack(packed: i32) -> i64 {
+    let size = u128::from(packed.unsigned_abs());
+    let shift = (size >> PLACES).saturating_sub(1);
+    let size = i64::try_from((size - (shift << PLACES)) << shift).unwrap_or(i64::MAX);
+    if packed < 0 { -size } else { size }
 }

@@ -150,7 +150,7 @@ fn dry_runs_drills_and_approval_requests_warn_of_a_load_that_the_target_has_neve
 fn a_value_outside_its_range_is_a_remark_and_no_alarm_and_a_restart_keeps_what_was_learned() {
     let mut trio = learned(Mode::Auto);
     let to_day = |trio: &mut Trio, day: u64| {
-        let wall = WallTime(1_700_000_000_000 + day * 86_400_000);
+        let wall = WallTime(1_700_003_600_000 + day * 86_400_000);
         (1..=3).for_each(|node| trio.feed(MemberId(node), Input::WallClock(wall)));
     };
     for day in 1..=28 {

@@ -39,6 +39,7 @@ fn the_official_client_uses_every_tool_in_both_protocol_eras() {
         for (tool, field, words) in [
             ("status", "/groups/0/name", "shop"),
             ("explain", "/group/name", "shop"),
+            ("compare", "/compare/0/result", "advice"),
             ("report", "/group", "shop"),
             ("events", "/events/0/id", "switchover"),
             ("alarms", "/alarms", "alarm"),
