@@ -193,7 +193,7 @@ mod tests {
     use super::*;
 
     fn limited(value: &Value, keep: Keep) -> Value {
-        super::json(value.as_object().unwrap().clone(), None, keep)
+        json(value.as_object().unwrap().clone(), None, keep)
     }
 
     #[test]
@@ -205,7 +205,7 @@ mod tests {
             limited(&json!({ raw: [raw, "x\ny"] }), Keep::First),
             json!({ shown: [shown, "x y"] })
         );
-        let failed = super::json(Map::new(), Some(&Failure::failed(raw, raw)), Keep::First);
+        let failed = json(Map::new(), Some(&Failure::failed(raw, raw)), Keep::First);
         assert_eq!(failed, json!({ "error": shown, "next": shown }));
     }
 

@@ -40,7 +40,8 @@ fn every_member_relays_the_role_and_logs_neither_repeats_nor_refusals() {
         assert!(trio.views().all(|view| view.ledger.asks()[&ask].proposer() == Some("bot")));
         let before = trio.view(1).ledger.index();
         for at in [1, 2, 3].repeat(5) {
-            assert_eq!(trio.ask_action_by("bot", at, proposal("west")), Response::Asked { ask });
+            let again = trio.ask_action_by("bot", at, proposal("west"));
+            assert!(matches!(again, Response::Asked { ask: same } if same == ask), "{again:?}");
             assert!(matches!(
                 trio.ask_action_by("bot", at, proposal("east")),
                 Response::Refused(_)
@@ -58,7 +59,7 @@ fn the_console_shows_the_request_of_a_failover_before_an_older_proposal() {
     trio.ask_action_by("bot", 1, proposal("west"));
     trio.set_plane("east", false);
     trio.run_until("both requests", |trio| trio.views().all(|view| view.ledger.asks().len() == 2));
-    let shown = super::overview::overview(&trio, 1, &GroupPage::default()).asks;
+    let shown = overview::overview(&trio, 1, &GroupPage::default()).asks;
     let authors: Vec<_> = shown.iter().map(|it| it.ask.proposed_by.as_deref()).collect();
     assert_eq!(authors, [None, Some("bot")]);
 }
