@@ -78,7 +78,9 @@ impl Mark {
             whole.split([thousands, ' ', '\'', '’', '\u{a0}', '\u{202f}']).collect();
         let grouped = (1..=3).contains(&groups[0].len())
             && !groups[0].starts_with('0')
-            && groups[1..].iter().all(|group| group.len() == 3);
+            && groups[1..]
+                .iter()
+                .all(|group| group.len() == 3 && group.bytes().all(|byte| byte.is_ascii_digit()));
         let fraction = fraction.map_or_else(String::new, |fraction| format!(".{fraction}"));
         plain(&format!("{sign}{}{fraction}", groups.concat()))
             .filter(|_| groups.len() == 1 || grouped)

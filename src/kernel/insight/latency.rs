@@ -11,8 +11,8 @@ use super::window::Reading;
 
 /// Answers from each plane that a comparison takes. Fewer are collected over several windows.
 const ANSWERS: usize = 3;
-/// With fewer answers from a plane, a finding takes three comparisons instead of two.
-const PLENTY: u8 = 10;
+/// A finding takes two comparisons, and one more for each of these that a plane's answers fall short of.
+const FEW_ANSWERS: [u8; 2] = [10, 5];
 /// Windows without a comparison after which collected answers and a finding expire.
 const STALE_WINDOWS: u8 = 18;
 /// The tenths of a deviation by which an unusual window does not count towards a finding.
@@ -48,7 +48,8 @@ impl Streak {
         self.samples = self.samples.saturating_add(1);
         let beyond = u16::try_from((tenths - NOISE_TENTHS).max(0)).unwrap_or(u16::MAX);
         self.tenths = self.tenths.saturating_add(beyond.min(CONFIRMED_TENTHS / 2));
-        self.confirmed |= self.samples >= 2 + u8::from(sample.thin)
+        let needed = 2 + FEW_ANSWERS.iter().filter(|few| sample.answers < **few).count();
+        self.confirmed |= usize::from(self.samples) >= needed
             && (self.tenths >= CONFIRMED_TENTHS || self.place == Place::Both);
         let steps = u32::from(self.samples.min(3));
         for (mean, micros) in self.micros.iter_mut().zip(sample.micros) {
@@ -134,14 +135,14 @@ impl Latency {
         if let Some(streak) = &mut self.streak {
             streak.windows = streak.windows.saturating_add(1);
         }
-        let (micros, thin) = self.collect(readings)?;
+        let (micros, answers) = self.collect(readings)?;
         let like = load
             .like
             .iter()
             .map(|slot| (*slot, if *slot == load.slot { Basis::Own } else { Basis::Higher }));
         let known = (like.chain(load.below.map(|slot| (slot, Basis::Lower))))
             .filter_map(|(slot, basis)| {
-                Some(Sample { micros, usual: *self.usual.get(slot)?, basis, thin })
+                Some(Sample { micros, usual: *self.usual.get(slot)?, basis, answers })
             })
             .find(|sample| sample.usual.windows() >= CLASS_WINDOWS.min(learning));
         if known.is_some() && self.learned >= learning {
@@ -153,8 +154,8 @@ impl Latency {
         None
     }
 
-    /// The medians of both planes once each has enough answers, and whether they are thin.
-    fn collect(&mut self, readings: &[Reading; 2]) -> Option<([u32; 2], bool)> {
+    /// The medians of both planes once each has enough answers, and the lower number of answers.
+    fn collect(&mut self, readings: &[Reading; 2]) -> Option<([u32; 2], u8)> {
         self.idle = self.idle.saturating_add(1);
         // Where most requests fail, the few answers say little: the slow ones have timed out.
         let failing = readings.iter().any(|reading| reading.failures > reading.answers);
@@ -167,9 +168,9 @@ impl Latency {
         self.collected[0].add(&readings[0]);
         self.collected[1].add(&readings[1]);
         let micros = [self.collected[0].median()?, self.collected[1].median()?];
-        let thin = self.collected.iter().any(|collected| collected.count < PLENTY);
+        let answers = self.collected[0].count.min(self.collected[1].count);
         (self.collected, self.idle) = Default::default();
-        Some((micros, thin))
+        Some((micros, answers))
     }
 
     /// Judges the sample of this window, and learns it unless it is unusual.

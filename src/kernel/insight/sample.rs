@@ -37,8 +37,8 @@ pub(super) struct Sample {
     pub(super) micros: [u32; 2],
     pub(super) usual: Usual,
     pub(super) basis: Basis,
-    /// Whether a plane's median rests on so few answers that outliers move it.
-    pub(super) thin: bool,
+    /// The answers behind the median of the plane that has fewer, up to 255.
+    pub(super) answers: u8,
 }
 
 /// What all services of the group tell about a window.

@@ -95,7 +95,7 @@ mod tests {
 
     #[test]
     fn the_oracle_catches_a_comparison_that_swaps_the_planes() {
-        let swapped = seeds(5, |assessment| match assessment.clone() {
+        let swapped = seeds(8, |assessment| match assessment.clone() {
             Assessment::Worse { plane, finding } => Assessment::Worse { plane: 1 - plane, finding },
             other => other,
         });

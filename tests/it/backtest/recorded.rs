@@ -18,7 +18,7 @@ fn data(name: &str) -> Option<PathBuf> {
 #[test]
 fn unusual_values_find_14_of_23_anomalies_with_at_most_9_false_alarms() {
     let Some(dir) = data("signals") else { return };
-    let (mut anomalies, mut found, mut false_alarms, mut weeks) = (0, 0, 0, 0.0);
+    let (mut anomalies, mut found, mut false_alarms, mut weeks) = (0, 0, 0, Vec::new());
     for file in fs::read_dir(dir).unwrap().map(|entry| entry.unwrap().path()) {
         let (text, said) = (fs::read_to_string(&file).unwrap(), report(&[file.to_str().unwrap()]));
         let windows: Vec<_> =
@@ -36,10 +36,9 @@ fn unusual_values_find_14_of_23_anomalies_with_at_most_9_false_alarms() {
         );
         (anomalies, found, false_alarms) =
             (anomalies + windows.len(), found + hits, false_alarms + misses);
-        #[expect(clippy::float_arithmetic, reason = "the command reports weeks as a fraction")]
-        let sum = weeks + said["weeks"].as_f64().unwrap();
-        weeks = sum;
+        weeks.push(said["weeks"].as_f64().unwrap());
     }
+    let weeks: f64 = weeks.iter().sum();
     println!("{found} of {anomalies} anomalies, {false_alarms} false alarms in {weeks:.1} weeks");
     assert!(anomalies == 23 && found >= 14 && false_alarms <= 9 && weeks > 57.0);
 }

@@ -141,7 +141,7 @@ fn single_answers_are_collected_over_several_windows() {
     for window in 0..60 {
         assert_eq!(see([if window % 3 == 0 && window > 30 { 90_000 } else { 9_000 }, 9_000]), None);
     }
-    assert_eq!((1..=20).find(|_| see([9_000, 90_000]) == Some(1)), Some(9));
+    assert_eq!((1..=20).find(|_| see([9_000, 90_000]) == Some(1)), Some(12));
 }
 
 #[test]
