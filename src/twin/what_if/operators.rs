@@ -147,6 +147,7 @@ pub(super) fn switch(
 ) -> Action {
     let rules = overriding.into_iter().flat_map(|config| config.rules.keys().cloned());
     Action::Switch(SwitchRequest {
+        proposer: false,
         group: group.clone(),
         to: Some(to.clone()),
         kind: if forced { SwitchKind::Forced } else { SwitchKind::Planned },
