@@ -19,9 +19,9 @@ const SEEDS_A_DAY: u64 = 100;
 const DAYS_AN_ALARM: u64 = 100;
 /// The percentage of large faults that must be found, so that silence does not pass.
 const FOUND_PERCENT: u64 = 75;
-/// Fewer faults than this say nothing about that percentage.
+/// Large faults that a run of the comparison needs before it can fail for finding too few.
 const FAULTS_NEEDED: u64 = 20;
-/// Mistakes that the text lists. JSON lists all.
+/// Wrong planes, and false alarms, that the text lists. JSON lists all.
 const MISTAKES_SHOWN: usize = 10;
 
 #[derive(Serialize)]
