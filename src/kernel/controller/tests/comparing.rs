@@ -89,7 +89,7 @@ fn a_slow_standby_or_a_shared_slowdown_speaks_against_a_switch_but_never_holds_a
     let mut trio = learned(Mode::Auto);
     trio.takes = |at| with_cart(at, 70, 70);
     until(&mut trio, ComparisonResult::Shared);
-    trio.run(4 * SECOND);
+    trio.run(8 * SECOND);
     assert_eq!(dry_run(&mut trio).advice.unwrap().helps, Some(false));
     assert_eq!(alarms(&trio, AlarmKind::Comparison), [""; 0]);
     trio.takes = |at| with_cart(at, 20, 70);

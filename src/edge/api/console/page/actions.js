@@ -260,7 +260,8 @@ export function startShift({ group, kind, steps, bake }) {
     plan: async values => {
       const { home, to, steps: shares, obstacles, warnings } = await dryRun(request(values));
       const last = trial ? `send all users back to ${home}` : `switch all users to ${to}`;
-      return { basis: home, obstacles, warnings, steps: [...shares.map(share => `send ${share} % of the users to ${to}, and compare`), last] };
+      const first = shares.map(share => `send ${share} % of the users to ${to}, and compare`);
+      return { basis: home, obstacles, warnings, steps: [...first, last] };
     },
     command: ({ reason }) => commandLine(["shift", "start", group], {
       steps: given().steps?.join(), bake: given().bake_ms && spanWord(given().bake_ms), trial, reason,

@@ -17,13 +17,14 @@ function finding(compared) {
   const { finding: text, since, culprits = [] } = compared;
   return [
     text && h("p", marked("wrong", "warn", "Unusual"), ` since ${when(since)}: ${text}.`),
-    culprits.length > 0 && h("p", culprits.length > 1 ? "Likely culprits: " : "Likely culprit: ", h("b", culprits.join(", then ")), "."),
+    culprits.length > 0 && h("p", `Likely culprit${culprits.length > 1 ? "s" : ""}: `, h("b", culprits.join(", then ")), "."),
   ];
 }
 
 /** For the first view. */
 export const findingCard = row => h("section.card", { key: `compare/${row.name}` },
-  h("h2", unusual(row)), finding(row.comparison), advised(row.comparison), h("p.links.small", "All measurements of ", groupLink(row.name)));
+  h("h2", unusual(row)), finding(row.comparison), advised(row.comparison),
+  h("p.links.small", "All measurements of ", groupLink(row.name)));
 
 function cell(seen) {
   if (!seen) return h("span.soft", "no data");
