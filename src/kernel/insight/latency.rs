@@ -23,8 +23,6 @@ const CONFIRMED_TENTHS: u16 = 60;
 const PAUSE_WINDOWS: u16 = 360;
 /// Comparisons in a row with one plane faster than usual, after which the service learns again.
 const FASTER_WINDOWS: u8 = 6;
-/// Comparisons that a shared slowdown must have lasted before the recovery of one plane names the other. A burst of load is shorter.
-const SHARED_WINDOWS: u8 = 6;
 /// Windows after which a load class can be used.
 const CLASS_WINDOWS: u32 = 12;
 
@@ -249,14 +247,7 @@ impl Latency {
         let jump = size - self.last.map_or(0, |last| (last.change() * sign).max(0));
         let unearned = jump - moves[worse].min(moves[worse] - moves[better]).max(0);
         // A fault shows again when a shared slowdown that hid it ends.
-        let hidden = self.named.map(usize::from) == Some(worse);
-        // So does a plane that stays slow when the other one recovers from what both had.
-        let left_behind =
-            self.streak.is_some_and(|it| it.place == Place::Both && it.samples >= SHARED_WINDOWS)
-                && sample.basis == Basis::Own
-                && sample.rises()[worse] >= LEAST_SHARED_RISE + peers.handicap[worse] + LEAST_GAP
-                && sample.rises()[better] > -LEAST_GAP;
-        let returns = (hidden || left_behind) && moves[better] < -LEAST_GAP;
+        let returns = self.named.map(usize::from) == Some(worse) && moves[better] < -LEAST_GAP;
         if unearned >= LEAST_GAP && unearned * 2 > jump && !returns {
             excused = (excused + unearned).min(size);
         }

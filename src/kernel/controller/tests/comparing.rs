@@ -89,9 +89,11 @@ fn a_slow_standby_or_a_shared_slowdown_speaks_against_a_switch_but_never_holds_a
     let mut trio = learned(Mode::Auto);
     trio.takes = |at| with_cart(at, 70, 70);
     until(&mut trio, ComparisonResult::Shared);
-    trio.run(8 * SECOND);
+    trio.run(4 * SECOND);
     assert_eq!(dry_run(&mut trio).advice.unwrap().helps, Some(false));
     assert_eq!(alarms(&trio, AlarmKind::Comparison), [""; 0]);
+    trio.takes = |at| with_cart(at, 20, 20);
+    until(&mut trio, ComparisonResult::Usual);
     trio.takes = |at| with_cart(at, 20, 70);
     until(&mut trio, ComparisonResult::StandbyWorse);
     let advice = dry_run(&mut trio).advice.unwrap();

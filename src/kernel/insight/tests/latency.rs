@@ -62,13 +62,6 @@ fn a_finding_outlasts_a_stall_of_the_other_plane_and_returns_after_a_shared_slow
 }
 
 #[test]
-fn a_plane_that_stays_slow_when_the_other_recovers_from_a_shared_slowdown_is_named() {
-    let mut shop = Shop::learned(3);
-    assert!(is_shared(&shop.run(10, [SLOW_CART; 2])));
-    assert!(shop.run(30, [WELL, SLOW_CART])[2..].iter().all(|it| it.worse_plane() == Some(1)));
-}
-
-#[test]
 fn a_slowdown_of_both_planes_is_shared_and_so_is_one_on_each() {
     for work in [[SLOW_CART; 2], [times(WELL, 3); 2], [SLOW_CART, [10, 20, 90]]] {
         let results = Shop::learned(4).run(10, work);
