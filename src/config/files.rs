@@ -11,6 +11,7 @@ use super::kernel_gate::read_kernel_gate;
 use super::lifecycle::{BackupSettings, read_backup, read_raise};
 use super::limits;
 use super::listen::read_listen;
+use super::pull::{PullSettings, read_pull};
 use super::reader::{Reader, Section};
 use super::taken::Taken;
 use crate::edge::gateway::Listen;
@@ -69,6 +70,8 @@ pub struct NodeSettings {
     pub backup: Option<BackupSettings>,
     /// The certificate that it shows to browsers, if it has a second one.
     pub console: Option<CompanyFiles>,
+    /// Its pull interfaces, if it serves any.
+    pub pull: Option<PullSettings>,
     /// When it raises the ruleset after an upgrade.
     pub raise: Raise,
     /// How it logs.
@@ -196,6 +199,7 @@ pub fn parse_node(file: &Path, text: &str) -> Result<NodeSettings, Faults> {
         ] {
             address.into_iter().for_each(|address| taken.take(top, key, "", address.into()));
         }
+        let pull = read_pull(top, &mut taken);
         let threads = top.number("dns_threads", &limits::DNS_THREADS);
         let notify = read_notify(file, top);
         let devices = read_devices(top);
@@ -225,6 +229,7 @@ pub fn parse_node(file: &Path, text: &str) -> Result<NodeSettings, Faults> {
             secrets,
             backup,
             console: read_console(file, top),
+            pull,
             raise,
             log,
         })

@@ -96,6 +96,7 @@ times! {
     REPLICATION_EVERY = "groups.replication.every", Some(ms(10_000)), ms(1000), ms(86_400_000);
     NOTIFY_TIMEOUT = "notify.timeout", Some(ms(10_000)), ms(100), ms(60_000);
     NOTIFY_ALIVE = "notify.alive", None, ms(1000), ms(86_400_000);
+    PULL_OVERLAP = "node.pull.overlap", Some(ms(3000)), ms(0), ms(60_000);
     BACKUP_INTERVAL = "node.backup.interval", Some(ms(3_600_000)), ms(1000), ms(604_800_000);
     RAISE_DELAY = "node.upgrade.delay", Some(ms(86_400_000)), ms(1000), ms(7_776_000_000);
     DEVICE_TIMEOUT = "devices.timeout", Some(ms(30_000)), ms(100), ms(600_000);
@@ -143,6 +144,7 @@ numbers! {
     JOURNAL_MIB = "node.journal_mib", Some(64), 0, 65_536;
     BACKUPS_KEPT = "node.backup.keep", Some(24), 1, 10_000;
     GATEWAY_CONNECTIONS = "gateway.connections", Some(10_000), 1, 1_000_000;
+    ALLOWED_NETWORKS = "node.allow", None, 1, 100;
     PROXIES = "gateway.listen.proxies", None, 1, 100;
     PROBE_RATE = "probes a second", None, 0, 20_000;
     NOTIFIED = "notify", None, 0, 16;

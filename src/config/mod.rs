@@ -15,6 +15,7 @@ mod lifecycle;
 pub mod limits;
 mod listen;
 mod place;
+mod pull;
 mod reader;
 mod syntax;
 mod taken;
@@ -33,4 +34,5 @@ pub use files::{
 };
 pub use lifecycle::BackupSettings;
 pub use place::line_of;
+pub use pull::PullSettings;
 pub use text::text_of;

@@ -21,6 +21,7 @@ pub mod notify;
 pub mod orphans;
 pub mod probe;
 mod program;
+pub mod pull;
 pub mod storage;
 pub mod telemetry;
 pub mod transport;

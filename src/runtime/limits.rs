@@ -134,6 +134,8 @@ pub const FOLLOW_ASK_EVERY: Duration = Duration::from_secs(1);
 pub const FOLLOW_ASKED: Duration = Duration::from_millis(800);
 /// Messages from the other controllers that wait to be processed. With more, the watches of these controllers wait.
 pub const FOLLOW_NEWS: usize = 64;
+/// Pause between two reads that confirm the routes of the pull interfaces, while these may be outdated.
+pub const PULL_ASK_EVERY: Duration = Duration::from_millis(250);
 /// A kernel that has accepted no input for this time does not answer. Its controller counts as out of contact.
 pub const KERNEL_STUCK: Duration = Duration::from_secs(2);
 /// A process that was suspended for this time between two checks may have missed a switchover.

@@ -7,7 +7,7 @@ use std::time::Instant;
 
 use arc_swap::{ArcSwap, ArcSwapOption};
 use tokio::sync::{mpsc, watch};
-use tokio::task::{JoinHandle, spawn_blocking};
+use tokio::task::JoinHandle;
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::AbortOnDropHandle;
 
@@ -19,7 +19,11 @@ use super::following::{Desk, Follower};
 use super::journal_thread::JournalSettings;
 use super::limits::{DESCRIPTORS, FULL_PAUSE, INCOMING, PROBED, WATCH_KEEP_ALIVE};
 use super::node_boot::{boot, open_store};
+use super::node_dns::{start_dns, stop_dns};
+pub use super::node_listener::Listener;
+use super::node_listener::help;
 use super::node_parts::{NodeParts, by_the_log};
+use super::node_pull::{self, Pull};
 use super::outputs::Publish;
 use super::parties::Parties;
 use super::service;
@@ -29,7 +33,7 @@ use super::{
 };
 use crate::config::{NodeSettings, parse_cluster};
 use crate::edge::api::{self, ApiSettings, Backend as _};
-use crate::edge::dns::{DnsServer, Identity as DnsIdentity, Published, ask_epoch};
+use crate::edge::dns::{DnsServer, Published, ask_epoch};
 use crate::edge::identity::{IdentityError, peer_observer, token_hash};
 use crate::edge::names::Names;
 use crate::edge::probe::ProbeRunner;
@@ -79,43 +83,19 @@ pub enum NodeError {
     /// An address.
     #[error("cannot listen at {address} for {}: {error}. {}", listener.0, help(error, listener))]
     Listen {
-        /// Members, DNS, or the API.
+        /// Members, DNS, the API, or a pull interface.
         listener: Listener,
         /// Where.
         address: SocketAddr,
         /// Why not.
         error: io::Error,
     },
+    /// The threads of its pull interfaces.
+    #[error("cannot start the threads of the pull interfaces: {0}")]
+    PullThreads(io::Error),
     /// Its kernel.
     #[error(transparent)]
     Shell(#[from] ShellError),
-}
-
-/// For whom a node listens: in words, its key in the member's table of cluster.toml, and its key in node.toml.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Listener(&'static str, &'static str, &'static str);
-
-impl Listener {
-    const MEMBERS: Self = Self("the other members", "member", "member_listen");
-    const API: Self = Self("the API", "api", "api_listen");
-    const DNS: Self = Self("DNS", "dns", "dns_listen");
-}
-
-/// What to do about an address that cannot be listened at.
-fn help(error: &io::Error, Listener(_, shared, own): &Listener) -> String {
-    match error.kind() {
-        io::ErrorKind::AddrInUse => format!(
-            "Another process uses this port: is this node running already? If not, choose another port: `{shared}` of this member in cluster.toml, or `{own}` in node.toml"
-        ),
-        io::ErrorKind::PermissionDenied => format!(
-            "The port needs a privilege, or choose one above 1023: `{shared}` of this member in cluster.toml, or \
-             `{own}` in node.toml"
-        ),
-        io::ErrorKind::AddrNotAvailable => {
-            format!("This host has no such address: name one that it has in node.toml (`{own}`)")
-        }
-        _ => format!("Check the address: `{own}` in node.toml, or else `{shared}` in cluster.toml"),
-    }
 }
 
 /// The API of a running node.
@@ -132,6 +112,7 @@ pub struct Node {
     shell: Shell,
     dns: Option<Arc<DnsServer>>,
     api: Option<Api>,
+    pull: Option<Pull>,
     stop: CancellationToken,
     /// Keeps what DNS answers up to date while the kernel cannot.
     _follower: Option<AbortOnDropHandle<()>>,
@@ -256,12 +237,15 @@ impl Node {
             desk: Arc::clone(&desk),
             inbox: shell.inbox(),
             tls: parts.certificates.follow.clone(),
-            names,
+            names: names.clone(),
         };
         let follower = dns.is_some().then(|| AbortOnDropHandle::new(tokio::spawn(follower.run())));
         let parties = Arc::new(Parties::new(&parts, shell.transport().guests()));
-        let api = match start_api(&parts, &shell, (desk, Arc::clone(&parties)), stop.clone()).await
-        {
+        let serve = async {
+            let pull = node_pull::start(&parts, &shell, names)?;
+            Ok((pull, start_api(&parts, &shell, (desk, Arc::clone(&parties)), stop.clone()).await?))
+        };
+        let (pull, api) = match serve.await {
             Ok(started) => started,
             Err(error) => {
                 shell.stop().await;
@@ -273,7 +257,7 @@ impl Node {
             tokio::spawn(dns_gauges::write(Arc::downgrade(dns)));
         }
         let node =
-            Self { shell, dns, api, stop, parties, full, _follower: follower, _keeps: keeps };
+            Self { shell, dns, api, pull, stop, parties, full, _follower: follower, _keeps: keeps };
         node.tell_started(&member, &parts.cluster, incarnation);
         Ok(node)
     }
@@ -314,7 +298,8 @@ impl Node {
                 "stopping before another controller leads: the others will elect a leader"
             );
         }
-        let Self { shell, dns, api, stop, .. } = self;
+        let Self { shell, dns, api, pull, stop, .. } = self;
+        drop(pull);
         stop.cancel();
         // The API's task never fails; were it to panic, the rest is to end all the same.
         if let Some(api) = api {
@@ -324,32 +309,6 @@ impl Node {
         shell.stop().await;
         stop_dns(dns).await;
         tracing::info!("node stopped");
-    }
-}
-
-/// Nothing where the member does not answer DNS.
-fn start_dns(
-    parts: &NodeParts,
-    published: Arc<ArcSwap<Published>>,
-) -> Result<Option<Arc<DnsServer>>, NodeError> {
-    let Some(address) = parts.dns_listen else { return Ok(None) };
-    let mut secret = [0; 16];
-    secret.copy_from_slice(&Clock.entropy()[..16]);
-    let identity = DnsIdentity {
-        name: parts.member.name.to_string(),
-        secret,
-        wall: u32::try_from(Clock.wall().0 / 1000 % (1 << 32)).unwrap_or_default(),
-    };
-    DnsServer::start(address, parts.dns_threads, published, identity)
-        .map(|server| Some(Arc::new(server)))
-        .map_err(|error| NodeError::Listen { listener: Listener::DNS, address, error })
-}
-
-/// Waits until its ports are free.
-async fn stop_dns(dns: Option<Arc<DnsServer>>) {
-    if let Some(dns) = dns.and_then(Arc::into_inner) {
-        // It tells of its own threads' panics.
-        let _ = spawn_blocking(move || dns.stop()).await;
     }
 }
 

@@ -12,7 +12,7 @@ use super::certificates::Certificates;
 use super::console_certificate::ConsoleCertificate;
 use super::limits::PROBES;
 use super::node::NodeError;
-use crate::config::{BackupSettings, NodeSettings};
+use crate::config::{BackupSettings, NodeSettings, PullSettings};
 use crate::edge::api::{self, CheckCertificate};
 use crate::edge::device::Devices;
 use crate::edge::identity::{
@@ -72,6 +72,8 @@ pub struct NodeParts {
     pub metrics: Option<Metrics>,
     /// Its scheduled backups, if it makes any.
     pub backup: Option<BackupSettings>,
+    /// Its pull interfaces, if it serves any.
+    pub pull: Option<PullSettings>,
     /// When it raises the ruleset after an upgrade.
     pub raise: Raise,
 }
@@ -104,11 +106,12 @@ impl NodeParts {
             certificate: settings.certificate.clone(),
             key: settings.key.clone(),
         };
-        for (key, listen, served) in [
-            ("api_listen", settings.api_listen, &member.api_address),
-            ("dns_listen", settings.dns_listen, &member.dns_address),
+        for (key, is_set, served) in [
+            ("api_listen", settings.api_listen.is_some(), &member.api_address),
+            ("dns_listen", settings.dns_listen.is_some(), &member.dns_address),
+            ("[pull]", settings.pull.is_some(), &member.api_address),
         ] {
-            if listen.is_some() && served.is_none() {
+            if is_set && served.is_none() {
                 return Err(NodeError::Witness { member: name.clone(), key });
             }
         }
@@ -146,6 +149,7 @@ impl NodeParts {
             cluster,
             text: Arc::from(""),
             backup: settings.backup.clone(),
+            pull: settings.pull.clone(),
             raise: settings.raise,
             metrics,
         })

@@ -153,6 +153,12 @@ metrics_table! {
         "Time of each stage that a probe completed: connect, tls, first_byte.";
     PROBES = "biplane_probes_total", Counter, "probes", "kind, result",
         "Probes that ended.";
+    PULL_CURRENT = "biplane_pull_current", Gauge, "bool", "",
+        "1 while the pull interfaces of this controller have routes that the quorum has confirmed.";
+    PULL_REFUSED = "biplane_pull_connections_refused_total", Counter, "connections", "why",
+        "Connections to a pull interface that were closed at once: not-allowed, too-many.";
+    PULL_REQUESTS = "biplane_pull_requests_total", Counter, "requests", "interface, result",
+        "Requests to the pull interfaces health, agent-check, envoy and traefik: answered, stale, withheld, invalid.";
     QUEUE_DEPTH = "biplane_queue_depth", Gauge, "items", "queue",
         "Items that wait in a queue of this process: persist, journal, and the lanes of the kernel's inbox.";
     QUEUE_DROPPED = "biplane_queue_dropped_total", Counter, "items", "queue",

@@ -194,6 +194,7 @@ impl World {
             journal_mib: 1,
             backup: None,
             console: None,
+            pull: None,
             raise: crate::kernel::controller::Raise::AtOnce,
             log: log(),
         }

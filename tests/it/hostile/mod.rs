@@ -6,4 +6,5 @@ mod dns;
 mod gateway;
 mod health;
 mod member;
+mod pull;
 pub(crate) mod wire;

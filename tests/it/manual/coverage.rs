@@ -3,8 +3,8 @@
 use super::pages::{Excerpt, Manual};
 use super::tour::{Step, resolve};
 use super::{
-    certificates, dns, guides, hosts, incident, integrations, members, offline, proxies, recovery,
-    settings, tutorial, upgrades,
+    certificates, dns, followers, guides, hosts, incident, integrations, members, offline, proxies,
+    recovery, settings, tutorial, upgrades,
 };
 
 const EXAMPLE: &str = "run by tests/it/cluster/agents/guide.rs";
@@ -43,6 +43,7 @@ fn named(manual: &Manual) -> Vec<(&Excerpt, &'static str)> {
         integrations::TOUR,
         dns::TOUR,
         dns::ROUTE_53,
+        followers::TOUR,
         proxies::HAPROXY,
         proxies::NGINX,
         hosts::SSH,

@@ -7,6 +7,7 @@ mod certificates;
 mod commands;
 mod coverage;
 mod dns;
+mod followers;
 mod guides;
 mod hosts;
 mod incident;

@@ -25,6 +25,7 @@ const SNIPPETS: &[(&str, &str, &str)] = &[
     ("health-checks", "kind =", "cluster/services/web/checks/added"),
     ("health-checks", "/secrets/", CHECK),
     ("monitoring", "[log]", "node"),
+    ("pull-interfaces", "[pull]", "node"),
     ("backup-and-recovery", "[backup]", "node"),
     ("upgrades", "[upgrade]", "node"),
 ];
@@ -53,6 +54,7 @@ const TABLES: &[(&str, &str, &[&str])] = &[
     ("health-checks", "basic_auth", &[CHECK]),
     ("incident-replay", "journal_mib", &["node"]),
     ("monitoring", "level", &["node/log"]),
+    ("pull-interfaces", "agent_check", &["node/pull"]),
     ("switchover-hooks", "before", &["cluster/groups/db/hooks"]),
     ("switchover-hooks", "max_lag", &["cluster/groups/db/replication"]),
 ];

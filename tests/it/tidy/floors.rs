@@ -27,6 +27,7 @@ const FLOORS: &[&[&str]] = &[
         "edge::notify",
         "edge::orphans",
         "edge::probe",
+        "edge::pull",
         "edge::storage",
         "edge::telemetry",
         "edge::transport",

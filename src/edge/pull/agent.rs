@@ -1,0 +1,69 @@
+//! HAProxy's `agent-check`: it sends `GROUP/PLANE`, and gets the state and weight of that server.
+//!
+//! Only an agent takes back what an agent has set, so each answer names the whole state. HAProxy ignores the text after `#`:
+//! an answer with nothing before it changes nothing.
+
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
+use tokio::net::TcpStream;
+use tokio::time::timeout;
+
+use super::limits::{LINE_BYTES, LINE_PAUSE, REQUEST_WAIT};
+use super::server::{Interfaces, Known, NO_ROUTES, Outcome, STALE};
+
+/// Answers one line.
+pub(super) async fn converse(interfaces: Arc<Interfaces>, mut stream: TcpStream) {
+    let line = read_line(&mut stream).await;
+    // A TCP health check connects and sends nothing.
+    if line.is_empty() {
+        let _ = stream.write_all(b"#expected GROUP/PLANE: set agent-send\n").await;
+        return;
+    }
+    let known = interfaces.known().await;
+    let (outcome, reply) = answer(known.as_ref(), &line, interfaces.overlap, Instant::now());
+    outcome.count("agent-check");
+    // HAProxy asks again if this is lost.
+    let _ = stream.write_all(format!("{reply}\n").as_bytes()).await;
+}
+
+/// The first line, or what has arrived when the client pauses.
+async fn read_line(stream: &mut TcpStream) -> String {
+    let (mut line, mut len, mut wait) = ([0; LINE_BYTES], 0, REQUEST_WAIT);
+    while len < LINE_BYTES
+        && !line[..len].contains(&b'\n')
+        && let Ok(Ok(more @ 1..)) = timeout(wait, stream.read(&mut line[len..])).await
+    {
+        (len, wait) = (len + more, LINE_PAUSE);
+    }
+    String::from_utf8_lossy(&line[..len]).lines().next().unwrap_or_default().to_owned()
+}
+
+/// The answer to a line, without its line break.
+pub(super) fn answer(
+    known: Option<&Known>,
+    line: &str,
+    overlap: Duration,
+    now: Instant,
+) -> (Outcome, String) {
+    let table = match known {
+        None => return (Outcome::Withheld, format!("#{NO_ROUTES}")),
+        Some(Known { stale: Some(_), .. }) => return (Outcome::Withheld, format!("#{STALE}")),
+        Some(known) => &known.table,
+    };
+    let (name, group, plane) = match table.find(line) {
+        Ok(found) => found,
+        Err(why) => return (Outcome::Invalid, format!("#{why}")),
+    };
+    let just_moved = table.moved.get(name).is_some_and(|at| now.duration_since(*at) < overlap);
+    let state = match group.weight(plane) {
+        0 if group.lease.is_some() => "down".to_owned(),
+        // HAProxy asks for each server at its own time. It must not lose the old plane before it has the new one.
+        0 if just_moved => "up ready 1%".to_owned(),
+        0 if group.cut => "down".to_owned(),
+        0 => "up drain".to_owned(),
+        weight => format!("up ready {weight}%"),
+    };
+    (Outcome::Answered, format!("{state} #epoch {}", group.route.epoch))
+}

@@ -1,0 +1,114 @@
+//! Envoy's endpoint discovery (EDS) over REST: a `DiscoveryRequest` and a `DiscoveryResponse` in JSON.
+//!
+//! Envoy accepts any version, and repeats the last accepted one in each request. So the version names the epoch of each route,
+//! and a controller that has an older one refuses to answer.
+
+use std::collections::BTreeSet;
+use std::net::SocketAddr;
+
+use futures_util::future::try_join_all;
+use serde::Deserialize;
+use serde_json::{Value, json};
+use tokio::time::Instant;
+
+use super::http::Refusal;
+use super::limits::{MAX_RESOURCES, RESOLVE_WAIT};
+use super::table::{Placement, Table};
+use crate::edge::names::Names;
+use crate::kernel::domain::Epoch;
+use crate::kernel::ledger::GatewayRoute;
+
+const ASSIGNMENT: &str = "type.googleapis.com/envoy.config.endpoint.v3.ClusterLoadAssignment";
+
+/// The fields of a `DiscoveryRequest` that matter. The JSON form of protobuf allows both spellings.
+#[derive(Debug, Deserialize)]
+pub(super) struct Request {
+    #[serde(default, alias = "versionInfo")]
+    version_info: String,
+    #[serde(default, alias = "resourceNames")]
+    resource_names: BTreeSet<String>,
+}
+
+impl Request {
+    pub(super) fn parse(body: &[u8]) -> Result<Self, Refusal> {
+        let request: Self = serde_json::from_slice(body).map_err(|error| {
+            Refusal::malformed(format!("the body is not a DiscoveryRequest in JSON: {error}"))
+        })?;
+        if !(1..=MAX_RESOURCES).contains(&request.resource_names.len()) {
+            let why = format!("resource_names must name 1 to {MAX_RESOURCES} routes");
+            return Err(Refusal::malformed(why));
+        }
+        Ok(request)
+    }
+
+    /// The epoch and the configuration that Envoy has of a route. A version is a list of `ROUTE:EPOCH:CONFIGURATION`.
+    fn version_of(&self, route: &str) -> Option<(Epoch, u64)> {
+        self.version_info.split(',').find_map(|version| {
+            let (epoch, config) =
+                version.strip_prefix(route)?.strip_prefix(':')?.split_once(':')?;
+            Some((epoch.parse().ok()?, config.parse().ok()?))
+        })
+    }
+}
+
+/// The `DiscoveryResponse`. It has at least one endpoint for each requested route.
+pub(super) async fn answer(
+    table: &Table,
+    request: &Request,
+    names: &Names,
+) -> Result<Value, Refusal> {
+    let deadline = Instant::now() + RESOLVE_WAIT;
+    let (mut versions, mut assignments) = (Vec::new(), Vec::new());
+    for name in &request.resource_names {
+        let (route, group) = table.route(name).map_err(Refusal::unknown)?;
+        let (epoch, config) = (group.route.epoch, table.config);
+        if request.version_of(name) > Some((epoch, config)) {
+            return Err(Refusal::withheld(format!(
+                "Envoy has a newer version of {name} than {epoch}:{config}: ask another controller"
+            )));
+        }
+        versions.push(format!("{name}:{epoch}:{config}"));
+        assignments.push(assignment(name, route, group, names, deadline));
+    }
+    let resources = try_join_all(assignments).await?;
+    Ok(
+        json!({ "version_info": versions.join(","), "type_url": ASSIGNMENT, "resources": resources }),
+    )
+}
+
+/// One locality for each plane that gets users: Envoy has no weight 0.
+async fn assignment(
+    name: &str,
+    route: &GatewayRoute,
+    group: &Placement,
+    names: &Names,
+    deadline: Instant,
+) -> Result<Value, Refusal> {
+    let mut planes = Vec::new();
+    for (plane, upstream) in route.upstream.iter().filter(|(plane, _)| group.share(plane) > 0) {
+        // EDS carries IP addresses only.
+        let addresses = names.addresses(upstream, deadline).await.map_err(|fault| {
+            Refusal::withheld(format!("the upstream {upstream} of {name} has no address: {fault}"))
+        })?;
+        planes.push((plane, usize::from(group.share(plane)), addresses));
+    }
+    if planes.is_empty() {
+        return Err(Refusal::withheld(format!("{name} has no upstream on {}", group.route.plane)));
+    }
+    // Envoy uses the weights of localities only on request. Those of the endpoints give the same shares without it.
+    let scale: usize = planes.iter().map(|(_, _, addresses)| addresses.len()).product();
+    let locality = |(plane, share, addresses): &(_, usize, Vec<SocketAddr>)| {
+        let endpoint = |address: &SocketAddr| {
+            json!({
+                "endpoint": { "address": {
+                    "socket_address": { "address": address.ip(), "port_value": address.port() },
+                } },
+                "load_balancing_weight": share * scale / addresses.len(),
+            })
+        };
+        let endpoints: Vec<Value> = addresses.iter().map(endpoint).collect();
+        json!({ "locality": { "region": plane }, "load_balancing_weight": share, "lb_endpoints": endpoints })
+    };
+    let localities: Vec<Value> = planes.iter().map(locality).collect();
+    Ok(json!({ "@type": ASSIGNMENT, "cluster_name": name, "endpoints": localities }))
+}

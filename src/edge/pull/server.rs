@@ -1,0 +1,225 @@
+//! The listeners, and the state that their answers come from.
+
+use std::collections::BTreeMap;
+use std::fmt;
+use std::io;
+use std::net::{IpAddr, SocketAddr};
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use socket2::{Domain, Socket, Type};
+use tokio::net::{TcpListener, TcpStream};
+use tokio::sync::{Semaphore, watch};
+use tokio::task::JoinSet;
+use tokio::time::timeout;
+
+use super::limits::{
+    ACCEPT_PAUSE, BACKLOG, CONFIRM_WAIT, CONNECTION_LIFE, LARGE_MESSAGES, MAX_CONNECTIONS,
+    MAX_PER_ADDRESS, STOOD_STILL,
+};
+use super::standing::Standing;
+use super::table::Table;
+use super::{agent, http};
+use crate::edge::names::Names;
+
+/// Whether a client with this address may connect.
+pub type Allows = Box<dyn Fn(IpAddr) -> bool + Send + Sync>;
+
+/// What a controller knows at one moment. The runtime replaces it several times a second.
+#[derive(Clone, Debug)]
+pub struct Snapshot {
+    /// The routes; none before the first configuration.
+    pub table: Option<Arc<Table>>,
+    /// How far they can be trusted.
+    pub standing: Standing,
+    /// When the standing was determined. An old snapshot shows that the process was suspended.
+    pub taken: Instant,
+}
+
+/// What one request is answered from.
+#[derive(Debug)]
+pub(super) struct Known {
+    pub(super) table: Arc<Table>,
+    /// For how long nobody has confirmed the table; none if it is current.
+    pub(super) stale: Option<Duration>,
+}
+
+/// Why a controller without a table does not answer.
+pub(super) const NO_ROUTES: &str = "this controller has no routes yet: ask another one";
+/// Why a controller with a stale table does not answer.
+pub(super) const STALE: &str =
+    "this controller reaches no quorum, so its routes may be old: ask another one";
+
+/// The pull interfaces of one controller.
+pub struct Interfaces {
+    snapshots: watch::Receiver<Snapshot>,
+    allows: Allows,
+    pub(super) overlap: Duration,
+    pub(super) names: Names,
+    /// Bounds the memory of large requests and answers.
+    pub(super) large: Arc<Semaphore>,
+}
+
+impl fmt::Debug for Interfaces {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Interfaces").field("overlap", &self.overlap).finish_non_exhaustive()
+    }
+}
+
+impl Interfaces {
+    /// `overlap`: how long HAProxy keeps the old plane of a shared group after a switchover. `names` resolves upstreams for Envoy.
+    pub fn new(
+        snapshots: watch::Receiver<Snapshot>,
+        allows: Allows,
+        overlap: Duration,
+        names: Names,
+    ) -> Arc<Self> {
+        let large = Arc::new(Semaphore::new(LARGE_MESSAGES));
+        Arc::new(Self { snapshots, allows, overlap, names, large })
+    }
+
+    /// Serves health URLs, Envoy and Traefik until the future is dropped.
+    pub async fn serve_http(self: Arc<Self>, listener: TcpListener) {
+        self.accept(listener, http::converse).await;
+    }
+
+    /// Serves HAProxy's `agent-check` until the future is dropped.
+    pub async fn serve_agent_check(self: Arc<Self>, listener: TcpListener) {
+        self.accept(listener, agent::converse).await;
+    }
+
+    async fn accept<F>(
+        self: Arc<Self>,
+        listener: TcpListener,
+        converse: fn(Arc<Self>, TcpStream) -> F,
+    ) where
+        F: Future<Output = ()> + Send + 'static,
+    {
+        // Each connection holds a clone of the entry for its address.
+        let mut clients: BTreeMap<IpAddr, Arc<()>> = BTreeMap::new();
+        let mut connections = JoinSet::new();
+        let mut refusals = Refusals::new();
+        loop {
+            let accepted = tokio::select! {
+                biased;
+                Some(_) = connections.join_next() => continue,
+                accepted = listener.accept() => accepted,
+            };
+            let Ok((stream, peer)) = accepted else {
+                tokio::time::sleep(ACCEPT_PAUSE).await;
+                continue;
+            };
+            let client = peer.ip().to_canonical();
+            if !(self.allows)(client) {
+                refusals.note(client, NOT_ALLOWED, "add its network to `allow` under [pull]");
+                continue;
+            }
+            if clients.len() >= 2 * MAX_CONNECTIONS {
+                clients.retain(|_, open| Arc::strong_count(open) > 1);
+            }
+            let open = Arc::clone(clients.entry(client).or_default());
+            if connections.len() >= MAX_CONNECTIONS
+                || Arc::strong_count(&open) > MAX_PER_ADDRESS + 1
+            {
+                refusals.note(client, TOO_MANY, "let it poll less often");
+                continue;
+            }
+            let conversation = timeout(CONNECTION_LIFE, converse(Arc::clone(&self), stream));
+            connections.spawn(async move {
+                // A client that is too slow sees its connection end.
+                let _ = conversation.await;
+                drop(open);
+            });
+        }
+    }
+
+    /// The table, if there is one. After a start or a suspension, this waits for a confirmation first.
+    pub(super) async fn known(&self) -> Option<Known> {
+        let is_settled = |snapshot: &Snapshot| {
+            snapshot.standing != Standing::Checking && snapshot.taken.elapsed() < STOOD_STILL
+        };
+        let mut snapshots = self.snapshots.clone();
+        let settled = async { snapshots.wait_for(is_settled).await.map(|it| it.clone()).ok() };
+        let snapshot = match timeout(CONFIRM_WAIT + STOOD_STILL, settled).await {
+            Ok(Some(snapshot)) => snapshot,
+            _ => Snapshot { standing: Standing::Checking, ..self.snapshots.borrow().clone() },
+        };
+        let stale = match snapshot.standing {
+            Standing::Current => None,
+            Standing::Checking => Some(Duration::MAX),
+            Standing::Stale(age) => Some(age),
+        };
+        Some(Known { table: snapshot.table?, stale })
+    }
+}
+
+/// Listens on the current runtime. `[::]` takes IPv4 too, as it does for DNS.
+///
+/// # Errors
+/// The address is in use, is not this host's, or needs a privilege.
+pub fn bind(address: SocketAddr) -> io::Result<TcpListener> {
+    let socket = Socket::new(Domain::for_address(address), Type::STREAM, None)?;
+    socket.set_reuse_address(true)?;
+    if address.is_ipv6() {
+        socket.set_only_v6(false)?;
+    }
+    socket.set_nonblocking(true)?;
+    socket.bind(&address.into())?;
+    socket.listen(BACKLOG)?;
+    TcpListener::from_std(socket.into())
+}
+
+const NOT_ALLOWED: &str = "not-allowed";
+const TOO_MANY: &str = "too-many";
+
+/// Counts refused connections, and logs fewer and fewer of them.
+struct Refusals(u64);
+
+impl Refusals {
+    const METRIC: &str = "biplane_pull_connections_refused_total";
+
+    fn new() -> Self {
+        for why in [NOT_ALLOWED, TOO_MANY] {
+            metrics::counter!(Self::METRIC, "why" => why).increment(0);
+        }
+        Self(0)
+    }
+
+    fn note(&mut self, client: IpAddr, why: &'static str, advice: &str) {
+        metrics::counter!(Self::METRIC, "why" => why).increment(1);
+        self.0 += 1;
+        if self.0.is_power_of_two() {
+            tracing::warn!(%client, why, so_far = self.0, "a pull interface refused a client: {advice}");
+        }
+    }
+}
+
+/// What became of a request.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Outcome {
+    /// It got current routes.
+    Answered,
+    /// It got routes that may be old.
+    Stale,
+    /// It got no routes, so that the client keeps those that it has.
+    Withheld,
+    /// It was malformed, or named something that does not exist.
+    Invalid,
+}
+
+impl Outcome {
+    pub(super) const fn of(known: &Known) -> Self {
+        if known.stale.is_some() { Self::Stale } else { Self::Answered }
+    }
+
+    pub(super) fn count(self, interface: &'static str) {
+        let result = match self {
+            Self::Answered => "answered",
+            Self::Stale => "stale",
+            Self::Withheld => "withheld",
+            Self::Invalid => "invalid",
+        };
+        metrics::counter!("biplane_pull_requests_total", "interface" => interface, "result" => result)
+            .increment(1);
+    }
+}

@@ -1,0 +1,132 @@
+//! Whether a controller's routes are as new as the cluster's.
+
+use std::time::{Duration, Instant};
+
+use super::limits::{CONFIRM_WAIT, CONFIRMED_FOR, STOOD_STILL};
+
+/// How far a controller trusts its routes.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Standing {
+    /// It is in the quorum, or has just read the routes from a controller that is.
+    Current,
+    /// It has just started or was suspended, and waits for a confirmation.
+    Checking,
+    /// Nobody has confirmed the routes for this time; [`Duration::MAX`] if nobody ever has.
+    Stale(Duration),
+}
+
+/// Derives the [`Standing`] from linearizable reads. A read confirms the routes only if it began after the doubt did.
+#[derive(Debug)]
+pub struct Contact {
+    /// The last call of [`Self::look`].
+    looked: Instant,
+    /// The start of the process, or the end of its last suspension.
+    woke: Instant,
+    /// The last reason to doubt the controller's own state; none once a later read has confirmed it.
+    doubted: Option<Instant>,
+    /// The start of the last read that another controller answered.
+    elsewhere: Option<Instant>,
+    /// The last time at which the routes were current.
+    current: Option<Instant>,
+}
+
+impl Contact {
+    /// For a process that starts now.
+    pub const fn new(now: Instant) -> Self {
+        Self { looked: now, woke: now, doubted: Some(now), elsewhere: None, current: None }
+    }
+
+    /// Whether the controller's own state needs a confirmation.
+    pub const fn doubts(&self) -> bool {
+        self.doubted.is_some()
+    }
+
+    /// The controller's own kernel answered a read that began at `asked`.
+    pub fn confirmed_here(&mut self, asked: Instant) {
+        self.doubted.take_if(|doubted| *doubted <= asked);
+    }
+
+    /// Another controller answered a read that began at `asked`.
+    pub fn confirmed_elsewhere(&mut self, asked: Instant) {
+        if asked >= self.woke {
+            self.elsewhere = self.elsewhere.max(Some(asked));
+        }
+    }
+
+    /// The standing now. Call it several times a second: a gap between two calls counts as a suspension.
+    pub fn look(&mut self, now: Instant, in_quorum: bool) -> Standing {
+        if now.saturating_duration_since(self.looked) >= STOOD_STILL {
+            *self = Self { current: self.current, ..Self::new(now) };
+        }
+        self.looked = now;
+        if !in_quorum {
+            self.doubted = Some(now);
+        }
+        let age = |then| now.saturating_duration_since(then);
+        if !self.doubts() || self.elsewhere.is_some_and(|asked| age(asked) < CONFIRMED_FOR) {
+            self.current = Some(now);
+            Standing::Current
+        } else if age(self.woke) < CONFIRM_WAIT {
+            Standing::Checking
+        } else {
+            Standing::Stale(self.current.map_or(Duration::MAX, age))
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const STEP: Duration = Duration::from_millis(100);
+
+    /// Looks once in each step for this time, and returns the last standing.
+    fn run(contact: &mut Contact, now: &mut Instant, span: Duration, in_quorum: bool) -> Standing {
+        let end = *now + span;
+        loop {
+            *now += STEP;
+            let standing = contact.look(*now, in_quorum);
+            if *now >= end {
+                return standing;
+            }
+        }
+    }
+
+    #[test]
+    fn a_quorum_alone_confirms_nothing_after_a_start() {
+        let mut now = Instant::now();
+        let mut contact = Contact::new(now);
+        assert_eq!(run(&mut contact, &mut now, STEP, true), Standing::Checking);
+        assert_eq!(run(&mut contact, &mut now, CONFIRM_WAIT, true), Standing::Stale(Duration::MAX));
+        contact.confirmed_here(now);
+        assert_eq!(run(&mut contact, &mut now, CONFIRM_WAIT, true), Standing::Current);
+    }
+
+    #[test]
+    fn a_read_from_before_a_suspension_confirms_nothing() {
+        let before = Instant::now();
+        let mut contact = Contact::new(before);
+        contact.confirmed_here(before);
+        contact.confirmed_elsewhere(before);
+        let woke = before + STOOD_STILL;
+        assert_eq!(contact.look(woke, true), Standing::Checking);
+        contact.confirmed_here(before);
+        contact.confirmed_elsewhere(before);
+        assert_eq!(contact.look(woke, true), Standing::Checking);
+        contact.confirmed_here(woke);
+        assert_eq!(contact.look(woke, true), Standing::Current);
+    }
+
+    #[test]
+    fn a_controller_outside_the_quorum_is_current_while_another_one_answers() {
+        let mut now = Instant::now();
+        let mut contact = Contact::new(now);
+        contact.confirmed_here(now);
+        assert_eq!(run(&mut contact, &mut now, CONFIRM_WAIT, true), Standing::Current);
+        assert_eq!(run(&mut contact, &mut now, STEP, false), Standing::Stale(STEP));
+        contact.confirmed_elsewhere(now);
+        assert_eq!(run(&mut contact, &mut now, CONFIRMED_FOR - STEP, false), Standing::Current);
+        assert_eq!(run(&mut contact, &mut now, STEP, false), Standing::Stale(STEP));
+        assert!(contact.doubts());
+    }
+}

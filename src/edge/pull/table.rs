@@ -1,0 +1,113 @@
+//! Where the users of each group go, as the pull interfaces serve it.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use crate::kernel::domain::{GroupName, PlaneName, Route, ServiceName};
+use crate::kernel::lease::LeaseEntry;
+use crate::kernel::ledger::GatewayRoute;
+
+/// The lease of an exclusive group.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Lease {
+    /// The plane that may act; none while the group is fenced.
+    pub plane: Option<PlaneName>,
+    /// The service stops this long after the last grant; never with `on_loss = "keep"`.
+    pub length: Option<Duration>,
+}
+
+impl From<&LeaseEntry> for Lease {
+    fn from(entry: &LeaseEntry) -> Self {
+        Self { plane: entry.plane.clone(), length: (!entry.keep).then_some(entry.length) }
+    }
+}
+
+/// The state of one group.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Placement {
+    /// Its plane, epoch and share.
+    pub route: Route,
+    /// Its lease, if it is exclusive.
+    pub lease: Option<Lease>,
+    /// Whether connections to the other plane are to be closed.
+    pub cut: bool,
+}
+
+impl Placement {
+    /// The percentage of users that the route sends to a plane. The two planes add up to 100.
+    pub(super) fn share(&self, plane: &PlaneName) -> u8 {
+        let shifted = self.route.share.min(100);
+        if self.route.plane == *plane { 100 - shifted } else { shifted }
+    }
+
+    /// The same, but 0 for a plane of an exclusive group that has no lease.
+    pub(super) fn weight(&self, plane: &PlaneName) -> u8 {
+        let may_act = self.lease.as_ref().is_none_or(|lease| lease.plane.as_ref() == Some(plane));
+        if may_act { self.share(plane) } else { 0 }
+    }
+}
+
+/// All groups and routes.
+#[derive(Clone, Debug)]
+pub struct Table {
+    pub(super) planes: [PlaneName; 2],
+    /// The number of the configuration that `routes` are from.
+    pub(super) config: u64,
+    pub(super) routes: Arc<BTreeMap<ServiceName, GatewayRoute>>,
+    pub(super) groups: BTreeMap<GroupName, Placement>,
+    /// When this controller saw a group change its plane.
+    pub(super) moved: BTreeMap<GroupName, Instant>,
+}
+
+impl Table {
+    /// `routes` are those of the configuration with the number `config`.
+    pub fn new(
+        planes: [PlaneName; 2],
+        (config, routes): (u64, Arc<BTreeMap<ServiceName, GatewayRoute>>),
+        groups: BTreeMap<GroupName, Placement>,
+    ) -> Self {
+        Self { planes, config, routes, groups, moved: BTreeMap::new() }
+    }
+
+    /// This table as the successor of `previous`: no group goes back to an older epoch.
+    ///
+    /// `now` is the time of the change. Pass none if the controller only catches up with changes of unknown age.
+    #[must_use]
+    pub fn after(mut self, previous: &Self, now: Option<Instant>) -> Self {
+        for (name, group) in &mut self.groups {
+            let Some(old) = previous.groups.get(name) else { continue };
+            if old.route.epoch > group.route.epoch {
+                group.clone_from(old);
+            }
+            let stayed = old.route.plane == group.route.plane;
+            let moved = if stayed { previous.moved.get(name).copied() } else { now };
+            self.moved.extend(moved.map(|at| (name.clone(), at)));
+        }
+        self
+    }
+
+    /// Looks up `GROUP/PLANE`, in any case. The error is a message for the client, and repeats nothing of its text.
+    pub(super) fn find(&self, path: &str) -> Result<(&GroupName, &Placement, &PlaneName), String> {
+        let path = path.trim().trim_matches('/').to_ascii_lowercase();
+        let (group, plane) = path.split_once('/').ok_or("expected GROUP/PLANE")?;
+        let (group, placement) = self
+            .groups
+            .get_key_value(group)
+            .ok_or("the cluster has no such group: `biplane status` lists the groups")?;
+        let [first, second] = &self.planes;
+        let plane = self.planes.iter().find(|known| known.as_str() == plane).ok_or_else(|| {
+            format!("the cluster has no such plane: its planes are {first} and {second}")
+        })?;
+        Ok((group, placement, plane))
+    }
+
+    /// Looks up a route and its group. The error is a message for the client.
+    pub(super) fn route(&self, name: &str) -> Result<(&GatewayRoute, &Placement), String> {
+        let found =
+            self.routes.get(name).and_then(|route| Some((route, self.groups.get(&route.group)?)));
+        found.ok_or_else(|| {
+            format!("the cluster has no route {name:?}: add it under [routes] in the cluster file")
+        })
+    }
+}

@@ -1,0 +1,114 @@
+//! Traefik's HTTP provider: each route as a weighted HTTP service, a weighted TCP service, and a middleware with its epoch.
+
+use std::collections::BTreeSet;
+
+use serde_json::{Map, Value, json};
+
+use super::http::Refusal;
+use super::server::{Known, STALE};
+use super::table::Placement;
+use crate::kernel::domain::{Endpoint, ServiceName};
+use crate::kernel::ledger::GatewayRoute;
+
+/// The parameters of the URL.
+#[derive(Debug, Default)]
+pub(super) struct Options {
+    /// Only these routes; all if it is empty.
+    routes: BTreeSet<String>,
+    /// Routes whose upstreams speak HTTPS on another port than 443.
+    https: BTreeSet<String>,
+    /// The `serversTransport` of the HTTP services.
+    transport: Option<String>,
+    /// Whether routes that may be old are better than none.
+    stale: bool,
+}
+
+impl Options {
+    pub(super) fn parse(query: &str) -> Result<Self, Refusal> {
+        let mut options = Self::default();
+        // Names need no escapes, but tools escape these two separators.
+        let query = query.replace("%2C", ",").replace("%2c", ",").replace("%40", "@");
+        for parameter in query.split('&').filter(|parameter| !parameter.is_empty()) {
+            let names =
+                |list: &str| list.split(',').map(str::to_ascii_lowercase).collect::<Vec<_>>();
+            match parameter.split_once('=') {
+                Some(("routes", list)) => options.routes.extend(names(list)),
+                Some(("https", list)) => options.https.extend(names(list)),
+                Some(("transport", name)) if (1..=TRANSPORT_MAX).contains(&name.len()) => {
+                    options.transport = Some(name.to_owned());
+                }
+                Some(("stale", word @ ("true" | "false"))) => options.stale = word == "true",
+                _ => {
+                    return Err(Refusal::malformed(format!(
+                        "{parameter:?} is not valid: use routes=NAME,…, https=NAME,…, transport=NAME or stale=true"
+                    )));
+                }
+            }
+        }
+        Ok(options)
+    }
+}
+
+/// Maximum length of the name of a Traefik `serversTransport`, in bytes.
+const TRANSPORT_MAX: usize = 128;
+
+/// The dynamic configuration. It is never empty, because Traefik would drop its services.
+pub(super) fn answer(known: &Known, options: &Options) -> Result<Value, Refusal> {
+    // Traefik does not say what it has, so an old route could replace a newer one.
+    if known.stale.is_some() && !options.stale {
+        return Err(Refusal::withheld(STALE));
+    }
+    let table = &known.table;
+    for name in options.routes.iter().chain(&options.https) {
+        table.route(name).map_err(Refusal::unknown)?;
+    }
+    let wanted = |name: &&str| options.routes.is_empty() || options.routes.contains(*name);
+    let (mut http, mut tcp, mut middlewares) = (Map::new(), Map::new(), Map::new());
+    for name in table.routes.keys().map(ServiceName::as_str).filter(wanted) {
+        let (route, group) = table.route(name).map_err(Refusal::withheld)?;
+        add_services(
+            &mut tcp,
+            name,
+            route,
+            group,
+            |to| json!({ "servers": [{ "address": to.to_string() }] }),
+        );
+        add_services(&mut http, name, route, group, |to| {
+            let scheme =
+                if to.port == 443 || options.https.contains(name) { "https" } else { "http" };
+            let mut balancer = json!({ "servers": [{ "url": format!("{scheme}://{to}") }] });
+            if let Some(transport) = &options.transport {
+                balancer["serversTransport"] = transport.as_str().into();
+            }
+            balancer
+        });
+        let headers = json!({ "customRequestHeaders": { "Biplane-Epoch": group.route.epoch } });
+        middlewares.insert(format!("{name}_epoch"), json!({ "headers": headers }));
+    }
+    if http.is_empty() {
+        let why = "the cluster has no routes: add one under [routes] in the cluster file";
+        return Err(Refusal::unknown(why.to_owned()));
+    }
+    Ok(
+        json!({ "http": { "services": http, "middlewares": middlewares }, "tcp": { "services": tcp } }),
+    )
+}
+
+/// Adds `ROUTE_PLANE` for each plane, and `ROUTE` over those that get users. No route has `_` in its name.
+fn add_services(
+    services: &mut Map<String, Value>,
+    name: &str,
+    route: &GatewayRoute,
+    group: &Placement,
+    balancer: impl Fn(&Endpoint) -> Value,
+) {
+    let mut weighted = Vec::new();
+    for (plane, upstream) in &route.upstream {
+        let (service, weight) = (format!("{name}_{plane}"), group.share(plane));
+        if weight > 0 {
+            weighted.push(json!({ "name": service, "weight": weight }));
+        }
+        services.insert(service, json!({ "loadBalancer": balancer(upstream) }));
+    }
+    services.insert(name.to_owned(), json!({ "weighted": { "services": weighted } }));
+}

@@ -1,0 +1,37 @@
+//! Starts and stops the DNS server of a node.
+
+use std::sync::Arc;
+
+use arc_swap::ArcSwap;
+use tokio::task::spawn_blocking;
+
+use super::clock::Clock;
+use super::node::{Listener, NodeError};
+use super::node_parts::NodeParts;
+use crate::edge::dns::{DnsServer, Identity as DnsIdentity, Published};
+
+/// Nothing where the member does not answer DNS.
+pub(super) fn start_dns(
+    parts: &NodeParts,
+    published: Arc<ArcSwap<Published>>,
+) -> Result<Option<Arc<DnsServer>>, NodeError> {
+    let Some(address) = parts.dns_listen else { return Ok(None) };
+    let mut secret = [0; 16];
+    secret.copy_from_slice(&Clock.entropy()[..16]);
+    let identity = DnsIdentity {
+        name: parts.member.name.to_string(),
+        secret,
+        wall: u32::try_from(Clock.wall().0 / 1000 % (1 << 32)).unwrap_or_default(),
+    };
+    DnsServer::start(address, parts.dns_threads, published, identity)
+        .map(|server| Some(Arc::new(server)))
+        .map_err(|error| NodeError::Listen { listener: Listener::DNS, address, error })
+}
+
+/// Waits until its ports are free.
+pub(super) async fn stop_dns(dns: Option<Arc<DnsServer>>) {
+    if let Some(dns) = dns.and_then(Arc::into_inner) {
+        // It tells of its own threads' panics.
+        let _ = spawn_blocking(move || dns.stop()).await;
+    }
+}

@@ -1,0 +1,55 @@
+//! Starts the pull interfaces of a node, on threads of their own.
+
+use std::net::IpAddr;
+use std::sync::Arc;
+
+use tokio_util::task::AbortOnDropHandle;
+
+use super::api_threads::ApiThreads;
+use super::node::{Listener, NodeError};
+use super::node_parts::NodeParts;
+use super::node_routes::RouteFeed;
+use super::shell::Shell;
+use crate::edge::names::Names;
+use crate::edge::pull::{Interfaces, bind};
+
+/// The running interfaces. They end soon after this is dropped.
+#[derive(Debug)]
+pub(super) struct Pull {
+    _threads: ApiThreads,
+    _feed: AbortOnDropHandle<()>,
+}
+
+/// Starts nothing if the node's file has no `[pull]`.
+pub(super) fn start(
+    parts: &NodeParts,
+    shell: &Shell,
+    names: Names,
+) -> Result<Option<Pull>, NodeError> {
+    let Some(settings) = &parts.pull else { return Ok(None) };
+    let (feed, snapshots) = RouteFeed::new(shell, parts.certificates.follow.clone());
+    let networks = settings.allow.clone();
+    let allows = move |client: IpAddr| {
+        networks.is_empty() || networks.iter().any(|network| network.contains(client))
+    };
+    let interfaces = Interfaces::new(snapshots, Box::new(allows), settings.overlap, names);
+    let threads = ApiThreads::start().map_err(NodeError::PullThreads)?;
+    // A listener belongs to the threads on which it is registered.
+    let entered = threads.handle().enter();
+    let listen = |listener, address| {
+        bind(address).map_err(|error| NodeError::Listen { listener, address, error })
+    };
+    if let Some(address) = settings.http {
+        tokio::spawn(Arc::clone(&interfaces).serve_http(listen(Listener::PULL_HTTP, address)?));
+    }
+    if let Some(address) = settings.agent_check {
+        tokio::spawn(interfaces.serve_agent_check(listen(Listener::AGENT_CHECK, address)?));
+    }
+    drop(entered);
+    tracing::info!(
+        http = settings.http.map(tracing::field::display),
+        agent_check = settings.agent_check.map(tracing::field::display),
+        "pull interfaces started"
+    );
+    Ok(Some(Pull { _threads: threads, _feed: AbortOnDropHandle::new(tokio::spawn(feed.run())) }))
+}

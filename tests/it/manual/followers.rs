@@ -1,0 +1,106 @@
+//! Real proxies get the snippets of their guide, and follow one cluster side by side: through a switchover, a paused leader, a
+//! shift, their own restart, a controller outside the quorum, and the loss of the quorum.
+
+use std::process::Command;
+
+use super::super::cluster::alone;
+use super::super::room::in_a_room;
+use super::tour::Step::{self, Await, Do, InputOf, Page, Until};
+use super::tour::take;
+
+pub(super) const TOUR: &[&[Step]] =
+    &[PREPARE, PULL, START, SWITCH, PAUSED_LEADER, SHIFT, AWAY, FULL_DISK, NO_QUORUM];
+
+const PREPARE: &[Step] =
+    &[Do(". \"$TESTS/shop.sh\" && . \"$TESTS/followers.sh\" && prepare_cluster")];
+
+const PULL: &[Step] = &[
+    Page("pull-interfaces"),
+    InputOf("[pull]", "add_to_nodes"),
+    InputOf("[routes.web]", "cat >> prod/cluster.toml"),
+    InputOf("listen biplane", "write_haproxy"),
+    InputOf("static_resources", "cat > envoy.yml"),
+    InputOf("providers:", "write_traefik"),
+    InputOf("routers:", "cat > routers.yml"),
+];
+
+const START: &[Step] = &[
+    Do("start_cluster && start_servers"),
+    Until("healthy 2"),
+    Page("pull-interfaces"),
+    Await("curl -si"),
+    Until("proxies_on east && weights db 'east 100 west out' && gets 82 '20 east'"),
+    Do("! curl -sS --interface 127.0.0.1 http://192.0.2.10:7430/readyz"),
+    Do("metric a 'biplane_pull_connections_refused_total{why=\"not-allowed\"}'"),
+];
+
+const SWITCH: &[Step] = &[
+    Do("start_users"),
+    Until("[ -z \"$(grep -L east users-*)\" ]"),
+    Do("biplane switch shop --to west"),
+    Until("proxies_on west"),
+    Do("users_moved"),
+    Until("envoy_gets 'west=198.51.100.20:8080*100' web:1.1:1"),
+    // As after a restore that these controllers have missed.
+    Do("envoy_gets 503 web:2.1:1"),
+    Do("metric a 'biplane_pull_requests_total{interface=\"agent-check\",result=\"answered\"}'"),
+];
+
+const PAUSED_LEADER: &[Step] = &[
+    Until("paused=$(leader)"),
+    Do("kill -STOP ${pid[$paused]}"),
+    Until("biplane switch shop --to east || is_on shop east"),
+    Until("proxies_on east"),
+    Do("wake_with_requests $paused west"),
+    Until("healthy 2 && health_is $paused shop '200 503'"),
+];
+
+const SHIFT: &[Step] = &[
+    Until("biplane shift start shop --steps 25 --bake 1h --no-wait"),
+    Until("weights web 'east 75 west 25' && health_is b shop '200 200'"),
+    Until("! has traefik || gets 80 '15 east 5 west'"),
+    Until("envoy_gets 'east=192.0.2.20:8080*75 west=198.51.100.20:8080*25'"),
+    Do("biplane shift abort"),
+    Until("proxies_on east"),
+];
+
+const AWAY: &[Step] = &[
+    Do("stop_servers && back=$((SECONDS + $(cat \"$TMPDIR/away\")))"),
+    Until("biplane switch shop --to west"),
+    Do("while ((SECONDS < back)); do sleep 0.2; done; start_servers"),
+    Until("proxies_on west"),
+];
+
+/// The controller that HAProxy asks first leaves the quorum, and reads the routes from the others.
+const FULL_DISK: &[Step] = &[
+    Do("prlimit --pid ${pid[a]} --fsize=0 && biplane freeze db || true"),
+    Until("grep 'has left consensus' a.log"),
+    Until("biplane switch shop --to east || is_on shop east"),
+    Until("health_is a shop '200 503' && health_is a db '200 503' && proxies_on east"),
+    Until("metric a biplane_pull_current"),
+];
+
+const NO_QUORUM: &[Step] = &[
+    Do("kill -KILL ${pid[b]} ${pid[c]}"),
+    Until("health_is a shop '200true 503true'"),
+    Do("agent a shop/west | grep '^#' && ! curl -f http://192.0.2.10:7430/traefik"),
+    Until("weights biplane 'a out b out c out'"),
+    Do("proxies_on east"),
+];
+
+#[test]
+fn proxies_follow_the_cluster_through_faults() {
+    let _turn = alone();
+    in_a_room(|| {
+        for tool in ["traefik", "xds-python"] {
+            let found = Command::new("sh").args(["-c", "command -v \"$0\"", tool]).output();
+            if !found.unwrap().status.success() {
+                println!("SKIPPED: examples of the manual that need {tool} (tests/run --all)");
+            }
+        }
+        // Seconds for which the servers are stopped. The tour's shell has no environment of the test.
+        let away = std::env::var("BIPLANE_AWAY").unwrap_or_else(|_| "1".to_owned());
+        std::fs::write(std::env::temp_dir().join("away"), away).unwrap();
+        take(TOUR, &["python3", "curl", "jq", "ss", "prlimit", "haproxy"]);
+    });
+}
