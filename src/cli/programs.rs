@@ -119,6 +119,8 @@ fn files(source: &Source<'_>, settings: &NodeSettings) -> Vec<String> {
     let console = settings.console.as_ref().and_then(|files| CompanyTls::read(files).err());
     told.extend(console.map(|why| source.says(&["console"], &why)));
     let notify = crate::runtime::node_parts::notifier(settings).err();
+    let secondaries = crate::runtime::node_dns::transfers(settings).err();
+    told.extend(secondaries.map(|why| source.says(&["secondaries"], &why)));
     told.extend(notify.map(|error| source.says(&["notify"], &error.to_string())));
     told
 }

@@ -1,4 +1,4 @@
-//! The local files: `node.toml`, `gateway.toml`, `client.toml`. Relative paths are relative to the file.
+//! The local files: `node.toml`, `observer.toml`, `gateway.toml`. Relative paths are relative to the file.
 
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
@@ -13,6 +13,7 @@ use super::limits;
 use super::listen::read_listen;
 use super::pull::{PullSettings, read_pull};
 use super::reader::{Reader, Section};
+use super::secondaries::{SecondarySettings, read_secondaries};
 use super::taken::Taken;
 use crate::edge::gateway::Listen;
 use crate::edge::identity::CompanyFiles;
@@ -72,6 +73,8 @@ pub struct NodeSettings {
     pub console: Option<CompanyFiles>,
     /// Its pull interfaces, if it serves any.
     pub pull: Option<PullSettings>,
+    /// The DNS servers that may transfer its zones, by name.
+    pub secondaries: BTreeMap<String, SecondarySettings>,
     /// When it raises the ruleset after an upgrade.
     pub raise: Raise,
     /// How it logs.
@@ -147,26 +150,6 @@ pub struct GatewaySettings {
     pub log: LogSettings,
 }
 
-/// `client.toml`.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct ClientSettings {
-    /// The controllers' API addresses.
-    pub controllers: Vec<Address>,
-    /// The cluster's authority.
-    pub ca: PathBuf,
-    /// How it says who it is.
-    pub credential: Credential,
-}
-
-/// How a client says who it is.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Credential {
-    /// A file that holds a token.
-    Token(PathBuf),
-    /// A certificate of the cluster's authority, and its key.
-    Certificate(PathBuf, PathBuf),
-}
-
 /// Where the secrets of checks lie if a node's file names no place.
 const SECRETS: &str = "/etc/biplane/secrets";
 /// Where a gateway tells of itself if its file names no place.
@@ -230,6 +213,7 @@ pub fn parse_node(file: &Path, text: &str) -> Result<NodeSettings, Faults> {
             backup,
             console: read_console(file, top),
             pull,
+            secondaries: read_secondaries(file, top),
             raise,
             log,
         })
@@ -343,32 +327,6 @@ pub fn parse_gateway(file: &Path, text: &str) -> Result<GatewaySettings, Faults>
             log,
         })
     })
-}
-
-/// Reads `client.toml`.
-pub fn parse_client(file: &Path, text: &str) -> Result<ClientSettings, Faults> {
-    Reader::read(&file.display().to_string(), text, |top| {
-        let controllers = read_controllers(top);
-        let ca = path(file, top, "ca", "the path of ca.crt");
-        let credential = read_credential(file, top);
-        Some(ClientSettings { controllers, ca: ca?, credential: credential? })
-    })
-}
-
-fn read_credential(file: &Path, top: &Section<'_>) -> Option<Credential> {
-    if top.has("certificate") && top.has("token") {
-        let what =
-            "cannot be combined with `certificate`: a client uses only one of them".to_owned();
-        top.fault(&top.place_of("token"), "token", what, "remove one of them");
-        return None;
-    }
-    if top.has("certificate") {
-        let certificate = path(file, top, "certificate", "the path of a client's certificate");
-        let key = path(file, top, "key", "the path of the certificate's key");
-        return Some(Credential::Certificate(certificate?, key?));
-    }
-    let token = path(file, top, "token", "the path of a file that holds a token");
-    token.map(Credential::Token)
 }
 
 pub(super) fn path(

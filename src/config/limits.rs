@@ -145,6 +145,8 @@ numbers! {
     BACKUPS_KEPT = "node.backup.keep", Some(24), 1, 10_000;
     GATEWAY_CONNECTIONS = "gateway.connections", Some(10_000), 1, 1_000_000;
     ALLOWED_NETWORKS = "node.allow", None, 1, 100;
+    SECONDARIES = "node.secondaries", None, 0, 32;
+    NOTIFIED_SECONDARIES = "node.secondaries.notify", None, 0, 16;
     PROXIES = "gateway.listen.proxies", None, 1, 100;
     PROBE_RATE = "probes a second", None, 0, 20_000;
     NOTIFIED = "notify", None, 0, 16;

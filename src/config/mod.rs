@@ -4,6 +4,7 @@
 //! `cluster.toml` is the same on every member and is carried by the log; the other files are local.
 
 mod agent;
+mod client;
 pub mod cluster;
 mod console;
 mod duration;
@@ -17,6 +18,7 @@ mod listen;
 mod place;
 mod pull;
 mod reader;
+mod secondaries;
 mod syntax;
 mod taken;
 mod text;
@@ -25,14 +27,16 @@ mod text;
 mod tests;
 
 pub use agent::{AgentSettings, Hooks, KillHooksBy, parse_agent};
+pub use client::{ClientSettings, Credential, parse_client};
 pub use cluster::{Checked, parse_cluster};
 pub use duration::duration;
 pub use fault::{Fault, Faults, Position};
 pub use files::{
-    ClientSettings, Credential, GatewaySettings, LocalNotify, LogSettings, NodeSettings,
-    ObserverSettings, parse_client, parse_gateway, parse_node, parse_observer,
+    GatewaySettings, LocalNotify, LogSettings, NodeSettings, ObserverSettings, parse_gateway,
+    parse_node, parse_observer,
 };
 pub use lifecycle::BackupSettings;
 pub use place::line_of;
 pub use pull::PullSettings;
+pub use secondaries::SecondarySettings;
 pub use text::text_of;

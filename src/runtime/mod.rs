@@ -42,7 +42,7 @@ mod known_names;
 pub mod limits;
 pub mod node;
 mod node_boot;
-mod node_dns;
+pub mod node_dns;
 mod node_listener;
 pub mod node_parts;
 mod node_pull;

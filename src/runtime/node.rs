@@ -33,7 +33,7 @@ use super::{
 };
 use crate::config::{NodeSettings, parse_cluster};
 use crate::edge::api::{self, ApiSettings, Backend as _};
-use crate::edge::dns::{DnsServer, Published, ask_epoch};
+use crate::edge::dns::{DnsServer, Published, Transfers, ask_epoch};
 use crate::edge::identity::{IdentityError, peer_observer, token_hash};
 use crate::edge::names::Names;
 use crate::edge::probe::ProbeRunner;
@@ -67,6 +67,9 @@ pub enum NodeError {
     /// The certificate for browsers.
     #[error("{0}")]
     Console(String),
+    /// The keys of its secondaries.
+    #[error("{0}")]
+    Secondaries(String),
     /// Its disk.
     #[error(transparent)]
     Store(#[from] StoreError),
@@ -222,7 +225,7 @@ impl Node {
             prober: Box::new(move |order| runner.start(order)),
             probed,
             tools,
-            publish: publisher(Arc::clone(&desk), in_force),
+            publish: publisher(Arc::clone(&desk), in_force, parts.transfers.clone()),
             metrics: parts.metrics.clone(),
             audit: (parts.audit_mib > 0).then(|| (parts.data_dir.clone(), parts.audit_mib << 20)),
             journal: JournalSettings::new(&parts.data_dir, parts.journal_mib),
@@ -415,10 +418,13 @@ fn asker() -> AskDns {
 }
 
 /// On the kernel's thread: nothing in it waits.
-fn publisher(desk: Arc<Desk>, in_force: InForce) -> Publish {
+fn publisher(desk: Arc<Desk>, in_force: InForce, transfers: Option<Arc<Transfers>>) -> Publish {
     Box::new(move |view| {
         in_force.store(view.cluster.clone());
-        desk.show(view);
+        match &transfers {
+            Some(transfers) => transfers.commit(&view.zones, || desk.show(view)),
+            None => desk.show(view),
+        }
     })
 }
 

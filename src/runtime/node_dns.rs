@@ -1,5 +1,6 @@
-//! Starts and stops the DNS server of a node.
+//! Starts and stops the DNS server of a node, with its zone transfers.
 
+use std::net::IpAddr;
 use std::sync::Arc;
 
 use arc_swap::ArcSwap;
@@ -8,7 +9,27 @@ use tokio::task::spawn_blocking;
 use super::clock::Clock;
 use super::node::{Listener, NodeError};
 use super::node_parts::NodeParts;
-use crate::edge::dns::{DnsServer, Identity as DnsIdentity, Published};
+use crate::config::{NodeSettings, SecondarySettings};
+use crate::edge::dns::{
+    DnsServer, Identity as DnsIdentity, Published, Secondary, Transfers, TsigKey,
+};
+
+/// Reads the keys of the secondaries. Nothing if the node has none.
+///
+/// # Errors
+/// A key file cannot be used, or two keys with one name differ.
+pub fn transfers(settings: &NodeSettings) -> Result<Option<Arc<Transfers>>, String> {
+    let read = |(name, secondary): (&String, &SecondarySettings)| {
+        let SecondarySettings { notify, allow, key, zones } = secondary.clone();
+        let allows = move |client: IpAddr| {
+            allow.is_empty() || allow.iter().any(|network| network.contains(client))
+        };
+        let key = key.as_deref().map(TsigKey::read).transpose()?;
+        Ok(Secondary { name: name.clone(), notify, allows: Box::new(allows), key, zones })
+    };
+    let all = settings.secondaries.iter().map(read).collect::<Result<Vec<_>, String>>()?;
+    (!all.is_empty()).then(|| Transfers::new(all).map(Arc::new)).transpose()
+}
 
 /// Nothing where the member does not answer DNS.
 pub(super) fn start_dns(
@@ -23,9 +44,15 @@ pub(super) fn start_dns(
         secret,
         wall: u32::try_from(Clock.wall().0 / 1000 % (1 << 32)).unwrap_or_default(),
     };
-    DnsServer::start(address, parts.dns_threads, published, identity)
-        .map(|server| Some(Arc::new(server)))
-        .map_err(|error| NodeError::Listen { listener: Listener::DNS, address, error })
+    DnsServer::start_primary(
+        address,
+        parts.dns_threads,
+        published,
+        identity,
+        parts.transfers.clone(),
+    )
+    .map(|server| Some(Arc::new(server)))
+    .map_err(|error| NodeError::Listen { listener: Listener::DNS, address, error })
 }
 
 /// Waits until its ports are free.

@@ -12,9 +12,11 @@ use super::certificates::Certificates;
 use super::console_certificate::ConsoleCertificate;
 use super::limits::PROBES;
 use super::node::NodeError;
+use super::node_dns::transfers;
 use crate::config::{BackupSettings, NodeSettings, PullSettings};
 use crate::edge::api::{self, CheckCertificate};
 use crate::edge::device::Devices;
+use crate::edge::dns::Transfers;
 use crate::edge::identity::{
     IdentityError, TlsFiles, Tokens, certificate_ends, member_server_name, peer_client,
     peer_member, read_secret, read_token, webhook_tls,
@@ -74,6 +76,8 @@ pub struct NodeParts {
     pub backup: Option<BackupSettings>,
     /// Its pull interfaces, if it serves any.
     pub pull: Option<PullSettings>,
+    /// Its zone transfers, if it has secondaries.
+    pub transfers: Option<Arc<Transfers>>,
     /// When it raises the ruleset after an upgrade.
     pub raise: Raise,
 }
@@ -109,10 +113,20 @@ impl NodeParts {
         for (key, is_set, served) in [
             ("api_listen", settings.api_listen.is_some(), &member.api_address),
             ("dns_listen", settings.dns_listen.is_some(), &member.dns_address),
+            ("[secondaries]", !settings.secondaries.is_empty(), &member.dns_address),
             ("[pull]", settings.pull.is_some(), &member.api_address),
         ] {
             if is_set && served.is_none() {
                 return Err(NodeError::Witness { member: name.clone(), key });
+            }
+        }
+        for (secondary, settings) in &settings.secondaries {
+            for zone in settings.zones.iter().filter(|zone| !cluster.zones.contains_key(*zone)) {
+                tracing::warn!(
+                    secondary,
+                    zone,
+                    "node.toml names a zone that the cluster file does not have: check `zones`"
+                );
             }
         }
         // Nobody comes in where there is no API.
@@ -150,6 +164,7 @@ impl NodeParts {
             text: Arc::from(""),
             backup: settings.backup.clone(),
             pull: settings.pull.clone(),
+            transfers: transfers(settings).map_err(NodeError::Secondaries)?,
             raise: settings.raise,
             metrics,
         })

@@ -13,7 +13,7 @@ use super::compose::{compose, compose_greeting, compose_header};
 use super::find::Finding;
 use super::limits::{COOKIE_AHEAD, COOKIE_LIFE, NSID_MAX};
 use super::query::{Edns, NameText, Query, Unfit};
-use crate::kernel::zone::{CutOff, Zone, is_under};
+use crate::kernel::zone::{Zone, is_under};
 
 /// How a query came; decides how long an answer may be.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -161,12 +161,7 @@ fn find<'z>(
         }
         _ => return Finding::Fault(OptRcode::REFUSED),
     };
-    if let (CutOff::Servfail(after), Some(since)) = (zone.cut_off, published.cut_off_since)
-        && now.saturating_duration_since(since) > after
-    {
-        return Finding::Fault(OptRcode::SERVFAIL);
-    }
-    if published.withheld.holds(&zone.origin, now) {
+    if !published.serves(zone, now) {
         return Finding::Fault(OptRcode::SERVFAIL);
     }
     let is_own =

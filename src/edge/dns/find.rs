@@ -122,7 +122,7 @@ fn is_sent(zone: &Zone, name: &str, share: &Share, asker: &Asker<'_>) -> bool {
 }
 
 /// The name that a name stands for.
-fn alias<'z>(zone: &Zone, set: &'z RecordSet) -> Option<(&'z DomainName, u32)> {
+pub(super) fn alias<'z>(zone: &Zone, set: &'z RecordSet) -> Option<(&'z DomainName, u32)> {
     let moving = set.cname.as_ref().map(|target| (target, zone.ttl));
     moving.or_else(|| {
         set.fixed.iter().find_map(|fixed| match &fixed.data {
@@ -132,7 +132,8 @@ fn alias<'z>(zone: &Zone, set: &'z RecordSet) -> Option<(&'z DomainName, u32)> {
     })
 }
 
-fn records<'z>(
+/// The records of one type in a set, and their TTL.
+pub(super) fn records<'z>(
     zone: &Zone,
     set: &'z RecordSet,
     qtype: Rtype,

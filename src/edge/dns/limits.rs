@@ -64,3 +64,28 @@ pub(super) const TCP_BUFFER: usize = 2048;
 
 /// Attempts to find a port that is free for both UDP and TCP, when any port is allowed.
 pub(super) const PORT_TRIES: usize = 32;
+
+/// Maximum number of zone transfers at once. A further one gets SERVFAIL.
+pub(super) const MAX_TRANSFERS: usize = 32;
+/// A secondary must accept a whole zone transfer within this time.
+pub(super) const TRANSFER_TIME: Duration = Duration::from_secs(120);
+/// Octets of records in one message of a zone transfer, unless single records are longer.
+pub(super) const TRANSFER_MESSAGE: usize = 16 << 10;
+/// Changes of each zone that are kept for IXFR. A secondary that is further behind gets the whole zone.
+pub(super) const HISTORY_CHANGES: usize = 100;
+/// Octets of these changes, for each zone.
+pub(super) const HISTORY_BYTES: usize = 4 << 20;
+/// A secondary must answer a NOTIFY message within this time.
+pub(super) const NOTIFY_WAIT: Duration = Duration::from_secs(1);
+/// Pause before a failed NOTIFY message is repeated. It doubles with each failure.
+pub(super) const NOTIFY_PAUSE: Duration = Duration::from_millis(250);
+/// Longest such pause.
+pub(super) const NOTIFY_PAUSE_MAX: Duration = Duration::from_secs(8);
+/// Interval between two NOTIFY messages for a zone that does not change.
+pub(super) const NOTIFY_AGAIN: Duration = Duration::from_secs(300);
+/// Unanswered NOTIFY messages at once, for each address.
+pub(super) const NOTIFY_AT_ONCE: usize = 8;
+/// Maximum size of a file with a TSIG key, in bytes.
+pub(super) const KEY_FILE_BYTES: u64 = 64 << 10;
+/// Minimum size of the secret of a TSIG key, in bytes.
+pub(super) const SECRET_BYTES_MIN: usize = 16;

@@ -1,7 +1,8 @@
 //! DNS (F5): an authoritative server for the zones that the cluster has agreed on, and a small client.
 //!
 //! The server has its own threads and reads [`Published`], which the runtime replaces whole. It never
-//! recurses, never answers answers, and never sends more than it was allowed to. Zone transfers are absent.
+//! recurses, never answers answers, and never sends more than it was allowed to. Zone transfers are
+//! refused, except to the secondaries of [`Transfers`].
 
 mod answer;
 mod client;
@@ -17,6 +18,7 @@ mod server;
 mod socket;
 mod tally;
 mod tcp;
+mod transfer;
 mod udp;
 mod withheld;
 
@@ -29,9 +31,10 @@ pub use client::{NOTHING_LISTENS, ask_addresses, ask_epoch, ask_serial};
 pub use limits::{DEFAULT_THREADS, MAX_TCP_CONNECTIONS, MAX_THREADS, UDP_PAYLOAD};
 pub use server::DnsServer;
 pub use tally::DnsCounters;
+pub use transfer::{Secondary, Transfers, TsigKey};
 pub use withheld::{Pulse, Withheld};
 
-use crate::kernel::zone::Zone;
+use crate::kernel::zone::{CutOff, Zone};
 
 /// What a node serves.
 #[derive(Clone, Debug, Default)]
@@ -44,4 +47,15 @@ pub struct Published {
     pub cut_off_since: Option<Instant>,
     /// What another server is to answer, which knows better.
     pub withheld: Withheld,
+}
+
+impl Published {
+    /// Whether the server answers for one of its zones now. If not, it says SERVFAIL.
+    fn serves(&self, zone: &Zone, now: Instant) -> bool {
+        let is_expired = match (zone.cut_off, self.cut_off_since) {
+            (CutOff::Servfail(after), Some(since)) => now.saturating_duration_since(since) > after,
+            _ => false,
+        };
+        !is_expired && !self.withheld.holds(&zone.origin, now)
+    }
 }

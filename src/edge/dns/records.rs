@@ -6,6 +6,7 @@ use domain::base::charstr::CharStr;
 use domain::base::message_builder::{
     AdditionalBuilder, AnswerBuilder, PushError, StaticCompressor,
 };
+use domain::base::record::ComposeRecord;
 use domain::base::{Name, Serial, ToName, Ttl};
 use domain::rdata::caa::{CaaFlags, CaaTag};
 use domain::rdata::rfc1035::TxtBuilder;
@@ -17,6 +18,17 @@ use crate::kernel::zone::{FixedData, RecordSet, Zone};
 pub(super) type WireName = Name<Vec<u8>>;
 pub(super) type Answer = AnswerBuilder<StaticCompressor<Vec<u8>>>;
 pub(super) type Additional = AdditionalBuilder<StaticCompressor<Vec<u8>>>;
+
+/// Where records are written to: an answer, or the list of a zone transfer.
+pub(super) trait Section {
+    fn push(&mut self, record: impl ComposeRecord) -> Result<(), PushError>;
+}
+
+impl Section for Answer {
+    fn push(&mut self, record: impl ComposeRecord) -> Result<(), PushError> {
+        Self::push(self, record)
+    }
+}
 
 /// Why an answer could not be written as found.
 pub(super) enum Unwritten {
@@ -38,7 +50,7 @@ pub(super) fn push_records(
     zone: &Zone,
     records: &Records<'_>,
     ttl: u32,
-    answer: &mut Answer,
+    answer: &mut impl Section,
 ) -> Result<(), Unwritten> {
     match records {
         Records::A(all) => {
@@ -77,7 +89,7 @@ fn push_fixed(
     zone: &Zone,
     data: &FixedData,
     ttl: u32,
-    answer: &mut Answer,
+    answer: &mut impl Section,
 ) -> Result<(), Unwritten> {
     match data {
         FixedData::A(all) => push_records(owner, zone, &Records::A(all), ttl, answer)?,

@@ -9,6 +9,7 @@ use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
 
 use arc_swap::ArcSwap;
+use domain::base::Header;
 use socket2::{Domain, Protocol, Socket, Type};
 use tokio_util::sync::CancellationToken;
 
@@ -16,6 +17,7 @@ use super::answer::{Asker, Identity, Transport, Verdict, answer, servfail};
 use super::limits::{MAX_THREADS, NICE, PORT_TRIES, RECEIVE_BUFFER, TCP_BACKLOG, TCP_IDLE, TICK};
 use super::socket::Socket as UdpDoor;
 use super::tally::Tally;
+use super::transfer::{self, Transfers, is_for_secondaries};
 use super::{DnsCounters, Published, tcp, udp};
 
 /// The shape of [`answer`].
@@ -42,6 +44,7 @@ pub(super) struct Shared {
     pub(super) manners: Manners,
     pub(super) identity: Identity,
     pub(super) started: Instant,
+    transfers: Option<Arc<Transfers>>,
 }
 
 /// Whole seconds, wrapped as a cookie's are.
@@ -63,7 +66,17 @@ impl Shared {
         let now = Instant::now();
         let wall = self.identity.wall.wrapping_add(seconds(now - self.started));
         let asker = Asker { transport, address, wall, server: Some(&self.identity), limited };
-        let engine = || (self.manners.engine)(published, now, query, &asker, out);
+        let engine = || {
+            if transport == Transport::Udp
+                && !limited
+                && let Some(transfers) = self.transfers_for(query)
+                && let Some(answer) = transfer::answer_udp(transfers, published, query, address)
+            {
+                out.clone_from(&answer);
+                return Verdict::Answered(Header::for_message_slice(out).rcode().into());
+            }
+            (self.manners.engine)(published, now, query, &asker, out)
+        };
         // Whatever `out` holds after an unwind is thrown away; nothing else is written to.
         let verdict = catch_unwind(AssertUnwindSafe(engine)).unwrap_or_else(|_| {
             let so_far = self.tally.panics.up();
@@ -78,6 +91,11 @@ impl Shared {
         });
         self.tally.note(transport, verdict, out);
         matches!(verdict, Verdict::Answered(_))
+    }
+
+    /// The zone transfers, if there are secondaries and the message may be from one.
+    pub(super) fn transfers_for(&self, query: &[u8]) -> Option<&Arc<Transfers>> {
+        self.transfers.as_ref().filter(|_| is_for_secondaries(query))
     }
 
     /// Whether the UDP threads should end.
@@ -114,8 +132,22 @@ impl DnsServer {
         published: Arc<ArcSwap<Published>>,
         identity: Identity,
     ) -> io::Result<Self> {
+        Self::start_primary(listen, threads, published, identity, None)
+    }
+
+    /// The same, as the primary server of the secondaries in `transfers`.
+    ///
+    /// # Errors
+    /// As [`Self::start`].
+    pub fn start_primary(
+        listen: SocketAddr,
+        threads: usize,
+        published: Arc<ArcSwap<Published>>,
+        identity: Identity,
+        transfers: Option<Arc<Transfers>>,
+    ) -> io::Result<Self> {
         let manners = Manners { engine: answer, tcp_idle: TCP_IDLE };
-        Self::start_with(listen, threads, published, identity, manners)
+        Self::start_with(listen, threads, published, identity, manners, transfers)
     }
 
     pub(super) fn start_with(
@@ -124,6 +156,7 @@ impl DnsServer {
         published: Arc<ArcSwap<Published>>,
         identity: Identity,
         manners: Manners,
+        transfers: Option<Arc<Transfers>>,
     ) -> io::Result<Self> {
         let (listener, sockets) = bind(listen, threads.clamp(1, MAX_THREADS))?;
         let local = listener.local_addr()?;
@@ -135,6 +168,7 @@ impl DnsServer {
             manners,
             identity,
             started: Instant::now(),
+            transfers,
         });
         // From here on a failure drops `server`, which ends the threads that were started.
         let mut server = Self { shared, local, threads: Vec::new() };
@@ -144,6 +178,9 @@ impl DnsServer {
         }
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
         let shared = Arc::clone(&server.shared);
+        if let Some(transfers) = shared.transfers.clone() {
+            runtime.spawn(transfer::announce(transfers, Arc::clone(&shared.published), local.ip()));
+        }
         server.spawn("dns-tcp".to_owned(), move || {
             runtime.block_on(tcp::serve(listener, shared));
         })?;

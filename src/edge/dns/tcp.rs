@@ -16,6 +16,7 @@ use super::limits::{
     ERROR_PAUSE, MAX_QUERY, MAX_TCP_CONNECTIONS, MAX_TCP_PER_ADDRESS, TCP_BUFFER, TCP_IDLE_BUSY,
 };
 use super::server::Shared;
+use super::transfer::answer_tcp;
 
 /// One for each connection, and one in [`Seats`].
 type Seat = Arc<()>;
@@ -94,6 +95,16 @@ async fn converse(stream: TcpStream, (all, _mine): (Seat, Seat), shared: Arc<Sha
     let mut answer = Vec::new();
     while let Ok(Some(())) = timeout(patience(&all, &shared), read(&mut stream, &mut query)).await {
         let published = shared.published.load_full();
+        if let Some(transfers) = shared.transfers_for(&query)
+            && let Some(goes_on) =
+                answer_tcp(transfers, &published, &query, asker, &mut stream).await
+        {
+            shared.tally.tcp_queries.up();
+            if goes_on {
+                continue;
+            }
+            return;
+        }
         if !shared.reply(&published, &query, (Transport::Tcp, asker), false, &mut answer) {
             return;
         }

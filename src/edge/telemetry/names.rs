@@ -91,10 +91,14 @@ metrics_table! {
         "DNS messages that the server ignored because they were incomplete or were answers.";
     DNS_LIMITED = "biplane_dns_limited_total", Counter, "messages", "",
         "DNS messages beyond the rate limit of their network: answered truncated, or not at all.";
+    DNS_NOTIFIES = "biplane_dns_notifies_total", Counter, "messages", "secondary, result",
+        "NOTIFY messages to secondaries: confirmed, refused, unanswered.";
     DNS_PANICS = "biplane_dns_panics_total", Counter, "queries", "",
         "DNS queries that made the server panic; each was answered with SERVFAIL.";
     DNS_QUERIES = "biplane_dns_queries_total", Counter, "queries", "transport",
         "Messages that the DNS server received.";
+    DNS_TRANSFERS = "biplane_dns_transfers_total", Counter, "requests", "result",
+        "Requests for zone transfers: axfr, ixfr, current, refused, bad-key, withheld, busy, failed.";
     EVENTS = "biplane_events_total", Counter, "events", "kind, level",
         "Events that the controller reported.";
     FRAMES_DROPPED = "biplane_frames_dropped_total", Counter, "frames", "peer",

@@ -195,6 +195,7 @@ impl World {
             backup: None,
             console: None,
             pull: None,
+            secondaries: BTreeMap::new(),
             raise: crate::kernel::controller::Raise::AtOnce,
             log: log(),
         }

@@ -231,3 +231,43 @@ fn pipelined(to: SocketAddr) {
         assert_eq!(answer[3] & 0x0f, 0);
     }
 }
+
+/// An IXFR request for `world.test` with a TSIG record that has the right name and a wrong signature.
+fn forged_transfer() -> Vec<u8> {
+    let question = b"\x05world\x04test\x00\x00\xfb\x00\x01";
+    let soa = [b"\xc0\x0c\x00\x06\x00\x01\0\0\0\0\x00\x16".as_slice(), &[0; 22]].concat();
+    let head = b"\x03key\x00\x00\xfa\x00\xff\0\0\0\0\x00\x3d\x0bhmac-sha256\x00\0\0\0\0\0\0\x01\x2c\x00\x20";
+    let tsig = [head.as_slice(), &[7; 32], b"\x42\x42\0\0\0\0"].concat();
+    message(0, [1, 0, 1, 1], &[question.as_slice(), &soa, &tsig].concat())
+}
+
+#[test]
+fn forged_and_damaged_transfer_requests_get_no_zone() {
+    const NOTAUTH: u8 = 9;
+    let _turn = alone();
+    let mut world = World::steady_prepared(&[], |world| {
+        std::fs::write(world.file("a/key"), format!("key:{}", "A".repeat(44))).unwrap();
+        let file = std::fs::File::options().append(true).open(world.file("a/node.toml"));
+        file.unwrap().write_all(b"[secondaries.one]\nkey = 'key'\n").unwrap();
+    });
+    let (to, forged) = (world.dns(0), forged_transfer());
+    let before = Health::of(world.node(0));
+    let whole = message(0, [1, 0, 0, 0], b"\x05world\x04test\x00\x00\xfc\x00\x01");
+    for ask in [ask_udp, ask_tcp] {
+        assert_eq!(until(LIMIT, || ask(to, &forged).ok_or_else(String::new)), NOTAUTH);
+        assert_eq!(until(LIMIT, || ask(to, &whole).ok_or_else(String::new)), REFUSED);
+    }
+    // Behind the question, so that each remains a request for a transfer.
+    for at in 28..forged.len() {
+        for octet in [0, 0xc0, 0xff] {
+            let mut damaged = forged.clone();
+            damaged[at] = octet;
+            for bytes in [&damaged[..], &damaged[..=at]] {
+                assert_ne!(ask_tcp(to, bytes), Some(0), "{bytes:?}");
+                assert_ne!(ask_udp(to, bytes), Some(0), "{bytes:?}");
+            }
+        }
+    }
+    answers(to);
+    before.is_back(world.node_mut(0));
+}

@@ -1,15 +1,26 @@
-//! Real proxies get the snippets of their guide, and follow one cluster side by side: through a switchover, a paused leader, a
+//! Real proxies and secondary DNS servers get the snippets of their guides, and follow one cluster side by side: through a switchover, a paused leader, a
 //! shift, their own restart, a controller outside the quorum, and the loss of the quorum.
 
 use std::process::Command;
 
 use super::super::cluster::alone;
 use super::super::room::in_a_room;
-use super::tour::Step::{self, Await, Do, InputOf, Page, Until};
+use super::tour::Step::{self, Await, Do, InputOf, Page, Run, Until};
 use super::tour::take;
 
-pub(super) const TOUR: &[&[Step]] =
-    &[PREPARE, PULL, START, SWITCH, PAUSED_LEADER, SHIFT, AWAY, FULL_DISK, NO_QUORUM];
+pub(super) const TOUR: &[&[Step]] = &[
+    PREPARE,
+    PULL,
+    TRANSFERS,
+    START,
+    WRONG_KEYS,
+    SWITCH,
+    PAUSED_LEADER,
+    SHIFT,
+    AWAY,
+    FULL_DISK,
+    NO_QUORUM,
+];
 
 const PREPARE: &[Step] =
     &[Do(". \"$TESTS/shop.sh\" && . \"$TESTS/followers.sh\" && prepare_cluster")];
@@ -24,6 +35,20 @@ const PULL: &[Step] = &[
     InputOf("routers:", "cat > routers.yml"),
 ];
 
+const TRANSFERS: &[Step] = &[
+    Do(". \"$TESTS/dns.sh\" && . \"$TESTS/secondaries.sh\" && prepare_secondaries"),
+    Page("dns"),
+    InputOf("name_servers", "cat >> prod/cluster.toml"),
+    InputOf("_acme-challenge", "cat >> prod/cluster.toml"),
+    Page("zone-transfers"),
+    Run("tsig-keygen"),
+    Do("share_key"),
+    InputOf("[secondaries.", "add_to_nodes"),
+    InputOf("type secondary", "write_named"),
+    InputOf("remote:", "write_knot"),
+    Run("pdnsutil"),
+];
+
 const START: &[Step] = &[
     Do("start_cluster && start_servers"),
     Until("healthy 2"),
@@ -34,12 +59,27 @@ const START: &[Step] = &[
     Do("metric a 'biplane_pull_connections_refused_total{why=\"not-allowed\"}'"),
 ];
 
+const WRONG_KEYS: &[Step] = &[
+    Until("secondaries_on east && same_zones"),
+    Page("zone-transfers"),
+    Await("dig -k"),
+    Do("transfer a | grep 'status: REFUSED'"),
+    Do("tsig-keygen transfer > wrong.key && transfer a -k wrong.key | grep BADSIG"),
+    Do("tsig-keygen other > other.key && transfer a -k other.key | grep BADKEY"),
+    Do("transfer a -k transfer.key -b 127.0.0.1 | grep 'status: REFUSED'"),
+    Do("grep 'its TSIG signature is wrong' a.log"),
+    Do("metric a 'biplane_dns_transfers_total{result=\"bad-key\"}'"),
+];
+
 const SWITCH: &[Step] = &[
     Do("start_users"),
     Until("[ -z \"$(grep -L east users-*)\" ]"),
     Do("biplane switch shop --to west"),
     Until("proxies_on west"),
     Do("users_moved"),
+    Until("secondaries_on west && same_zones"),
+    Until("got_differences"),
+    Do("metric a 'biplane_dns_notifies_total{secondary=\"company\",result=\"confirmed\"}'"),
     Until("envoy_gets 'west=198.51.100.20:8080*100' web:1.1:1"),
     // As after a restore that these controllers have missed.
     Do("envoy_gets 503 web:2.1:1"),
@@ -50,8 +90,11 @@ const PAUSED_LEADER: &[Step] = &[
     Until("paused=$(leader)"),
     Do("kill -STOP ${pid[$paused]}"),
     Until("biplane switch shop --to east || is_on shop east"),
-    Until("proxies_on east"),
+    // Not BIND: it waits for a minute if its first primary is the silent one.
+    Until("proxies_on east && resolves www.gslb.example.com 192.0.2.20 192.0.2.{54,55}"),
     Do("wake_with_requests $paused west"),
+    Do("resolves www.gslb.example.com 192.0.2.20 192.0.2.{54,55}"),
+    Until("secondaries_on east"),
     Until("healthy 2 && health_is $paused shop '200 503'"),
 ];
 
@@ -60,6 +103,7 @@ const SHIFT: &[Step] = &[
     Until("weights web 'east 75 west 25' && health_is b shop '200 200'"),
     Until("! has traefik || gets 80 '15 east 5 west'"),
     Until("envoy_gets 'east=192.0.2.20:8080*75 west=198.51.100.20:8080*25'"),
+    Until("same_zones && secondaries_on east"),
     Do("biplane shift abort"),
     Until("proxies_on east"),
 ];
@@ -68,16 +112,19 @@ const AWAY: &[Step] = &[
     Do("stop_servers && back=$((SECONDS + $(cat \"$TMPDIR/away\")))"),
     Until("biplane switch shop --to west"),
     Do("while ((SECONDS < back)); do sleep 0.2; done; start_servers"),
-    Until("proxies_on west"),
+    Until("proxies_on west && secondaries_on west && same_zones"),
 ];
 
 /// The controller that HAProxy asks first leaves the quorum, and reads the routes from the others.
 const FULL_DISK: &[Step] = &[
-    Do("prlimit --pid ${pid[a]} --fsize=0 && biplane freeze db || true"),
+    Do("prlimit --pid ${pid[a]} --fsize=0"),
+    // Any entry of the log is a write.
+    Do("biplane freeze db &"),
     Until("grep 'has left consensus' a.log"),
     Until("biplane switch shop --to east || is_on shop east"),
     Until("health_is a shop '200 503' && health_is a db '200 503' && proxies_on east"),
     Until("metric a biplane_pull_current"),
+    Until("secondaries_on east && same_zones"),
 ];
 
 const NO_QUORUM: &[Step] = &[
@@ -85,11 +132,11 @@ const NO_QUORUM: &[Step] = &[
     Until("health_is a shop '200true 503true'"),
     Do("agent a shop/west | grep '^#' && ! curl -f http://192.0.2.10:7430/traefik"),
     Until("weights biplane 'a out b out c out'"),
-    Do("proxies_on east"),
+    Do("proxies_on east && secondaries_on east"),
 ];
 
 #[test]
-fn proxies_follow_the_cluster_through_faults() {
+fn proxies_and_secondaries_follow_the_cluster_through_faults() {
     let _turn = alone();
     in_a_room(|| {
         for tool in ["traefik", "xds-python"] {
@@ -101,6 +148,12 @@ fn proxies_follow_the_cluster_through_faults() {
         // Seconds for which the servers are stopped. The tour's shell has no environment of the test.
         let away = std::env::var("BIPLANE_AWAY").unwrap_or_else(|_| "1".to_owned());
         std::fs::write(std::env::temp_dir().join("away"), away).unwrap();
-        take(TOUR, &["python3", "curl", "jq", "ss", "prlimit", "haproxy"]);
+        take(
+            TOUR,
+            &[
+                "python3", "curl", "jq", "ss", "prlimit", "haproxy", "dig", "named", "knotd",
+                "pdnsutil",
+            ],
+        );
     });
 }

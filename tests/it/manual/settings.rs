@@ -26,6 +26,7 @@ const SNIPPETS: &[(&str, &str, &str)] = &[
     ("health-checks", "/secrets/", CHECK),
     ("monitoring", "[log]", "node"),
     ("pull-interfaces", "[pull]", "node"),
+    ("zone-transfers", "[secondaries.", "node"),
     ("backup-and-recovery", "[backup]", "node"),
     ("upgrades", "[upgrade]", "node"),
 ];
@@ -55,6 +56,7 @@ const TABLES: &[(&str, &str, &[&str])] = &[
     ("incident-replay", "journal_mib", &["node"]),
     ("monitoring", "level", &["node/log"]),
     ("pull-interfaces", "agent_check", &["node/pull"]),
+    ("zone-transfers", "notify", &["node/secondaries/example"]),
     ("switchover-hooks", "before", &["cluster/groups/db/hooks"]),
     ("switchover-hooks", "max_lag", &["cluster/groups/db/replication"]),
 ];

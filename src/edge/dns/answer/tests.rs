@@ -12,7 +12,7 @@ use super::super::sample::{
 };
 use super::*;
 use crate::kernel::domain::Route;
-use crate::kernel::zone::render;
+use crate::kernel::zone::{CutOff, render};
 
 mod beside;
 mod hostile;

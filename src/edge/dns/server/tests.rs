@@ -144,7 +144,7 @@ fn hostile_streams_are_closed_without_an_answer() {
 fn a_tcp_connection_that_dawdles_is_closed() {
     let manners = Manners { engine: answer, tcp_idle: Duration::from_millis(50) };
     let state = Arc::new(ArcSwap::from_pointee(published()));
-    let server = DnsServer::start_with(loopback(), 1, state, identity(), manners).unwrap();
+    let server = DnsServer::start_with(loopback(), 1, state, identity(), manners, None).unwrap();
     let mut idle = tcp_to(&server);
     let mut half = tcp_to(&server);
     let asked = framed(&query("shop.biplane.test", A));
@@ -200,7 +200,7 @@ fn a_query_that_panics_costs_one_answer() {
     }
     let manners = Manners { engine: fragile, tcp_idle: TCP_IDLE };
     let state = Arc::new(ArcSwap::from_pointee(published()));
-    let server = DnsServer::start_with(loopback(), 1, state, identity(), manners).unwrap();
+    let server = DnsServer::start_with(loopback(), 1, state, identity(), manners, None).unwrap();
     let socket = udp_to(&server);
     let mut stream = tcp_to(&server);
     for (name, expected) in

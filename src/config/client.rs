@@ -1,0 +1,54 @@
+//! `client.toml`. Relative paths are relative to the file.
+
+use std::path::{Path, PathBuf};
+
+use super::fault::Faults;
+use super::files::{path, read_controllers};
+use super::reader::{Reader, Section};
+use crate::kernel::domain::Address;
+
+/// `client.toml`.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct ClientSettings {
+    /// The controllers' API addresses.
+    pub controllers: Vec<Address>,
+    /// The cluster's authority.
+    pub ca: PathBuf,
+    /// How it says who it is.
+    pub credential: Credential,
+}
+
+/// How a client says who it is.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Credential {
+    /// A file that holds a token.
+    Token(PathBuf),
+    /// A certificate of the cluster's authority, and its key.
+    Certificate(PathBuf, PathBuf),
+}
+
+/// Reads `client.toml`.
+pub fn parse_client(file: &Path, text: &str) -> Result<ClientSettings, Faults> {
+    Reader::read(&file.display().to_string(), text, |top| {
+        let controllers = read_controllers(top);
+        let ca = path(file, top, "ca", "the path of ca.crt");
+        let credential = read_credential(file, top);
+        Some(ClientSettings { controllers, ca: ca?, credential: credential? })
+    })
+}
+
+fn read_credential(file: &Path, top: &Section<'_>) -> Option<Credential> {
+    if top.has("certificate") && top.has("token") {
+        let what =
+            "cannot be combined with `certificate`: a client uses only one of them".to_owned();
+        top.fault(&top.place_of("token"), "token", what, "remove one of them");
+        return None;
+    }
+    if top.has("certificate") {
+        let certificate = path(file, top, "certificate", "the path of a client's certificate");
+        let key = path(file, top, "key", "the path of the certificate's key");
+        return Some(Credential::Certificate(certificate?, key?));
+    }
+    let token = path(file, top, "token", "the path of a file that holds a token");
+    token.map(Credential::Token)
+}

@@ -1,0 +1,82 @@
+//! The last changes of a zone, for IXFR.
+
+use std::collections::{BTreeSet, VecDeque};
+use std::sync::Arc;
+
+use super::super::limits::{HISTORY_BYTES, HISTORY_CHANGES};
+use super::super::records::Unwritten;
+use super::listing::{Record, at, soa};
+use crate::kernel::zone::{Zone, is_newer};
+
+/// The difference between two versions of a zone.
+#[derive(Debug)]
+pub(super) struct Change {
+    from: u32,
+    to: u32,
+    /// The old SOA, the deleted records, the new SOA and the added records (RFC 1995, section 4).
+    pub(super) records: Vec<Record>,
+}
+
+impl Change {
+    fn between(old: &Zone, new: &Zone) -> Result<Self, Unwritten> {
+        let (mut deleted, mut added) = (vec![soa(old)?], vec![soa(new)?]);
+        let same_ttls = (old.ttl, old.fixed_ttl) == (new.ttl, new.fixed_ttl);
+        let gone = old.names.keys().filter(|name| !new.names.contains_key(*name));
+        for name in new.names.keys().chain(gone) {
+            let (before, after) = (old.names.get(name), new.names.get(name));
+            if same_ttls && before == after {
+                continue;
+            }
+            let before = before.map_or_else(|| Ok(BTreeSet::new()), |set| at(old, name, set))?;
+            let after = after.map_or_else(|| Ok(BTreeSet::new()), |set| at(new, name, set))?;
+            deleted.extend(before.difference(&after).cloned());
+            added.extend(after.difference(&before).cloned());
+        }
+        deleted.append(&mut added);
+        Ok(Self { from: old.serial, to: new.serial, records: deleted })
+    }
+
+    fn bytes(&self) -> usize {
+        self.records.iter().map(|record| record.0.len()).sum()
+    }
+}
+
+/// The newest version of a zone, and an unbroken chain of changes that ends there.
+#[derive(Debug)]
+pub(super) struct History {
+    newest: Arc<Zone>,
+    changes: VecDeque<Arc<Change>>,
+    /// Of all changes.
+    bytes: usize,
+}
+
+impl History {
+    pub(super) fn new(zone: &Arc<Zone>) -> Self {
+        Self { newest: Arc::clone(zone), changes: VecDeque::new(), bytes: 0 }
+    }
+
+    /// Notes a version, unless a newer one is known. The cost grows with the number of names.
+    pub(super) fn advance(&mut self, zone: &Arc<Zone>) {
+        if !is_newer(zone.serial, self.newest.serial) {
+            return;
+        }
+        let Ok(change) = Change::between(&self.newest, zone) else {
+            return *self = Self::new(zone);
+        };
+        self.newest = Arc::clone(zone);
+        self.bytes += change.bytes();
+        self.changes.push_back(Arc::new(change));
+        while (self.changes.len() > HISTORY_CHANGES || self.bytes > HISTORY_BYTES)
+            && let Some(oldest) = self.changes.pop_front()
+        {
+            self.bytes -= oldest.bytes();
+        }
+    }
+
+    /// The changes from one serial to another; none unless this history has seen both.
+    pub(super) fn between(&self, from: u32, to: u32) -> Option<Vec<Arc<Change>>> {
+        let first = self.changes.iter().position(|change| change.from == from)?;
+        let last = self.changes.iter().rposition(|change| change.to == to)?;
+        (first <= last).then(|| self.changes.range(first..=last).cloned().collect())
+    }
+}

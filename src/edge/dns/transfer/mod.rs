@@ -1,0 +1,129 @@
+//! Zone transfers to secondaries: NOTIFY (RFC 1996), AXFR (RFC 5936) and IXFR (RFC 1995), signed with TSIG (RFC 8945).
+//!
+//! A serial is part of the replicated state, so it stands for the same records on every controller, and a secondary may ask
+//! any of them. A zone that is withheld from resolvers is withheld from secondaries too.
+
+mod history;
+mod key;
+mod listing;
+mod notify;
+mod reply;
+mod request;
+mod send;
+#[cfg(test)]
+mod tests;
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::fmt;
+use std::net::{IpAddr, SocketAddr};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::Instant;
+
+use arc_swap::ArcSwap;
+use tokio::sync::{Notify, Semaphore};
+
+pub use key::TsigKey;
+pub(super) use notify::announce;
+pub(super) use request::is_for_secondaries;
+pub(super) use send::{answer_tcp, answer_udp};
+
+use super::Published;
+use super::limits::MAX_TRANSFERS;
+use super::tally::Count;
+use crate::kernel::zone::{Zone, is_newer};
+use history::History;
+
+type Zones = Arc<BTreeMap<String, Arc<Zone>>>;
+
+/// Servers that may transfer zones. They must pass both `allows` and `key`.
+pub struct Secondary {
+    /// Its name in logs and metrics.
+    pub name: String,
+    /// Where NOTIFY messages go.
+    pub notify: Vec<SocketAddr>,
+    /// Whether a request may come from this address.
+    pub allows: Box<dyn Fn(IpAddr) -> bool + Send + Sync>,
+    /// The key that must sign requests, and that signs answers and NOTIFY messages.
+    pub key: Option<TsigKey>,
+    /// The origins of its zones; all zones if it is empty.
+    pub zones: BTreeSet<String>,
+}
+
+impl Secondary {
+    fn has_zone(&self, origin: &str) -> bool {
+        self.zones.is_empty() || self.zones.contains(origin)
+    }
+}
+
+impl fmt::Debug for Secondary {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Secondary").field("name", &self.name).finish_non_exhaustive()
+    }
+}
+
+/// The zone transfers of one controller.
+#[derive(Debug)]
+pub struct Transfers {
+    secondaries: Vec<Secondary>,
+    /// The zones of the controller's own ledger.
+    committed: ArcSwap<BTreeMap<String, Arc<Zone>>>,
+    /// Wakes the task that sends NOTIFY messages.
+    changed: Notify,
+    /// By origin. Comparing two zones takes time: only threads that may block take this lock.
+    histories: Mutex<BTreeMap<String, History>>,
+    running: Semaphore,
+    rejected: Count,
+}
+
+impl Transfers {
+    /// For these secondaries.
+    ///
+    /// # Errors
+    /// Two keys have the same name and differ. The message names their secondaries.
+    pub fn new(secondaries: Vec<Secondary>) -> Result<Self, String> {
+        let mut keys = BTreeMap::new();
+        for secondary in &secondaries {
+            let Some(key) = &secondary.key else { continue };
+            let (first, known) = *keys.entry(key.name()).or_insert((&secondary.name, key));
+            if known != key {
+                return Err(format!(
+                    "the secondaries `{first}` and `{}` have different keys with the name {}: rename one key",
+                    secondary.name,
+                    key.name()
+                ));
+            }
+        }
+        Ok(Self {
+            secondaries,
+            committed: ArcSwap::default(),
+            changed: Notify::new(),
+            histories: Mutex::default(),
+            running: Semaphore::new(MAX_TRANSFERS),
+            rejected: Count::default(),
+        })
+    }
+
+    /// Runs `publish`, which updates [`Published`] with these zones of the controller's own ledger, and then notifies the
+    /// secondaries. Never waits.
+    pub fn commit(&self, zones: &Zones, publish: impl FnOnce()) {
+        let is_new = !Arc::ptr_eq(&self.committed.swap(Arc::clone(zones)), zones);
+        publish();
+        if is_new {
+            self.changed.notify_one();
+        }
+    }
+
+    /// The version of a zone that secondaries get; none while it is withheld.
+    ///
+    /// A controller outside the quorum may serve newer routes under its own old serial. Secondaries must not get those: they
+    /// would apply later differences to other records than the serial stands for.
+    fn version(&self, published: &Published, origin: &str, now: Instant) -> Option<Arc<Zone>> {
+        let served = published.zones.get(origin).filter(|zone| published.serves(zone, now))?;
+        let own = Arc::clone(self.committed.load().get(origin)?);
+        Some(if is_newer(served.serial, own.serial) { Arc::clone(served) } else { own })
+    }
+
+    fn histories(&self) -> MutexGuard<'_, BTreeMap<String, History>> {
+        self.histories.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}

@@ -1,0 +1,202 @@
+//! NOTIFY: tells each secondary about each new serial, until it confirms.
+
+use std::collections::BTreeMap;
+use std::io;
+use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
+use std::sync::Arc;
+use std::time::Instant;
+
+use arc_swap::ArcSwap;
+use domain::base::iana::{Opcode, Rcode};
+use domain::base::{Message, MessageBuilder, Rtype};
+use domain::rdata::tsig::Time48;
+use domain::tsig::ClientTransaction;
+use futures_util::StreamExt as _;
+use futures_util::stream::iter;
+use tokio::net::UdpSocket;
+use tokio::sync::watch;
+use tokio::task::{JoinSet, spawn_blocking};
+use tokio::time::timeout;
+
+use super::super::Published;
+use super::super::limits::{
+    NOTIFY_AGAIN, NOTIFY_AT_ONCE, NOTIFY_PAUSE, NOTIFY_PAUSE_MAX, NOTIFY_WAIT, TICK, UDP_PAYLOAD,
+};
+use super::super::records::wire;
+use super::history::History;
+use super::listing::soa;
+use super::{Secondary, Transfers, Zones};
+use crate::kernel::zone::Zone;
+
+/// Follows the zones until it is dropped: notifies secondaries, and keeps the history. Messages leave from `source`, the
+/// address of the server, because secondaries accept them only from their primaries.
+pub(in crate::edge::dns) async fn announce(
+    transfers: Arc<Transfers>,
+    published: Arc<ArcSwap<Published>>,
+    source: IpAddr,
+) {
+    let versions = watch::Sender::new(Zones::default());
+    let mut tasks = JoinSet::new();
+    for (index, secondary) in transfers.secondaries.iter().enumerate() {
+        for &to in &secondary.notify {
+            let (transfers, versions) = (Arc::clone(&transfers), versions.subscribe());
+            tasks.spawn(async move {
+                Target { secondary: &transfers.secondaries[index], source, to }
+                    .follow(versions)
+                    .await;
+            });
+        }
+    }
+    loop {
+        let (now, served) = (Instant::now(), published.load_full());
+        let version =
+            |origin: &String| Some((origin.clone(), transfers.version(&served, origin, now)?));
+        let zones: Zones = Arc::new(served.zones.keys().filter_map(version).collect());
+        if !serials(&zones).eq(serials(&versions.borrow())) {
+            versions.send_replace(Arc::clone(&zones));
+            let transfers = Arc::clone(&transfers);
+            // After a panic, secondaries get whole zones.
+            let _ = spawn_blocking(move || remember(&transfers, &served, &zones)).await;
+        }
+        // Routes from other controllers, and the end of withholding, come without a signal.
+        let _ = timeout(TICK, transfers.changed.notified()).await;
+    }
+}
+
+fn serials(zones: &Zones) -> impl Iterator<Item = (&String, u32)> {
+    zones.iter().map(|(origin, zone)| (origin, zone.serial))
+}
+
+fn remember(transfers: &Transfers, published: &Published, zones: &Zones) {
+    let mut histories = transfers.histories();
+    histories.retain(|origin, _| published.zones.contains_key(origin));
+    for (origin, zone) in zones.iter() {
+        histories.entry(origin.clone()).or_insert_with(|| History::new(zone)).advance(zone);
+    }
+}
+
+/// One address of a secondary.
+#[derive(Clone, Copy)]
+struct Target<'a> {
+    secondary: &'a Secondary,
+    source: IpAddr,
+    to: SocketAddr,
+}
+
+impl Target<'_> {
+    async fn follow(self, mut versions: watch::Receiver<Zones>) {
+        let mut confirmed = BTreeMap::new();
+        let (mut pause, mut failing) = (NOTIFY_PAUSE, false);
+        loop {
+            let zones = Arc::clone(&versions.borrow_and_update());
+            confirmed.retain(|origin, _| zones.contains_key(origin));
+            // A newer serial does not wait for the answers about an older one.
+            let round = tokio::select! {
+                Ok(()) = versions.changed() => continue,
+                round = self.round(&zones, &mut confirmed) => round,
+            };
+            match &round {
+                Err(why) if !failing => {
+                    tracing::warn!(secondary = self.secondary.name, address = %self.to, "NOTIFY failed, and is repeated: {why}");
+                }
+                Ok(()) if failing => {
+                    tracing::info!(secondary = self.secondary.name, address = %self.to, "NOTIFY works again");
+                }
+                _ => {}
+            }
+            failing = round.is_err();
+            let wait = if failing { pause } else { NOTIFY_AGAIN };
+            pause = if failing { (pause * 2).min(NOTIFY_PAUSE_MAX) } else { NOTIFY_PAUSE };
+            match timeout(wait, versions.changed()).await {
+                Ok(Err(_)) => return,
+                // Without a change, this shows a wrong key or a closed port before a switchover needs them.
+                Err(_) if !failing => confirmed.clear(),
+                _ => {}
+            }
+        }
+    }
+
+    /// Notifies of each serial that is not confirmed yet. The error is that of the last zone that failed.
+    async fn round(
+        self,
+        zones: &Zones,
+        confirmed: &mut BTreeMap<String, u32>,
+    ) -> Result<(), String> {
+        let mut due = Vec::new();
+        for zone in zones.values() {
+            if self.secondary.has_zone(&zone.origin)
+                && confirmed.get(&zone.origin) != Some(&zone.serial)
+            {
+                due.push(async move { (zone, self.notify(zone).await) });
+            }
+        }
+        let mut answers = iter(due).buffer_unordered(NOTIFY_AT_ONCE);
+        let mut round = Ok(());
+        while let Some((zone, answer)) = answers.next().await {
+            let origin = &zone.origin;
+            let result = match answer {
+                Ok(Rcode::NOERROR) => {
+                    confirmed.insert(origin.clone(), zone.serial);
+                    "confirmed"
+                }
+                Ok(rcode) => {
+                    round = Err(format!(
+                        "the secondary answers {rcode} for {origin}: check that it has the zone, this controller as a primary, and the same key"
+                    ));
+                    "refused"
+                }
+                Err(error) => {
+                    round = Err(format!("the secondary does not answer for {origin}: {error}"));
+                    "unanswered"
+                }
+            };
+            let secondary = self.secondary.name.clone();
+            metrics::counter!("biplane_dns_notifies_total", "secondary" => secondary, "result" => result).increment(1);
+        }
+        round
+    }
+
+    /// The answer only ends the repetition, so its signature is not checked.
+    async fn notify(self, zone: &Zone) -> io::Result<Rcode> {
+        let id = getrandom::u32().unwrap_or_default() as u16;
+        let message = self
+            .message(zone, id)
+            .ok_or_else(|| io::Error::other("the zone has an invalid name"))?;
+        let source = match (self.source, self.to) {
+            (own, to) if own.is_ipv4() == to.is_ipv4() => own,
+            (_, SocketAddr::V4(_)) => Ipv4Addr::UNSPECIFIED.into(),
+            (_, SocketAddr::V6(_)) => Ipv6Addr::UNSPECIFIED.into(),
+        };
+        let socket = UdpSocket::bind((source, 0)).await?;
+        socket.connect(self.to).await?;
+        socket.send(&message).await?;
+        let answered = async {
+            let mut octets = vec![0; usize::from(UDP_PAYLOAD)];
+            loop {
+                let len = socket.recv(&mut octets).await?;
+                let header = Message::from_slice(&octets[..len]).map(Message::header);
+                if let Some(header) = header.ok().filter(|header| header.qr() && header.id() == id)
+                {
+                    return Ok(header.rcode());
+                }
+            }
+        };
+        timeout(NOTIFY_WAIT, answered).await?
+    }
+
+    /// The SOA record lets a secondary that has this serial already skip its query.
+    fn message(self, zone: &Zone, id: u16) -> Option<Vec<u8>> {
+        let mut message = MessageBuilder::new_vec().question();
+        message.header_mut().set_id(id);
+        message.header_mut().set_opcode(Opcode::NOTIFY);
+        message.header_mut().set_aa(true);
+        message.push((wire(&zone.origin).ok()?, Rtype::SOA)).ok()?;
+        let mut message = message.answer();
+        message.push(soa(zone).ok()?).ok()?;
+        let mut message = message.additional();
+        if let Some(key) = &self.secondary.key {
+            ClientTransaction::request(&key.key, &mut message, Time48::now()).ok()?;
+        }
+        Some(message.finish())
+    }
+}

@@ -1,0 +1,168 @@
+//! Answers to secondaries: a serial, the changes since their serial, or the whole zone.
+
+use std::mem;
+use std::net::IpAddr;
+use std::sync::Arc;
+
+use domain::base::iana::Rcode;
+use domain::base::message_builder::AnswerBuilder;
+use tokio::io::{AsyncWrite, AsyncWriteExt as _};
+use tokio::task::{spawn_blocking, yield_now};
+use tokio::time::timeout;
+
+use super::super::Published;
+use super::super::limits::{TRANSFER_MESSAGE, TRANSFER_TIME, UDP_CLASSIC};
+use super::Transfers;
+use super::history::{Change, History};
+use super::listing::{Record, at, soa};
+use super::reply::Reply;
+use super::request::{Decision, Granted, Wanted, count};
+use crate::kernel::zone::{Zone, is_newer};
+
+/// The answer to a message by UDP; none if it is an ordinary query. IXFR gets only the SOA record, which tells the secondary
+/// to use TCP if it is behind (RFC 1995, section 2).
+pub(in crate::edge::dns) fn answer_udp(
+    transfers: &Transfers,
+    published: &Published,
+    query: &[u8],
+    from: IpAddr,
+) -> Option<Vec<u8>> {
+    let Granted { mut reply, zone, wanted } = match transfers.decide(published, query, from) {
+        Decision::Ordinary => return None,
+        Decision::Rejected(error) => return Some(error),
+        Decision::Granted(granted) => *granted,
+    };
+    if wanted == Wanted::Whole {
+        return reply.error(Rcode::FORMERR).ok();
+    }
+    let (mut answer, soa) = (reply.start(Rcode::NOERROR).ok()?, soa(&zone).ok()?);
+    if answer.as_slice().len() + soa.0.len() + reply.trailer() <= usize::from(UDP_CLASSIC) {
+        answer.push(soa).ok()?;
+    } else {
+        answer.header_mut().set_tc(true);
+    }
+    reply.finish(answer).ok()
+}
+
+/// Answers a message by TCP. Returns none if it is an ordinary query, and else whether the connection can go on.
+pub(in crate::edge::dns) async fn answer_tcp(
+    transfers: &Arc<Transfers>,
+    published: &Published,
+    query: &[u8],
+    from: IpAddr,
+    stream: &mut (impl AsyncWrite + Unpin),
+) -> Option<bool> {
+    let decision = transfers.decide(published, query, from);
+    let sent = match decision {
+        Decision::Ordinary => return None,
+        Decision::Rejected(error) => timeout(TRANSFER_TIME, write(stream, &error)).await,
+        Decision::Granted(granted) => {
+            let (origin, serial) = (granted.zone.origin.clone(), granted.zone.serial);
+            let sent = timeout(TRANSFER_TIME, transfer(transfers, *granted, stream)).await;
+            let result = sent.ok().flatten();
+            if result != Some(SERIAL) {
+                let result = result.unwrap_or("failed");
+                count(result);
+                tracing::info!(zone = origin, serial, secondary = %from, result, "zone transfer");
+            }
+            return Some(result.is_some());
+        }
+    };
+    Some(sent == Ok(Some(())))
+}
+
+/// The result of an SOA query, which is no transfer.
+const SERIAL: &str = "serial";
+
+/// Returns the result for metrics; none if the transfer broke off.
+async fn transfer(
+    transfers: &Arc<Transfers>,
+    Granted { mut reply, zone, wanted }: Granted<'_>,
+    stream: &mut (impl AsyncWrite + Unpin),
+) -> Option<&'static str> {
+    let only_soa = match wanted {
+        Wanted::Serial => Some(SERIAL),
+        // Also if the secondary is ahead of this controller: it must not go back.
+        Wanted::Since(serial) if !is_newer(zone.serial, serial) => Some("current"),
+        Wanted::Since(_) | Wanted::Whole => None,
+    };
+    let running = transfers.running.try_acquire();
+    if only_soa.is_none() && running.is_err() {
+        return write(stream, &reply.error(Rcode::SERVFAIL).ok()?).await.map(|()| "busy");
+    }
+    let soa = soa(&zone).ok()?;
+    let mut messages =
+        Messages { answer: reply.start(Rcode::NOERROR).ok()?, reply, stream, records: 0 };
+    messages.push(&soa).await?;
+    if let Some(result) = only_soa {
+        return messages.flush().await.map(|()| result);
+    }
+    let changes = match wanted {
+        Wanted::Since(serial) => changes_since(transfers, &zone, serial).await,
+        Wanted::Serial | Wanted::Whole => None,
+    };
+    if let Some(changes) = &changes {
+        for change in changes {
+            for record in &change.records {
+                messages.push(record).await?;
+            }
+        }
+    } else {
+        for (name, set) in &zone.names {
+            for record in at(&zone, name, set).ok()? {
+                messages.push(&record).await?;
+            }
+        }
+    }
+    messages.push(&soa).await?;
+    messages.flush().await?;
+    Some(if changes.is_some() { "ixfr" } else { "axfr" })
+}
+
+async fn changes_since(
+    transfers: &Arc<Transfers>,
+    zone: &Arc<Zone>,
+    serial: u32,
+) -> Option<Vec<Arc<Change>>> {
+    let (transfers, zone) = (Arc::clone(transfers), Arc::clone(zone));
+    let look_up = move || {
+        let mut histories = transfers.histories();
+        let history: &mut History = histories.get_mut(&zone.origin)?;
+        history.advance(&zone);
+        history.between(serial, zone.serial)
+    };
+    spawn_blocking(look_up).await.ok().flatten()
+}
+
+/// Packs records into messages. Only one message is in memory at a time.
+struct Messages<'q, 's, S> {
+    reply: Reply<'q>,
+    answer: AnswerBuilder<Vec<u8>>,
+    stream: &'s mut S,
+    /// In all messages so far.
+    records: usize,
+}
+
+impl<S: AsyncWrite + Unpin> Messages<'_, '_, S> {
+    async fn push(&mut self, record: &Record) -> Option<()> {
+        // The first message needs two records: they tell a secondary which kind of answer follows.
+        if self.records > 1 && self.answer.as_slice().len() + record.0.len() > TRANSFER_MESSAGE {
+            self.flush().await?;
+            // Ordinary queries by TCP share this thread.
+            yield_now().await;
+        }
+        self.records += 1;
+        self.answer.push(record).ok()
+    }
+
+    async fn flush(&mut self) -> Option<()> {
+        let full = mem::replace(&mut self.answer, self.reply.start(Rcode::NOERROR).ok()?);
+        write(self.stream, &self.reply.finish(full).ok()?).await
+    }
+}
+
+/// One message behind its length.
+async fn write(stream: &mut (impl AsyncWrite + Unpin), message: &[u8]) -> Option<()> {
+    let len = u16::try_from(message.len()).ok()?;
+    stream.write_all(&[&len.to_be_bytes(), message].concat()).await.ok()
+}
