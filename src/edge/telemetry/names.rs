@@ -103,10 +103,14 @@ metrics_table! {
         "DNS messages that the server ignored because they were incomplete or were answers.";
     DNS_LIMITED = "biplane_dns_limited_total", Counter, "messages", "",
         "DNS messages beyond the rate limit of their network: answered truncated, or not at all.";
+    DNS_NOTIFIES = "biplane_dns_notifies_total", Counter, "messages", "secondary, result",
+        "NOTIFY messages to secondaries: confirmed, refused, unanswered.";
     DNS_PANICS = "biplane_dns_panics_total", Counter, "queries", "",
         "DNS queries that made the server panic; each was answered with SERVFAIL.";
     DNS_QUERIES = "biplane_dns_queries_total", Counter, "queries", "transport",
         "Messages that the DNS server received.";
+    DNS_TRANSFERS = "biplane_dns_transfers_total", Counter, "requests", "result",
+        "Requests for zone transfers: axfr, ixfr, current, refused, bad-key, withheld, busy, failed.";
     EVENTS = "biplane_events_total", Counter, "events", "kind, level",
         "Events that the controller reported.";
     FRAMES_DROPPED = "biplane_frames_dropped_total", Counter, "frames", "peer",
@@ -165,6 +169,12 @@ metrics_table! {
         "Time of each stage that a probe completed: connect, tls, first_byte.";
     PROBES = "biplane_probes_total", Counter, "probes", "kind, result",
         "Probes that ended.";
+    PULL_CURRENT = "biplane_pull_current", Gauge, "bool", "",
+        "1 while the pull interfaces of this controller have routes that the quorum has confirmed.";
+    PULL_REFUSED = "biplane_pull_connections_refused_total", Counter, "connections", "why",
+        "Connections to a pull interface that were closed at once: not-allowed, too-many.";
+    PULL_REQUESTS = "biplane_pull_requests_total", Counter, "requests", "interface, result",
+        "Requests to the pull interfaces health, agent-check, envoy and traefik: answered, stale, withheld, invalid.";
     QUEUE_DEPTH = "biplane_queue_depth", Gauge, "items", "queue",
         "Items that wait in a queue of this process: persist, journal, and the lanes of the kernel's inbox.";
     QUEUE_DROPPED = "biplane_queue_dropped_total", Counter, "items", "queue",

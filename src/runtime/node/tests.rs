@@ -194,6 +194,8 @@ impl World {
             journal_mib: 1,
             backup: None,
             console: None,
+            pull: None,
+            secondaries: BTreeMap::new(),
             raise: crate::kernel::controller::Raise::AtOnce,
             log: log(),
         }

@@ -25,6 +25,8 @@ const SNIPPETS: &[(&str, &str, &str)] = &[
     ("health-checks", "kind =", "cluster/services/web/checks/added"),
     ("health-checks", "/secrets/", CHECK),
     ("monitoring", "[log]", "node"),
+    ("pull-interfaces", "[pull]", "node"),
+    ("zone-transfers", "[secondaries.", "node"),
     ("backup-and-recovery", "[backup]", "node"),
     ("upgrades", "[upgrade]", "node"),
 ];
@@ -53,6 +55,8 @@ const TABLES: &[(&str, &str, &[&str])] = &[
     ("health-checks", "basic_auth", &[CHECK]),
     ("incident-replay", "journal_mib", &["node"]),
     ("monitoring", "level", &["node/log"]),
+    ("pull-interfaces", "agent_check", &["node/pull"]),
+    ("zone-transfers", "notify", &["node/secondaries/example"]),
     ("switchover-hooks", "before", &["cluster/groups/db/hooks"]),
     ("switchover-hooks", "max_lag", &["cluster/groups/db/replication"]),
 ];
