@@ -6,10 +6,10 @@ use serde::Serialize;
 
 use super::exit::{Exit, Failure};
 use super::render::printable;
-use super::{Context, check_files, print, programs, reach};
+use super::{Context, check_files, driver, print, programs, reach};
 use crate::config::{
-    Fault, Faults, Position, parse_agent, parse_client, parse_cluster, parse_gateway, parse_node,
-    parse_observer,
+    Fault, Faults, Position, parse_agent, parse_client, parse_cluster, parse_driver, parse_gateway,
+    parse_node, parse_observer,
 };
 
 /// The `--json` output for one file.
@@ -97,7 +97,8 @@ fn of_fault(faults: &Faults, fault: &Fault) -> FaultReport {
 
 /// The kind of a file, from the start of its name, or else from its contents.
 fn kind_of(file: &Path, text: &str) -> &'static str {
-    const KINDS: [&str; 6] = ["cluster", "node", "gateway", "agent", "client", "observer"];
+    const KINDS: [&str; 7] =
+        ["cluster", "node", "gateway", "agent", "client", "observer", "driver"];
     let name = file.file_name().and_then(|name| name.to_str()).unwrap_or_default();
     if let Some(kind) = KINDS.iter().find(|kind| name.starts_with(*kind)) {
         return kind;
@@ -106,6 +107,7 @@ fn kind_of(file: &Path, text: &str) -> &'static str {
     match () {
         () if has("[planes") || has("[members") => "cluster",
         () if has("[[listen]]") => "gateway",
+        () if has("[targets") => "driver",
         () if has("data_dir") && has("plane") => "agent",
         () if has("data_dir") && has("observer") => "observer",
         () if has("data_dir") => "node",
@@ -121,6 +123,7 @@ fn warnings_of(file: &Path, name: &str, text: &str) -> Result<Vec<String>, Fault
         "observer" => parse_observer(file, text).map(|_| Vec::new()),
         "gateway" => parse_gateway(file, text).map(|_| Vec::new()),
         "agent" => parse_agent(file, text).map(|agent| programs::of_agent(file, text, &agent)),
+        "driver" => parse_driver(file, text).map(|driver| driver::warnings(&driver)),
         "client" => parse_client(file, text).map(|_| Vec::new()),
         _ => {
             let checked = parse_cluster(name, text)?;
@@ -149,6 +152,7 @@ mod tests {
         assert_eq!(kind("mine.toml", " data_dir = \"data\"\n"), "node");
         assert_eq!(kind("mine.toml", "observer = \"x\"\ndata_dir = \"data\"\n"), "observer");
         assert_eq!(kind("mine.toml", "cluster = \"x\"\n[planes.east]"), "cluster");
+        assert_eq!(kind("mine.toml", "data_dir = \"data\"\n[targets.dns]"), "driver");
         assert_eq!(kind("mine.toml", ""), "cluster");
     }
 }

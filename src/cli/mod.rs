@@ -19,6 +19,7 @@ mod config_check;
 mod console;
 pub mod demo;
 mod drill;
+mod driver;
 mod evacuate;
 mod events;
 pub mod exit;
@@ -109,6 +110,8 @@ pub enum Command {
     Gateway(gateway::GatewayArgs),
     /// Run an agent: it starts and stops the service of an exclusive group
     Agent(agent::AgentArgs),
+    /// Run a driver: it writes routes to your own DNS servers, proxies and routers
+    Driver(driver::DriverArgs),
     /// Check configuration files; show, compare and change a cluster's configuration
     #[command(subcommand)]
     Config(config::ConfigCommand),
@@ -239,6 +242,7 @@ const WITHOUT_A_CLUSTER: &[&[&str]] = &[
     &["node"],
     &["observer"],
     &["agent"],
+    &["driver"],
     &["config", "check"],
     &["certificate", "renew"],
     &["notify", "test"],
@@ -287,6 +291,7 @@ fn run(command: Command, context: &Context) -> Result<Exit, Failure> {
         Command::Observer(args) => observer::run(&args),
         Command::Gateway(args) => gateway::run(&args, context),
         Command::Agent(args) => agent::run(&args),
+        Command::Driver(args) => driver::run(&args, context),
         Command::Config(command) => config::run(command, context),
         Command::Status(args) => status::run(&args, context),
         Command::Console => console::run(context),

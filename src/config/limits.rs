@@ -112,6 +112,9 @@ times! {
     CONNECT_TIMEOUT = "gateway.connect_timeout", Some(ms(250)), ms(10), ms(10_000);
     STOP_TIMEOUT = "gateway.stop_timeout", Some(ms(2000)), ms(0), ms(3_600_000);
     DRAIN_TIMEOUT = "gateway.drain_timeout", Some(ms(3_600_000)), ms(0), ms(604_800_000);
+    TARGET_TIMEOUT = "driver.targets.timeout", Some(ms(10_000)), ms(100), ms(600_000);
+    TARGET_INTERVAL = "driver.targets.interval", Some(ms(10_000)), ms(100), ms(3_600_000);
+    PERMISSION_INTERVAL = "driver.targets.permission_interval", Some(ms(60_000)), ms(100), ms(86_400_000);
 }
 
 numbers! {
@@ -144,6 +147,9 @@ numbers! {
     BACKUPS_KEPT = "node.backup.keep", Some(24), 1, 10_000;
     GATEWAY_CONNECTIONS = "gateway.connections", Some(10_000), 1, 1_000_000;
     PROXIES = "gateway.listen.proxies", None, 1, 100;
+    DRIVER_TARGETS = "driver.targets", None, 1, 100;
+    TARGET_TTL = "driver.targets.ttl", Some(5), 1, 86_400;
+    TARGET_ADDRESSES = "driver.targets.addresses", None, 1, 100;
     PROBE_RATE = "probes a second", None, 0, 20_000;
     NOTIFIED = "notify", None, 0, 16;
     TEMPLATE = "notify.template", None, 1, 4096;

@@ -6,6 +6,7 @@
 mod agent;
 pub mod cluster;
 mod console;
+mod driver;
 mod duration;
 mod fault;
 mod files;
@@ -25,6 +26,7 @@ mod tests;
 
 pub use agent::{AgentSettings, Hooks, KillHooksBy, parse_agent};
 pub use cluster::{Checked, parse_cluster};
+pub use driver::{DriverSettings, parse_driver};
 pub use duration::duration;
 pub use fault::{Fault, Faults, Position};
 pub use files::{

@@ -7,6 +7,7 @@
     reason = "this is where the outside world is touched: clocks, sleeps and hash maps are allowed here"
 )]
 
+pub mod actuate;
 pub mod agent;
 pub mod api;
 pub mod audit;

@@ -20,6 +20,7 @@ mod credentials;
 mod descriptors;
 mod disk_room;
 mod dns_gauges;
+pub mod driver;
 pub mod effects;
 pub mod events;
 #[cfg(test)]

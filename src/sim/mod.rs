@@ -15,6 +15,7 @@ pub mod cluster;
 pub mod counts;
 pub mod cuts;
 pub mod disk;
+pub mod drivers;
 pub mod frame;
 pub mod gateway;
 mod hashed;

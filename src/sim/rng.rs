@@ -37,6 +37,8 @@ pub enum Stream {
     Members = 15,
     /// When the cluster is restored or upgraded.
     Lifecycle = 16,
+    /// What befalls drivers and their targets.
+    Drivers = 35,
 }
 
 /// One stream of numbers.

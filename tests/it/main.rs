@@ -16,6 +16,7 @@ mod config;
 mod console;
 mod demo;
 mod devices;
+mod drivers;
 mod exits;
 mod faults;
 mod hostile;

@@ -25,9 +25,10 @@ const CLOSED_TO_HOOKS: [&str; 12] = [
 ];
 
 /// The units, and the commands that they run.
-const UNITS: [(&str, &str); 4] = [
+const UNITS: [(&str, &str); 5] = [
     ("biplane-node.service", "node"),
     ("biplane-agent.service", "agent"),
+    ("biplane-driver.service", "driver"),
     ("biplane-gateway.service", "gateway"),
     ("biplane-observer.service", "observer"),
 ];

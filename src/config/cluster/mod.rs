@@ -24,6 +24,7 @@ use std::borrow::Borrow;
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;
 
+pub(super) use self::zones::{domain_name, name_inside};
 use super::fault::Faults;
 use super::host::endpoint;
 use super::limits;

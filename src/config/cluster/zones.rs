@@ -42,7 +42,7 @@ pub(super) fn read(
 }
 
 /// A lower-case domain name without a trailing dot (RFC 1035, section 2.3.4: labels to 63 octets, 253 in all).
-pub(super) fn domain_name(text: &str) -> Result<DomainName, String> {
+pub(in crate::config) fn domain_name(text: &str) -> Result<DomainName, String> {
     let name = text.strip_suffix('.').unwrap_or(text).to_ascii_lowercase();
     let label = |label: &str| {
         (1..=63).contains(&label.len())
@@ -204,7 +204,7 @@ fn read_names(
 }
 
 /// The full name of something in a zone: `*.` before it stands for all names there that there are not, `@` for the apex.
-pub(super) fn name_inside(text: &str, origin: &str) -> Result<DomainName, String> {
+pub(in crate::config) fn name_inside(text: &str, origin: &str) -> Result<DomainName, String> {
     if text == "@" {
         return Ok(origin.to_owned());
     }

@@ -55,21 +55,53 @@ struct RouteShown {
 
 /// Answers until the gateway stops.
 pub(super) async fn serve(shared: Arc<Shared>, listener: Arc<TcpListener>) {
+    let silent = shared.silent.clone();
+    silent.run_until_cancelled(accept(&listener, move |path| answer(&shared, path))).await;
+}
+
+/// An answer of another process's admin port.
+#[derive(Debug)]
+pub enum Page {
+    /// 200, with plain text.
+    Text(String),
+    /// 200, with JSON.
+    Json(String),
+    /// 503.
+    Unavailable(String),
+    /// 404.
+    NotFound(&'static str),
+}
+
+/// Serves the admin port of another process, with the limits of a gateway's. `page` gets the path. Runs until it is dropped.
+pub async fn serve_pages(
+    listener: TcpListener,
+    page: impl Fn(&str) -> Page + Send + Sync + 'static,
+) {
+    accept(&listener, move |path| match page(path) {
+        Page::Text(body) => text(StatusCode::OK, body),
+        Page::Json(body) => typed(StatusCode::OK, "application/json", body),
+        Page::Unavailable(body) => text(StatusCode::SERVICE_UNAVAILABLE, body),
+        Page::NotFound(body) => text(StatusCode::NOT_FOUND, body.to_owned()),
+    })
+    .await;
+}
+
+async fn accept(
+    listener: &TcpListener,
+    answer: impl Fn(&str) -> Response<Full<Bytes>> + Send + Sync + 'static,
+) {
+    let answer = Arc::new(answer);
     let room = Arc::new(Semaphore::new(limits::ADMIN_CONNECTIONS));
     loop {
-        let accepted = tokio::select! {
-            () = shared.silent.cancelled() => return,
-            accepted = listener.accept() => accepted,
-        };
-        let Ok((stream, _)) = accepted else {
+        let Ok((stream, _)) = listener.accept().await else {
             tokio::time::sleep(limits::ACCEPT_PAUSE).await;
             continue;
         };
         let Ok(permit) = Arc::clone(&room).try_acquire_owned() else { continue };
-        let shared = Arc::clone(&shared);
+        let answer = Arc::clone(&answer);
         tokio::spawn(async move {
             let service = service_fn(|request| {
-                let answer = answer(&shared, &request);
+                let answer = refusal(&request).unwrap_or_else(|| answer(request.uri().path()));
                 async { Ok::<_, Infallible>(answer) }
             });
             let connection = hyper::server::conn::http1::Builder::new()
@@ -88,13 +120,17 @@ pub(super) async fn serve(shared: Arc<Shared>, listener: Arc<TcpListener>) {
     }
 }
 
-fn answer(shared: &Shared, request: &Request<Incoming>) -> Response<Full<Bytes>> {
+fn refusal(request: &Request<Incoming>) -> Option<Response<Full<Bytes>>> {
     if request.method() != Method::GET && request.method() != Method::HEAD {
         let mut refused = text(StatusCode::METHOD_NOT_ALLOWED, "only GET\n".to_owned());
         refused.headers_mut().insert(ALLOW, hyper::header::HeaderValue::from_static("GET, HEAD"));
-        return refused;
+        return Some(refused);
     }
-    match request.uri().path() {
+    None
+}
+
+fn answer(shared: &Shared, path: &str) -> Response<Full<Bytes>> {
+    match path {
         "/healthz" => text(StatusCode::OK, "ok\n".to_owned()),
         "/readyz" => ready(shared),
         "/routes" => routes(shared),

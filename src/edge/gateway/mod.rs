@@ -30,6 +30,7 @@ mod takeover;
 mod traffic;
 mod upstream;
 
+pub use admin::{Page, serve_pages};
 pub use network::Network;
 pub use running::Gateway;
 pub use settings::{GatewayError, GatewaySettings, Listen};

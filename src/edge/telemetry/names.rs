@@ -113,6 +113,12 @@ metrics_table! {
         "Time that the kernel took for one input.";
     DRILLED = "biplane_drill_succeeded_timestamp_seconds", Gauge, "seconds", "group",
         "When a drill of a group last succeeded, in seconds since 1970; absent if none has. `time() - biplane_drill_succeeded_timestamp_seconds` is how long ago.";
+    DRIVER_CALL_SECONDS = "biplane_driver_call_seconds", Histogram, "seconds", "target, call, result",
+        "Time of a driver's calls to a target: observe, apply, check. Results: ok, newer, foreign, denied, invalid, busy, unknown. Calls that time out are not counted.";
+    DRIVER_DRIFT = "biplane_driver_drift_total", Counter, "changes", "target",
+        "Times that a target stopped showing its route without a switchover, so that the driver repaired it.";
+    DRIVER_IN_SYNC = "biplane_driver_in_sync", Gauge, "bool", "target",
+        "1 while a target serves its route and the driver may write to it.";
     DRILL_COVERAGE = "biplane_drill_coverage_ratio", Gauge, "ratio", "",
         "Share of groups with a successful drill within `[goals] drill`, or within 90 days if that is not set.";
     DRILL_OVERDUE = "biplane_drill_overdue", Gauge, "bool", "group",

@@ -13,7 +13,7 @@ use biplane::kernel::zone::RECORD_TYPES;
 use toml::{Table, Value};
 
 /// The kinds of files.
-const FILES: [&str; 6] = ["cluster", "node", "observer", "gateway", "agent", "client"];
+const FILES: [&str; 7] = ["cluster", "node", "observer", "gateway", "agent", "driver", "client"];
 /// No key is similar to this one, so the reader lists all keys instead of suggesting one.
 const UNKNOWN: &str = "zzzzzzzzzzzz";
 /// The reader rejects this value for almost every key, and says what it expects.
@@ -49,6 +49,7 @@ pub(super) fn read(file: &str, content: &Table) -> Result<String, Faults> {
         "observer" => format!("{:?}", config::parse_observer(name, &text)?),
         "gateway" => format!("{:?}", config::parse_gateway(name, &text)?),
         "agent" => format!("{:?}", config::parse_agent(name, &text)?),
+        "driver" => format!("{:?}", config::parse_driver(name, &text)?),
         "client" => format!("{:?}", config::parse_client(name, &text)?),
         _ => panic!("`{file}` is not one of {FILES:?}"),
     })

@@ -10,6 +10,7 @@ use super::{
 const EXAMPLE: &str = "run by tests/it/cluster/agents/guide.rs";
 const BY_HAND: &str = "run by hand, with tests/it/manual/readme.sh";
 const NOTATION: &str = "nothing to run: a diagram or a format";
+const DRIVERS: &str = "tests/it/drivers sets up the real server in this way";
 const PACKAGE: &str = "run by tests/package/run";
 
 /// Blocks that no tour has: page, part of the text, reason.
@@ -19,6 +20,14 @@ const LISTED: &[(&str, &str, &str)] = &[
     ("README", "──▶", NOTATION),
     ("access-control", "NAME ROLE SHA256", NOTATION),
     ("agents", "systemctl enable", "run by tests/it/cluster/systemd.rs"),
+    ("drivers", "biplane driver --check", "run by tests/it/drivers"),
+    ("drivers-dns", "update-policy", DRIVERS),
+    ("drivers-dns", "update-owner", DRIVERS),
+    ("drivers-dns", "pdnsutil", DRIVERS),
+    ("drivers-files", "use_backend", DRIVERS),
+    ("drivers-files", "process biplane", DRIVERS),
+    ("drivers-files", "track_file", DRIVERS),
+    ("drivers-programs", "deadline_ms", NOTATION),
     ("exclusive-groups", "mkdir try", EXAMPLE),
     ("exclusive-groups", "cat > activate", EXAMPLE),
     ("exclusive-groups", "biplane agent", EXAMPLE),

@@ -38,7 +38,10 @@ const FLOORS: &[&[&str]] = &[
 ];
 
 /// Imports that cross a floor on purpose, each with its reason: (from, to).
-const ALLOWED: &[(&str, &str)] = &[];
+const ALLOWED: &[(&str, &str)] = &[
+    // Webhooks of drivers have the URLs and the signature of those of alarms.
+    ("edge::actuate", "edge::notify"),
+];
 
 /// The room of a module path such as `kernel::policy::guard`, and its floor.
 fn room(module: &str) -> Option<(usize, &'static str)> {

@@ -1,0 +1,87 @@
+//! `biplane driver FILE`: reads the driver's file, then runs it or checks its targets.
+
+use std::path::PathBuf;
+
+use serde::Serialize;
+
+use super::exit::{Exit, Failure};
+use super::node::{on_runtime, start_log};
+use super::render::{printable, wrapped};
+use super::{Context, print, print_json, reach};
+use crate::config::{DriverSettings, parse_driver};
+use crate::edge::actuate::{Inspection, TargetSettings};
+use crate::edge::telemetry::Metrics;
+use crate::runtime::driver;
+use crate::runtime::shutdown::{outlive_hangups, stop_on_signals};
+
+/// Arguments of `biplane driver`.
+#[derive(Debug, clap::Args)]
+pub struct DriverArgs {
+    /// Configuration file of the driver
+    #[arg(value_name = "driver.toml")]
+    file: PathBuf,
+    /// Read each target and check the permissions, then exit. Changes nothing
+    #[arg(long)]
+    check: bool,
+}
+
+/// The result of `--check` for one target.
+#[derive(Debug, Serialize)]
+struct Checked<'a> {
+    target: &'a str,
+    ok: bool,
+    state: &'static str,
+    detail: String,
+}
+
+pub(super) fn run(args: &DriverArgs, context: &Context) -> Result<Exit, Failure> {
+    let settings = parse_driver(&args.file, &reach::read(&args.file)?)?;
+    if args.check {
+        return check(&settings, context);
+    }
+    start_log(&settings.log)?;
+    let metrics = Metrics::install().map_err(failed)?;
+    on_runtime(async {
+        let stop = stop_on_signals().map_err(failed)?;
+        outlive_hangups("reads `ca` and `token` again; driver.toml is read only at the start")
+            .map_err(failed)?;
+        driver::run(settings, metrics, stop).await.map_err(failed)
+    })?;
+    Ok(Exit::Done)
+}
+
+/// For `biplane config check`: the files of targets that this host cannot use.
+pub(super) fn warnings(settings: &DriverSettings) -> Vec<String> {
+    let of = |target: &TargetSettings| {
+        Some(format!("`targets.{}`: {}", target.name, target.check_files().err()?))
+    };
+    // Targets read their files on a runtime.
+    on_runtime(async { Ok(settings.targets.iter().filter_map(of).collect()) }).unwrap_or_default()
+}
+
+fn failed(error: impl std::fmt::Display) -> Failure {
+    Failure::failed(error.to_string(), "")
+}
+
+fn check(settings: &DriverSettings, context: &Context) -> Result<Exit, Failure> {
+    let results = on_runtime(async { driver::check(settings).await.map_err(failed) })?;
+    let mut all = Vec::new();
+    for (target, result) in settings.targets.iter().zip(&results) {
+        let (state, detail) = match result {
+            Ok(Inspection::InSync) => ("in-sync", "it serves the route".to_owned()),
+            Ok(Inspection::Differs) => ("differs", "the driver would write the route".to_owned()),
+            Ok(Inspection::Ahead) => ("ahead", "it has a newer epoch than the route".to_owned()),
+            Err(failure) => (failure.word(), failure.to_string()),
+        };
+        all.push(Checked { target: &target.name, ok: result.is_ok(), state, detail });
+    }
+    if context.shared.json {
+        print_json(&all)?;
+    } else {
+        for Checked { target, ok, state, detail } in &all {
+            let word = if *ok { "ok" } else { state };
+            print(&wrapped(&format!("{target}: {word}: {}", printable(detail)), "  "));
+        }
+    }
+    Ok(if results.iter().all(Result::is_ok) { Exit::Done } else { Exit::Failed })
+}

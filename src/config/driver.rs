@@ -1,0 +1,163 @@
+//! `driver.toml`. Relative paths are relative to the file.
+
+mod kinds;
+
+use std::collections::BTreeMap;
+use std::net::{IpAddr, Ipv4Addr, SocketAddr};
+use std::path::{Path, PathBuf};
+
+use super::cluster::{named_sections, socket};
+use super::fault::Faults;
+use super::files::{LogSettings, path, read_controllers, read_log};
+use super::limits;
+use super::reader::{Reader, Section};
+use crate::edge::actuate::{TargetSettings, Timing};
+use crate::kernel::domain::{Address, GatewayName, MemberName, ServiceName};
+
+/// The default of `admin`.
+const ADMIN: SocketAddr = SocketAddr::new(IpAddr::V4(Ipv4Addr::LOCALHOST), 7465);
+
+/// `driver.toml`.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct DriverSettings {
+    /// The name of this process.
+    pub name: GatewayName,
+    /// Written to the targets with each epoch. All drivers of one cluster have the same.
+    pub owner: MemberName,
+    /// The controllers' API addresses.
+    pub controllers: Vec<Address>,
+    /// The cluster's authority.
+    pub ca: PathBuf,
+    /// A file with a token of the role `gateway`.
+    pub token: PathBuf,
+    /// Where it keeps the epochs of targets that have no precondition.
+    pub data_dir: PathBuf,
+    /// Where it serves its health, its targets and its metrics.
+    pub admin: SocketAddr,
+    /// What it writes to: at least one.
+    pub targets: Vec<TargetSettings>,
+    /// How it logs.
+    pub log: LogSettings,
+}
+
+/// Reads `driver.toml`. `file` is its name in faults, and its directory is where relative paths start.
+pub fn parse_driver(file: &Path, text: &str) -> Result<DriverSettings, Faults> {
+    Reader::read(&file.display().to_string(), text, |top| {
+        let name = top.parsed("name", "a name for this driver", GatewayName::new);
+        let owner = top.parsed("owner", "the name of the cluster", MemberName::new);
+        let controllers = read_controllers(top);
+        let ca = path(file, top, "ca", "the path of ca.crt");
+        let token = path(file, top, "token", "the path of a file that holds a token");
+        let data_dir = path(file, top, "data_dir", "the path of a directory");
+        let admin = top.parsed_or_none("admin", "ADDRESS:PORT", socket).unwrap_or(ADMIN);
+        let targets = read_targets(file, top, name.as_ref());
+        let log = read_log(top);
+        Some(DriverSettings {
+            name: name?,
+            owner: owner?,
+            controllers,
+            ca: ca?,
+            token: token?,
+            data_dir: data_dir?,
+            admin,
+            targets,
+            log,
+        })
+    })
+}
+
+fn read_targets(
+    file: &Path,
+    top: &Section<'_>,
+    driver: Option<&GatewayName>,
+) -> Vec<TargetSettings> {
+    let sections = named_sections(top, "targets", GatewayName::new);
+    let most = limits::DRIVER_TARGETS.max;
+    if !(1..=most).contains(&(sections.len() as u64)) {
+        let what = format!("has {} targets", sections.len());
+        let write = format!("write 1 to {most} tables [targets.NAME]");
+        top.fault(&top.place_of("targets"), "targets", what, &write);
+    }
+    let (mut targets, mut places) = (Vec::new(), BTreeMap::new());
+    for (name, section) in sections {
+        let route =
+            section.parsed("route", "the name of a route in the cluster file", ServiceName::new);
+        let timing = Timing {
+            timeout: section.time("timeout", &limits::TARGET_TIMEOUT),
+            interval: section.time("interval", &limits::TARGET_INTERVAL),
+            permission_interval: section.time("permission_interval", &limits::PERMISSION_INTERVAL),
+        };
+        let kind = kinds::read(file, &section);
+        let gateway = driver.map(|driver| GatewayName::new(&format!("{driver}-{}", name.value)));
+        if matches!(gateway, Some(Err(_))) {
+            let what = "and the driver's `name` have more than 62 characters together".to_owned();
+            section.fault(&name.place, "", what, "shorten one of them");
+        }
+        let place = kind.as_ref().and_then(kinds::place);
+        if let Some(other) = place.and_then(|place| places.insert(place, name.value.clone())) {
+            let what = format!("writes to the same place as the target `{other}`");
+            section.fault(&name.place, "", what, "remove one of them");
+        }
+        if let (Some(Ok(gateway)), Some(route), Some(kind)) = (gateway, route, kind) {
+            targets.push(TargetSettings { name: name.value.into(), gateway, route, timing, kind });
+        }
+    }
+    targets
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const TOP: &str = "name = 'd'\nowner = 'prod'\ncontrollers = ['192.0.2.1:1']\n\
+                       ca = 'ca'\ntoken = 'token'\ndata_dir = 'data'\n";
+    const DNS: &str = "kind = 'rfc2136'\nserver = '192.0.2.53:53'\nkey = 'k'\nzone = 'a.example'\n";
+    const FILE: &str = "kind = 'file'\ntemplate = 't'\n";
+
+    fn faults(targets: &[String]) -> String {
+        let table = |(at, keys)| format!("[targets.t{at}]\nroute = 'web'\n{keys}\n");
+        let text = TOP.to_owned() + &targets.iter().enumerate().map(table).collect::<String>();
+        let faults = parse_driver(Path::new("/etc/driver.toml"), &text).err();
+        let line = |fault: &crate::config::Fault| format!("{}: {}\n", fault.path, fault.what);
+        faults.iter().flat_map(Faults::list).map(line).collect()
+    }
+
+    #[test]
+    fn the_example_is_valid() {
+        let text = include_str!("../../config/driver.toml");
+        assert_eq!(parse_driver(Path::new("driver.toml"), text).unwrap().targets.len(), 2);
+    }
+
+    #[test]
+    fn mistakes_are_named() {
+        for (keys, fault) in [
+            ("kind = 'bind'".to_owned(), "t0.kind: `bind` is not known"),
+            (format!("{DNS}name = 'www.b.example'"), "is not inside the zone"),
+            (format!("{DNS}name = '*.a.example'"), "is a wildcard"),
+            (format!("{DNS}name = '@'\naddresses.east = []"), "addresses.east: has no address"),
+            (format!("{DNS}name = '@'\naddresses.east = 'lb.example'"), "not an IP address"),
+            (format!("{DNS}name = '@'\nreload = ['/x']"), "t0.reload: is not known"),
+            (format!("{FILE}file = 'f'\nreload = ['nginx']"), "not an absolute path"),
+            (format!("{FILE}file = 'f'\nreload = ['/x', '{{{{plan}}}}']"), "did you mean `plane`"),
+            (format!("{FILE}file = 'f'\nexpect = 'x'"), "needs `verify`"),
+            (format!("{FILE}file = 'a;b'\nhaproxy = '/s'"), "cannot be the name of a map"),
+            (format!("{FILE}file = 't'"), "is the template itself"),
+            ("kind = 'program'".to_owned(), "t0.program: is missing"),
+            ("kind = 'httproute'\nurl = 'http://k8s.example'".to_owned(), "without TLS"),
+            ("kind = 'route53'\nzone_id = 'Z/../x'".to_owned(), "not the ID of a hosted zone"),
+        ] {
+            let found = faults(std::slice::from_ref(&keys));
+            assert!(found.contains(fault), "{keys}\n{found}");
+        }
+    }
+
+    #[test]
+    fn targets_are_counted_and_do_not_share_a_file() {
+        let files =
+            |count: u64| (0..count).map(|at| format!("{FILE}file = 'f{at}'")).collect::<Vec<_>>();
+        assert_eq!(faults(&files(limits::DRIVER_TARGETS.max)), "");
+        assert!(faults(&files(limits::DRIVER_TARGETS.max + 1)).contains("has 101 targets"));
+        assert!(faults(&[]).contains("has 0 targets"));
+        assert!(faults(&[files(1), files(1)].concat()).contains("same place as the target `t0`"));
+    }
+}

@@ -1,0 +1,291 @@
+//! The keys of each kind of target.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::net::IpAddr;
+use std::path::{Path, PathBuf};
+
+use crate::config::cluster::{domain_name, name_inside};
+use crate::config::files::path;
+use crate::config::limits;
+use crate::config::reader::{Placed, Section};
+use crate::edge::actuate::{
+    Addresses, FileSettings, HaproxySocket, Kind, KubernetesObject, KubernetesSettings,
+    Rfc2136Settings, Route53Settings, Template, Transport,
+};
+use crate::edge::notify::Address as Url;
+use crate::kernel::domain::{Address, PlaneName};
+
+type Read = fn(&Path, &Section<'_>) -> Option<Kind>;
+
+const KINDS: [(&str, Read); 8] = [
+    ("rfc2136", rfc2136),
+    ("file", file_target),
+    ("program", program),
+    ("webhook", webhook),
+    ("httproute", |file, section| kubernetes(file, section, http_route(section))),
+    ("endpointslice", |file, section| {
+        let addresses = Addresses { planes: addresses(section), ..Addresses::default() };
+        kubernetes(file, section, Some(KubernetesObject::EndpointSlice(addresses)))
+    }),
+    ("dnsendpoint", |file, section| {
+        let records = records(section, "dns_name", domain_name);
+        kubernetes(file, section, records.map(KubernetesObject::DnsEndpoint))
+    }),
+    ("route53", route53),
+];
+
+/// The default of `url` for Route 53.
+const ROUTE_53: &str = "https://route53.amazonaws.com";
+
+/// Reads `kind` and the keys of that kind, and finishes the section.
+pub(super) fn read(file: &Path, section: &Section<'_>) -> Option<Kind> {
+    let words = KINDS.map(|(word, _)| format!("\"{word}\"")).join(" or ");
+    let read = section.parsed("kind", &words, |text| {
+        let found = KINDS.iter().find(|(word, _)| *word == text);
+        found.map(|(_, read)| *read).ok_or_else(|| format!("`{text}` is not known here"))
+    });
+    let kind = read.and_then(|read| read(file, section));
+    // With a wrong kind, every other key would be unknown too.
+    if read.is_some() || !section.has("kind") {
+        section.finish();
+    }
+    kind
+}
+
+/// What a target writes to, if two targets could name the same.
+pub(super) fn place(kind: &Kind) -> Option<String> {
+    match kind {
+        Kind::Rfc2136(it) => Some(format!("{} {}", it.server, it.records.name)),
+        Kind::File(it) => Some(it.file.display().to_string()),
+        Kind::Route53(it) => Some(format!("{} {}", it.zone_id, it.records.name)),
+        Kind::Kubernetes(it) => {
+            let kind = std::mem::discriminant(&it.object);
+            Some(format!("{:?} {kind:?} {} {}", it.url, it.namespace, it.name))
+        }
+        Kind::External { .. } => None,
+    }
+}
+
+fn rfc2136(file: &Path, section: &Section<'_>) -> Option<Kind> {
+    let server = section.parsed("server", "HOST:PORT of the primary DNS server", address);
+    let zone = section.parsed("zone", "the name of the zone", domain_name);
+    let key = path(file, section, "key", "the path of a file with a TSIG key");
+    let records = records(section, "name", |text| match &zone {
+        Some(zone) => name_inside(text, zone),
+        None => Ok(text.to_owned()),
+    });
+    Some(Kind::Rfc2136(Rfc2136Settings {
+        server: server?,
+        zone: zone?,
+        key: key?,
+        records: records?,
+    }))
+}
+
+fn route53(file: &Path, section: &Section<'_>) -> Option<Kind> {
+    let zone_id = section.parsed("zone_id", "the ID of the hosted zone", |text| {
+        let id = text.trim_start_matches("/hostedzone/");
+        let fits = !id.is_empty() && id.bytes().all(|byte| byte.is_ascii_alphanumeric());
+        fits.then(|| id.to_owned())
+            .ok_or_else(|| format!("`{text}` is not the ID of a hosted zone"))
+    });
+    let url = section.parsed_or_none("url", "the URL of the API", api_url);
+    let region = section.parsed_or_none("region", "a region of AWS", object_name);
+    let profile = section.text_or_none("profile", "a profile of the credentials file");
+    let credentials = path_or_none(file, section, "credentials");
+    let records = records(section, "name", domain_name);
+    Some(Kind::Route53(Route53Settings {
+        url: url.or_else(|| Url::parse(ROUTE_53).ok())?,
+        region: region.unwrap_or_else(|| "us-east-1".to_owned()),
+        zone_id: zone_id?,
+        credentials,
+        profile: profile.map_or_else(|| "default".to_owned(), |profile| profile.value),
+        records: records?,
+    }))
+}
+
+fn file_target(file: &Path, section: &Section<'_>) -> Option<Kind> {
+    let template = path(file, section, "template", "the path of a template");
+    let written = path(file, section, "file", "the path of the file to write");
+    let plane = section.parsed_or_none("plane", "the plane of this host", PlaneName::new);
+    let [check, reload, verify] = ["check", "reload", "verify"].map(|key| {
+        let template = |word: Placed<String>| {
+            let fault = |what| section.fault(&word.place, key, what, "correct the tag");
+            Template::parse(&word.value).map_err(|error| fault(error.to_string())).ok()
+        };
+        command(section, key).into_iter().filter_map(template).collect::<Vec<_>>()
+    });
+    let expect = section.parsed_or_none("expect", "a text that `verify` prints", Template::parse);
+    let haproxy =
+        section.parsed_or_none("haproxy", "the absolute path of a socket, or HOST:PORT", |text| {
+            match text.starts_with('/') {
+                true => Ok(HaproxySocket::Unix(PathBuf::from(text))),
+                false => address(text).map(HaproxySocket::Tcp),
+            }
+        });
+    let fault =
+        |key, what: &str, write| section.fault(&section.place_of(key), key, what.to_owned(), write);
+    if expect.is_some() && section.is_empty("verify") {
+        fault("expect", "needs `verify`", "add that command, or remove `expect`");
+    }
+    let (template, written) = (template?, written?);
+    if template == written {
+        fault("file", "is the template itself", "write the path that the program reads");
+    }
+    let plain = |text: &str| text.chars().all(|c| c.is_alphanumeric() || "/._-+@".contains(c));
+    if haproxy.is_some() && !(written.is_absolute() && written.to_str().is_some_and(plain)) {
+        let write = "write the absolute path of haproxy.cfg, with letters, digits and / . _ - + @";
+        fault("file", "cannot be the name of a map on HAProxy's socket", write);
+    }
+    let settings =
+        FileSettings { template, file: written, plane, check, reload, verify, expect, haproxy };
+    Some(Kind::File(settings))
+}
+
+fn program(_: &Path, section: &Section<'_>) -> Option<Kind> {
+    let words = command(section, "program").into_iter().map(|word| word.value).collect();
+    if section.is_empty("program") {
+        let write = "write a program and its arguments, for example [\"/usr/local/bin/route\"]";
+        section.fault(&section.place_of("program"), "program", "is missing".to_owned(), write);
+    }
+    Some(Kind::External {
+        transport: Transport::Program(words),
+        epoch_on_disk: epoch_on_disk(section),
+    })
+}
+
+fn webhook(file: &Path, section: &Section<'_>) -> Option<Kind> {
+    let url = section.parsed("url", "the URL of the webhook", Url::parse);
+    let secret = path(file, section, "secret", "the path of a file with the secret that signs");
+    let (ca, epoch_on_disk) = (path_or_none(file, section, "ca"), epoch_on_disk(section));
+    Some(Kind::External {
+        transport: Transport::Webhook { url: url?, secret: secret?, ca },
+        epoch_on_disk,
+    })
+}
+
+fn epoch_on_disk(section: &Section<'_>) -> bool {
+    section.choice("epoch", &[("target", false), ("disk", true)])
+}
+
+fn kubernetes(
+    file: &Path,
+    section: &Section<'_>,
+    object: Option<KubernetesObject>,
+) -> Option<Kind> {
+    let url = section.parsed("url", "the URL of the API server", api_url);
+    let ca = path_or_none(file, section, "ca");
+    let token = path(file, section, "token", "the path of a file with a service account's token");
+    let namespace = section.parsed("namespace", "the namespace of the object", object_name);
+    let name = section.parsed("name", "the name of the object", object_name);
+    let (url, token, namespace, name, object) = (url?, token?, namespace?, name?, object?);
+    Some(Kind::Kubernetes(KubernetesSettings { url, ca, token, namespace, name, object }))
+}
+
+fn http_route(section: &Section<'_>) -> Option<KubernetesObject> {
+    let mut backends = BTreeMap::new();
+    per_plane(section, "backends", |table, key, plane| {
+        let name = table.parsed_named(key, "the name of a backend", object_name);
+        backends.extend(name.map(|name| (plane, name)));
+    });
+    if backends.values().collect::<BTreeSet<_>>().len() < backends.len().max(2) {
+        let what = "needs a different backend for each plane".to_owned();
+        let write = "write backends = { PLANE = \"SERVICE\", … }";
+        section.fault(&section.place_of("backends"), "backends", what, write);
+        return None;
+    }
+    Some(KubernetesObject::HttpRoute(backends))
+}
+
+/// A DNS name under `key`, with `ttl` and `addresses`.
+fn records(
+    section: &Section<'_>,
+    key: &'static str,
+    parse: impl FnOnce(&str) -> Result<String, String>,
+) -> Option<Addresses> {
+    let name = section.parsed(key, "a full DNS name", |text| match text.contains('*') {
+        true => Err(format!(
+            "`{text}` is a wildcard: make that a CNAME of the name that you write here"
+        )),
+        false => parse(text),
+    });
+    let (ttl, planes) = (section.number("ttl", &limits::TARGET_TTL), addresses(section));
+    Some(Addresses { name: name?, ttl: u32::try_from(ttl?).ok()?, planes })
+}
+
+fn addresses(section: &Section<'_>) -> BTreeMap<PlaneName, BTreeSet<IpAddr>> {
+    const WRITE: &str = "a list of IP addresses";
+    let mut planes = BTreeMap::new();
+    per_plane(section, "addresses", |table, key, plane| {
+        let fault = |place, what| table.fault(place, &key.value, what, &format!("write {WRITE}"));
+        let (texts, most) = (table.named_texts(key, WRITE), limits::TARGET_ADDRESSES.max);
+        if texts.is_empty() {
+            fault(&key.place, "has no address".to_owned());
+        } else if texts.len() as u64 > most {
+            fault(&key.place, format!("has {} addresses; the limit is {most}", texts.len()));
+        }
+        let mut addresses = BTreeSet::new();
+        for text in &texts {
+            match text.value.parse::<IpAddr>() {
+                Ok(address) if !address.is_unspecified() => drop(addresses.insert(address)),
+                _ => fault(&text.place, format!("`{}` is not an IP address of a host", text.value)),
+            }
+        }
+        planes.insert(plane, addresses);
+    });
+    planes
+}
+
+/// Visits the entries of a table whose keys are planes, if it is there.
+fn per_plane(
+    section: &Section<'_>,
+    key: &'static str,
+    mut visit: impl FnMut(&Section<'_>, &Placed<String>, PlaneName),
+) {
+    let Some(mut table) = section.section(key) else { return };
+    for key in table.keys() {
+        match PlaneName::new(&key.value) {
+            Ok(plane) => visit(&table, &key, plane),
+            Err(error) => table.fault(&key.place, &key.value, error.to_string(), "write a plane"),
+        }
+    }
+}
+
+fn command(section: &Section<'_>, key: &'static str) -> Vec<Placed<String>> {
+    let words = section.list(key, "a list with a program and its arguments");
+    if let Some(first) = words.first().filter(|first| !first.value.starts_with('/')) {
+        let what = format!("`{}` is not an absolute path", first.value);
+        section.fault(&first.place, key, what, "write the absolute path of the program");
+    }
+    words
+}
+
+fn path_or_none(file: &Path, section: &Section<'_>, key: &'static str) -> Option<PathBuf> {
+    section.has(key).then(|| path(file, section, key, "the path of a file")).flatten()
+}
+
+fn address(text: &str) -> Result<Address, String> {
+    Address::try_from(text.to_owned())
+}
+
+/// The URL of an API that gets credentials. Only this host may be reached without TLS.
+fn api_url(text: &str) -> Result<Url, String> {
+    let url = Url::parse(text).ok().filter(|url| !url.path.contains('?'));
+    let url = url.ok_or_else(|| "is not a URL like https://HOST:PORT".to_owned())?;
+    let local =
+        url.host == "localhost" || url.host.parse().is_ok_and(|ip: IpAddr| ip.is_loopback());
+    if url.tls || local {
+        Ok(url)
+    } else {
+        Err("would send credentials without TLS: use https".to_owned())
+    }
+}
+
+/// A name that can be part of a URL's path.
+fn object_name(text: &str) -> Result<String, String> {
+    let inner = |c: char| c.is_ascii_lowercase() || c.is_ascii_digit() || c == '-' || c == '.';
+    let fits =
+        text.len() <= 253 && text.starts_with(char::is_alphanumeric) && text.chars().all(inner);
+    fits.then(|| text.to_owned())
+        .ok_or_else(|| format!("`{text}` is not a name of a-z, 0-9, - and ."))
+}

@@ -1,0 +1,70 @@
+//! The IP addresses that a target gets for each plane.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::net::IpAddr;
+
+use super::interface::{Failure, Wanted};
+use crate::kernel::domain::PlaneName;
+
+/// The address records of one DNS name, or the endpoints of a service.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Addresses {
+    /// The DNS name, in lower case and without the final dot; empty for endpoints.
+    pub name: String,
+    /// The TTL in seconds.
+    pub ttl: u32,
+    /// The addresses of each plane. If the map is empty, the route's upstreams are used.
+    pub planes: BTreeMap<PlaneName, BTreeSet<IpAddr>>,
+}
+
+impl Addresses {
+    /// The addresses of a plane: at least one.
+    pub(super) fn of(
+        &self,
+        wanted: &Wanted,
+        plane: &PlaneName,
+    ) -> Result<BTreeSet<IpAddr>, Failure> {
+        let found = if self.planes.is_empty() {
+            wanted.upstream.get(plane).and_then(|upstream| upstream.ip()).map(|ip| [ip].into())
+        } else {
+            self.planes.get(plane).cloned()
+        };
+        found.filter(|found: &BTreeSet<IpAddr>| !found.is_empty()).ok_or_else(|| {
+            Failure::Invalid(format!(
+                "plane {plane} has no IP address: add it to `addresses` in driver.toml"
+            ))
+        })
+    }
+
+    /// Checks that every plane of the route has an address.
+    pub(super) fn check(&self, wanted: &Wanted) -> Result<(), Failure> {
+        wanted.weights.keys().try_for_each(|plane| self.of(wanted, plane).map(drop))
+    }
+
+    /// The name of the TXT record with the stamp.
+    pub(super) fn stamp_name(&self) -> String {
+        format!("_biplane.{}", self.name)
+    }
+}
+
+/// The DNS type for an address.
+pub(super) const fn record_type(address: &IpAddr) -> &'static str {
+    if address.is_ipv4() { "A" } else { "AAAA" }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::super::interface::tests::wanted;
+    use super::*;
+
+    #[test]
+    fn a_plane_without_an_address_is_refused_before_it_is_needed() {
+        let mut wanted = wanted(1, "east", 0);
+        let mut addresses = Addresses::default();
+        assert_eq!(addresses.check(&wanted), Ok(()));
+        wanted.upstream.get_mut("west").unwrap().host = "lb.example".to_owned();
+        assert!(addresses.check(&wanted).unwrap_err().to_string().contains("plane west"));
+        addresses.planes.insert(wanted.plane.clone(), BTreeSet::new());
+        assert!(addresses.of(&wanted, &wanted.plane).is_err());
+    }
+}

@@ -1,0 +1,141 @@
+//! Runs the state machine of one target on real time, with its logs and metrics.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use futures_util::future::BoxFuture;
+use tokio::sync::watch;
+use tokio::time::{Instant, sleep, timeout};
+
+use super::interface::{Failure, Observed, Target, Wanted};
+use super::reconcile::{
+    Answer, Call, CallId, News, Reconciler, Request, State, Status, Timing, foreign,
+};
+use crate::kernel::domain::{Moment, span_words};
+
+/// Keeps the target called `name` on the routes from `routes`, and publishes its `status`. Runs until the sender of the routes is
+/// dropped. Needs a multi-threaded runtime, because targets write files.
+pub async fn drive(
+    name: &str,
+    target: &dyn Target,
+    timing: Timing,
+    mut routes: watch::Receiver<Option<Arc<Wanted>>>,
+    status: watch::Sender<Status>,
+) {
+    let began = Instant::now();
+    let now = || Moment::ZERO + began.elapsed();
+    let mut machine = Reconciler::new(timing);
+    let mut running: Option<(CallId, BoxFuture<'_, Answer>)> = None;
+    metrics::counter!("biplane_driver_drift_total", "target" => name.to_owned()).increment(0);
+    routes.mark_changed();
+    loop {
+        let call = machine.poll(now());
+        running.take_if(|(id, _)| Some(*id) != machine.running());
+        if let Some(call) = call {
+            running = Some((call.id, Box::pin(perform(name, target, call))));
+        }
+        publish(name, &mut machine, &status);
+        let answered = async {
+            match &mut running {
+                Some((id, call)) => (*id, call.await),
+                None => std::future::pending().await,
+            }
+        };
+        tokio::select! {
+            biased;
+            changed = routes.changed() => {
+                if changed.is_err() {
+                    return;
+                }
+                if let Some(wanted) = routes.borrow_and_update().clone() {
+                    machine.want(now(), wanted);
+                }
+            }
+            (id, answer) = answered => machine.answer(now(), id, answer),
+            () = sleep(machine.wake_at().since(now()).min(timing.interval)) => {}
+        }
+    }
+}
+
+async fn perform(name: &str, target: &dyn Target, call: Call) -> Answer {
+    let (began, wanted) = (Instant::now(), &*call.wanted);
+    let (method, answer) = match &call.request {
+        Request::Observe => ("observe", target.observe(wanted).await.map(Some)),
+        Request::Apply(expected) => ("apply", target.apply(wanted, expected).await.map(|()| None)),
+        Request::Check => ("check", target.check(wanted).await.map(|()| None)),
+    };
+    let result = answer.as_ref().err().map_or("ok", Failure::word);
+    let labels = [("target", name), ("call", method), ("result", result)];
+    let labels = labels.map(|(label, value)| (label, value.to_owned()));
+    let took = began.elapsed();
+    metrics::histogram!("biplane_driver_call_seconds", &labels).record(took);
+    tracing::debug!(target = name, call = method, result, ?took, "call ended");
+    answer
+}
+
+fn publish(name: &str, machine: &mut Reconciler, status: &watch::Sender<Status>) {
+    let new = machine.status();
+    if let Some(wanted) = &new.wanted {
+        machine.news().iter().for_each(|news| log(name, wanted, news));
+    }
+    let in_sync = f64::from(u8::from(new.state == State::InSync));
+    metrics::gauge!("biplane_driver_in_sync", "target" => name.to_owned()).set(in_sync);
+    if *status.borrow() != new {
+        status.send_replace(new);
+    }
+}
+
+fn log(target: &str, wanted: &Wanted, news: &News) {
+    let Wanted { group, plane, epoch, .. } = wanted;
+    match news {
+        News::InSync => tracing::info!(target, %group, %plane, %epoch, "the target is in sync"),
+        News::Drift => {
+            metrics::counter!("biplane_driver_drift_total", "target" => target.to_owned())
+                .increment(1);
+            tracing::warn!(target, %group, "the target no longer shows the route; repairing it");
+        }
+        News::Ahead(newer) => tracing::warn!(
+            target, %group, %epoch,
+            "the target has the newer epoch {newer}; waiting for the controllers to reach it"
+        ),
+        News::Failed(failure) => {
+            tracing::warn!(target, %group, %epoch, result = failure.word(), "{failure}");
+        }
+        News::CheckFailed(failure) => tracing::error!(
+            target, %group, result = failure.word(),
+            "the next switchover would fail: {failure}"
+        ),
+        News::CheckPassed => tracing::info!(target, %group, "the permission check passes again"),
+    }
+}
+
+/// What a driver would do with a target.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Inspection {
+    /// Nothing: it serves the route.
+    InSync,
+    /// Write the route.
+    Differs,
+    /// Wait: it has a newer epoch.
+    Ahead,
+}
+
+/// Reads a target and checks the permissions once, each within `limit`. Changes nothing.
+///
+/// # Errors
+/// Why a write would fail.
+pub async fn inspect(
+    target: &dyn Target,
+    wanted: &Wanted,
+    limit: Duration,
+) -> Result<Inspection, Failure> {
+    let late = |_| Failure::Unknown(format!("the target did not answer in {}", span_words(limit)));
+    let seen: Observed = timeout(limit, target.observe(wanted)).await.map_err(late)??;
+    foreign(wanted, &seen).map_or(Ok(()), Err)?;
+    timeout(limit, target.check(wanted)).await.map_err(late)??;
+    Ok(match seen.stamp.map(|stamp| stamp.epoch) {
+        Some(epoch) if epoch > wanted.epoch => Inspection::Ahead,
+        Some(epoch) if epoch == wanted.epoch && seen.matches => Inspection::InSync,
+        _ => Inspection::Differs,
+    })
+}

@@ -1,0 +1,246 @@
+//! The interface that every kind of target implements.
+
+use std::collections::BTreeMap;
+use std::fmt;
+use std::time::Duration;
+
+use futures_util::future::BoxFuture;
+
+use super::limits;
+use crate::kernel::controller::RouteEntry;
+use crate::kernel::domain::{Endpoint, Epoch, GroupName, PlaneName, ServiceName, legible};
+
+/// What a target should serve.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Wanted {
+    /// The writer: the same name in all drivers of one cluster.
+    pub owner: String,
+    /// The route in the cluster file.
+    pub route: ServiceName,
+    /// The group that the route follows.
+    pub group: GroupName,
+    /// The epoch of the route.
+    pub epoch: Epoch,
+    /// The active plane. A target without weights sends all traffic there.
+    pub plane: PlaneName,
+    /// The percentage of the traffic for each plane. The sum is 100.
+    pub weights: BTreeMap<PlaneName, u8>,
+    /// The address of each plane of `weights`.
+    pub upstream: BTreeMap<PlaneName, Endpoint>,
+    /// Whether only the active plane may get traffic, even as a backup.
+    pub exclusive: bool,
+}
+
+impl Wanted {
+    /// From an entry of the route table. `None` if the active plane has no upstream: such a route points nowhere.
+    pub fn of(owner: &str, route: &ServiceName, entry: &RouteEntry) -> Option<Self> {
+        entry.upstream.get(&entry.plane)?;
+        let other = entry.upstream.keys().find(|plane| **plane != entry.plane);
+        let share = if entry.exclusive || other.is_none() { 0 } else { entry.share.min(100) };
+        let weight = |plane: &PlaneName| match plane {
+            _ if *plane == entry.plane => 100 - share,
+            _ if Some(plane) == other => share,
+            _ => 0,
+        };
+        Some(Self {
+            owner: owner.to_owned(),
+            route: route.clone(),
+            group: entry.group.clone(),
+            epoch: entry.epoch,
+            plane: entry.plane.clone(),
+            weights: entry.upstream.keys().map(|plane| (plane.clone(), weight(plane))).collect(),
+            upstream: entry.upstream.clone(),
+            exclusive: entry.exclusive,
+        })
+    }
+
+    /// The stamp that is written with this route.
+    pub fn stamp(&self) -> Stamp {
+        Stamp { owner: self.owner.clone(), group: self.group.to_string(), epoch: self.epoch }
+    }
+
+    /// The planes that get traffic, with their percentages.
+    pub fn serving(&self) -> impl Iterator<Item = (&PlaneName, u8)> {
+        self.weights
+            .iter()
+            .filter(|(_, weight)| **weight > 0)
+            .map(|(plane, weight)| (plane, *weight))
+    }
+}
+
+/// Who wrote a route to a target, and at which epoch. As text: `owner=prod group=shop epoch=1.7`.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Stamp {
+    /// The writer.
+    pub owner: String,
+    /// The group. Epochs of different groups cannot be compared.
+    pub group: String,
+    /// The epoch.
+    pub epoch: Epoch,
+}
+
+impl Stamp {
+    /// Reads the text that a target stores in `place`.
+    ///
+    /// # Errors
+    /// [`Failure::Foreign`] if the text is not a stamp.
+    pub fn parse(text: &str, place: &str) -> Result<Self, Failure> {
+        let field = |key| text.split_whitespace().find_map(|word| word.strip_prefix(key));
+        let read = || {
+            let (owner, group) = (field("owner=")?.to_owned(), field("group=")?.to_owned());
+            Some(Self { owner, group, epoch: field("epoch=")?.parse().ok()? })
+        };
+        read().ok_or_else(|| {
+            let text = detail(text);
+            Failure::Foreign(format!("{place} holds `{text}`, which is not an epoch: remove it"))
+        })
+    }
+}
+
+impl fmt::Display for Stamp {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "owner={} group={} epoch={}", self.owner, self.group, self.epoch)
+    }
+}
+
+/// What a target holds.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Observed {
+    /// `None` if no driver has written to it.
+    pub stamp: Option<Stamp>,
+    /// Whether its values are those of the wanted route.
+    pub matches: bool,
+    /// What the precondition of a write needs, in the target's own format.
+    pub version: String,
+}
+
+/// Why a call did not succeed. Each text says what happened and what to look at.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+pub enum Failure {
+    /// The precondition failed. The next observation shows who wrote, and what.
+    #[error("another writer has changed the target since it was read")]
+    Newer,
+    /// The target belongs to another cluster, group or tool.
+    #[error("{0}")]
+    Foreign(String),
+    /// The credentials are missing, wrong or insufficient.
+    #[error("{0}")]
+    Denied(String),
+    /// The request or the settings are wrong.
+    #[error("{0}")]
+    Invalid(String),
+    /// The target wants to be asked again later: after this time, if it names one.
+    #[error("{0}")]
+    Busy(String, Option<Duration>),
+    /// The write may or may not have happened.
+    #[error("{0}")]
+    Unknown(String),
+}
+
+impl Failure {
+    /// One word, for metrics and logs.
+    pub const fn word(&self) -> &'static str {
+        match self {
+            Self::Newer => "newer",
+            Self::Foreign(_) => "foreign",
+            Self::Denied(_) => "denied",
+            Self::Invalid(_) => "invalid",
+            Self::Busy(..) => "busy",
+            Self::Unknown(_) => "unknown",
+        }
+    }
+
+    /// Whether it lasts until a person changes something.
+    pub const fn is_lasting(&self) -> bool {
+        matches!(self, Self::Foreign(_) | Self::Denied(_) | Self::Invalid(_))
+    }
+
+    /// Of a file, a socket or a program of this host. `doing` completes "cannot …".
+    pub(super) fn of_io(doing: impl fmt::Display, error: &std::io::Error) -> Self {
+        use std::io::ErrorKind::{PermissionDenied, ReadOnlyFilesystem};
+        let text = format!("cannot {doing}: {error}");
+        match error.kind() {
+            PermissionDenied | ReadOnlyFilesystem => Self::Denied(text),
+            _ => Self::Unknown(text),
+        }
+    }
+}
+
+/// The result of a call. Dropping the future cancels the call, and ends the programs that it runs.
+pub type Reply<'a, T> = BoxFuture<'a, Result<T, Failure>>;
+
+/// One place that serves one route: a DNS name, a file, a Kubernetes object. The caller limits the time of each call.
+pub trait Target: fmt::Debug + Send + Sync {
+    /// Reads the stamp, and compares the values with `wanted`. Changes nothing.
+    fn observe<'a>(&'a self, wanted: &'a Wanted) -> Reply<'a, Observed>;
+
+    /// Writes `wanted` if the target still has the stamp of `expected`, and fails with [`Failure::Newer`] otherwise. The new stamp
+    /// is stored together with the values or before them, never after them.
+    fn apply<'a>(&'a self, wanted: &'a Wanted, expected: &'a Observed) -> Reply<'a, ()>;
+
+    /// Checks that a write for either plane would be allowed. Changes nothing.
+    fn check<'a>(&'a self, wanted: &'a Wanted) -> Reply<'a, ()>;
+}
+
+/// A target's own text, as one short line without control characters.
+pub(super) fn detail(text: &str) -> String {
+    let short: String = text.trim().chars().take(limits::DETAIL_CHARS).collect();
+    legible::one_line(&short.replace('\n', "; "))
+}
+
+#[cfg(test)]
+pub(super) mod tests {
+    use super::*;
+    use crate::kernel::ledger::OnSwitch;
+
+    fn entry(counter: u64, plane: &str, share: u8) -> RouteEntry {
+        let upstream = [("east", "192.0.2.20:443"), ("west", "[2001:db8::20]:8443")];
+        let upstream = upstream.map(|(plane, address)| {
+            (PlaneName::new(plane).unwrap(), Endpoint::try_from(address.to_owned()).unwrap())
+        });
+        RouteEntry {
+            group: GroupName::new("shop").unwrap(),
+            plane: PlaneName::new(plane).unwrap(),
+            epoch: Epoch { generation: 1, counter },
+            on_switch: OnSwitch::Cut,
+            upstream: upstream.into(),
+            share,
+            counted: false,
+            exclusive: false,
+            proxy_protocol: None,
+        }
+    }
+
+    fn of(entry: &RouteEntry) -> Option<Wanted> {
+        Wanted::of("prod", &ServiceName::new("web").unwrap(), entry)
+    }
+
+    /// The route `web` of the group `shop`, at epoch 1.`counter`.
+    pub(in super::super) fn wanted(counter: u64, plane: &str, share: u8) -> Wanted {
+        of(&entry(counter, plane, share)).unwrap()
+    }
+
+    #[test]
+    fn a_share_becomes_weights_unless_the_group_is_exclusive() {
+        let weights = |entry| of(&entry).unwrap().weights.into_values().collect::<Vec<_>>();
+        assert_eq!(weights(entry(1, "east", 0)), [100, 0]);
+        assert_eq!(weights(entry(1, "west", 25)), [25, 75]);
+        assert_eq!(weights(entry(1, "east", 255)), [0, 100]);
+        assert_eq!(weights(RouteEntry { exclusive: true, ..entry(1, "east", 25) }), [100, 0]);
+    }
+
+    #[test]
+    fn a_route_that_points_nowhere_is_never_wanted() {
+        assert_eq!(of(&entry(1, "north", 0)), None);
+        assert_eq!(of(&RouteEntry { upstream: BTreeMap::new(), ..entry(1, "east", 0) }), None);
+    }
+
+    #[test]
+    fn a_stamp_reads_back_and_other_text_is_foreign() {
+        let stamp = wanted(7, "east", 0).stamp();
+        assert_eq!(Stamp::parse(&format!("{stamp} later=field\n"), "x"), Ok(stamp));
+        for text in ["", "v=spf1 -all", "owner=a group=b epoch=7", "owner=a epoch=1.7"] {
+            assert!(matches!(Stamp::parse(text, "x"), Err(Failure::Foreign(_))), "{text}");
+        }
+    }
+}

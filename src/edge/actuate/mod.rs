@@ -1,0 +1,35 @@
+//! Drivers: they write the routes of the controllers to other people's DNS servers, proxies and routers.
+//!
+//! Each kind of target implements [`Target`]. A [`Reconciler`] decides what to ask of one target, and when. It is pure: [`drive`]
+//! runs it on real time, and the simulator on a seed.
+
+mod addresses;
+mod aws;
+mod command;
+mod disk;
+mod drive;
+mod external;
+mod file;
+mod haproxy;
+mod http;
+mod interface;
+mod kubernetes;
+pub mod limits;
+mod reconcile;
+mod rfc2136;
+mod route53;
+mod settings;
+mod template;
+mod tsig_key;
+mod xml;
+
+pub use addresses::Addresses;
+pub use disk::lock_data_dir;
+pub use drive::{Inspection, drive, inspect};
+pub use interface::{Failure, Observed, Reply, Stamp, Target, Wanted};
+pub use reconcile::{Answer, Call, CallId, News, Reconciler, Request, State, Status, Timing};
+pub use settings::{
+    FileSettings, HaproxySocket, Kind, KubernetesObject, KubernetesSettings, Rfc2136Settings,
+    Route53Settings, TargetSettings, Transport,
+};
+pub use template::{Template, TemplateError};

@@ -1,0 +1,176 @@
+//! The state machine, one call at a time. `src/sim/drivers` runs it against faulty targets.
+
+use super::super::interface::tests::wanted;
+use super::*;
+
+const SECOND: Duration = Duration::from_secs(1);
+const TIMING: Timing = Timing {
+    timeout: Duration::from_secs(5),
+    interval: Duration::from_secs(10),
+    permission_interval: Duration::from_secs(60),
+};
+
+struct Bench {
+    machine: Reconciler,
+    now: Moment,
+}
+
+fn seen(counter: u64, matches: bool) -> Observed {
+    Observed { stamp: Some(wanted(counter, "east", 0).stamp()), matches, version: String::new() }
+}
+
+impl Bench {
+    /// In sync at epoch 1.5, with the permissions checked.
+    fn steady() -> Self {
+        let mut bench = Self { machine: Reconciler::new(TIMING), now: Moment::ZERO };
+        assert_eq!(bench.machine.poll(bench.now), None, "nothing is done without a route");
+        bench.want(5, "east");
+        bench.observes(seen(5, true));
+        bench.calls(&Request::Check, Ok(None));
+        assert_eq!(bench.machine.news(), [News::InSync]);
+        bench
+    }
+
+    fn want(&mut self, counter: u64, plane: &str) {
+        self.machine.want(self.now, Arc::new(wanted(counter, plane, 0)));
+    }
+
+    /// Waits for the next call, which must be this one, and answers it. Returns how long it waited.
+    fn calls(&mut self, request: &Request, answer: Answer) -> Duration {
+        let waited = self.machine.wake_at().since(self.now);
+        self.now = self.now + waited;
+        let call = self.machine.poll(self.now).expect("a call is due");
+        assert_eq!(call.request, *request);
+        self.machine.answer(self.now, call.id, answer);
+        waited
+    }
+
+    fn observes(&mut self, seen: Observed) -> Duration {
+        self.calls(&Request::Observe, Ok(Some(seen)))
+    }
+
+    fn confirmed(&self) -> Option<u64> {
+        self.machine.status().confirmed.map(|epoch| epoch.counter)
+    }
+}
+
+#[test]
+fn a_switch_is_one_write_and_counts_only_after_it_is_read_back() {
+    let mut bench = Bench::steady();
+    bench.want(6, "west");
+    assert_eq!(bench.calls(&Request::Apply(seen(5, true)), Ok(None)), Duration::ZERO);
+    assert_eq!(bench.confirmed(), Some(5));
+    assert_eq!(bench.observes(seen(6, true)), Duration::ZERO);
+    assert_eq!(bench.confirmed(), Some(6));
+}
+
+#[test]
+fn an_older_epoch_and_another_plane_at_the_same_epoch_are_ignored() {
+    let mut bench = Bench::steady();
+    bench.want(4, "west");
+    bench.want(5, "west");
+    assert_eq!(bench.machine.poll(bench.now), None);
+    assert_eq!(bench.machine.status().wanted, Some(Arc::new(wanted(5, "east", 0))));
+}
+
+#[test]
+fn a_new_route_cancels_a_read_and_waits_for_a_write() {
+    let mut bench = Bench::steady();
+    bench.now = bench.now + TIMING.interval;
+    let read = bench.machine.poll(bench.now).unwrap();
+    bench.want(6, "west");
+    let write = bench.machine.poll(bench.now).unwrap();
+    assert_eq!(write.request, Request::Apply(seen(5, true)));
+    bench.machine.answer(bench.now, read.id, Ok(Some(seen(5, true))));
+    bench.want(7, "east");
+    assert_eq!((bench.machine.poll(bench.now), bench.machine.running()), (None, Some(write.id)));
+    bench.machine.answer(bench.now, write.id, Ok(None));
+    bench.observes(seen(6, false));
+    bench.calls(&Request::Apply(seen(6, false)), Ok(None));
+}
+
+#[test]
+fn changed_values_are_repaired_although_the_epoch_stands() {
+    let mut bench = Bench::steady();
+    assert_eq!(bench.observes(seen(5, false)), TIMING.interval);
+    assert_eq!((bench.machine.news(), bench.confirmed()), (vec![News::Drift], None));
+    bench.calls(&Request::Apply(seen(5, false)), Ok(None));
+    bench.observes(seen(5, false));
+    assert!(matches!(bench.machine.status().state, State::Failed(Failure::Unknown(_))));
+}
+
+#[test]
+fn a_newer_epoch_is_left_alone_even_when_its_stamp_is_removed() {
+    let mut bench = Bench::steady();
+    bench.observes(seen(8, false));
+    bench.observes(Observed::default());
+    bench.want(7, "west");
+    bench.observes(Observed::default());
+    assert_eq!(bench.confirmed(), Some(8));
+    bench.want(9, "west");
+    bench.calls(&Request::Apply(Observed::default()), Ok(None));
+}
+
+#[test]
+fn a_target_of_another_owner_or_group_is_never_written() {
+    let mut others = [seen(1, false), seen(1, false)];
+    others[0].stamp.as_mut().unwrap().owner = "staging".to_owned();
+    others[1].stamp.as_mut().unwrap().group = "blog".to_owned();
+    for other in others {
+        let mut bench = Bench::steady();
+        bench.observes(other.clone());
+        bench.want(6, "west");
+        bench.observes(other.clone());
+        assert_eq!(bench.observes(other), TIMING.interval);
+        assert!(matches!(bench.machine.status().state, State::Failed(Failure::Foreign(_))));
+    }
+}
+
+#[test]
+fn a_write_without_an_answer_is_followed_by_reads_with_growing_pauses() {
+    let mut bench = Bench::steady();
+    bench.want(6, "west");
+    let write = bench.machine.poll(bench.now).unwrap();
+    let away = || Err(Failure::Unknown("away".to_owned()));
+    assert_eq!(bench.calls(&Request::Observe, away()), TIMING.timeout);
+    bench.machine.answer(bench.now, write.id, Ok(None));
+    let pauses = [(); 7].map(|()| bench.calls(&Request::Observe, away()).as_millis());
+    assert_eq!(pauses, [100, 200, 400, 800, 1600, 2000, 2000]);
+    assert_eq!((bench.machine.news().len(), bench.confirmed()), (2, None));
+}
+
+#[test]
+fn a_busy_target_gets_its_pause_even_from_a_new_route() {
+    let mut bench = Bench::steady();
+    for (asked, pause) in [(3 * SECOND, 3 * SECOND), (9_999 * SECOND, limits::BUSY_MAX)] {
+        bench.calls(&Request::Observe, Err(Failure::Busy(String::new(), Some(asked))));
+        bench.want(5 + asked.as_secs(), "west");
+        assert_eq!(bench.machine.wake_at().since(bench.now), pause);
+    }
+}
+
+#[test]
+fn a_lost_permission_shows_before_a_switch_needs_it() {
+    let mut bench = Bench::steady();
+    for _ in 0..6 {
+        bench.observes(seen(5, true));
+    }
+    let denied = Failure::Denied("no".to_owned());
+    bench.calls(&Request::Check, Err(denied.clone()));
+    assert_eq!((bench.machine.status().state, bench.confirmed()), (State::Failed(denied), None));
+    bench.observes(seen(5, true));
+    bench.calls(&Request::Check, Err(Failure::Unknown(String::new())));
+    assert_eq!(bench.confirmed(), None, "a timeout does not clear it");
+    bench.observes(seen(5, true));
+    bench.calls(&Request::Check, Ok(None));
+    assert_eq!(bench.confirmed(), Some(5));
+}
+
+#[test]
+fn one_lost_race_with_another_copy_is_no_failure() {
+    let mut bench = Bench::steady();
+    bench.want(6, "west");
+    bench.calls(&Request::Apply(seen(5, true)), Err(Failure::Newer));
+    assert_eq!(bench.observes(seen(6, true)), Duration::ZERO);
+    assert_eq!(bench.machine.news(), [News::InSync]);
+}

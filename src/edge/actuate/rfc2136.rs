@@ -1,0 +1,246 @@
+//! Dynamic updates (RFC 2136) over TCP, signed with TSIG (RFC 8945).
+//!
+//! The stamp is the TXT record `_biplane.NAME`. Each update has it as a prerequisite, and replaces it together with the addresses.
+
+use std::collections::BTreeSet;
+use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
+use std::time::Duration;
+
+use domain::base::iana::{Class, Opcode, Rcode};
+use domain::base::message_builder::AdditionalBuilder;
+use domain::base::{Message, MessageBuilder, Name, Rtype, ToName as _, Ttl, UnknownRecordData};
+use domain::rdata::tsig::Time48;
+use domain::tsig::{ClientTransaction, Key, ValidationError};
+use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
+use tokio::net::TcpStream;
+use tokio::time::Instant;
+
+use super::interface::{Failure, Observed, Reply, Stamp, Target, Wanted};
+use super::settings::Rfc2136Settings;
+use super::tsig_key;
+use crate::edge::names::{Names, Octets};
+
+/// The driver.
+#[derive(Debug)]
+pub(super) struct Rfc2136 {
+    pub(super) settings: Rfc2136Settings,
+    pub(super) names: Names,
+    pub(super) timeout: Duration,
+}
+
+/// A record of an update: its name, class, TTL, type and data. The class says what to do with it.
+type Record<'a> = (&'a str, Class, u32, Rtype, Vec<u8>);
+
+/// One connection to the server.
+struct Session<'a> {
+    settings: &'a Rfc2136Settings,
+    key: Key,
+    stream: TcpStream,
+}
+
+impl Rfc2136 {
+    async fn connect(&self) -> Result<Session<'_>, Failure> {
+        let (settings, server) = (&self.settings, &self.settings.server);
+        let key = tsig_key::read(&settings.key)?;
+        let stream = self.names.reach(server, Instant::now() + self.timeout).await;
+        let stream = stream
+            .map_err(|error| Failure::Unknown(format!("cannot connect to {server}: {error}")))?;
+        // Without it, a request only waits a little longer.
+        let _ = stream.set_nodelay(true);
+        Ok(Session { settings, key, stream })
+    }
+
+    async fn read(&self, wanted: &Wanted) -> Result<Observed, Failure> {
+        let records = &self.settings.records;
+        let addresses = records.of(wanted, &wanted.plane)?;
+        let mut session = self.connect().await?;
+        // The stamp first: if a write comes between the queries, the old stamp fails as a prerequisite.
+        let place = records.stamp_name();
+        let version = match &session.query(&place, Rtype::TXT).await?[..] {
+            [] => None,
+            [(_, data)] => {
+                Some(String::from_utf8_lossy(data.get(1..).unwrap_or_default()).into_owned())
+            }
+            _ => {
+                return Err(Failure::Foreign(format!(
+                    "{place} has several TXT records: remove them"
+                )));
+            }
+        };
+        let stamp = version.as_ref().map(|text| Stamp::parse(text, &place)).transpose()?;
+        let mut found = session.query(&records.name, Rtype::A).await?;
+        found.extend(session.query(&records.name, Rtype::AAAA).await?);
+        let expected: BTreeSet<_> =
+            addresses.iter().map(|ip| (records.ttl, data_of(*ip).1)).collect();
+        let matches = found.into_iter().collect::<BTreeSet<_>>() == expected;
+        Ok(Observed { stamp, matches, version: version.unwrap_or_default() })
+    }
+
+    async fn write(&self, wanted: &Wanted, expected: &Observed) -> Result<(), Failure> {
+        let records = &self.settings.records;
+        let (name, place, ttl) = (&*records.name, &*records.stamp_name(), records.ttl);
+        let prerequisite = match expected.stamp {
+            Some(_) => (place, Class::IN, 0, Rtype::TXT, txt(&expected.version)),
+            None => (place, Class::NONE, 0, Rtype::TXT, Vec::new()),
+        };
+        let sets = [(place, Rtype::TXT), (name, Rtype::A), (name, Rtype::AAAA)];
+        let mut updates =
+            sets.map(|(name, rtype)| (name, Class::ANY, 0, rtype, Vec::new())).to_vec();
+        updates.push((place, Class::IN, ttl, Rtype::TXT, txt(&wanted.stamp().to_string())));
+        for (rtype, data) in records.of(wanted, &wanted.plane)?.into_iter().map(data_of) {
+            updates.push((name, Class::IN, ttl, rtype, data));
+        }
+        self.connect().await?.update(&[prerequisite], &updates).await
+    }
+}
+
+impl Target for Rfc2136 {
+    fn observe<'a>(&'a self, wanted: &'a Wanted) -> Reply<'a, Observed> {
+        Box::pin(self.read(wanted))
+    }
+
+    fn apply<'a>(&'a self, wanted: &'a Wanted, expected: &'a Observed) -> Reply<'a, ()> {
+        Box::pin(self.write(wanted, expected))
+    }
+
+    /// Deletes one record of each type that does not exist. The server applies its policy, and the zone and its serial stay.
+    fn check<'a>(&'a self, wanted: &'a Wanted) -> Reply<'a, ()> {
+        Box::pin(async {
+            let records = &self.settings.records;
+            records.check(wanted)?;
+            let (name, place) = (&*records.name, &*records.stamp_name());
+            let absent = [Ipv4Addr::UNSPECIFIED.into(), Ipv6Addr::UNSPECIFIED.into()].map(data_of);
+            let mut updates =
+                absent.map(|(rtype, data)| (name, Class::NONE, 0, rtype, data)).to_vec();
+            updates.push((place, Class::NONE, 0, Rtype::TXT, txt("permission check")));
+            self.connect().await?.update(&[], &updates).await
+        })
+    }
+}
+
+impl Session<'_> {
+    /// The TTL and the data of each record.
+    async fn query(&mut self, name: &str, rtype: Rtype) -> Result<Vec<(u32, Vec<u8>)>, Failure> {
+        let Rfc2136Settings { server, zone, .. } = self.settings;
+        let asked = dns_name(name)?;
+        let mut question = MessageBuilder::new_vec().question();
+        question.push((&asked, rtype, Class::IN)).map_err(malformed)?;
+        let answer = self.exchange(question.additional()).await?;
+        let mut found = Vec::new();
+        for record in answer.answer().map_err(malformed)? {
+            let record = record.map_err(malformed)?;
+            if record.rtype() == Rtype::CNAME {
+                return Err(Failure::Invalid(format!(
+                    "{name} is a CNAME, so it can have no other records: remove it from the zone"
+                )));
+            }
+            let record = record.to_record::<UnknownRecordData<_>>().map_err(malformed)?;
+            let record = record.filter(|it| it.rtype() == rtype && it.owner().name_eq(&asked));
+            found.extend(record.map(|it| (it.ttl().as_secs(), it.data().data().to_vec())));
+        }
+        if !answer.header().aa() {
+            return Err(Failure::Invalid(format!(
+                "{server} is not authoritative for {name}: set `server` to the primary of {zone}"
+            )));
+        }
+        Ok(found)
+    }
+
+    async fn update(
+        &mut self,
+        prerequisites: &[Record<'_>],
+        updates: &[Record<'_>],
+    ) -> Result<(), Failure> {
+        let record = |(name, class, ttl, rtype, data): &Record<'_>| {
+            let data = UnknownRecordData::from_octets(*rtype, data.clone()).map_err(malformed)?;
+            Ok::<_, Failure>((dns_name(name)?, *class, Ttl::from_secs(*ttl), data))
+        };
+        let mut zone = MessageBuilder::new_vec().question();
+        zone.header_mut().set_opcode(Opcode::UPDATE);
+        zone.push((dns_name(&self.settings.zone)?, Rtype::SOA, Class::IN)).map_err(malformed)?;
+        let mut section = zone.answer();
+        for prerequisite in prerequisites {
+            section.push(record(prerequisite)?).map_err(malformed)?;
+        }
+        let mut section = section.authority();
+        for update in updates {
+            section.push(record(update)?).map_err(malformed)?;
+        }
+        self.exchange(section.additional()).await.map(drop)
+    }
+
+    /// Signs and sends a request, and returns its answer if that is a signed success.
+    async fn exchange(
+        &mut self,
+        mut request: AdditionalBuilder<Vec<u8>>,
+    ) -> Result<Octets, Failure> {
+        let server = &self.settings.server;
+        // The signature binds the answer to the request, so the ID need not be random.
+        request.header_mut().set_id(1);
+        let is_query = request.header().opcode() == Opcode::QUERY;
+        let signed = ClientTransaction::request(&self.key, &mut request, Time48::now());
+        let (transaction, request) = (signed.map_err(malformed)?, request.finish());
+        let length = u16::try_from(request.len()).map_err(malformed)?;
+        let stream = &mut self.stream;
+        let answer = async {
+            stream.write_all(&[&length.to_be_bytes(), &request[..]].concat()).await?;
+            let mut answer = vec![0; usize::from(stream.read_u16().await?)];
+            stream.read_exact(&mut answer).await.map(|_| answer)
+        };
+        let broke = |error| Failure::Unknown(format!("the connection to {server} broke: {error}"));
+        let mut answer = Message::from_octets(answer.await.map_err(broke)?).map_err(malformed)?;
+        let signature = transaction.answer(&mut answer, Time48::now());
+        match (answer.header().rcode(), signature) {
+            (Rcode::NOERROR, Ok(())) => Ok(answer),
+            (Rcode::NXDOMAIN, Ok(())) if is_query => Ok(answer),
+            (rcode, signature) => Err(self.refusal(rcode, signature.err())),
+        }
+    }
+
+    fn refusal(&self, rcode: Rcode, signature: Option<ValidationError>) -> Failure {
+        let Rfc2136Settings { server, zone, records, .. } = self.settings;
+        let (key, name) = (self.key.name(), &records.name);
+        match (rcode, signature) {
+            (Rcode::NXRRSET | Rcode::YXRRSET | Rcode::NXDOMAIN, None) => Failure::Newer,
+            (_, Some(ValidationError::ServerBadTime { .. } | ValidationError::BadTime)) => {
+                Failure::Denied(format!(
+                    "the clocks of {server} and this host differ by more than TSIG allows: set them"
+                ))
+            }
+            // Knot answers BADKEY also when its ACL forbids the update, and PowerDNS an unsigned REFUSED for a wrong key.
+            (Rcode::NOTAUTH | Rcode::REFUSED, _) => Failure::Denied(format!(
+                "{server} answered {rcode} for key {key}: compare the key with the server's, check \
+                 that it is the primary of {zone}, and allow the key to update A and AAAA of {name} \
+                 and TXT of _biplane.{name} (update-policy, acl or TSIG-ALLOW-DNSUPDATE)"
+            )),
+            (Rcode::NOTZONE | Rcode::NOTIMP | Rcode::FORMERR, _) => Failure::Invalid(format!(
+                "{server} answered {rcode}: check that it accepts dynamic updates for {zone}"
+            )),
+            (Rcode::NOERROR | Rcode::NXDOMAIN, Some(error)) => Failure::Denied(format!(
+                "the answer of {server} is not signed with key {key} ({error}): give it this key"
+            )),
+            _ => Failure::Unknown(format!("{server} answered {rcode}: see its log")),
+        }
+    }
+}
+
+fn dns_name(text: &str) -> Result<Name<Vec<u8>>, Failure> {
+    text.parse().map_err(|error| Failure::Invalid(format!("`{text}` is not a DNS name: {error}")))
+}
+
+fn malformed(error: impl std::fmt::Display) -> Failure {
+    Failure::Unknown(format!("a DNS message is malformed: {error}"))
+}
+
+fn data_of(address: IpAddr) -> (Rtype, Vec<u8>) {
+    match address {
+        IpAddr::V4(address) => (Rtype::A, address.octets().to_vec()),
+        IpAddr::V6(address) => (Rtype::AAAA, address.octets().to_vec()),
+    }
+}
+
+/// The data of a TXT record with one string. A stamp has fewer than 255 bytes.
+fn txt(text: &str) -> Vec<u8> {
+    let length = u8::try_from(text.len()).unwrap_or(u8::MAX);
+    std::iter::once(length).chain(text.bytes().take(length.into())).collect()
+}

@@ -1,0 +1,212 @@
+//! The settings of targets, and the driver for each kind.
+
+use std::collections::BTreeMap;
+use std::path::{Path, PathBuf};
+
+use super::addresses::Addresses;
+use super::aws::Credentials;
+use super::disk::{EpochOnDisk, read_setting};
+use super::external::External;
+use super::file::FileTarget;
+use super::http::Http;
+use super::interface::{Failure, Target};
+use super::kubernetes::Kubernetes;
+use super::reconcile::Timing;
+use super::rfc2136::Rfc2136;
+use super::route53::Route53;
+use super::template::Template;
+use super::tsig_key;
+use crate::edge::names::Names;
+use crate::edge::notify::Address as Url;
+use crate::kernel::domain::{Address, GatewayName, PlaneName, ServiceName};
+
+/// One table `[targets.NAME]`.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct TargetSettings {
+    /// Its name in driver.toml, in logs and in metrics.
+    pub name: String,
+    /// Its name at the controllers: `DRIVER-TARGET`.
+    pub gateway: GatewayName,
+    /// The route that it follows.
+    pub route: ServiceName,
+    /// Its timers.
+    pub timing: Timing,
+    /// What it is.
+    pub kind: Kind,
+}
+
+/// The kinds of targets.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Kind {
+    /// A name on a DNS server with dynamic updates.
+    Rfc2136(Rfc2136Settings),
+    /// A file that a program on this host reads.
+    File(FileSettings),
+    /// A program or a webhook that speaks the driver's JSON.
+    External {
+        /// How it is called.
+        transport: Transport,
+        /// Whether the driver keeps the epoch, because the other side cannot.
+        epoch_on_disk: bool,
+    },
+    /// An object in a Kubernetes cluster.
+    Kubernetes(KubernetesSettings),
+    /// A name in Amazon Route 53.
+    Route53(Route53Settings),
+}
+
+/// `kind = "rfc2136"`.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Rfc2136Settings {
+    /// The primary server.
+    pub server: Address,
+    /// The zone, without the final dot.
+    pub zone: String,
+    /// The file with the TSIG key.
+    pub key: PathBuf,
+    /// The records.
+    pub records: Addresses,
+}
+
+/// `kind = "file"`.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct FileSettings {
+    /// The template, which is read at each use.
+    pub template: PathBuf,
+    /// The file to write.
+    pub file: PathBuf,
+    /// The plane of this host, for templates that use its role.
+    pub plane: Option<PlaneName>,
+    /// The command that validates the file; empty for none.
+    pub check: Vec<Template>,
+    /// The command that makes the program read the file; empty for none.
+    pub reload: Vec<Template>,
+    /// The command that asks the program what it serves; empty for none.
+    pub verify: Vec<Template>,
+    /// The text that `verify` must print.
+    pub expect: Option<Template>,
+    /// The runtime socket of HAProxy, if the file is one of its maps.
+    pub haproxy: Option<HaproxySocket>,
+}
+
+/// A `stats socket` of HAProxy.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum HaproxySocket {
+    /// A Unix socket.
+    Unix(PathBuf),
+    /// A TCP port.
+    Tcp(Address),
+}
+
+/// How an external driver is called.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Transport {
+    /// A program with its arguments.
+    Program(Vec<String>),
+    /// A signed POST.
+    Webhook {
+        /// Where to.
+        url: Url,
+        /// The file with the secret that signs.
+        secret: PathBuf,
+        /// The authority of the server's certificate; the system's if absent.
+        ca: Option<PathBuf>,
+    },
+}
+
+/// `kind = "httproute"`, `"endpointslice"` and `"dnsendpoint"`.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct KubernetesSettings {
+    /// The API server.
+    pub url: Url,
+    /// The authority of its certificate; the system's if absent.
+    pub ca: Option<PathBuf>,
+    /// The file with the bearer token.
+    pub token: PathBuf,
+    /// The namespace of the object.
+    pub namespace: String,
+    /// The name of the object.
+    pub name: String,
+    /// Its kind, and what is written to it.
+    pub object: KubernetesObject,
+}
+
+/// The objects that a driver can change.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum KubernetesObject {
+    /// Weights of the backends; the value is the name of each plane's backend.
+    HttpRoute(BTreeMap<PlaneName, String>),
+    /// The endpoints of a Service without a selector.
+    EndpointSlice(Addresses),
+    /// Records for external-dns.
+    DnsEndpoint(Addresses),
+}
+
+/// `kind = "route53"`.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Route53Settings {
+    /// The API.
+    pub url: Url,
+    /// The region that requests are signed for.
+    pub region: String,
+    /// The ID of the hosted zone.
+    pub zone_id: String,
+    /// A credentials file in the format of the AWS CLI; the environment if absent.
+    pub credentials: Option<PathBuf>,
+    /// The profile in that file.
+    pub profile: String,
+    /// The records.
+    pub records: Addresses,
+}
+
+impl TargetSettings {
+    /// The driver of this target. Reads no file and opens no connection yet.
+    pub fn open(&self, data_dir: &Path, names: &Names) -> Box<dyn Target> {
+        let timeout = self.timing.timeout;
+        let state = |ending: &str| data_dir.join(format!("{}.{ending}", self.name));
+        let on_disk =
+            |inner| -> Box<dyn Target> { Box::new(EpochOnDisk::new(state("epoch"), inner)) };
+        let http = |ca: Option<PathBuf>| Http::new(names.clone(), ca, timeout);
+        match self.kind.clone() {
+            Kind::Rfc2136(settings) => {
+                Box::new(Rfc2136 { settings, names: names.clone(), timeout })
+            }
+            Kind::File(settings) => {
+                let (pending, names) = (state("pending"), names.clone());
+                on_disk(Box::new(FileTarget { settings, pending, names, timeout }))
+            }
+            Kind::External { transport, epoch_on_disk } => {
+                let http = match &transport {
+                    Transport::Webhook { ca, .. } => http(ca.clone()),
+                    Transport::Program(_) => http(None),
+                };
+                let name = self.name.clone();
+                let external = Box::new(External { name, transport, epoch_on_disk, http, timeout });
+                if epoch_on_disk { on_disk(external) } else { external }
+            }
+            Kind::Kubernetes(settings) => {
+                Box::new(Kubernetes { http: http(settings.ca.clone()), settings })
+            }
+            Kind::Route53(settings) => Box::new(Route53 { http: http(None), settings }),
+        }
+    }
+
+    /// Reads the template, key or credentials file that it names.
+    ///
+    /// # Errors
+    /// If the file is missing or wrong.
+    pub fn check_files(&self) -> Result<(), Failure> {
+        match &self.kind {
+            Kind::Rfc2136(it) => tsig_key::read(&it.key).map(drop),
+            Kind::File(it) => Template::read(&it.template).map(drop),
+            Kind::External { transport: Transport::Webhook { secret, .. }, .. } => {
+                read_setting(secret, "secret").map(drop)
+            }
+            Kind::Kubernetes(it) => read_setting(&it.token, "token").map(drop),
+            Kind::Route53(Route53Settings { credentials: Some(file), profile, .. }) => {
+                Credentials::read(Some(file), profile).map(drop)
+            }
+            Kind::External { .. } | Kind::Route53(_) => Ok(()),
+        }
+    }
+}

@@ -1,0 +1,207 @@
+//! `biplane driver`: follows the routes as a gateway does, and keeps each target on its route.
+//!
+//! Each target has its own task, and reports to the controllers as a gateway of its own. So switchovers wait for it, the alarms of
+//! gateways name it, and no target delays another. A driver that stops sends no farewell: its targets still have traffic.
+
+mod access;
+mod admin;
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use futures_util::future::join_all;
+use tokio::net::TcpListener;
+use tokio::sync::watch;
+use tokio::task::JoinSet;
+use tokio::time::{sleep, timeout};
+use tokio_util::sync::CancellationToken;
+
+use super::clock::Clock;
+use super::gateway_ties::upkeep;
+use super::limits::REPORT_EVERY;
+use super::service;
+use crate::config::DriverSettings;
+use crate::edge::actuate::{
+    Failure, Inspection, Status, TargetSettings, Wanted, drive, inspect, lock_data_dir,
+};
+use crate::edge::api::client::{ApiClient, Watch, WatchEvent};
+use crate::edge::gateway::serve_pages;
+use crate::edge::names::Names;
+use crate::edge::telemetry::Metrics;
+use crate::kernel::controller::{GatewayReport, RouteEntry, RouteTable};
+use crate::kernel::domain::{Epoch, GatewayName, Incarnation, ServiceName};
+
+/// Reported for a target that is not known to serve any route, or that the driver may not write to. It is behind every route.
+const UNCONFIRMED: Epoch = Epoch { generation: 0, counter: 0 };
+
+/// Why a driver does not start or go on, with what to do.
+#[derive(Debug, thiserror::Error)]
+#[error("{0}")]
+pub struct DriverError(String);
+
+/// The channel to the targets of each route.
+type Routes = BTreeMap<ServiceName, watch::Sender<Option<Arc<Wanted>>>>;
+
+/// Runs until `stop` is cancelled. Needs a multi-threaded runtime.
+pub fn run(
+    settings: DriverSettings,
+    metrics: Metrics,
+    stop: CancellationToken,
+) -> super::Process<'static, DriverError> {
+    Box::pin(run_until_stopped(Arc::new(settings), metrics, stop))
+}
+
+async fn run_until_stopped(
+    settings: Arc<DriverSettings>,
+    metrics: Metrics,
+    stop: CancellationToken,
+) -> Result<(), DriverError> {
+    let _lock = lock_data_dir(&settings.data_dir).map_err(DriverError)?;
+    let clients = access::clients(&settings).map_err(DriverError)?;
+    let listener = TcpListener::bind(settings.admin).await.map_err(|error| {
+        DriverError(format!(
+            "cannot listen at {} (`admin` in driver.toml): {error}",
+            settings.admin
+        ))
+    })?;
+    let (names, incarnation) = (Names::of_system(), Incarnation(Clock.wall().0));
+    let (mut tasks, mut routes, mut statuses) = (JoinSet::new(), Routes::new(), Vec::new());
+    for (target, client) in settings.targets.iter().zip(&clients) {
+        let wanted = routes.entry(target.route.clone()).or_default().subscribe();
+        let (status, shown) = watch::channel(Status::default());
+        let (driver, own) = (target.open(&settings.data_dir, &names), target.clone());
+        tasks.spawn(async move { drive(&own.name, &*driver, own.timing, wanted, status).await });
+        tasks.spawn(report(Arc::clone(client), target.gateway.clone(), incarnation, shown.clone()));
+        statuses.push(shown);
+    }
+    tasks.spawn(follow(clients[0].watch(), settings.owner.to_string(), routes));
+    tasks.spawn(access::keep_current(Arc::clone(&settings), clients));
+    tasks.spawn(upkeep(Some(metrics.clone())));
+    tasks.spawn(names.keep_in(settings.data_dir.clone()));
+    let pages = admin::Pages { settings: Arc::clone(&settings), statuses, metrics };
+    tasks.spawn(serve_pages(listener, move |path| pages.page(path)));
+    tracing::info!(driver = %settings.name, targets = settings.targets.len(), "driver started");
+    service::ready();
+    let ended = loop {
+        tokio::select! {
+            () = stop.cancelled() => break Ok(()),
+            // A target without its task would report its last epoch for ever.
+            Some(Err(panic)) = tasks.join_next() => break Err(DriverError(format!("{panic}"))),
+            () = sleep(service::watched_every().unwrap_or(REPORT_EVERY)) => service::alive(),
+        }
+    };
+    service::stopping();
+    tasks.shutdown().await;
+    tracing::info!("driver stopped");
+    ended
+}
+
+/// Passes each route from the controllers to its targets. They ignore older epochs themselves.
+async fn follow(mut watch: Watch, owner: String, routes: Routes) {
+    let mut lost = false;
+    let mut faults: BTreeMap<ServiceName, Failure> = BTreeMap::new();
+    let mut offer = |route: &ServiceName, entry: Option<&RouteEntry>| {
+        let Some(targets) = routes.get(route) else { return };
+        match wanted(&owner, route, entry) {
+            Ok(wanted) => {
+                faults.remove(route);
+                targets.send_replace(Some(Arc::new(wanted)));
+            }
+            Err(fault) if faults.get(route) == Some(&fault) => {}
+            Err(fault) => {
+                tracing::warn!("{fault}; its targets keep what they have");
+                faults.insert(route.clone(), fault);
+            }
+        }
+    };
+    while let Some(event) = watch.next().await {
+        match event {
+            // A controller that knows nothing yet.
+            WatchEvent::Table(RouteTable { revision: 0, .. }) | WatchEvent::Names(_) => {}
+            WatchEvent::Table(table) => {
+                if std::mem::take(&mut lost) {
+                    tracing::info!(revision = table.revision, "connected to a controller again");
+                }
+                routes.keys().for_each(|route| offer(route, table.routes.get(route)));
+            }
+            WatchEvent::Route { name, entry, .. } => offer(&name, Some(&entry)),
+            WatchEvent::Lost { controller, why } => {
+                if !std::mem::replace(&mut lost, true) {
+                    tracing::warn!(%controller, "lost a controller: {why}; trying the others");
+                }
+            }
+        }
+    }
+}
+
+fn wanted(owner: &str, route: &ServiceName, entry: Option<&RouteEntry>) -> Result<Wanted, Failure> {
+    let entry = entry.ok_or_else(|| {
+        Failure::Invalid(format!(
+            "the cluster has no route `{route}`: add [routes.{route}] to the cluster file, or \
+             correct `route` in driver.toml"
+        ))
+    })?;
+    Wanted::of(owner, route, entry).ok_or_else(|| {
+        Failure::Invalid(format!("route `{route}` has no upstream on plane {}", entry.plane))
+    })
+}
+
+/// Tells the controllers which epoch one target serves: at once when that changes, and regularly.
+async fn report(
+    client: Arc<ApiClient>,
+    gateway: GatewayName,
+    incarnation: Incarnation,
+    mut status: watch::Receiver<Status>,
+) {
+    let path = format!("/v1/gateways/{gateway}");
+    let mut reached = true;
+    loop {
+        let Status { wanted, confirmed, .. } = status.borrow_and_update().clone();
+        if let Some(wanted) = wanted {
+            let report = GatewayReport {
+                gateway: gateway.clone(),
+                incarnation,
+                groups: [(wanted.group.clone(), confirmed.unwrap_or(UNCONFIRMED))].into(),
+                connections_failed: 0,
+                lost: BTreeMap::new(),
+                traffic: BTreeMap::new(),
+            };
+            let sent = client.put_json(&path, &report).await;
+            match (std::mem::replace(&mut reached, sent.is_ok()), sent) {
+                (false, Ok(())) => {
+                    tracing::info!(%gateway, "a controller receives the reports again")
+                }
+                (true, Err(error)) => {
+                    tracing::warn!(%gateway, "no controller receives the reports: {error}")
+                }
+                _ => {}
+            }
+        }
+        let news = status.wait_for(|status| status.confirmed != confirmed);
+        if timeout(REPORT_EVERY, news).await.is_ok_and(|changed| changed.is_err()) {
+            return;
+        }
+    }
+}
+
+/// Reads the routes, then reads each target and checks its permissions, all at once. Changes nothing, so it can run beside a driver.
+/// The results are in the order of the settings' targets.
+///
+/// # Errors
+/// If no controller answers.
+pub async fn check(
+    settings: &DriverSettings,
+) -> Result<Vec<Result<Inspection, Failure>>, DriverError> {
+    let client = access::client(settings).map_err(DriverError)?;
+    let table: RouteTable = client
+        .get_json("/v1/routes")
+        .await
+        .map_err(|error| DriverError(format!("cannot read the routes: {error}")))?;
+    let names = Names::of_system();
+    let one = async |target: &TargetSettings| {
+        let wanted =
+            wanted(settings.owner.as_str(), &target.route, table.routes.get(&target.route))?;
+        inspect(&*target.open(&settings.data_dir, &names), &wanted, target.timing.timeout).await
+    };
+    Ok(join_all(settings.targets.iter().map(one)).await)
+}

@@ -1,0 +1,67 @@
+//! How a driver reaches the controllers: its authorities and its token, kept equal to its files.
+
+use std::sync::Arc;
+
+use crate::config::DriverSettings;
+use crate::edge::actuate::TargetSettings;
+use crate::edge::api::PartyKind;
+use crate::edge::api::client::{ApiClient, ClientTimes, NewestLog};
+use crate::edge::identity::{Trust, trusting_client_tls};
+use crate::runtime::holder_client::credential;
+use crate::runtime::limits::{REPORT_ANSWER, REPORT_CONNECT, WATCH_SILENCE};
+use crate::runtime::reload::{Reload, off_thread};
+
+/// Reads the files, and makes a client.
+pub(super) fn client(settings: &DriverSettings) -> Result<ApiClient, String> {
+    let told = credential(&settings.token, "driver.toml", settings.name.as_str());
+    let text =
+        std::fs::read_to_string(&settings.token).map_err(|error| format!("{error}: {told}"))?;
+    let token = text.trim_start_matches('\u{feff}').trim();
+    if token.is_empty() {
+        return Err(format!("the file is empty: {told}"));
+    }
+    let trust = Trust::read(&settings.ca).map_err(|error| error.to_string())?;
+    let tls = trusting_client_tls(&trust).map_err(|error| error.to_string())?;
+    let (connect, answer, silence) = (REPORT_CONNECT, REPORT_ANSWER, WATCH_SILENCE);
+    let times = ClientTimes { connect, answer, silence, ..ClientTimes::default() };
+    let client = ApiClient::new(settings.controllers.clone(), Some(tls), token.to_owned());
+    Ok(client.with_times(times).with_credential(told).trusting(trust))
+}
+
+/// One client for each target, under the target's name.
+pub(super) fn clients(settings: &DriverSettings) -> Result<Vec<Arc<ApiClient>>, String> {
+    let newest = NewestLog::default();
+    let of = |target: &TargetSettings| {
+        let client = client(settings)?.acting_as(PartyKind::Gateway, target.gateway.as_str());
+        Ok(Arc::new(client.sharing(&newest)))
+    };
+    settings.targets.iter().map(of).collect()
+}
+
+/// Gives changed files to the clients, once they are known to work. Runs until it is dropped.
+pub(super) async fn keep_current(settings: Arc<DriverSettings>, clients: Vec<Arc<ApiClient>>) {
+    let mut reload = Reload::new();
+    loop {
+        reload.due().await;
+        reload.looked(load(&settings, &clients).await);
+    }
+}
+
+async fn load(settings: &Arc<DriverSettings>, clients: &[Arc<ApiClient>]) -> Result<(), String> {
+    let named = Arc::clone(settings);
+    let mut new = off_thread(move || client(&named)).await?;
+    if clients[0].has_access_of(&new) {
+        return Ok(());
+    }
+    new = new.acting_as(PartyKind::Gateway, settings.targets[0].gateway.as_str());
+    clients[0].may_adopt(&new).await.map_err(|error| {
+        let (ca, token) = (settings.ca.display(), settings.token.display());
+        format!("{ca} and {token} give no access to a controller: {error}")
+    })?;
+    for (client, target) in clients.iter().zip(&settings.targets) {
+        new = new.acting_as(PartyKind::Gateway, target.gateway.as_str());
+        client.adopt(&new);
+    }
+    tracing::info!("authorities and token reloaded");
+    Ok(())
+}

@@ -1,0 +1,133 @@
+//! BIND, Knot and PowerDNS, each with the zone `example.com` and a key that may update it.
+
+use std::net::SocketAddr;
+use std::path::Path;
+use std::time::Duration;
+
+use biplane::edge::dns::{ask_addresses, ask_serial};
+
+use super::server::{IPS, Server, block_on, output, plane_in, run, write};
+use crate::world::EAST;
+
+const SECRETS: [&str; 2] = ["dGhlIHJpZ2h0IHNlY3JldCBvZiB0aGlzIHRlc3QgLi4=", "YSB3cm9uZyBzZWNyZXQ="];
+const ZONE: &str = "$ORIGIN example.com.\n$TTL 300\n@ SOA ns hostmaster 1 60 60 3600 5\n@ NS ns\n\
+                    ns A 192.0.2.53\nshop A 192.0.2.20\n";
+const PATIENCE: Duration = Duration::from_secs(5);
+
+struct Dns {
+    dir: String,
+    port: u16,
+    command: String,
+}
+
+fn dns(dir: &Path, port: u16, command: String) -> Box<dyn Server> {
+    let server = Dns { dir: dir.display().to_string(), port, command };
+    server.authorize(true);
+    Box::new(server)
+}
+
+pub(super) fn bind(path: &Path) -> Box<dyn Server> {
+    let (dir, secret) = (path.display(), SECRETS[0]);
+    write(path.join("zone"), ZONE);
+    let conf = format!(
+        r#"key "biplane" {{ algorithm hmac-sha256; secret "{secret}"; }};
+        options {{ directory "{dir}"; listen-on port 5301 {{ 127.0.0.1; }}; listen-on-v6 {{ none; }};
+            pid-file none; session-keyfile none; recursion no; dnssec-validation no; notify no; }};
+        controls {{ }};
+        zone "example.com" {{
+            type primary;
+            file "zone";
+            update-policy {{
+                grant biplane name shop.example.com A AAAA;
+                grant biplane name _biplane.shop.example.com TXT;
+            }};
+        }};"#
+    );
+    write(path.join("named.conf"), &conf);
+    dns(path, 5301, format!("named -g -n 1 -c {dir}/named.conf"))
+}
+
+pub(super) fn knot(path: &Path) -> Box<dyn Server> {
+    let (dir, secret) = (path.display(), SECRETS[0]);
+    write(path.join("zone"), ZONE);
+    let conf = format!(
+        "server:\n  listen: 127.0.0.1@5302\n  rundir: {dir}\ndatabase:\n  storage: {dir}\n\
+         key:\n  - id: biplane\n    algorithm: hmac-sha256\n    secret: {secret}\n\
+         acl:\n  - id: biplane\n    key: biplane\n    action: update\n    update-type: [A, AAAA, TXT]\n    \
+         update-owner: name\n    update-owner-name: [shop.example.com., _biplane.shop.example.com.]\n\
+         zone:\n  - domain: example.com\n    file: {dir}/zone\n    acl: biplane\n"
+    );
+    write(path.join("knot.conf"), &conf);
+    // After SIGKILL, its number may be that of another process.
+    dns(path, 5302, format!("sh -c 'rm -f {dir}/knot.pid; exec knotd -c {dir}/knot.conf'"))
+}
+
+pub(super) fn powerdns(path: &Path) -> Box<dyn Server> {
+    let (dir, secret) = (path.display(), SECRETS[0]);
+    write(path.join("zone"), ZONE);
+    let conf = format!(
+        "launch=gsqlite3\ngsqlite3-database={dir}/db\ngsqlite3-dnssec=yes\nlocal-address=127.0.0.1\n\
+         local-port=5303\nsocket-dir={dir}\ndnsupdate=yes\nallow-dnsupdate-from=127.0.0.1\n\
+         security-poll-suffix=\n"
+    );
+    write(path.join("pdns.conf"), &conf);
+    run(&format!(
+        "sqlite3 {dir}/db </usr/share/pdns-backend-sqlite3/schema/schema.sqlite3.sql
+         pdnsutil --config-dir={dir} load-zone example.com {dir}/zone
+         pdnsutil --config-dir={dir} import-tsig-key biplane hmac-sha256 {secret}
+         pdnsutil --config-dir={dir} set-meta example.com TSIG-ALLOW-DNSUPDATE biplane"
+    ));
+    dns(path, 5303, format!("pdns_server --config-dir={dir}"))
+}
+
+impl Dns {
+    fn address(&self) -> SocketAddr {
+        ([127, 0, 0, 1], self.port).into()
+    }
+}
+
+impl Server for Dns {
+    fn command(&self) -> String {
+        self.command.clone()
+    }
+
+    fn targets(&self) -> Vec<String> {
+        vec![format!(
+            "kind = 'rfc2136'\nserver = '{}'\nzone = 'example.com'\nname = 'shop.example.com'\n\
+             key = 'key'\naddresses = {{ east = ['{}', '2001:db8::20'], west = '{}' }}",
+            self.address(),
+            IPS[0],
+            IPS[1]
+        )]
+    }
+
+    fn serves(&self) -> Result<usize, String> {
+        let found = block_on(ask_addresses(self.address(), "shop.example.com", PATIENCE))?;
+        // The IPv6 address of east must go with east.
+        let text = format!("{found:?}").replace("2001:db8::20", IPS[EAST]);
+        plane_in(&text, IPS)
+    }
+
+    fn change(&self, plane: usize) {
+        let (port, name) = (self.port, "shop.example.com");
+        let ipv6 = if plane == EAST { "add shop.example.com 5 AAAA 2001:db8::20\n" } else { "" };
+        let script = format!(
+            "server 127.0.0.1 {port}\nzone example.com\ndel {name} A\ndel {name} AAAA\n\
+             add {name} 5 A {}\n{ipv6}send",
+            IPS[plane]
+        );
+        let key = SECRETS[0];
+        output(&format!("nsupdate -v -y hmac-sha256:biplane:{key} <<END\n{script}\nEND")).unwrap();
+    }
+
+    fn authorize(&self, allowed: bool) {
+        let secret = SECRETS[usize::from(!allowed)];
+        let key =
+            format!("key \"biplane\" {{\n\talgorithm hmac-sha256;\n\tsecret \"{secret}\";\n}};\n");
+        write(format!("{}/key", self.dir), &key);
+    }
+
+    fn version(&self) -> Option<String> {
+        Some(block_on(ask_serial(self.address(), "example.com", PATIENCE)).unwrap().to_string())
+    }
+}

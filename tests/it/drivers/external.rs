@@ -1,0 +1,129 @@
+//! A webhook, and the example program for external-dns. Neither has a server to install, so `receivers.py` plays both.
+
+use std::path::Path;
+
+use serde_json::{Value, json};
+
+use super::server::{Server, find, plane_in, shipped, write};
+use crate::world::{EAST, PLANES};
+
+const SECRET: &str = "the secret of this test";
+const HOSTS: [&str; 2] = ["127.0.0.11", "127.0.0.12"];
+
+fn receiver(kind: &str, port: u16, dir: &str) -> String {
+    format!("python3 {} {kind} {port} {dir}", shipped("tests/it/drivers/receivers.py"))
+}
+
+fn state(dir: &str) -> Value {
+    serde_json::from_str(&std::fs::read_to_string(format!("{dir}/state")).unwrap()).unwrap()
+}
+
+fn listens(port: u16) -> Result<(), String> {
+    std::net::TcpStream::connect(("127.0.0.1", port)).map(drop).map_err(|error| error.to_string())
+}
+
+/// The target keys that run an example program of `config/drivers`.
+pub(super) fn example(name: &str, arguments: &str) -> String {
+    let (python, program) = (find("python3").unwrap(), shipped(&format!("config/drivers/{name}")));
+    // A version manager's `python3` needs its own environment.
+    let python =
+        if Path::new("/usr/bin/python3").exists() { "/usr/bin/python3".into() } else { python };
+    format!("kind = 'program'\nprogram = [{python:?}, '{program}', {arguments}]")
+}
+
+struct Webhook(String);
+
+pub(super) fn webhook(path: &Path) -> Box<dyn Server> {
+    write(path.join("state"), "{}");
+    write(path.join("receiver.secret"), SECRET);
+    let server = Webhook(path.display().to_string());
+    server.authorize(true);
+    Box::new(server)
+}
+
+impl Server for Webhook {
+    fn command(&self) -> String {
+        receiver("webhook", 8004, &self.0)
+    }
+
+    fn targets(&self) -> Vec<String> {
+        vec![
+            "kind = 'webhook'\nurl = 'http://127.0.0.1:8004/route?a=b'\nsecret = 'secret'"
+                .to_owned(),
+        ]
+    }
+
+    fn is_up(&self) -> Result<(), String> {
+        listens(8004)
+    }
+
+    fn serves(&self) -> Result<usize, String> {
+        let state = state(&self.0);
+        PLANES
+            .iter()
+            .position(|plane| state["routes"][plane] == 100)
+            .ok_or_else(|| state.to_string())
+    }
+
+    fn change(&self, plane: usize) {
+        let mut state = state(&self.0);
+        state["routes"] = json!({ PLANES[plane]: 100 });
+        write(format!("{}/state", self.0), &state.to_string());
+    }
+
+    fn authorize(&self, allowed: bool) {
+        write(
+            format!("{}/secret", self.0),
+            &format!("{SECRET}{}\n", if allowed { "" } else { "?" }),
+        );
+    }
+
+    fn share(&self) -> Option<Result<u64, String>> {
+        Some(state(&self.0)["routes"]["west"].as_u64().ok_or_else(String::new))
+    }
+}
+
+struct ExternalDns(String);
+
+pub(super) fn external_dns(path: &Path) -> Box<dyn Server> {
+    let server = ExternalDns(path.display().to_string());
+    server.change(EAST);
+    server.authorize(true);
+    Box::new(server)
+}
+
+impl Server for ExternalDns {
+    fn command(&self) -> String {
+        receiver("provider", 8005, &self.0)
+    }
+
+    fn targets(&self) -> Vec<String> {
+        vec![
+            example("external-dns.py", "'http://127.0.0.1:8005', 'shop.example.com', '5'")
+                + "\nepoch = 'disk'",
+        ]
+    }
+
+    fn is_up(&self) -> Result<(), String> {
+        listens(8005)
+    }
+
+    fn serves(&self) -> Result<usize, String> {
+        let records = state(&self.0).to_string();
+        assert!(records.contains("mail.example.com"), "another name was deleted: {records}");
+        plane_in(&records, HOSTS)
+    }
+
+    fn change(&self, plane: usize) {
+        let record = |name, target| json!({ "dnsName": name, "recordType": "A", "recordTTL": 30, "targets": [target] });
+        let records = json!([
+            record("mail.example.com", "192.0.2.25"),
+            record("shop.example.com", HOSTS[plane])
+        ]);
+        write(format!("{}/state", self.0), &records.to_string());
+    }
+
+    fn authorize(&self, allowed: bool) {
+        write(format!("{}/allowed", self.0), &allowed.to_string());
+    }
+}

@@ -1,0 +1,202 @@
+//! A real API server with RBAC, and one object of each kind. No controller reads them.
+//!
+//! The two custom resources get definitions without a schema. `BIPLANE_CRDS` names YAML files to use instead, separated by spaces.
+
+use std::path::Path;
+
+use serde_json::{Value, json};
+
+use super::server::{ADDRESSES, Daemon, IPS, LIMIT, Server, output, plane_in, run, write};
+use crate::process::until;
+use crate::world::{EAST, WEST};
+
+const URL: &str = "https://127.0.0.1:6443";
+/// The group, version, plural and kind of each object. All are called `shop`.
+const KINDS: [[&str; 4]; 3] = [
+    ["gateway.networking.k8s.io", "v1", "httproutes", "HTTPRoute"],
+    ["externaldns.k8s.io", "v1alpha1", "dnsendpoints", "DNSEndpoint"],
+    ["discovery.k8s.io", "v1", "endpointslices", "EndpointSlice"],
+];
+
+struct Kubernetes {
+    dir: String,
+    _etcd: Daemon,
+}
+
+pub(super) fn kubernetes(path: &Path) -> Box<dyn Server> {
+    let dir = path.display().to_string();
+    let new = "openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes";
+    run(&format!(
+        "cd {dir}; {new} -subj /CN=ca -keyout ca.key -out ca.crt
+         {new} -subj /CN=api -keyout api.key -out api.crt -CA ca.crt -CAkey ca.key \
+             -addext subjectAltName=IP:127.0.0.1 -addext basicConstraints=CA:FALSE"
+    ));
+    write(path.join("tokens"), "admin,admin,1,system:masters\nwriter,writer,2\nreader,reader,3\n");
+    let urls =
+        "--listen-client-urls http://127.0.0.1:2379 --advertise-client-urls http://127.0.0.1:2379";
+    let etcd = Daemon::start(&format!("etcd --data-dir {dir}/etcd {urls}"), &path.join("etcd.log"));
+    let server = Kubernetes { dir, _etcd: etcd };
+    server.authorize(true);
+    Box::new(server)
+}
+
+fn collection([group, version, plural, _]: [&str; 4]) -> String {
+    format!("/apis/{group}/{version}/namespaces/default/{plural}")
+}
+
+/// The content of each object for a plane.
+fn contents(plane: usize) -> [Value; 3] {
+    let backend =
+        |name, of| json!({ "name": name, "port": 80, "weight": if of == plane { 100 } else { 0 } });
+    let record = json!({ "dnsName": "shop.example.com", "recordType": "A", "recordTTL": 5, "targets": [IPS[plane]] });
+    let endpoint = json!({ "addresses": [IPS[plane]], "conditions": { "ready": true } });
+    [
+        json!({ "spec": { "rules": [{ "backendRefs": [backend("shop-east", EAST), backend("shop-west", WEST)] }] } }),
+        json!({ "spec": { "endpoints": [record] } }),
+        json!({ "addressType": "IPv4", "endpoints": [endpoint] }),
+    ]
+}
+
+impl Kubernetes {
+    fn curl(&self, arguments: &str) -> Result<String, String> {
+        let admin = "-H 'authorization: Bearer admin'";
+        output(&format!(
+            "curl -sS --fail-with-body -m 20 --cacert {}/ca.crt {admin} {arguments}",
+            self.dir
+        ))
+    }
+
+    fn create(&self, path: &str, object: &Value) {
+        let arguments = format!("-H 'content-type: application/json' -d '{object}' {URL}{path}");
+        until(LIMIT, || self.curl(&arguments).inspect_err(|_| pause()));
+    }
+
+    fn objects(&self) -> Result<Vec<Value>, String> {
+        let text =
+            self.curl(&KINDS.map(|kind| format!("{URL}{}/shop", collection(kind))).join(" "));
+        let text = text.inspect_err(|_| pause())?;
+        let all = serde_json::Deserializer::from_str(&text).into_iter().map(Result::unwrap);
+        let all: Vec<Value> = all.collect();
+        if all.iter().all(|it| it["metadata"]["name"] == "shop") { Ok(all) } else { Err(text) }
+    }
+
+    fn define_resources(&self) {
+        let path = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions";
+        if let Ok(files) = std::env::var("BIPLANE_CRDS") {
+            for file in files.split(' ') {
+                self.curl(&format!(
+                    "-H 'content-type: application/yaml' --data-binary @{file} {URL}{path}"
+                ))
+                .unwrap();
+            }
+            return;
+        }
+        for [group, version, plural, kind] in &KINDS[..2] {
+            let schema = json!({ "openAPIV3Schema": { "type": "object", "x-kubernetes-preserve-unknown-fields": true } });
+            let definition = json!({
+                "metadata": { "name": format!("{plural}.{group}"), "annotations": { "api-approved.kubernetes.io": "unapproved" } },
+                "spec": {
+                    "group": group, "scope": "Namespaced", "names": { "plural": plural, "kind": kind },
+                    "versions": [{ "name": version, "served": true, "storage": true, "schema": schema }],
+                },
+            });
+            self.create(path, &definition);
+        }
+    }
+}
+
+/// Each question starts a process, and a starting server needs the processor.
+fn pause() {
+    std::thread::sleep(std::time::Duration::from_millis(300));
+}
+
+fn west_weight(route: &Value) -> Result<u64, String> {
+    let weight = |plane: usize| route["spec"]["rules"][0]["backendRefs"][plane]["weight"].as_u64();
+    let sum = weight(EAST).zip(weight(WEST)).filter(|(east, west)| east + west == 100);
+    sum.map(|(_, west)| west).ok_or_else(|| route.to_string())
+}
+
+impl Server for Kubernetes {
+    fn command(&self) -> String {
+        let dir = &self.dir;
+        format!(
+            "kube-apiserver --etcd-servers=http://127.0.0.1:2379 --bind-address=127.0.0.1 \
+             --advertise-address=192.0.2.1 --endpoint-reconciler-type=none --service-cluster-ip-range=10.96.0.0/24 \
+             --tls-cert-file={dir}/api.crt --tls-private-key-file={dir}/api.key --authorization-mode=RBAC \
+             --token-auth-file={dir}/tokens --service-account-issuer={URL} \
+             --service-account-key-file={dir}/api.crt --service-account-signing-key-file={dir}/api.key"
+        )
+    }
+
+    fn targets(&self) -> Vec<String> {
+        let own = [
+            "kind = 'httproute'\nbackends = { east = 'shop-east', west = 'shop-west' }".to_owned(),
+            format!("kind = 'dnsendpoint'\ndns_name = 'shop.example.com'\n{ADDRESSES}"),
+            format!("kind = 'endpointslice'\n{ADDRESSES}"),
+        ];
+        let all = "ca = 'ca.crt'\ntoken = 'token'\nnamespace = 'default'\nname = 'shop'";
+        own.map(|own| format!("{own}\nurl = '{URL}'\n{all}")).into()
+    }
+
+    fn is_up(&self) -> Result<(), String> {
+        self.curl(&format!("{URL}/readyz")).map(drop).inspect_err(|_| pause())
+    }
+
+    fn prepare(&self) {
+        self.define_resources();
+        let rbac = "/apis/rbac.authorization.k8s.io/v1/namespaces/default";
+        for (user, verbs) in [("writer", json!(["get", "patch"])), ("reader", json!(["get"]))] {
+            let (groups, resources) = (KINDS.map(|kind| kind[0]), KINDS.map(|kind| kind[2]));
+            let rule = json!({ "apiGroups": groups, "resources": resources, "resourceNames": ["shop"], "verbs": verbs });
+            self.create(
+                &format!("{rbac}/roles"),
+                &json!({ "metadata": { "name": user }, "rules": [rule] }),
+            );
+            let binding = json!({
+                "metadata": { "name": user },
+                "roleRef": { "kind": "Role", "name": user },
+                "subjects": [{ "kind": "User", "name": user }],
+            });
+            self.create(&format!("{rbac}/rolebindings"), &binding);
+        }
+        for (kind, mut object) in KINDS.into_iter().zip(contents(EAST)) {
+            object["apiVersion"] = format!("{}/{}", kind[0], kind[1]).into();
+            (object["kind"], object["metadata"]) = (kind[3].into(), json!({ "name": "shop" }));
+            self.create(&collection(kind), &object);
+        }
+    }
+
+    fn serves(&self) -> Result<usize, String> {
+        let objects = self.objects()?;
+        let plane = plane_in(&format!("{}{}", objects[1]["spec"], objects[2]["endpoints"]), IPS)?;
+        let agrees = west_weight(&objects[0])? == 100 * plane as u64;
+        if agrees { Ok(plane) } else { Err(objects[0].to_string()) }
+    }
+
+    fn change(&self, plane: usize) {
+        for (kind, content) in KINDS.into_iter().zip(contents(plane)) {
+            let patch =
+                format!("-X PATCH -H 'content-type: application/merge-patch+json' -d '{content}'");
+            self.curl(&format!("{patch} {URL}{}/shop", collection(kind))).unwrap();
+        }
+    }
+
+    /// The wrong token may read, so only the permission check can find it.
+    fn authorize(&self, allowed: bool) {
+        write(format!("{}/token", self.dir), if allowed { "writer\n" } else { "reader\n" });
+    }
+
+    fn share(&self) -> Option<Result<u64, String>> {
+        Some(self.objects().and_then(|objects| west_weight(&objects[0])))
+    }
+
+    fn version(&self) -> Option<String> {
+        Some(
+            self.objects()
+                .unwrap()
+                .iter()
+                .map(|it| it["metadata"]["resourceVersion"].to_string())
+                .collect(),
+        )
+    }
+}

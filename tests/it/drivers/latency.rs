@@ -1,0 +1,53 @@
+//! The benchmark of `tests/bench/drivers`: what a driver adds between a decision and the first new answer.
+
+use std::time::{Duration, Instant, SystemTime};
+
+use super::rig::Rig;
+use super::server::LIMIT;
+use crate::world::{EAST, WEST};
+
+const GOAL: Duration = Duration::from_millis(30);
+
+/// Alternates between switchovers and the same change with the server's own tools, and appends one row to `BIPLANE_FIGURES`.
+pub(super) fn measure(rig: &mut Rig, rounds: u64) {
+    rig.start_driver();
+    rig.settles_on(EAST);
+    let (mut driven, mut by_hand) = (Vec::new(), Vec::new());
+    for (plane, back) in [(WEST, EAST), (EAST, WEST)].into_iter().cycle().take(rounds as usize) {
+        let _switch = rig.request_switch(plane, &rig.next_key());
+        let answered = first_answer(rig, plane);
+        rig.end_switch(plane);
+        let record = rig.switchover();
+        let decided = record["steps"][0]["wall"].as_u64().unwrap();
+        let decided = SystemTime::UNIX_EPOCH + Duration::from_millis(decided);
+        driven.push(answered.duration_since(decided).unwrap_or_default());
+
+        let driver = rig.driver.as_ref().unwrap();
+        driver.signal(rustix::process::Signal::STOP);
+        let began = SystemTime::now();
+        rig.server.change(back);
+        by_hand.push(first_answer(rig, back).duration_since(began).unwrap());
+        rig.server.change(plane);
+        first_answer(rig, plane);
+        driver.signal(rustix::process::Signal::CONT);
+        rig.settles_on(plane);
+    }
+    let [driven, by_hand] = [driven, by_hand].map(|mut spans| {
+        spans.sort();
+        spans[spans.len() / 2]
+    });
+    let added = driven.saturating_sub(by_hand);
+    let word = if added <= GOAL { "met" } else { "MISSED" };
+    let row = format!("{:14} {driven:>10.1?} {by_hand:>10.1?} {added:>10.1?}  {word}\n", rig.name);
+    let file = std::env::var_os("BIPLANE_FIGURES").expect("a file for the figures");
+    std::fs::write(&file, std::fs::read_to_string(&file).unwrap_or_default() + &row).unwrap();
+}
+
+fn first_answer(rig: &Rig, plane: usize) -> SystemTime {
+    let began = Instant::now();
+    while rig.server.serves() != Ok(plane) {
+        assert!(began.elapsed() < LIMIT, "no new answer");
+        std::thread::sleep(Duration::from_millis(1));
+    }
+    SystemTime::now()
+}

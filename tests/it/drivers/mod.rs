@@ -1,0 +1,122 @@
+//! Drivers against real servers. `suite` has the cases that every server must pass; the servers run side by side, in one room.
+//!
+//! | variable | meaning |
+//! |---|---|
+//! | `BIPLANE_DRIVERS` | the servers to run, separated by commas; default: all that are installed |
+//! | `BIPLANE_AWAY` | seconds that each server stays away; default: 1 |
+//! | `BIPLANE_LATENCY` | instead of the suite, time this many switchovers of one server after the other |
+
+mod dns;
+mod examples;
+mod external;
+mod kubernetes;
+mod latency;
+mod process;
+mod proxies;
+mod rig;
+mod route53;
+mod routers;
+mod server;
+mod suite;
+
+use std::fmt::Write as _;
+use std::path::Path;
+
+use crate::room::in_a_room;
+use crate::world::{PLANES, World};
+use rig::Rig;
+use server::{Server, run};
+
+/// A server: its name, the programs that it needs, and how to set it up in a directory.
+type Entry = (&'static str, &'static [&'static str], fn(&Path) -> Box<dyn Server>);
+
+const SERVERS: &[Entry] = &[
+    ("bind", &["named", "nsupdate"], dns::bind),
+    ("knot", &["knotd", "nsupdate"], dns::knot),
+    ("powerdns", &["pdns_server", "pdnsutil", "sqlite3", "nsupdate"], dns::powerdns),
+    ("nginx", &["nginx", "curl"], proxies::nginx),
+    ("haproxy", &["haproxy"], proxies::haproxy),
+    ("bird", &["bird", "birdc"], routers::bird),
+    ("frr", &["bird", "/usr/lib/frr/bgpd", "vtysh"], routers::frr),
+    ("exabgp", &["bird", "exabgp"], routers::exabgp),
+    ("keepalived", &["keepalived"], routers::keepalived),
+    ("webhook", &["python3"], external::webhook),
+    ("external-dns", &["python3"], external::external_dns),
+    ("kubernetes", &["kube-apiserver", "etcd", "openssl"], kubernetes::kubernetes),
+    ("route53", &["ministack"], route53::route53),
+];
+
+fn setting(name: &str) -> Option<u64> {
+    std::env::var(name).ok().map(|text| text.parse().expect(name))
+}
+
+fn chosen() -> Vec<&'static Entry> {
+    let only = std::env::var("BIPLANE_DRIVERS").ok();
+    let named =
+        |entry: &&Entry| only.as_ref().is_none_or(|it| it.split(',').any(|it| it == entry.0));
+    let installed = |(name, programs, _): &&Entry| {
+        let missing = programs.iter().find(|program| server::find(program).is_none());
+        missing
+            .inspect(|it| println!("SKIPPED: the driver for {name} was not run (wants {it})"))
+            .is_none()
+    };
+    SERVERS.iter().filter(named).filter(installed).collect()
+}
+
+/// Adds a group and a route of each name to the world's cluster file. A switchover waits for its target as long as a test does.
+fn with_groups(text: &str, names: &[&str]) -> String {
+    let planes = text.lines().find_map(|line| line.strip_prefix("upstream = ")).unwrap();
+    let upstreams: toml::Value = planes.parse().unwrap();
+    proxies::UPSTREAMS
+        .set(PLANES.map(|plane| upstreams[plane].as_str().unwrap().to_owned()))
+        .unwrap();
+    let mut text = text[..text.find("[timing]").unwrap()].replace("\"200ms\"", "\"1s\"");
+    for name in names {
+        let _ = writeln!(
+            text,
+            "[services.{name}]\nendpoints = {planes}\nchecks.port = {{ kind = 'tcp', timeout = '1s' }}\n\
+             [groups.{name}]\nservices = ['{name}']\ndwell = '0s'\n\
+             [routes.{name}]\ngroup = '{name}'\nupstream = {planes}"
+        );
+    }
+    text + "[timing]\nverify_timeout = '5m'\n"
+}
+
+#[test]
+fn every_driver_passes_the_suite_against_its_server() {
+    if !rustix::process::geteuid().is_root() {
+        return println!("SKIPPED: the drivers were not run against their servers (needs root)");
+    }
+    in_a_room(|| {
+        // Servers keep sockets and locks there.
+        run("mount -t tmpfs room /run");
+        let chosen = chosen();
+        let names: Vec<&str> = chosen.iter().map(|entry| entry.0).collect();
+        let world = World::steady_of(|text| with_groups(&text, &names));
+        let failed: Vec<_> = std::thread::scope(|scope| {
+            let mut threads = Vec::new();
+            for (port, (name, _, set_up)) in (7500..).zip(chosen) {
+                let (cluster, api) = (world.cluster_dir(), world.api());
+                let rounds = setting("BIPLANE_LATENCY");
+                let test = move || {
+                    let mut rig = Rig::new(name, cluster, api, port, *set_up);
+                    match rounds {
+                        Some(rounds) => latency::measure(&mut rig, rounds),
+                        None => suite::run(&mut rig),
+                    }
+                };
+                let thread = std::thread::Builder::new().name((*name).to_owned());
+                let thread = thread.spawn_scoped(scope, test).unwrap();
+                while rounds.is_some() && !thread.is_finished() {
+                    std::thread::sleep(std::time::Duration::from_millis(100));
+                }
+                threads.push((*name, thread));
+            }
+            threads
+                .into_iter()
+                .filter_map(|(name, thread)| thread.join().err().map(|_| name))
+                .collect()
+        });
+        assert!(failed.is_empty(), "failed: {failed:?}");
+    });
+}

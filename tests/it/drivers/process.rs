@@ -1,0 +1,65 @@
+//! The driver process in its cluster: targets are independent, controllers can fail, and the alarms of gateways name a target.
+
+use std::net::TcpListener;
+
+use super::rig::head;
+use super::server::{LIMIT, http, write};
+use crate::process::{Running, until};
+use crate::world::{WEST, World};
+
+const TARGETS: &str = "
+    [targets.a-hung]
+    kind = 'program'
+    route = 'shop'
+    program = ['/bin/sh', '-c', 'sleep 600']
+    timeout = '10m'
+    [targets.file]
+    kind = 'file'
+    route = 'shop'
+    template = 'template'
+    file = 'route'
+    [targets.typo]
+    kind = 'file'
+    route = 'sohp'
+    template = 'template'
+    file = 'never'";
+
+#[test]
+fn a_target_follows_while_another_hangs_and_a_controller_dies() {
+    let mut world = World::steady();
+    let dir = tempfile::tempdir().unwrap();
+    let port = TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap().port();
+    let file = dir.path().join("driver.toml").display().to_string();
+    write(&file, &(head(&world.cluster_dir(), "edge", port) + TARGETS));
+    let (code, said) = world.biplane(&["config", "check", &file]);
+    assert!(code == Some(0) && said.contains("(`template`) does not exist"), "{said}");
+    write(dir.path().join("template"), "{{plane}}");
+    let holds = |plane: &str| {
+        until(LIMIT, || match std::fs::read_to_string(dir.path().join("route")) {
+            Ok(text) if text == plane => Ok(()),
+            other => Err(format!("{other:?}")),
+        });
+    };
+
+    let mut driver = Running::biplane(&["driver", &file]);
+    driver.says("the cluster has no route `sohp`", LIMIT);
+    holds("east");
+    let mut second = Running::biplane(&["driver", &file]);
+    second.says("another driver uses", LIMIT);
+    assert_eq!(second.ended(LIMIT).code(), Some(1));
+
+    // The driver follows the first controller of its file.
+    world.kill_node(0);
+    until(LIMIT, || world.api().switch(WEST, "once"));
+    holds("west");
+    until(LIMIT, || {
+        let alarms = world.api().get("/v1/alarms")?.to_string();
+        let named = alarms.contains("gateway-behind") && alarms.contains("edge-a-hung");
+        if named { Ok(()) } else { Err(alarms) }
+    });
+    assert!(!world.api().get("/v1/alarms").unwrap().to_string().contains("edge-file"));
+    assert!(http(port, "GET", "/readyz", "").is_err_and(|it| it.ends_with("a-hung, typo\n")));
+    assert!(!dir.path().join("never").exists());
+    driver.signal(rustix::process::Signal::TERM);
+    assert!(driver.ended(LIMIT).success());
+}

@@ -1,0 +1,163 @@
+//! nginx and HAProxy in front of the world's planes, with the templates of `config/drivers`.
+
+use std::io::{Read as _, Write as _};
+use std::os::unix::net::UnixStream;
+use std::path::Path;
+use std::sync::OnceLock;
+
+use super::server::{Server, find, run, set_writable, shipped, write};
+use crate::world::{EAST, Heard, PLANES, WEST, get};
+
+/// The upstreams of all routes.
+pub(super) static UPSTREAMS: OnceLock<[String; 2]> = OnceLock::new();
+
+fn upstream(plane: usize) -> &'static str {
+    &UPSTREAMS.get().unwrap()[plane]
+}
+
+fn served_at(port: u16) -> Result<usize, String> {
+    match get(([127, 0, 0, 1], port).into()) {
+        Heard::Plane(plane) => Ok(plane),
+        Heard::Fault(why) => Err(why),
+    }
+}
+
+/// Both proxies of this test distribute 100 requests in a row exactly by their weights.
+fn share_at(port: u16) -> Result<u64, String> {
+    (0..100).map(|_| served_at(port).map(|plane| u64::from(plane == WEST))).sum()
+}
+
+struct Nginx(String);
+
+pub(super) fn nginx(path: &Path) -> Box<dyn Server> {
+    let dir = path.display();
+    let temp = ["client_body", "proxy", "fastcgi", "uwsgi", "scgi"];
+    let temp = temp.map(|kind| format!("{kind}_temp_path {dir};")).concat();
+    let conf = format!(
+        "user root; pid {dir}/pid; error_log stderr; events {{}}
+         http {{
+             access_log off; {temp}
+             include {dir}/routes/web.conf;
+             server {{ listen 127.0.0.1:8001; location / {{ proxy_pass http://biplane-nginx; }} }}
+         }}"
+    );
+    write(path.join("nginx.conf"), &conf);
+    let server = Nginx(dir.to_string());
+    server.write_by_hand(EAST);
+    Box::new(server)
+}
+
+impl Nginx {
+    fn write_by_hand(&self, plane: usize) {
+        let text = format!("upstream biplane-nginx {{ server {}; }}", upstream(plane));
+        write(format!("{}/routes/web.conf", self.0), &text);
+    }
+}
+
+impl Server for Nginx {
+    fn command(&self) -> String {
+        format!("nginx -e stderr -c {}/nginx.conf -g 'daemon off;'", self.0)
+    }
+
+    fn targets(&self) -> Vec<String> {
+        let (program, curl) = (find("nginx").unwrap(), find("curl").unwrap());
+        let nginx = format!("{program:?}, '-e', 'stderr', '-c', '{}/nginx.conf'", self.0);
+        vec![format!(
+            "kind = 'file'\ntemplate = '{}'\nfile = 'routes/web.conf'\n\
+             check = [{nginx}, '-t', '-q']\nreload = [{nginx}, '-s', 'reload']\n\
+             verify = [{curl:?}, '-sS', 'http://127.0.0.1:7466']\nexpect = '{{{{plane}}}} {{{{epoch}}}}'",
+            shipped("config/drivers/nginx.conf.tmpl")
+        )]
+    }
+
+    fn serves(&self) -> Result<usize, String> {
+        served_at(8001)
+    }
+
+    fn change(&self, plane: usize) {
+        self.write_by_hand(plane);
+        run(&format!(
+            "nginx -e stderr -c {0}/nginx.conf -t -q; nginx -e stderr -c {0}/nginx.conf -s reload",
+            self.0
+        ));
+    }
+
+    fn authorize(&self, allowed: bool) {
+        set_writable(&format!("{}/routes", self.0), allowed);
+    }
+
+    fn share(&self) -> Option<Result<u64, String>> {
+        Some(share_at(8001))
+    }
+}
+
+struct Haproxy(String);
+
+pub(super) fn haproxy(path: &Path) -> Box<dyn Server> {
+    let (dir, east, west) = (path.display(), upstream(EAST), upstream(WEST));
+    let conf = format!(
+        "global
+            nbthread 1
+            stats socket {dir}/admin.sock level admin
+            stats socket {dir}/user.sock level user
+        defaults
+            mode http
+            timeout connect 20s
+            timeout client 20s
+            timeout server 20s
+        frontend web
+            bind 127.0.0.1:8002
+            use_backend %[src,crc32(1),mod(100),map_int({dir}/routes/web.map)]
+            default_backend haproxy-east
+        frontend counted
+            bind 127.0.0.1:8003
+            http-request set-var(proc.count) var(proc.count,0),add(1)
+            use_backend %[var(proc.count),mod(100),map_int({dir}/routes/web.map)]
+        backend haproxy-east
+            server east {east}
+        backend haproxy-west
+            server west {west}\n"
+    );
+    write(path.join("haproxy.cfg"), &conf);
+    write(path.join("routes/web.map"), "");
+    let server = Haproxy(dir.to_string());
+    server.authorize(true);
+    Box::new(server)
+}
+
+impl Server for Haproxy {
+    fn command(&self) -> String {
+        format!("haproxy -db -f {}/haproxy.cfg", self.0)
+    }
+
+    fn targets(&self) -> Vec<String> {
+        let template = shipped("config/drivers/haproxy.map.tmpl");
+        let dir = &self.0;
+        vec![format!(
+            "kind = 'file'\ntemplate = '{template}'\nfile = 'routes/web.map'\nhaproxy = '{dir}/sock'"
+        )]
+    }
+
+    fn serves(&self) -> Result<usize, String> {
+        served_at(8002)
+    }
+
+    /// In memory only: the file stays as the driver wrote it.
+    fn change(&self, plane: usize) {
+        let map = format!("{}/routes/web.map", self.0);
+        let lines: Vec<_> =
+            (0..100).map(|slot| format!("{slot} haproxy-{}\n", PLANES[plane])).collect();
+        let mut socket = UnixStream::connect(format!("{}/admin.sock", self.0)).unwrap();
+        let commands = format!("clear map {map}; add map {map} <<\n{}\n", lines.concat());
+        socket.write_all(commands.as_bytes()).unwrap();
+        socket.read_to_end(&mut Vec::new()).unwrap();
+    }
+
+    fn authorize(&self, allowed: bool) {
+        run(&format!("ln -sf {}.sock {}/sock", if allowed { "admin" } else { "user" }, self.0));
+    }
+
+    fn share(&self) -> Option<Result<u64, String>> {
+        Some(share_at(8003))
+    }
+}

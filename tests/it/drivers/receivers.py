@@ -1,0 +1,99 @@
+"""Small servers for the tests of drivers: receivers.py KIND PORT DIRECTORY.
+
+webhook   a receiver of the driver's JSON, which checks the signature and the expected epoch
+provider  a webhook provider of external-dns
+aws       checks signatures with AWS's own library, and passes requests on to ministack at PORT + 1
+"""
+
+import hashlib
+import hmac
+import http.client
+import json
+import re
+import sys
+import time
+from http.server import BaseHTTPRequestHandler, HTTPServer
+from pathlib import Path
+
+KIND, PORT, DIRECTORY = sys.argv[1], int(sys.argv[2]), Path(sys.argv[3])
+MEDIA = "application/external.dns.webhook+json;version=1"
+
+if KIND == "aws":
+    from botocore.auth import SigV4Auth
+    from botocore.awsrequest import AWSRequest
+    from botocore.credentials import Credentials
+
+
+def load():
+    return json.loads((DIRECTORY / "state").read_text())
+
+
+def store(state):
+    (DIRECTORY / "new").write_text(json.dumps(state))
+    (DIRECTORY / "new").rename(DIRECTORY / "state")
+
+
+def webhook(request, body):
+    fields = dict(part.split("=") for part in request.headers["Biplane-Signature"].split(","))
+    secret = (DIRECTORY / "receiver.secret").read_bytes()
+    signature = hmac.new(secret, fields["t"].encode() + b"." + body, hashlib.sha256).hexdigest()
+    if signature != fields["v1"] or abs(time.time() - int(fields["t"])) > 300:
+        return 403, "wrong signature"
+    call, state = json.loads(body), load()
+    if call["action"] == "apply":
+        if call["expected"] != state.get("epoch"):
+            return 409, ""
+        store({key: call[key] for key in ("epoch", "owner", "group", "routes")})
+    return 200, json.dumps(state)
+
+
+def provider(request, body):
+    if request.headers["Content-Type" if body else "Accept"] != MEDIA:
+        return 406, ""
+    if request.path == "/":
+        return 200, json.dumps({"include": ["example.com"]})
+    if (DIRECTORY / "allowed").read_text() != "true":
+        return 403, "the provider's key is wrong"
+    if request.path == "/adjustendpoints":
+        # Many providers have a lowest TTL.
+        return 200, json.dumps([{**it, "recordTTL": max(it["recordTTL"], 30)} for it in json.loads(body)])
+    records = load()
+    if request.command == "GET":
+        return 200, json.dumps(records)
+    changes = json.loads(body)
+    for old in changes["delete"] + changes["updateOld"]:
+        records.remove(old)
+    store(records + changes["create"] + changes["updateNew"])
+    return 204, ""
+
+
+def aws(request, body):
+    given = request.headers["Authorization"]
+    names = re.search("SignedHeaders=([^,]+)", given)[1].split(";")
+    url = f"http://{request.headers['Host']}{request.path}"
+    copy = AWSRequest(request.command, url, {name: request.headers[name] for name in names}, body)
+    copy.context["timestamp"] = request.headers["X-Amz-Date"]
+    signer = SigV4Auth(Credentials("TESTKEY", "right"), "route53", "us-east-1")
+    signature = signer.signature(signer.string_to_sign(copy, signer.canonical_request(copy)), copy)
+    if not given.endswith(f"Signature={signature}") or "x-amz-security-token" not in names:
+        return 403, "<ErrorResponse><Error><Code>SignatureDoesNotMatch</Code></Error></ErrorResponse>"
+    emulator = http.client.HTTPConnection("127.0.0.1", PORT + 1)
+    emulator.request(request.command, request.path, body, dict(request.headers))
+    answer = emulator.getresponse()
+    return answer.status, answer.read().decode()
+
+
+class Handler(BaseHTTPRequestHandler):
+    def do_GET(self):
+        body = self.rfile.read(int(self.headers.get("Content-Length", 0)))
+        status, text = {"webhook": webhook, "provider": provider, "aws": aws}[KIND](self, body)
+        self.send_response(status)
+        self.send_header("Content-Type", MEDIA if KIND == "provider" else "text/plain")
+        self.send_header("Content-Length", len(text.encode()))
+        self.end_headers()
+        self.wfile.write(text.encode())
+
+    do_POST = do_GET
+
+
+HTTPServer(("127.0.0.1", PORT), Handler).serve_forever()

@@ -1,0 +1,154 @@
+//! The cases that every driver must pass against its server. Each one begins where the previous one ended.
+
+use std::time::Duration;
+
+use biplane::edge::actuate::{Failure, Inspection, Wanted, inspect};
+use rustix::process::Signal;
+use tokio::runtime::Runtime;
+
+use super::rig::Rig;
+use super::server::{LIMIT, http};
+use crate::process::until;
+use crate::world::{EAST, WEST};
+
+pub(super) fn run(rig: &mut Rig) {
+    let runtime =
+        tokio::runtime::Builder::new_multi_thread().worker_threads(1).enable_all().build();
+    let runtime = runtime.unwrap();
+    adoption(rig);
+    switches_and_a_late_write(rig, &runtime);
+    a_change_by_someone_else(rig);
+    a_wrong_key(rig);
+    a_restart_during_a_write(rig);
+    a_server_that_is_away(rig);
+    rig.driver.as_ref().unwrap().signal(Signal::TERM);
+    assert!(rig.driver.as_mut().unwrap().ended(LIMIT).success());
+    another_owner(rig, &runtime);
+    shares_and_exclusive_groups(rig, &runtime);
+}
+
+fn checks_as(rig: &Rig, code: i32, state: &str) {
+    let targets = rig.server.targets().len();
+    assert_eq!(rig.check(), (Some(code), vec![state.to_owned(); targets]));
+}
+
+fn adoption(rig: &mut Rig) {
+    let version = rig.server.version();
+    checks_as(rig, 0, "differs");
+    assert_eq!(rig.server.version(), version, "a check changes nothing");
+    rig.start_driver();
+    rig.settles_on(EAST);
+    let version = rig.server.version();
+    checks_as(rig, 0, "in-sync");
+    assert_eq!(rig.server.version(), version, "a check changes nothing");
+}
+
+/// A second writer reads, gets the route to west, and is paused before it writes.
+fn switches_and_a_late_write(rig: &Rig, runtime: &Runtime) {
+    let (writers, first) = (rig.second_writer(), rig.route());
+    let read: Vec<_> =
+        writers.iter().map(|it| runtime.block_on(it.observe(&first)).unwrap()).collect();
+    assert!(read.iter().all(|seen| seen.matches && seen.stamp == Some(first.stamp())), "{read:?}");
+    rig.begin_switch(WEST);
+    rig.end_switch(WEST);
+    let old = rig.route();
+    rig.begin_switch(EAST);
+    rig.end_switch(EAST);
+    // Without the driver, which would repair a late write.
+    let driver = rig.driver.as_ref().unwrap();
+    driver.signal(Signal::STOP);
+    for (writer, expected) in writers.iter().zip(&read) {
+        assert_eq!(runtime.block_on(writer.apply(&old, expected)), Err(Failure::Newer));
+        let seen = runtime.block_on(writer.observe(&rig.route())).unwrap();
+        assert!(seen.matches && seen.stamp == Some(rig.route().stamp()), "{seen:?}");
+    }
+    rig.serves(EAST);
+    driver.signal(Signal::CONT);
+}
+
+fn a_change_by_someone_else(rig: &Rig) {
+    let driver = rig.driver.as_ref().unwrap();
+    driver.signal(Signal::STOP);
+    rig.server.change(WEST);
+    rig.serves(WEST);
+    driver.signal(Signal::CONT);
+    rig.serves(EAST);
+    rig.settles_on(EAST);
+    let metrics = http(rig.port, "GET", "/metrics", "").unwrap();
+    let drift = metrics
+        .lines()
+        .find_map(|it| it.strip_prefix("biplane_driver_drift_total{target=\"t0\"} "));
+    assert!(drift.is_some_and(|count| count != "0"), "{metrics}");
+}
+
+/// It shows before a switchover needs it, and a switchover waits for the right one.
+fn a_wrong_key(rig: &Rig) {
+    rig.server.authorize(false);
+    rig.all_targets(|target| target["state"] == "denied" && target["confirmed"].is_null());
+    assert!(http(rig.port, "GET", "/readyz", "").is_err_and(|answer| answer.contains(" 503 ")));
+    checks_as(rig, 1, "denied");
+    rig.begin_switch(WEST);
+    rig.all_targets(|target| target["state"] == "denied");
+    rig.serves(EAST);
+    assert_ne!(rig.switchover()["state"], "done");
+    rig.server.authorize(true);
+    rig.end_switch(WEST);
+}
+
+/// The server is paused, so that the write waits in it, and then killed.
+fn a_restart_during_a_write(rig: &mut Rig) {
+    rig.daemon.as_ref().unwrap().signal(Signal::STOP);
+    rig.begin_switch(EAST);
+    std::thread::sleep(Duration::from_millis(300));
+    rig.daemon = None;
+    rig.start_server();
+    rig.end_switch(EAST);
+}
+
+fn a_server_that_is_away(rig: &mut Rig) {
+    rig.daemon = None;
+    rig.begin_switch(WEST);
+    std::thread::sleep(Duration::from_secs(super::setting("BIPLANE_AWAY").unwrap_or(1)));
+    if rig.server.reads_back() {
+        rig.all_targets(|target| target["state"] != "in-sync");
+        assert_eq!(rig.switchover()["state"], "verifying");
+    }
+    rig.start_server();
+    rig.end_switch(WEST);
+}
+
+fn another_owner(rig: &Rig, runtime: &Runtime) {
+    let other = Wanted { owner: "staging".to_owned(), ..rig.route() };
+    for writer in rig.second_writer() {
+        let found = runtime.block_on(inspect(&*writer, &other, LIMIT));
+        assert!(matches!(found, Err(Failure::Foreign(_))), "{found:?}");
+    }
+}
+
+/// Continues from the route to west.
+fn shares_and_exclusive_groups(rig: &Rig, runtime: &Runtime) {
+    let mut route = rig.route();
+    let mut write = |west: u8, exclusive: bool| {
+        route.weights.values_mut().zip([100 - west, west]).for_each(|(weight, new)| *weight = new);
+        (route.epoch, route.exclusive) = (route.epoch.next(), exclusive);
+        for writer in rig.second_writer() {
+            let seen = runtime.block_on(writer.observe(&route)).unwrap();
+            runtime.block_on(writer.apply(&route, &seen)).unwrap();
+            assert_eq!(runtime.block_on(inspect(&*writer, &route, LIMIT)), Ok(Inspection::InSync));
+        }
+    };
+    assert_ne!(rig.server.withdrawn(), Some(true), "the idle plane of a shared group is a backup");
+    for (west, exclusive) in [(75, false), (100, true)] {
+        write(west, exclusive);
+        until(LIMIT, || match rig.server.share().transpose()? {
+            Some(share) if share != u64::from(west) => {
+                Err(format!("{share} % on west, not {west}"))
+            }
+            _ => Ok(()),
+        });
+    }
+    until(LIMIT, || match rig.server.withdrawn() {
+        Some(false) => Err("east is still announced".to_owned()),
+        _ => Ok(()),
+    });
+}
