@@ -22,6 +22,7 @@ mod config_check;
 mod console;
 pub mod demo;
 mod drill;
+mod driver;
 mod evacuate;
 mod events;
 pub mod exit;
@@ -113,6 +114,8 @@ pub enum Command {
     Gateway(gateway::GatewayArgs),
     /// Run an agent: it starts and stops the service of an exclusive group
     Agent(agent::AgentArgs),
+    /// Run a driver: it writes routes to your own DNS servers, proxies and routers
+    Driver(driver::DriverArgs),
     /// Check configuration files; show, compare and change a cluster's configuration
     #[command(subcommand)]
     Config(config::ConfigCommand),
@@ -249,6 +252,7 @@ const WITHOUT_A_CLUSTER: &[&[&str]] = &[
     &["node"],
     &["observer"],
     &["agent"],
+    &["driver"],
     &["config", "check"],
     &["certificate", "renew"],
     &["notify", "test"],
@@ -298,6 +302,7 @@ fn run(command: Command, context: &Context) -> Result<Exit, Failure> {
         Command::Observer(args) => observer::run(&args),
         Command::Gateway(args) => gateway::run(&args, context),
         Command::Agent(args) => agent::run(&args),
+        Command::Driver(args) => driver::run(&args, context),
         Command::Config(command) => config::run(command, context),
         Command::Status(args) => status::run(&args, context),
         Command::Console => console::run(context),

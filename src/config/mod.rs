@@ -7,6 +7,7 @@ mod agent;
 mod client;
 pub mod cluster;
 mod console;
+mod driver;
 mod duration;
 mod fault;
 mod files;
@@ -29,6 +30,7 @@ mod tests;
 pub use agent::{AgentSettings, Hooks, KillHooksBy, parse_agent};
 pub use client::{ClientSettings, Credential, parse_client};
 pub use cluster::{Checked, parse_cluster};
+pub use driver::{DriverSettings, parse_driver};
 pub use duration::duration;
 pub use fault::{Fault, Faults, Position};
 pub use files::{

@@ -17,6 +17,7 @@ mod config;
 mod console;
 mod demo;
 mod devices;
+mod drivers;
 mod exits;
 mod faults;
 mod hostile;
