@@ -40,12 +40,12 @@ pub(super) fn status(status: &Status) -> String {
         push(&mut text, &format!("warning: {}", printable(warning)));
     }
     text.push_str(&comparison::totals(&status.groups));
-    text.push_str(&comparison::findings(&status.groups));
     section(&mut text, &groups(&status.groups, status.quorum));
     section(&mut text, &services(&status.groups));
     section(&mut text, &planes(status));
     section(&mut text, &members(&status.members));
     section(&mut text, &gateways(status));
+    text.push_str(&comparison::findings(&status.groups));
     text
 }
 

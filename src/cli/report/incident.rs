@@ -107,6 +107,9 @@ impl Incident {
                 "At {began}, a switchover of {group} from {from} to {to} was started by {by}{reason}."
             ));
         }
+        said.extend(
+            record.impact.advice.as_ref().map(|it| format!("By what was known then, {}.", it.text)),
+        );
         let who = match record.kind.as_str() {
             "approved" => format!("{by} approved the failover to {to}"),
             "automatic" => format!("Biplane switched users to {to}"),
@@ -140,9 +143,6 @@ impl Incident {
             }
             state => said.push(format!("The switchover is not over yet ({state}).")),
         }
-        said.extend(
-            record.impact.advice.as_ref().map(|it| format!("By what was known then, {}.", it.text)),
-        );
         if let Some(delay) = &record.impact.delayed {
             let (why, ms) = (&delay.why, millis(delay.ms));
             said.push(format!("Before that, the switchover was blocked for {ms}: {why}."));

@@ -25,6 +25,7 @@ fn summary(group: &GroupName, summary: &ComparisonSummary) -> String {
     let ComparisonSummary { result, plane, since, finding, culprits, .. } = summary;
     let plane = plane.as_ref().map_or("", |plane| plane.as_str());
     let result = match result {
+        _ if finding.is_some() && !result.is_unusual() => "requests of its users fail".to_owned(),
         ComparisonResult::Learning => "still learning how its planes usually differ".to_owned(),
         ComparisonResult::Usual => "its planes differ no more than usual".to_owned(),
         ComparisonResult::ActiveWorse => format!("the active plane {plane} is worse"),
@@ -50,10 +51,11 @@ fn summary(group: &GroupName, summary: &ComparisonSummary) -> String {
     text
 }
 
-/// For `status`: a paragraph for each group with an unusual result, those whose users suffer first.
+/// For `status`: a paragraph for each group with an unusual result, those whose users suffer first. It stands
+/// last, where a small terminal shows it.
 pub(super) fn findings(groups: &[GroupStatus]) -> String {
     let all = groups.iter().filter_map(|group| Some((&group.name, group.comparison.as_ref()?)));
-    let mut unusual: Vec<_> = all.filter(|(_, it)| it.result.is_unusual()).collect();
+    let mut unusual: Vec<_> = all.filter(|(_, it)| it.finding.is_some()).collect();
     unusual.sort_by_key(|(_, it)| it.result == ComparisonResult::StandbyWorse);
     let mut text = String::new();
     for (group, compared) in unusual.iter().take(FINDINGS) {
@@ -68,9 +70,10 @@ pub(super) fn findings(groups: &[GroupStatus]) -> String {
 
 /// For `status`: one line that tells silence from calm.
 pub(super) fn totals(groups: &[GroupStatus]) -> String {
-    let all = || groups.iter().filter_map(|group| Some(group.comparison.as_ref()?.result));
+    let compared = || groups.iter().filter_map(|group| group.comparison.as_ref());
+    let all = || compared().filter(|it| it.finding.is_none()).map(|it| it.result);
     let counts = [
-        (all().filter(|it| it.is_unusual()).count(), "unusual"),
+        (compared().filter(|it| it.finding.is_some()).count(), "unusual (see the end)"),
         (all().filter(|it| *it == ComparisonResult::Usual).count(), "as usual"),
         (all().filter(|it| *it == ComparisonResult::Learning).count(), "still learning"),
     ];

@@ -46,6 +46,7 @@ pub struct Comparison {
     classes: Classes,
     learning: u32,
     assessment: Assessment,
+    separate: Option<Box<[Finding; 2]>>,
 }
 
 impl Comparison {
@@ -57,6 +58,7 @@ impl Comparison {
             classes: Classes::default(),
             learning,
             assessment: Assessment::Learning { windows: 0, needed: learning },
+            separate: None,
         }
     }
 
@@ -76,6 +78,11 @@ impl Comparison {
     /// The result of the last window.
     pub const fn assessment(&self) -> &Assessment {
         &self.assessment
+    }
+
+    /// By plane, the findings behind a shared result, if each plane has a problem of its own.
+    pub fn separate(&self) -> Option<&[Finding; 2]> {
+        self.separate.as_deref()
     }
 
     /// Forgets what is usual and learns again. Call it when the load moves between the planes.
@@ -114,7 +121,8 @@ impl Comparison {
         &self.assessment
     }
 
-    fn assess(&self, calls: &Calls) -> Assessment {
+    fn assess(&mut self, calls: &Calls) -> Assessment {
+        self.separate = None;
         let learned = self.services.iter().map(|s| s.latency.learned().max(s.failures.learned()));
         let windows = learned.max().unwrap_or(0);
         if windows < self.learning {
@@ -125,6 +133,7 @@ impl Comparison {
             [None, Some(finding)] => self.continued(Some(1), finding),
             // Each plane has a problem of its own, so a switch would trade one for the other.
             [Some(first), Some(second)] => {
+                self.separate = Some(Box::new([first.clone(), second.clone()]));
                 self.continued(None, if second.windows > first.windows { second } else { first })
             }
             [None, None] => (self.finding(Place::Both, calls))

@@ -149,9 +149,28 @@ impl Latency {
             return known;
         }
         let levels = micros.map(|micros| level(micros.into()));
+        if self.may_still_be_faulty(levels) {
+            self.paused += 1;
+            return None;
+        }
         (self.last, self.streak, self.recent) = (None, None, levels.map(stored));
         self.learn(load.slot, levels);
         None
+    }
+
+    /// At a load that is not known yet: whether the named plane may still have its fault. To learn would make that usual.
+    /// The finding itself stays only while both planes respond as before, since the load may explain anything else.
+    fn may_still_be_faulty(&mut self, levels: [i64; 2]) -> bool {
+        let Some((plane, last)) = self.named.map(usize::from).zip(self.last) else { return false };
+        let (before, gap) = (last.levels(), |it: [i64; 2]| it[plane] - it[1 - plane]);
+        if self.paused >= PAUSE_WINDOWS || gap(levels) * 4 < gap(before) * 3 {
+            self.named = None;
+            return false;
+        }
+        if [0, 1].iter().any(|at| (levels[*at] - before[*at]).abs() > LEAST_GAP) {
+            self.streak = None;
+        }
+        true
     }
 
     /// The medians of both planes once each has enough answers, and the lower number of answers.

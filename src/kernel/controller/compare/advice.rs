@@ -1,6 +1,6 @@
 //! Findings in words, and whether a switchover would help: for `status`, approval requests, dry runs, reports and the alarm.
 
-use super::group::{Found, compared_services};
+use super::group::{Compared, Found, Gap, Measured, compared_services};
 use super::learned::Learned;
 use super::shown::{Advice, MeasuredBy};
 use crate::kernel::controller::alarm::conditions::Conditions;
@@ -49,13 +49,49 @@ pub(crate) fn now(ledger: &Ledger, learned: &Learned, group: &GroupName) -> Opti
         None if !facts.source.good() => {
             (None, reasons::why_uncertain(from, &facts.source.reason()))
         }
-        None => match compared {
-            None => (None, reasons::why_not_compared()),
-            Some(it) if it.is_learning() => (None, reasons::why_learning()),
-            Some(_) => (Some(false), reasons::why_usual()),
-        },
+        None => {
+            let active = config.plane_index(from)?;
+            compared.map_or_else(
+                || (None, reasons::why_not_compared()),
+                |it| without_finding(config, it, active),
+            )
+        }
     };
     Some(Advised::new(helps, to, &why))
+}
+
+/// Both planes are healthy, and nothing is unusual. But what is usual may have been learned while a plane was bad.
+fn without_finding(config: &Cluster, compared: &Compared, active: usize) -> (Option<bool>, Reason) {
+    let words = |plane| gap_words(config, &compared.name, compared.gap(plane)?);
+    match (words(active), words(1 - active)) {
+        (Some(gap), _) => (None, gap),
+        (None, Some(gap)) => (Some(false), gap),
+        (None, None) if compared.is_learning() => (None, reasons::why_learning()),
+        (None, None) => (Some(false), reasons::why_usual()),
+    }
+}
+
+pub(super) fn gap_words(config: &Cluster, group: &GroupName, gap: Gap) -> Option<Reason> {
+    let subject = subject(config, group, gap.by, gap.service)?;
+    let [plane, other] = [gap.plane, 1 - gap.plane].map(|place| &config.planes[place].name);
+    Some(match gap.what {
+        Measured::Latency(own, others) => {
+            reasons::gap_in_latency(&subject, &own, plane, &others, other)
+        }
+        Measured::Failures(failed, all) => reasons::gap_in_failures(&subject, &failed, &all, plane),
+    })
+}
+
+fn service_at(config: &Cluster, group: &GroupName, place: usize) -> Option<ServiceName> {
+    compared_services(config.groups.get(group)?).nth(place).cloned()
+}
+
+/// What a source measures at a place.
+fn subject(config: &Cluster, group: &GroupName, by: MeasuredBy, place: usize) -> Option<Reason> {
+    if by == MeasuredBy::Gateways {
+        return Some(reasons::gateway_traffic(group));
+    }
+    Some(service_at(config, group, place)?.to_string().into())
 }
 
 /// The same for a switchover, by what its record holds of the moment when it began.
@@ -66,7 +102,7 @@ pub(crate) fn in_retrospect(switchover: &Switchover) -> Option<Advice> {
         _ if !guards.target_good => (false, reasons::why_unhealthy(to)),
         _ if guards.source_out && drill.is_none() => (true, reasons::why_only_down(from, to)),
         Some(worse) => (worse.plane == *from, worse.finding.clone()),
-        None => (false, reasons::why_none_worse()),
+        None => return Some(Advised(None, reasons::switch_no_known_fault(to)).into()),
     };
     Some(Advised::new(Some(helps), to, &why).into())
 }
@@ -80,11 +116,13 @@ pub(crate) fn for_request(ledger: &Ledger, learned: &Learned, ask: &Ask) -> Vec<
     advice.into_iter().chain(learned.capacity_warning(ledger, &ask.group, &ask.to)).collect()
 }
 
-/// One alarm for each group of which one plane is worse. What both planes share is no matter for a failover controller.
+/// One alarm for each plane of a group that has a problem of its own. What both planes share is no matter for a failover controller.
 pub(crate) fn conditions(ledger: &Ledger, learned: &Learned, all: &mut Conditions) {
     let Some(config) = ledger.config() else { return };
-    for compared in &learned.groups {
-        let Some(found @ Found { plane: Some(plane), .. }) = compared.found() else { continue };
+    for (compared, found) in
+        learned.groups.iter().flat_map(|it| it.findings().into_iter().map(move |found| (it, found)))
+    {
+        let Some(plane) = found.plane else { continue };
         let (group, plane) = (&compared.name, &config.planes[plane].name);
         let Some((finding, culprits)) = described(config, group, found) else { continue };
         let advice = now(ledger, learned, group).map(|Advised(_, text)| text);
@@ -101,16 +139,9 @@ pub(super) fn described(
     found: Found<'_>,
 ) -> Option<(Reason, Vec<ServiceName>)> {
     let Finding { service, signal, values, usual, culprits, .. } = found.finding;
-    let services = compared_services(config.groups.get(group)?);
-    let name = |place: usize| services.clone().nth(place).cloned();
-    let (subject, culprits) = if found.by == MeasuredBy::Gateways {
-        (reasons::gateway_traffic(group), Vec::new())
-    } else {
-        (
-            name(*service)?.to_string().into(),
-            culprits.iter().filter_map(|it| name(it.service)).collect(),
-        )
-    };
+    let subject = subject(config, group, found.by, *service)?;
+    let culprits = culprits.iter().filter(|_| found.by != MeasuredBy::Gateways);
+    let culprits = culprits.filter_map(|it| service_at(config, group, it.service)).collect();
     let words = match (signal, found.plane) {
         (Signal::Latency, Some(_)) => reasons::plane_slow,
         (Signal::Latency, None) => reasons::both_slow,

@@ -12,6 +12,8 @@ use crate::kernel::ledger::{Cluster, Group};
 
 /// A plane serves a load well if at most one request in so many fails.
 const FAILS_ONE_IN: u64 = 100;
+/// Windows without a reading after which the findings of a source no longer count.
+const SILENT_WINDOWS: u8 = 3;
 
 /// The services that are compared for a group: its own, then those that both planes share. Indexes refer to this order.
 pub(super) fn compared_services(group: &Group) -> impl Iterator<Item = &ServiceName> + Clone {
@@ -69,6 +71,53 @@ struct Source {
     by: MeasuredBy,
     comparison: Comparison,
     last: Vec<[Last; 2]>,
+    /// Windows in a row without any reading.
+    silent: u8,
+}
+
+impl Source {
+    fn findings(&self) -> Vec<Found<'_>> {
+        let (by, assessment) = (self.by, self.comparison.assessment());
+        match self.comparison.separate() {
+            _ if self.silent >= SILENT_WINDOWS => Vec::new(),
+            Some(both) => [0, 1].map(|it| Found { plane: Some(it), by, finding: &both[it] }).into(),
+            None => {
+                let plane = assessment.worse_plane();
+                Vec::from_iter(assessment.finding().map(|finding| Found { plane, by, finding }))
+            }
+        }
+    }
+}
+
+/// A large difference between the planes in the last window, although no rule has found it unusual.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Gap {
+    /// The plane that does worse.
+    pub(super) plane: usize,
+    pub(super) by: MeasuredBy,
+    pub(super) service: usize,
+    pub(super) what: Measured,
+}
+
+/// What a [`Gap`] consists of.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Measured {
+    /// Microseconds on the plane that does worse, and on the other.
+    Latency(u64, u64),
+    /// Failures, and requests.
+    Failures(u64, u64),
+}
+
+impl Measured {
+    /// At least a tenth of the requests fails on `one` but not on `other`, or `one` takes twice as long and 5 ms more.
+    fn between(one: Measurement, other: Option<Measurement>) -> Option<Self> {
+        let fails = |it: Measurement| it.failures >= 5 && it.failures * 10 >= it.requests;
+        if fails(one) && !other.is_some_and(fails) {
+            return Some(Self::Failures(one.failures, one.requests));
+        }
+        let (own, others) = (one.latency_us?, other?.latency_us?);
+        (own >= (2 * others).max(others + 5_000)).then_some(Self::Latency(own, others))
+    }
 }
 
 /// What is unusual about a group.
@@ -88,6 +137,8 @@ pub(super) struct Compared {
     basis: u64,
     /// As [`Observed::route`], in the last window of any process.
     route: (u8, u8),
+    /// The last known load in whole units a second. It stands in while no source tells the load.
+    rate: Option<u64>,
     /// Whether this process has closed a window. Until then, findings may be old.
     pub(super) current: bool,
     /// Those that have delivered anything, in the order of [`MeasuredBy`].
@@ -107,6 +158,7 @@ impl Compared {
             name,
             basis,
             route: (0, 0),
+            rate: None,
             current: false,
             sources: Vec::new(),
             ranges: Vec::new(),
@@ -147,7 +199,8 @@ impl Compared {
         self.follow_route(seen.route);
         let before = self.found().map(|found| found.plane);
         let rate = seen.load.map(|(_, it)| it.rates[0].saturating_add(it.rates[1]) / 1_000);
-        let learn = config.comparison.learn;
+        self.rate = rate.or(self.rate);
+        let (rate, learn) = (self.rate, config.comparison.learn);
         self.feed(MeasuredBy::Checks, &seen.checks, rate, &seen.calls, learn);
         let readings: Vec<[Reading; 2]> = seen.queries.iter().map(|it| it.readings).collect();
         let mut weighted = seen.calls.clone();
@@ -197,11 +250,16 @@ impl Compared {
             Err(place) => {
                 let comparison = Comparison::new(readings.len(), learn);
                 self.sources.reserve_exact(1);
-                self.sources.insert(place, Source { by, comparison, last: Vec::new() });
+                self.sources.insert(place, Source { by, comparison, last: Vec::new(), silent: 0 });
                 place
             }
         };
         let source = &mut self.sources[place];
+        if source.comparison.services() < readings.len() {
+            source.comparison = Comparison::new(readings.len(), learn);
+        }
+        let silent = readings.iter().flatten().all(|it| *it == Reading::default());
+        source.silent = if silent { source.silent.saturating_add(1) } else { 0 };
         source.comparison.observe(readings, rate, calls);
         source.last = readings.iter().map(|planes| planes.map(Last::of)).collect();
     }
@@ -238,22 +296,38 @@ impl Compared {
         load.observe(seen.wall.0 / 1_000, carried);
     }
 
-    /// What the sources have found. If they blame different planes, both are worse.
+    /// What the sources have found: a problem that both planes share, or else the first finding for each plane.
+    pub(super) fn findings(&self) -> Vec<Found<'_>> {
+        let sources = self.sources.iter().filter(|_| self.current);
+        let all: Vec<Found<'_>> = sources.flat_map(Source::findings).collect();
+        let first = |plane| all.iter().find(|it| it.plane == plane).copied();
+        // Health checks may miss a problem that users have on both planes.
+        first(None).map_or_else(
+            || [0, 1].into_iter().filter_map(|it| first(Some(it))).collect(),
+            |it| vec![it],
+        )
+    }
+
+    /// The first of them. It has no plane unless exactly one is worse.
     pub(super) fn found(&self) -> Option<Found<'_>> {
-        let all = self.sources.iter().filter(|_| self.current).filter_map(|source| {
-            let assessment = source.comparison.assessment();
-            Some(Found {
-                plane: assessment.worse_plane(),
-                by: source.by,
-                finding: assessment.finding()?,
+        match self.findings()[..] {
+            [] => None,
+            [only] => Some(only),
+            [first, ..] => Some(Found { plane: None, ..first }),
+        }
+    }
+
+    /// The largest gap against `plane`; failures come first.
+    pub(super) fn gap(&self, plane: usize) -> Option<Gap> {
+        let gaps = self.measurements().filter_map(|(by, service, planes)| {
+            Some(Gap {
+                plane,
+                by,
+                service,
+                what: Measured::between(planes[plane]?, planes[1 - plane])?,
             })
         });
-        all.reduce(|first, next| match (first.plane, next.plane) {
-            (Some(one), Some(other)) if one != other => Found { plane: None, ..first },
-            // Health checks may miss a problem that users have on both planes.
-            (Some(_), None) => next,
-            _ => first,
-        })
+        gaps.max_by_key(|gap| gap.what)
     }
 
     /// Whether no source knows yet what is usual.

@@ -234,13 +234,16 @@ mod tests {
         config
     }
 
+    /// Service, plane and value.
+    type Row = (&'static str, &'static str, u64);
+
     /// One window, in which the six queries get these samples.
-    fn window(answers: [Option<&[(&str, &str, u64)]>; 6]) -> Results {
+    fn window(answers: [Option<&[Row]>; 6]) -> Results {
         let (config, mut f, mut queries) = (config(), Fixture::new(shared()), Queries::default());
         queries.ask(&config, &mut f.out, MS);
         queries.ask(&config, &mut f.out, MS);
         for (id, samples) in f.effects::<6>().into_iter().zip(answers) {
-            let sample = |(service, plane, value): &(&str, &str, u64)| MetricSample {
+            let sample = |(service, plane, value): &Row| MetricSample {
                 labels: [service, plane].map(|it| (*it).to_owned()),
                 millionths: Some(*value),
             };

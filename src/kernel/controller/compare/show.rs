@@ -1,9 +1,10 @@
 //! Renders what a controller has learned.
 
 use super::advice;
-use super::group::{Compared, compared_services};
+use super::group::{Compared, Measured, compared_services};
 use super::shown::{
-    Advice, Capacity, ComparisonResult, ComparisonSummary, GroupComparison, ServiceMeasured,
+    Advice, Capacity, ComparisonResult, ComparisonSummary, GroupComparison, MeasuredBy,
+    ServiceMeasured,
 };
 use crate::kernel::controller::View;
 use crate::kernel::domain::{GroupName, PlaneName, Reasons, ServiceName, reasons};
@@ -55,7 +56,9 @@ impl View {
             } else {
                 ComparisonResult::Usual
             };
-            return Some(ComparisonSummary::of(calm));
+            return Some(
+                self.failing(config, compared, calm).unwrap_or_else(|| ComparisonSummary::of(calm)),
+            );
         };
         let active = &self.routes.get(group)?.plane;
         let plane = found.plane.map(|plane| config.planes[plane].name.clone());
@@ -64,7 +67,15 @@ impl View {
             Some(_) => ComparisonResult::StandbyWorse,
             None => ComparisonResult::Shared,
         };
-        let (finding, culprits) = advice::described(config, group, found)?;
+        let mut all =
+            compared.findings().into_iter().filter_map(|it| advice::described(config, group, it));
+        let (mut finding, mut culprits) = all.next()?;
+        if let Some((second, others)) = all.next() {
+            finding = reasons::two_findings(&finding, &second);
+            culprits.truncate(1);
+            culprits.extend(others.into_iter().take(1));
+            culprits.dedup();
+        }
         let standby =
             config.other_plane(active).filter(|_| result == ComparisonResult::ActiveWorse);
         Some(ComparisonSummary {

@@ -43,7 +43,7 @@ pub struct Advice {
     pub reasons: Reasons,
 }
 
-/// The result for one group. Only an unusual result has more than `result`.
+/// The result for one group. It has more than `result` if that is unusual, or if many requests of users fail.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct ComparisonSummary {
     /// What the controller that answered has found.

@@ -43,7 +43,7 @@ pub struct DrillReport {
     /// What it waits for, and what to do about it, where that is not time alone.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub waits_for: Option<String>,
-    /// While it runs: why the other plane may not carry the load.
+    /// While it runs, and for the newest dry run: why the other plane may not carry the load.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub capacity_warning: Option<String>,
     /// While it is away: in so many milliseconds it is brought home.
@@ -201,7 +201,12 @@ impl View {
         let left_ms = away.map(|until| until.0.saturating_sub(self.ledger.time().0));
         let waits_for = self.drill_waits_for(&drill);
         let instead = self.interrupted_by(&drill);
-        let moves = drill.state != State::Ended && drill.to != drill.home;
+        let mut same_group =
+            self.ledger.drills().kept.values().filter(|it| it.group == drill.group);
+        // A dry run ends at once.
+        let just_run =
+            drill.kind == DrillKind::DryRun && same_group.next_back().is_some_and(|it| it.id == id);
+        let moves = just_run || (drill.state != State::Ended && drill.to != drill.home);
         let capacity_warning = self.capacity_warning(&drill.group, &drill.to).filter(|_| moves);
         Some(DrillReport {
             drill,

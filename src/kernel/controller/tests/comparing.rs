@@ -82,6 +82,19 @@ fn a_slow_service_is_named_and_moves_nobody_and_the_record_of_a_switch_keeps_the
     trio.run_until("the alarm ends", |trio| alarms(trio, AlarmKind::Comparison).is_empty());
     let advice = trio.view(2).switchovers().next().unwrap().impact.advice.unwrap();
     assert!(advice.helps == Some(true) && advice.text.contains(finding), "{advice:?}");
+
+    // The slow east is usual by now, and still no place to go to or to stay in.
+    until(&mut trio, ComparisonResult::Usual);
+    let advice = dry_run(&mut trio).advice.unwrap();
+    assert!(
+        advice.helps == Some(false) && advice.text.contains("70 ms on east and 30 ms on west"),
+        "{advice:?}"
+    );
+    trio.ask(1, switch("shop", None, SwitchKind::Planned));
+    until(&mut trio, ComparisonResult::Learning);
+    until(&mut trio, ComparisonResult::Usual);
+    assert_eq!(dry_run(&mut trio).advice.unwrap().helps, None);
+    assert_eq!(trio.view(2).switchovers().next().unwrap().impact.advice.unwrap().helps, None);
 }
 
 #[test]
@@ -104,10 +117,39 @@ fn a_slow_standby_or_a_shared_slowdown_speaks_against_a_switch_but_never_holds_a
     assert_eq!(advice.text, "switching to west would help: east is unhealthy, and west is healthy");
 }
 
-/// A gateway reports `rate` connections a second to east, for eight seconds.
-fn carry(trio: &mut Trio, rate: u64) {
-    for second in 1..=16 {
-        let planes = [(plane("east"), Tally { answered: rate * second / 2, ..Tally::default() })];
+#[test]
+fn a_fault_on_each_plane_is_shared_and_both_are_named_and_have_an_alarm() {
+    let mut trio = learned(Mode::Auto);
+    trio.takes = |at| match (at.host == EAST, at.port == CART) {
+        (true, false) | (false, true) => 90 * SECOND / 1_000,
+        _ => with_cart(at, 20, 20),
+    };
+    until(&mut trio, ComparisonResult::Shared);
+    let finding = compared(&trio, 1).summary.finding.unwrap();
+    assert!(
+        finding.contains("web is slow on east") && finding.contains("cart is slow on west"),
+        "{finding}"
+    );
+    trio.run_until("two alarms", |trio| alarms(trio, AlarmKind::Comparison).len() == 2);
+}
+
+#[test]
+fn users_that_fail_at_the_gateways_are_shown_although_nothing_compares_with_them() {
+    let mut trio = learned(Mode::Auto);
+    carry(&mut trio, 8, 12);
+    let summary = trio.view(1).comparison_summary(&group("shop")).unwrap();
+    assert!(summary.finding.unwrap().starts_with("gateway traffic of shop has just failed"));
+    assert_eq!(
+        (summary.advice.unwrap().helps, compared(&trio, 1).capacity.unwrap().proven_milli),
+        (None, [].into())
+    );
+}
+
+/// A gateway reports so many good and failed connections a second to east, for eight seconds.
+fn carry(trio: &mut Trio, good: u64, bad: u64) {
+    for half in 1..=16 {
+        let [answered, failed] = [good, bad].map(|rate| rate * half / 2);
+        let planes = [(plane("east"), Tally { answered, failed, ..Tally::default() })];
         let epoch = trio.view(1).routes[&group("shop")].epoch;
         let report = GatewayReport {
             gateway: GatewayName::new("edge").unwrap(),
@@ -126,7 +168,7 @@ fn carry(trio: &mut Trio, rate: u64) {
 fn dry_runs_drills_and_approval_requests_warn_of_a_load_that_the_target_has_never_served() {
     let mut trio = learned(Mode::Ask);
     assert_eq!((compared(&trio, 2).capacity, dry_run(&mut trio).warnings), (None, Vec::new()));
-    carry(&mut trio, 200);
+    carry(&mut trio, 200, 0);
     let capacity = compared(&trio, 3).capacity.expect("controller 1 passes the counts on");
     assert_eq!(capacity.proven_milli, [(plane("east"), 200_000)].into());
     let warning = "west may not carry shop: no load has been measured there, and the next hour may need 300 connections a second";

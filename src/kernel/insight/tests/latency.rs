@@ -119,6 +119,22 @@ fn load_on_the_active_plane_is_no_fault_but_a_fault_under_that_load_is_found() {
 }
 
 #[test]
+fn a_finding_outlasts_a_load_that_was_never_seen_and_ends_there_with_its_fault() {
+    let mut shop = Shop::new(9);
+    shop.rate = Some(100);
+    shop.run(40, [WELL; 2]);
+    shop.run(3, [SLOW_CART, WELL]);
+    for rate in [Some(400), None, Some(100), Some(900)] {
+        shop.rate = rate;
+        assert!(
+            shop.run(20, [SLOW_CART, WELL]).iter().all(|it| it.worse_plane() == Some(0)),
+            "{rate:?}"
+        );
+    }
+    assert!(names_no_plane(&shop.run(20, [WELL; 2])));
+}
+
+#[test]
 fn missing_readings_are_no_evidence_and_a_finding_expires_without_any() {
     let (mut shop, calls) = (Shop::learned(10), Calls::default());
     let alone = [[Reading::latency(900_000), Reading::default()]; 3];

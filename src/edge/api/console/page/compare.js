@@ -39,7 +39,7 @@ const CALM = { learning: "Biplane is still learning how the planes usually diffe
 export function comparisonSection(compared, planeNames) {
   const { result, advice, services, capacity, remarks = [], problems = [] } = compared;
   return section("Comparison of the planes",
-    CALM[result] ? h("p", CALM[result]) : [finding(compared), advised({ advice })],
+    CALM[result] ? h("p", CALM[result]) : finding(compared), advised({ advice }),
     capacity && h(capacity.enough ? "p" : "p.notice", prose(stop(capacity.text))),
     remarks.map(text => h("p.soft", stop(text))),
     problems.map(text => h("p.notice", prose(stop(text)))),

@@ -8,7 +8,7 @@ catalogue! {
         => "{id} {alarm_kind} of {subject} is resolved";
     alarm_raised(id, alarm_kind, text) = "{id} {alarm_kind}: {text}";
     alarm_resolved(id, text) = "{id} is over: {text}" => "{id} is resolved: {text}";
-    approval_pending(question, which, advice) = "{question}: `biplane approve {which}` or `deny`[; {advice:clauses}]";
+    approval_pending(question, which, advice) = "{question}: `biplane approve {which}` or `deny`[; at the time of the request, {advice:clauses}]";
     budget_exhausted(group) =
         "{group}: the budget of automatic switchovers is used up; `biplane ack` opens a new one"
         => "{group}: the budget of automatic switchovers is used up; `biplane ack` resets it";

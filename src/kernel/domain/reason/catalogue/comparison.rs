@@ -17,6 +17,9 @@ catalogue! {
     capacity_untried(plane, group, unit, needed) =
         "{plane} may not carry {group}: no load has been measured there, and the next hour may need {needed:milli} {unit} \
             a second";
+    gap_in_failures(service, failed, requests, plane) = "{service} has just failed {failed} of {requests} times on {plane}";
+    gap_in_latency(service, latency, plane, other_latency, other) =
+        "{service} takes {latency:micros} on {plane} and {other_latency:micros} on {other}";
     gateway_traffic(group) = "gateway traffic of {group}";
     plane_fails(service, plane, share, other, other_share, usual, other_usual) =
         "{service} fails on {plane}: {share:ppm} of requests, against {other_share:ppm} on {other} (usually {usual:ppm} and \
@@ -28,6 +31,8 @@ catalogue! {
     switch_helps(to, why) = "switching to {to} would help: {why}";
     switch_may_help(to, why) = "it is not known whether switching to {to} would help: {why}";
     switch_no_help(to, why) = "switching to {to} would not help: {why}";
+    switch_no_known_fault(to) = "switching to {to} would cure no known fault";
+    two_findings(one, other) = "{one}; {other}";
     unusual_latency(service, plane, latency, rank) = "{service} takes {latency:micros} on {plane}: {rank}";
     unusual_load(rate, unit, rank) = "the load is {rate:milli} {unit} a second: {rank}";
     value_above(days) = "above its usual range of {days} days";
@@ -37,7 +42,6 @@ catalogue! {
     why_both_worse() = "both planes are worse than usual";
     why_dependency_down(service) = "both planes need {service}, which is down";
     why_learning() = "both planes are healthy, and the comparison is still learning";
-    why_none_worse() = "neither plane was known to be worse than the other";
     why_not_compared() = "both planes are healthy, and the group is not compared";
     why_only_down(plane, other) = "{plane} is unhealthy, and {other} is healthy";
     why_only_worse(plane) = "only {plane} is worse than usual";
