@@ -137,7 +137,7 @@ mod tests {
 
     /// The changes that these settings make to a file, as `KEY=VALUE`.
     fn changes_of(text: &str, settings: &[&str]) -> Result<Vec<String>, String> {
-        let before = parse_cluster("cluster.toml", text).unwrap().cluster;
+        let before = parse_cluster("cluster.toml", text).map_err(|it| it.to_string())?.cluster;
         let settings: Vec<_> =
             settings.iter().map(|text| setting(text)).collect::<Result<_, _>>()?;
         let after = changed(text, before.clone(), &settings).map_err(|failure| failure.what)?;

@@ -88,12 +88,8 @@ mod tests {
     fn outage_minutes_show_in_every_format_once_they_are_counted() {
         let old = Month { month: "2026-11".to_owned(), outages: 1, ..Month::default() };
         let (with_failover_ms, without_failover_ms) = (Some(4_200), Some(2_550_000));
-        let new = Month {
-            month: "2026-12".to_owned(),
-            with_failover_ms,
-            without_failover_ms,
-            ..old.clone()
-        };
+        let new =
+            Month { month: "2026-12".to_owned(), with_failover_ms, without_failover_ms, ..old };
         let months = [new, old];
         for (format, row) in [
             (Format::Text, "2026-12  0.1                    42.5\n"),

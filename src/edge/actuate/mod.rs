@@ -20,7 +20,6 @@ mod rfc2136;
 mod route53;
 mod settings;
 mod template;
-mod tsig_key;
 mod xml;
 
 pub use addresses::Addresses;

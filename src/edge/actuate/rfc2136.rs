@@ -4,6 +4,7 @@
 
 use std::collections::BTreeSet;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
+use std::sync::Arc;
 use std::time::Duration;
 
 use domain::base::iana::{Class, Opcode, Rcode};
@@ -17,7 +18,7 @@ use tokio::time::Instant;
 
 use super::interface::{Failure, Observed, Reply, Stamp, Target, Wanted};
 use super::settings::Rfc2136Settings;
-use super::tsig_key;
+use crate::edge::identity::TsigKey;
 use crate::edge::names::{Names, Octets};
 
 /// The driver.
@@ -34,14 +35,14 @@ type Record<'a> = (&'a str, Class, u32, Rtype, Vec<u8>);
 /// One connection to the server.
 struct Session<'a> {
     settings: &'a Rfc2136Settings,
-    key: Key,
+    key: Arc<Key>,
     stream: TcpStream,
 }
 
 impl Rfc2136 {
     async fn connect(&self) -> Result<Session<'_>, Failure> {
         let (settings, server) = (&self.settings, &self.settings.server);
-        let key = tsig_key::read(&settings.key)?;
+        let key = TsigKey::read(&settings.key).map_err(Failure::Denied)?.key;
         let stream = self.names.reach(server, Instant::now() + self.timeout).await;
         let stream = stream
             .map_err(|error| Failure::Unknown(format!("cannot connect to {server}: {error}")))?;

@@ -15,7 +15,7 @@ use super::reconcile::Timing;
 use super::rfc2136::Rfc2136;
 use super::route53::Route53;
 use super::template::Template;
-use super::tsig_key;
+use crate::edge::identity::TsigKey;
 use crate::edge::names::Names;
 use crate::edge::notify::Address as Url;
 use crate::kernel::domain::{Address, GatewayName, PlaneName, ServiceName};
@@ -197,7 +197,7 @@ impl TargetSettings {
     /// If the file is missing or wrong.
     pub fn check_files(&self) -> Result<(), Failure> {
         match &self.kind {
-            Kind::Rfc2136(it) => tsig_key::read(&it.key).map(drop),
+            Kind::Rfc2136(it) => TsigKey::read(&it.key).map(drop).map_err(Failure::Denied),
             Kind::File(it) => Template::read(&it.template).map(drop),
             Kind::External { transport: Transport::Webhook { secret, .. }, .. } => {
                 read_setting(secret, "secret").map(drop)

@@ -85,7 +85,3 @@ pub(super) const NOTIFY_PAUSE_MAX: Duration = Duration::from_secs(8);
 pub(super) const NOTIFY_AGAIN: Duration = Duration::from_secs(300);
 /// Unanswered NOTIFY messages at once, for each address.
 pub(super) const NOTIFY_AT_ONCE: usize = 8;
-/// Maximum size of a file with a TSIG key, in bytes.
-pub(super) const KEY_FILE_BYTES: u64 = 64 << 10;
-/// Minimum size of the secret of a TSIG key, in bytes.
-pub(super) const SECRET_BYTES_MIN: usize = 16;

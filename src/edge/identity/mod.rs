@@ -11,6 +11,7 @@ mod pem;
 mod tls;
 mod token;
 mod trust;
+mod tsig;
 
 #[cfg(test)]
 mod tests;
@@ -27,6 +28,7 @@ pub use tls::{
 };
 pub use token::{TokenEntry, Tokens, new_token, token_hash};
 pub use trust::{AUTHORITIES_MAX, Fingerprint, Trust};
+pub use tsig::TsigKey;
 
 /// Why an identity cannot be used, with what to do.
 #[derive(Debug, thiserror::Error)]

@@ -9,7 +9,8 @@ use biplane::edge::dns::{ask_addresses, ask_serial};
 use super::server::{IPS, Server, block_on, output, plane_in, run, write};
 use crate::world::EAST;
 
-const SECRETS: [&str; 2] = ["dGhlIHJpZ2h0IHNlY3JldCBvZiB0aGlzIHRlc3QgLi4=", "YSB3cm9uZyBzZWNyZXQ="];
+const SECRETS: [&str; 2] =
+    ["dGhlIHJpZ2h0IHNlY3JldCBvZiB0aGlzIHRlc3QgLi4=", "YSB3cm9uZyBzZWNyZXQgb2YgdGhpcyB0ZXN0"];
 const ZONE: &str = "$ORIGIN example.com.\n$TTL 300\n@ SOA ns hostmaster 1 60 60 3600 5\n@ NS ns\n\
                     ns A 192.0.2.53\nshop A 192.0.2.20\n";
 const PATIENCE: Duration = Duration::from_secs(5);

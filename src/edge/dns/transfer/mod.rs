@@ -4,7 +4,6 @@
 //! any of them. A zone that is withheld from resolvers is withheld from secondaries too.
 
 mod history;
-mod key;
 mod listing;
 mod notify;
 mod reply;
@@ -22,7 +21,7 @@ use std::time::Instant;
 use arc_swap::ArcSwap;
 use tokio::sync::{Notify, Semaphore};
 
-pub use key::TsigKey;
+pub use crate::edge::identity::TsigKey;
 pub(super) use notify::announce;
 pub(super) use request::is_for_secondaries;
 pub(super) use send::{answer_tcp, answer_udp};

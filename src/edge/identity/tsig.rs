@@ -10,12 +10,15 @@ use domain::tsig::{Algorithm, Key, KeyName};
 use domain::utils::base64;
 use sha2::{Digest as _, Sha256};
 
-use super::super::limits::{KEY_FILE_BYTES, SECRET_BYTES_MIN};
+/// Maximum size of a file with a TSIG key, in bytes.
+const KEY_FILE_BYTES: u64 = 64 << 10;
+/// Minimum size of the secret of a TSIG key, in bytes.
+const SECRET_BYTES_MIN: usize = 16;
 
 /// A key with its name and algorithm. Nothing prints its secret.
 #[derive(Clone)]
 pub struct TsigKey {
-    pub(super) key: Arc<Key>,
+    pub(crate) key: Arc<Key>,
     /// Of the secret, to compare keys.
     digest: [u8; 32],
 }
@@ -40,7 +43,7 @@ impl TsigKey {
         key.map_err(|why| format!("the TSIG key file {} {why}", path.display()))
     }
 
-    pub(super) fn parse(text: &str) -> Result<Self, String> {
+    pub(crate) fn parse(text: &str) -> Result<Self, String> {
         const NO_KEY: &str =
             "has no key: create one with `tsig-keygen NAME`, or write ALGORITHM:NAME:SECRET";
         let words = words(text.trim_start_matches('\u{feff}'));
@@ -89,7 +92,7 @@ impl TsigKey {
     }
 
     /// Its name, in lower case.
-    pub(super) fn name(&self) -> String {
+    pub(crate) fn name(&self) -> String {
         self.key.name().to_string().to_ascii_lowercase()
     }
 }
