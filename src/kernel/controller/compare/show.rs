@@ -90,6 +90,25 @@ impl View {
         })
     }
 
+    /// Users fail on the active plane, and the other one has none to compare them with.
+    fn failing(
+        &self,
+        config: &Cluster,
+        compared: &Compared,
+        result: ComparisonResult,
+    ) -> Option<ComparisonSummary> {
+        let group = &compared.name;
+        let gap = compared.gap(config.plane_index(&self.routes.get(group)?.plane)?)?;
+        let of_users = gap.by != MeasuredBy::Checks && matches!(gap.what, Measured::Failures(..));
+        let finding = advice::gap_words(config, group, gap).filter(|_| of_users)?;
+        Some(ComparisonSummary {
+            finding: Some(finding.to_string()),
+            advice: advice::now(&self.ledger, &self.learned, group).map(Advice::from),
+            reasons: Reasons::of("finding", &finding),
+            ..ComparisonSummary::of(result)
+        })
+    }
+
     fn capacity(
         &self,
         config: &Cluster,
