@@ -2,10 +2,14 @@
 
 use crate::kernel::domain::WallTime;
 
-/// Seconds since 1970 of a date with an optional time, as in RFC 3339. Without a zone it is UTC.
+/// Seconds since 1970 of a date with an optional time, as in RFC 3339 or `31.01.2026 12:00`. Without a zone it is UTC.
 pub(super) fn date_time(text: &str) -> Option<f64> {
     let (date, rest) = text.split_at_checked(10)?;
-    let midnight = (WallTime::of_date(&date.replace('/', "-"))?.0 / 1_000) as f64;
+    let date = match date.split('.').collect::<Vec<_>>()[..] {
+        [day, month, year] if year.len() == 4 => format!("{year}-{month}-{day}"),
+        _ => date.replace(['/', '.'], "-"),
+    };
+    let midnight = (WallTime::of_date(&date)?.0 / 1_000) as f64;
     if rest.is_empty() {
         return Some(midnight);
     }
@@ -96,6 +100,7 @@ mod tests {
         for text in [
             "2024-03-01T12:30:00Z",
             "2024-03-01 12:30",
+            "01.03.2024 12:30",
             "2024/03/01 12:30:00.000 UTC",
             "2024-03-01t14:00:00+01:30",
             "2024-03-01T07:30:00-0500",

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use super::History;
 use super::planes::{Figure, Planes};
-use super::signals::Series;
+use super::signals::{LEARNING_SECONDS, Series, span};
 use super::table::{Column, Table};
 use super::words::quoted;
 use crate::cli::exit::Failure;
@@ -33,15 +33,42 @@ fn parts(name: &str) -> Option<(&str, &str, Unit)> {
     Some((parts.next()?, plane, unit))
 }
 
+/// A note for two columns such as `cart_east_ms` and `cart_west_ms`, which look meant for the plane comparison.
+fn misspelled(columns: &[Column]) -> Option<String> {
+    let mut planes = BTreeMap::new();
+    columns.iter().find_map(|Column { name, .. }| {
+        let mut words: Vec<&str> = name.rsplitn(3, ['_', '-', ' ', '.', '/', ':']).collect();
+        words.reverse();
+        let dotted = words.join(".");
+        let (service, plane, _) = parts(&dotted)?;
+        let other = planes.insert(service.to_owned(), plane.to_owned())?;
+        (other != plane).then(|| {
+            format!(
+                "no planes were compared: each column was read as a signal. To compare planes, write {} as {}.",
+                quoted(name),
+                quoted(&dotted)
+            )
+        })
+    })
+}
+
 /// The history in a table. `requests` stands in for `requests` columns that are missing.
 pub(super) fn history(
     table: Table,
     requests: u64,
     notes: &mut Vec<String>,
 ) -> Result<History, Failure> {
-    let Table { seconds, columns, labels } = table;
+    let Table { seconds, dated, columns, labels } = table;
     let points = |values: &[f64]| seconds.iter().copied().zip(values.iter().copied()).collect();
     if columns.iter().filter(|column| parts(&column.name).is_some()).count() < 2 {
+        if let Some(note) = misspelled(&columns) {
+            notes.push(note);
+        } else if !dated && span(seconds.iter().copied()) < LEARNING_SECONDS {
+            notes.push(
+                "the first column was read as elapsed time. If it holds dates, such as 20260131 or a spreadsheet's 46053, write them as 2026-01-31."
+                    .to_owned(),
+            );
+        }
         let series = |Column { name, values }| Series { name, points: points(&values) };
         return Ok(History::Signals(columns.into_iter().map(series).collect(), labels));
     }

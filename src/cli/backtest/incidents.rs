@@ -51,6 +51,8 @@ struct Ranked {
     culprits: Vec<String>,
     /// Of each culprit, in the unit of the signal.
     own_rises: Vec<f64>,
+    /// Whether the order is that of each own rise times the calls of its service.
+    weighted: bool,
     known: Option<String>,
     /// The place of the known cause among the culprits, from 1.
     rank: Option<usize>,
@@ -117,10 +119,17 @@ pub(super) fn rank(text: &str) -> Result<Report, Failure> {
                 signal,
                 culprits,
                 own_rises,
+                weighted: !baseline.rates.is_empty(),
                 known,
                 rank,
             });
         }
+    }
+    if report.incidents.is_empty() && text.contains("\"resultType\"") {
+        return Err(Failure::failed(
+            "the file is a saved answer of Prometheus, which a backtest does not read",
+            "let it ask the server: biplane backtest --prometheus URL --query QUERY",
+        ));
     }
     if report.incidents.is_empty() {
         return Err(Failure::failed("the file has no `issues`", FORMAT));
@@ -195,8 +204,11 @@ impl<'a> Baseline<'a> {
 impl Report {
     pub(super) fn text(&self) -> String {
         let mut text = String::new();
-        for Ranked { set, issue, signal, culprits, own_rises, known, rank } in &self.incidents {
-            text += &paragraph(format!("{set} issue {issue}, by {signal}:").trim_start());
+        for Ranked { set, issue, signal, culprits, own_rises, weighted, known, rank } in
+            &self.incidents
+        {
+            let order = if *weighted { ", ranked by own rise times calls" } else { "" };
+            text += &paragraph(format!("{set} issue {issue}, by {signal}{order}:").trim_start());
             for (place, (name, rise)) in (1..).zip(culprits.iter().zip(own_rises)) {
                 let is_known = if *rank == Some(place) { ", the known cause" } else { "" };
                 text += &detail(&format!("{place}. {name} (own rise {}){is_known}", number(*rise)));

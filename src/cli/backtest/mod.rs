@@ -4,12 +4,14 @@
 
 mod cells;
 mod columns;
+mod coverage;
 mod incidents;
 mod planes;
 mod prometheus;
 mod scale;
 mod signals;
 mod table;
+mod times;
 mod words;
 
 use std::fs::File;

@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde::Serialize;
 
+use super::coverage::Silences;
 use super::words::{Second, count, detail, number, paragraph, quoted};
 use crate::cli::exit::Failure;
 use crate::kernel::insight::{Assessment, Calls, Comparison, Finding, Reading, Signal};
@@ -60,13 +61,9 @@ pub(super) struct Planes {
     requests: f64,
 }
 
-/// Windows in a row with the same result. The figures are those of the first.
+/// A finding, with names.
 #[derive(Debug, Serialize)]
-struct Episode {
-    /// The window in which the comparison first reports it.
-    second: Second,
-    /// The last such window.
-    until: Second,
+struct Fault {
     /// The plane that is worse; none if the problem is shared.
     plane: Option<String>,
     service: String,
@@ -77,10 +74,81 @@ struct Episode {
     culprits: Vec<String>,
 }
 
+/// Windows in a row with the same problem. The figures are those of the first.
+#[derive(Debug, Serialize)]
+struct Episode {
+    /// The window in which the comparison first reports it.
+    second: Second,
+    /// The last such window.
+    until: Second,
+    #[serde(flatten)]
+    fault: Fault,
+    /// The fault of each plane, where the problem is shared because both have one of their own.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    separate: Option<[Fault; 2]>,
+}
+
+/// The first window of the episode that still lasts.
+struct Onset {
+    /// Its findings: plane, service and signal.
+    named: Vec<(Option<usize>, usize, Signal)>,
+    /// By service and plane.
+    readings: Vec<[Reading; 2]>,
+}
+
+impl Onset {
+    /// Whether later findings are the same problem. Services that suffered from the start may take turns as the worst.
+    fn explains(&self, findings: &[(Option<usize>, &Finding)]) -> bool {
+        self.named.len() == findings.len()
+            && self.named.iter().zip(findings).all(
+                |(&(plane, service, signal), &(now, finding))| {
+                    plane == now
+                        && ((service, signal) == (finding.service, finding.signal)
+                            || self.showed(plane, finding))
+                },
+            )
+    }
+
+    /// Whether the service of a finding had a third of its rise already.
+    fn showed(&self, plane: Option<usize>, finding: &Finding) -> bool {
+        (0..2).filter(|at| plane.is_none_or(|plane| plane == *at)).any(|at| {
+            let Reading { median_us, answers, failures } = self.readings[finding.service][at];
+            let then = match finding.signal {
+                Signal::Latency => median_us.unwrap_or(0),
+                Signal::Failures => {
+                    failures.saturating_mul(1_000_000) / answers.saturating_add(failures).max(1)
+                }
+            };
+            let [then, now] =
+                [then, finding.values[at]].map(|it| it.saturating_sub(finding.usual[at]));
+            then > now / 3
+        })
+    }
+}
+
+/// The findings of the last window, each with the plane that it blames.
+fn findings(comparison: &Comparison) -> Vec<(Option<usize>, &Finding)> {
+    if let Some([first, second]) = comparison.separate() {
+        return vec![(Some(0), first), (Some(1), second)];
+    }
+    let assessment = comparison.assessment();
+    assessment.finding().map(|finding| (assessment.worse_plane(), finding)).into_iter().collect()
+}
+
+/// Whether a service has latencies on both planes, or failures.
+fn comparable([first, second]: &[[Feed; 3]; 2]) -> bool {
+    let timed = |feeds: &[Feed; 3]| !feeds[Figure::Micros as usize].0.is_empty();
+    let counted =
+        |feeds: &[Feed; 3]| feeds[Figure::Failed as usize..].iter().any(|it| !it.0.is_empty());
+    (timed(first) && timed(second)) || (counted(first) && counted(second))
+}
+
 #[derive(Debug, Serialize)]
 pub(super) struct Report {
     planes: [String; 2],
     services: Vec<String>,
+    /// Those of them that lack values on one of the planes throughout.
+    uncompared: Vec<String>,
     windows: usize,
     /// Those of them after learning.
     judged: usize,
@@ -117,10 +185,7 @@ impl Planes {
                 [figure as usize] = Feed::new(points);
         }
         let (services, feeds): (Vec<_>, Vec<_>) = by_service.into_iter().unzip();
-        if !feeds
-            .iter()
-            .any(|both| both.iter().all(|feeds| feeds.iter().any(|feed| !feed.0.is_empty())))
-        {
+        if !feeds.iter().any(comparable) {
             return Err(Failure::failed(
                 "no service has values on both planes",
                 "give each service the same name on both",
@@ -157,37 +222,48 @@ impl Planes {
         let step = steps.get(steps.len() / 2).copied().unwrap_or(1.0);
         let mut comparison = Comparison::new(self.services.len(), learn);
         let (mut episodes, mut judged, mut last) = (Vec::<Episode>::new(), 0, None);
+        let (mut silences, mut onset) = (Silences::new(self.services.len()), None::<Onset>);
+        let uncompared: Vec<String> = (self.services.iter().zip(&self.feeds))
+            .filter(|(_, feeds)| !comparable(feeds))
+            .map(|(service, _)| service.clone())
+            .collect();
         for &second in &self.seconds {
             let missed =
                 last.replace(second).map_or(0.0, |last| ((second - last) / step).round() - 1.0);
             for _ in 0..GAP_WINDOWS.min(missed as u64) {
                 comparison.observe(&[], None, calls);
             }
-            let before =
-                comparison.assessment().finding().map(|_| comparison.assessment().worse_plane());
+            onset.take_if(|_| comparison.assessment().finding().is_none());
             let readings: Vec<[Reading; 2]> = (self.feeds.iter_mut())
                 .map(|both| both.each_mut().map(|feeds| reading(feeds, second, self.requests)))
                 .collect();
+            silences.observe(second, &readings);
             let rate = self.rates.at(second).map(|rate| rate.round() as u64);
             let assessment = comparison.observe(&readings, rate, calls);
             judged += usize::from(!matches!(assessment, Assessment::Learning { .. }));
-            let (Some(finding), plane) = (assessment.finding(), assessment.worse_plane()) else {
-                continue;
-            };
-            match episodes.last_mut() {
-                Some(episode) if before == Some(plane) => episode.until = Second(second),
-                _ => episodes.push(self.episode(Second(second), plane, finding)),
+            let findings = findings(&comparison);
+            if onset.as_ref().is_some_and(|onset| onset.explains(&findings))
+                && let Some(episode) = episodes.last_mut()
+            {
+                episode.until = Second(second);
+            } else if let Some(episode) = self.episode(Second(second), &comparison) {
+                episodes.push(episode);
+                let named = findings.iter().map(|(plane, it)| (*plane, it.service, it.signal));
+                onset = Some(Onset { named: named.collect(), readings });
             }
         }
+        notes.extend(silences.notes(&self.services, &self.planes, &uncompared));
         if judged == 0 {
             notes.push(format!(
-                "nothing was judged: the comparison learns for {learn} windows first."
+                "nothing was judged: the comparison first learns from {learn} windows with values on both planes."
             ));
         }
-        let (alarms, shared) = episodes.into_iter().partition(|episode| episode.plane.is_some());
+        let (alarms, shared) =
+            episodes.into_iter().partition(|episode| episode.fault.plane.is_some());
         Report {
             planes: self.planes,
             services: self.services,
+            uncompared,
             windows: self.seconds.len(),
             judged,
             alarms,
@@ -195,11 +271,18 @@ impl Planes {
         }
     }
 
-    fn episode(&self, second: Second, plane: Option<usize>, finding: &Finding) -> Episode {
+    /// The episode that begins with the last window, if that has a finding.
+    fn episode(&self, second: Second, comparison: &Comparison) -> Option<Episode> {
+        let assessment = comparison.assessment();
+        let fault = self.fault(assessment.worse_plane(), assessment.finding()?);
+        let separate =
+            comparison.separate().map(|both| [0, 1].map(|at| self.fault(Some(at), &both[at])));
+        Some(Episode { second, until: second, fault, separate })
+    }
+
+    fn fault(&self, plane: Option<usize>, finding: &Finding) -> Fault {
         let by_plane = |values: [u64; 2]| self.planes.iter().cloned().zip(values).collect();
-        Episode {
-            second,
-            until: second,
+        Fault {
             plane: plane.map(|plane| self.planes[plane].clone()),
             service: self.services[finding.service].clone(),
             signal: finding.signal,
@@ -224,7 +307,7 @@ fn reading(feeds: &mut [Feed; 3], second: f64, assumed: f64) -> Reading {
     Reading { median_us, answers: requests.saturating_sub(failures), failures }
 }
 
-impl Episode {
+impl Fault {
     fn text(&self) -> String {
         let figures = |values: &BTreeMap<String, u64>| {
             let shown = values.iter().map(|(plane, value)| match self.signal {
@@ -233,20 +316,29 @@ impl Episode {
             });
             shown.collect::<Vec<_>>().join(", ")
         };
-        let result = self.plane.as_ref().map_or_else(
-            || "both planes are worse than usual".to_owned(),
-            |plane| format!("{plane} is worse"),
-        );
+        let does = if self.signal == Signal::Latency { "answers in" } else { "fails" };
+        detail(&format!("{} {does} {}", self.service, figures(&self.values)))
+            + &detail(&format!("usually {}", figures(&self.usual)))
+            + &detail(&format!("likely culprits: {}", self.culprits.join(", ")))
+    }
+}
+
+impl Episode {
+    fn text(&self) -> String {
+        let (result, details) = match (&self.separate, &self.fault.plane) {
+            (Some(both), _) => (
+                "each plane has a problem of its own".to_owned(),
+                both.iter().map(Fault::text).collect(),
+            ),
+            (None, Some(plane)) => (format!("{plane} is worse"), self.fault.text()),
+            (None, None) => ("both planes are worse than usual".to_owned(), self.fault.text()),
+        };
         let lasts = if self.until > self.second {
             format!(" for {}", self.second.until(self.until))
         } else {
             String::new()
         };
-        let does = if self.signal == Signal::Latency { "answers in" } else { "fails" };
-        paragraph(&format!("{}: {result}{lasts}", self.second.text()))
-            + &detail(&format!("{} {does} {}", self.service, figures(&self.values)))
-            + &detail(&format!("usually {}", figures(&self.usual)))
-            + &detail(&format!("likely culprits: {}", self.culprits.join(", ")))
+        paragraph(&format!("{}: {result}{lasts}", self.second.text())) + &details
     }
 }
 
@@ -259,7 +351,7 @@ impl Report {
             count(self.alarms.len(), "problem"),
             self.shared.len(),
             count(self.windows, "window"),
-            count(self.services.len(), "service"),
+            count(self.services.len() - self.uncompared.len(), "service"),
         );
         episodes.into_iter().map(Episode::text).collect::<String>() + &paragraph(&summary)
     }

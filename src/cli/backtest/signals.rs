@@ -7,6 +7,14 @@ use super::words::{Second, count, detail, number, paragraph};
 use crate::kernel::insight::{Range, Side};
 
 const WEEK: f64 = 7.0 * 86_400.0;
+/// The rule only learns for this long.
+pub(super) const LEARNING_SECONDS: f64 = 2.0 * 86_400.0;
+
+/// From the earliest of these seconds to the latest; 0 without any.
+pub(super) fn span(seconds: impl Iterator<Item = f64> + Clone) -> f64 {
+    let (first, last) = (seconds.clone().reduce(f64::min), seconds.reduce(f64::max));
+    first.zip(last).map_or(0.0, |(first, last)| last - first)
+}
 
 /// One signal: seconds with their values, in any order. NaN is a missing value.
 #[derive(Debug)]
@@ -102,12 +110,13 @@ pub(super) struct Report {
 pub(super) fn judge(all: Vec<Series>, labels: &Labels, notes: &mut Vec<String>) -> Report {
     let mut report =
         Report { series: all.len(), values: 0, weeks: 0.0, alarms: Vec::new(), score: None };
-    let mut missing = 0;
+    let (mut missing, mut longest) = (0, 0.0_f64);
     for mut series in all {
         missing += series.points.extract_if(.., |(_, value)| !value.is_finite()).count();
         // Sorted by value too, so that the order of the lines never matters.
         series.points.sort_by(|a, b| a.0.total_cmp(&b.0).then(a.1.total_cmp(&b.1)));
         series.points.dedup();
+        longest = longest.max(span(series.points.iter().map(|(second, _)| *second)));
         report.add(&series, labels.judged_from.unwrap_or(f64::NEG_INFINITY));
     }
     report.alarms.sort_by(|a, b| a.second.0.total_cmp(&b.second.0));
@@ -116,7 +125,12 @@ pub(super) fn judge(all: Vec<Series>, labels: &Labels, notes: &mut Vec<String>) 
         notes.push(format!("{} left out.", count(missing, "missing value")));
     }
     if report.weeks == 0.0 {
-        notes.push("nothing was judged: the rule learns for two days first.".to_owned());
+        let covered = Second(0.0).until(Second(longest));
+        notes.push(if longest >= LEARNING_SECONDS && labels.judged_from.is_some() {
+            format!("nothing was judged: the times cover {covered}, but none follows both the two days of learning and `# judged from`.")
+        } else {
+            format!("nothing was judged: the times cover {covered}, and the rule first learns from two days with values.")
+        });
     }
     report
 }

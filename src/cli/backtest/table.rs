@@ -1,7 +1,10 @@
 //! A history as delimited text: a time in the first column, and numbers in the others.
 
+use std::collections::{BTreeMap, BTreeSet};
+
 use super::cells::{Mark, date_time, is_missing};
 use super::signals::Labels;
+use super::times;
 use super::words::{count, quoted};
 use crate::cli::exit::Failure;
 
@@ -17,6 +20,8 @@ const FORMAT: &str =
 pub(super) struct Table {
     /// By row.
     pub(super) seconds: Vec<f64>,
+    /// Whether the times are dates, not numbers.
+    pub(super) dated: bool,
     /// Those with numbers.
     pub(super) columns: Vec<Column>,
     pub(super) labels: Labels,
@@ -72,8 +77,28 @@ fn separator_of(line: &str) -> Option<char> {
     SEPARATORS.into_iter().find(|separator| {
         let cells = split(line, *separator);
         // A title can begin with a year.
-        let is_title = *separator == ' ' && !cells.get(1).is_some_and(|cell| is_time(cell));
+        let is_title = *separator == ' '
+            && !cells.get(1).is_some_and(|cell| is_time(cell))
+            && times::of_two_cells(&cells).is_none();
         line.contains(*separator) && cells.first().is_some_and(|first| is_time(first)) && !is_title
+    })
+}
+
+/// Why none of these lines is a row.
+fn no_rows(lines: &[(usize, &str)]) -> Failure {
+    let Some(&(number, line)) = lines.get(1).or_else(|| lines.first()) else {
+        return Failure::failed("the file has no rows", FORMAT);
+    };
+    let elsewhere = || {
+        SEPARATORS.into_iter().find_map(|separator| {
+            let named = split(lines[0].1, separator).into_iter().position(times::is_name);
+            let dated = || split(line, separator).iter().position(|cell| date_time(cell).is_some());
+            named.or_else(dated).filter(|column| *column > 0).map(times::misplaced)
+        })
+    };
+    times::unclear_date(number, line).or_else(elsewhere).unwrap_or_else(|| {
+        let what = format!("no line begins with a time; line {number} is {}", quoted(line));
+        Failure::failed(what, FORMAT)
     })
 }
 
@@ -85,15 +110,7 @@ pub(super) fn read(text: &str, notes: &mut Vec<String>) -> Result<Table, Failure
         (1..).zip(text.lines()).filter(|(_, line)| !is_blank(line) && !is_comment(line)).collect();
     let first =
         lines.iter().enumerate().find_map(|(at, (_, line))| Some((at, separator_of(line)?)));
-    let Some((first, separator)) = first else {
-        let what = lines.get(1).or_else(|| lines.first()).map_or_else(
-            || "the file has no rows".to_owned(),
-            |(number, line)| {
-                format!("no line begins with a time; line {number} is {}", quoted(line))
-            },
-        );
-        return Err(Failure::failed(what, FORMAT));
-    };
+    let (first, separator) = first.ok_or_else(|| no_rows(&lines))?;
     if first > 1 {
         notes.push(format!("{} above the header left out.", count(first - 1, "line")));
     }
@@ -101,24 +118,32 @@ pub(super) fn read(text: &str, notes: &mut Vec<String>) -> Result<Table, Failure
         .checked_sub(1)
         .map(|at| split(lines[at].1, separator))
         .filter(|names| names.len() > 1);
-    let rows = Rows { lines: &lines[first..], separator };
-    let width =
-        header.as_ref().map_or_else(|| split(lines[first].1, separator).len().max(2), Vec::len);
+    let top = split(lines[first].1, separator);
+    let time_cells = 1 + usize::from(times::of_two_cells(&top).is_some());
+    let rows = Rows { lines: &lines[first..], separator, time_cells, header: header.as_deref() };
+    // Between blanks, date and time of day may have one name.
+    let names = header.as_ref().map(|names| {
+        &names[if separator == ' ' && names.len() < top.len() { 0 } else { time_cells - 1 }..]
+    });
+    let width = names.map_or_else(|| (top.len() + 1 - time_cells).max(2), <[_]>::len);
     if width.saturating_mul(rows.lines.len()) > MAX_CELLS {
         let what = format!("the table has more than {MAX_CELLS} cells");
         return Err(Failure::failed(what, "export a shorter time, or fewer columns"));
     }
     let unnamed =
         |at: usize| if width == 2 { "value".to_owned() } else { format!("column {}", at + 1) };
-    let name =
-        |at: usize| header.as_ref().map_or_else(|| unnamed(at), |names| names[at].to_owned());
+    let name = |at: usize| names.map_or_else(|| unnamed(at), |names| names[at].to_owned());
     let columns = (1..width).map(|at| Column { name: name(at), values: Vec::new() }).collect();
     let mut table = Table {
         seconds: Vec::new(),
+        dated: date_time(top[0]).is_some(),
         columns,
         labels: Labels::of(text.lines().filter(|line| is_comment(line))),
     };
-    rows.fill(&mut table, header.as_deref(), notes)?;
+    let texts = rows.fill(&mut table, rows.mark(notes)?)?;
+    rows.check_first_column(&table, &texts)?;
+    let text_columns = table.remove_texts(&texts, notes)?;
+    rows.check_series(&table, &text_columns, notes)?;
     table.count_in_seconds(notes);
     Ok(table)
 }
@@ -127,22 +152,33 @@ pub(super) fn read(text: &str, notes: &mut Vec<String>) -> Result<Table, Failure
 struct Rows<'a> {
     lines: &'a [(usize, &'a str)],
     separator: char,
+    /// 2 where date and time of day have a cell each, otherwise 1.
+    time_cells: usize,
+    header: Option<&'a [&'a str]>,
 }
 
-impl Rows<'_> {
+/// By column, the first cell that is neither a number nor missing, with its line.
+type Texts<'a> = Vec<Option<(usize, &'a str)>>;
+
+impl<'a> Rows<'a> {
+    /// The cells of each row, with its line.
+    fn cells(&self) -> impl Iterator<Item = (usize, Vec<&'a str>)> {
+        let rows = self.lines.iter().map(|&(number, line)| (number, split(line, self.separator)));
+        // Files that were joined repeat their header.
+        rows.filter(|(_, cells)| Some(&cells[..]) != self.header)
+    }
+
     /// The decimal mark: what the first telling cell proves. Fails where `1,234` could be read in two ways.
-    fn mark(&self) -> Result<Mark, Failure> {
+    fn mark(&self, notes: &mut Vec<String>) -> Result<Mark, Failure> {
         let cells = || {
-            let lines = self.lines.iter();
-            lines.flat_map(|(number, line)| {
-                split(line, self.separator).into_iter().map(|cell| (*number, cell))
-            })
+            self.cells()
+                .flat_map(|(number, cells)| cells.into_iter().map(move |cell| (number, cell)))
         };
         if let Some(mark) = cells().find_map(|(_, cell)| Mark::of(cell)) {
             return Ok(mark);
         }
         match cells().find(|(_, cell)| cell.contains(',') && Mark::Comma.number(cell).is_some()) {
-            None => Ok(Mark::Point),
+            None => self.check_points(notes).map(|()| Mark::Point),
             Some(_) if self.separator == ';' => Ok(Mark::Comma),
             Some((number, cell)) => Err(Failure::failed(
                 format!(
@@ -154,38 +190,63 @@ impl Rows<'_> {
         }
     }
 
-    /// Adds every row, and removes the columns that hold only text.
-    fn fill(
-        &self,
-        table: &mut Table,
-        header: Option<&[&str]>,
-        notes: &mut Vec<String>,
-    ) -> Result<(), Failure> {
-        let mark = self.mark()?;
-        let mut texts: Vec<Option<(usize, &str)>> = vec![None; table.columns.len()];
-        for &(number, line) in self.lines {
-            let cells = split(line, self.separator);
-            // Files that were joined repeat their header.
-            if Some(&cells[..]) == header {
-                continue;
+    /// For a file that proves no mark. Fails where a column has both `4.800` and `900`, unless commas separate the cells.
+    fn check_points(&self, notes: &mut Vec<String>) -> Result<(), Failure> {
+        if self.separator == ',' {
+            return Ok(());
+        }
+        let (mut pointed, mut whole) = (BTreeMap::new(), BTreeSet::new());
+        for (number, cells) in self.cells() {
+            for (at, cell) in cells.into_iter().enumerate().skip(self.time_cells) {
+                if cell.contains('.') && Mark::Point.number(cell).is_some() {
+                    pointed.entry(at).or_insert((number, cell));
+                } else if cell
+                    .parse::<i16>()
+                    .is_ok_and(|it| (1..1_000).contains(&it.unsigned_abs()))
+                {
+                    whole.insert(at);
+                }
             }
-            let first = cells.first().copied().unwrap_or_default();
-            let no_time = || {
-                Failure::failed(format!("line {number}: {} is not a time", quoted(first)), FORMAT)
+        }
+        if let Some((_, (number, cell))) = pointed.iter().find(|(at, _)| whole.contains(*at)) {
+            return Err(Failure::failed(
+                format!(
+                    "line {number}: the point in {} may mark decimals or thousands",
+                    quoted(cell)
+                ),
+                "write numbers without thousands separators; for decimals, write one number with a fourth digit after the point",
+            ));
+        }
+        if let Some((_, cell)) = pointed.values().next().filter(|_| self.separator == ';') {
+            notes.push(format!("the point in {} was read as a decimal point.", quoted(cell)));
+        }
+        Ok(())
+    }
+
+    /// Adds every row.
+    fn fill(&self, table: &mut Table, mark: Mark) -> Result<Texts<'a>, Failure> {
+        let mut texts = vec![None; table.columns.len()];
+        let width = table.columns.len() + self.time_cells;
+        for (number, cells) in self.cells() {
+            let second = match self.time_cells {
+                1 => cells.first().and_then(|first| time(first, mark)),
+                _ => times::of_two_cells(&cells),
             };
-            table.seconds.push(time(first, mark).ok_or_else(no_time)?);
-            if cells.len() > table.columns.len() + 1 {
+            table.seconds.push(second.ok_or_else(|| {
+                let shown = quoted(&cells[..self.time_cells.min(cells.len())].join(" "));
+                Failure::failed(format!("line {number}: {shown} is not a time"), FORMAT)
+            })?);
+            if cells.len() > width {
                 return Err(Failure::failed(
                     format!(
-                        "line {number} has {} cells, but the table has {} columns",
-                        cells.len(),
-                        table.columns.len() + 1
+                        "line {number} has {} cells, but the table has {width} columns",
+                        cells.len()
                     ),
                     "name every column in the header; with decimal commas, separate cells by `;`",
                 ));
             }
             for (at, column) in table.columns.iter_mut().enumerate() {
-                let cell = cells.get(at + 1).copied().unwrap_or_default();
+                let cell = cells.get(at + self.time_cells).copied().unwrap_or_default();
                 let value = mark.number(cell);
                 if value.is_none() && !is_missing(cell) {
                     texts[at].get_or_insert((number, cell));
@@ -193,33 +254,105 @@ impl Rows<'_> {
                 column.values.push(value.unwrap_or(f64::NAN));
             }
         }
-        let has_numbers = |column: &Column| column.values.iter().any(|value| !value.is_nan());
-        let no_numbers = !table.columns.iter().any(has_numbers);
-        for (column, text) in table.columns.iter().zip(&texts) {
-            let Some((number, cell)) = text else { continue };
-            if no_numbers || has_numbers(column) {
-                let what = format!(
-                    "line {number}: {} in column {} is not a number",
-                    quoted(cell),
-                    quoted(&column.name)
-                );
+        Ok(texts)
+    }
+
+    /// Fails where the first column only counts the rows, and another one holds the times.
+    fn check_first_column(&self, table: &Table, texts: &Texts<'_>) -> Result<(), Failure> {
+        let named = self.header.is_some_and(|names| times::is_name(names[0]));
+        let counts = table.seconds.first().is_some_and(|first| *first <= 1.0)
+            && table.seconds.len() > 1
+            && table.seconds.windows(2).all(|pair| pair[1] - pair[0] == 1.0);
+        let other = table.columns.iter().zip(texts).position(|(column, text)| {
+            text.map_or_else(
+                || table.columns.len() > 1 && times::is_name(&column.name),
+                |(_, cell)| date_time(cell).is_some(),
+            )
+        });
+        other.filter(|_| counts && !named).map_or(Ok(()), |at| Err(times::misplaced(at + 1)))
+    }
+
+    /// Fails where a column of text tells rows of the same time apart, as in `time,host,value`.
+    fn check_series(
+        &self,
+        table: &Table,
+        text_columns: &[(usize, String)],
+        notes: &mut Vec<String>,
+    ) -> Result<(), Failure> {
+        let mut order: Vec<usize> = (0..table.seconds.len()).collect();
+        order.sort_by(|a, b| table.seconds[*a].total_cmp(&table.seconds[*b]));
+        let repeats = || order.windows(2).filter(|it| table.seconds[it[0]] == table.seconds[it[1]]);
+        if !text_columns.is_empty() {
+            let labels = |cells: Vec<&'a str>| -> Vec<&'a str> {
+                let cell = |at: usize| cells.get(at + self.time_cells).copied().unwrap_or_default();
+                text_columns.iter().map(|(at, _)| cell(*at)).collect()
+            };
+            let rows: Vec<_> =
+                self.cells().map(|(number, cells)| (number, labels(cells))).collect();
+            let differ = |pair: &[usize]| {
+                let (a, b) = (&rows[pair[0]], &rows[pair[1]]);
+                let at = a.1.iter().zip(&b.1).position(|(a, b)| a != b)?;
+                Some((a.0, b.0, quoted(&text_columns[at].1)))
+            };
+            if let Some((a, b, name)) = repeats().find_map(differ) {
                 return Err(Failure::failed(
-                    what,
-                    "write a number without a unit, or leave the cell empty",
+                    format!(
+                        "lines {a} and {b} have the same time, but differ in column {name}: the rows mix several series"
+                    ),
+                    "give each series a column of its own; to compare planes, name them SERVICE.PLANE.UNIT",
                 ));
             }
-            notes.push(format!("column {} left out: it has no numbers.", quoted(&column.name)));
+            // Series take turns in most rows; a remark on a period does not.
+            let turns: Vec<_> = order.windows(2).filter_map(differ).collect();
+            if let Some((_, _, name)) = turns.first().filter(|_| turns.len() * 3 > rows.len()) {
+                notes.push(format!(
+                    "rows that differ in column {name} were read as one series. If they are several, give each a column."
+                ));
+            }
         }
-        if no_numbers {
-            return Err(Failure::failed("the file has times, but no values", FORMAT));
+        let repeated = repeats().count();
+        if repeated * 3 > order.len() {
+            notes.push(format!(
+                "the time repeats in {}. If they belong to several series, give each a column.",
+                count(repeated, "row")
+            ));
         }
-        let mut texts = texts.iter();
-        table.columns.retain(|_| texts.next().is_some_and(Option::is_none));
         Ok(())
     }
 }
 
 impl Table {
+    /// Removes the columns that hold only text, and returns their places and names. Fails for text among numbers.
+    fn remove_texts(
+        &mut self,
+        texts: &Texts<'_>,
+        notes: &mut Vec<String>,
+    ) -> Result<Vec<(usize, String)>, Failure> {
+        let has_numbers = |column: &Column| column.values.iter().any(|value| !value.is_nan());
+        let no_numbers = !self.columns.iter().any(has_numbers);
+        let mut removed = Vec::new();
+        for (at, (column, text)) in self.columns.iter().zip(texts).enumerate() {
+            let Some((number, cell)) = text else { continue };
+            let name = quoted(&column.name);
+            if no_numbers || has_numbers(column) {
+                return Err(Failure::failed(
+                    format!("line {number}: {} in column {name} is not a number", quoted(cell)),
+                    "write a number without a unit, or leave the cell empty",
+                ));
+            }
+            let why = date_time(cell)
+                .map_or("it has no numbers", |_| "times are read from the first column");
+            notes.push(format!("column {name} left out: {why}."));
+            removed.push((at, column.name.clone()));
+        }
+        if no_numbers {
+            return Err(Failure::failed("the file has times, but no values", FORMAT));
+        }
+        let mut texts = texts.iter();
+        self.columns.retain(|_| texts.next().is_some_and(Option::is_none));
+        Ok(removed)
+    }
+
     /// Converts times that are too large for seconds: as seconds, they would lie after the year 5000.
     fn count_in_seconds(&mut self, notes: &mut Vec<String>) {
         let earliest = self.seconds.iter().copied().fold(f64::INFINITY, f64::min);
@@ -263,7 +396,8 @@ mod tests {
     fn what_cannot_be_read_is_refused_with_its_line() {
         for (text, why) in [
             ("", "no rows"),
-            ("t,v\n01/02/2024,1", "line 2 is `01/02/2024,1`"),
+            ("t,v\n01/02/2024,1", "line 2: the date `01/02/2024`"),
+            ("t,v\nnoon,1", "line 2 is `noon,1`"),
             ("0,1\nnoon,2", "line 2: `noon` is not a time"),
             ("0,1\n\n60,12 ms", "line 3: `12 ms` in column `value`"),
             ("t,v\n0,1,5", "line 2 has 3 cells"),

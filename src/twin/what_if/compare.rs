@@ -16,7 +16,10 @@ use crate::kernel::ledger::{Cluster, changes};
 /// Most differences between a policy and the recorded cluster that an error lists.
 const MISFITS_SHOWN: usize = 10;
 
-/// The baseline may differ from the recording by this many milliseconds, or by a fifth, without a warning.
+/// Most groups that get a warning because their baseline is far from the recording. Further ones are only counted.
+const UNEXPLAINED_SHOWN: usize = 5;
+
+/// In each outage, the baseline may differ from the recording by this many milliseconds, or by a fifth, without a warning.
 const DEVIATION_MS: u64 = 2_000;
 
 /// Runs the recorded health checks through a simulated cluster with `policy`. With `approve_after`, an operator approves each
@@ -106,8 +109,18 @@ fn check_fit(recorded: &Cluster, policy: &Cluster) -> Result<(), Error> {
 
 /// Whether the simulation of the recorded policy is too far from the recording to trust it.
 fn deviates(GroupComparison { recorded, baseline, .. }: &GroupComparison) -> bool {
-    let allowed = DEVIATION_MS.max(recorded.without_service_ms / 5);
-    recorded.without_service_ms.abs_diff(baseline.without_service_ms) > allowed
+    // Each outage has its own tolerance, so that a long one does not hide the error in another.
+    let outages = recorded.outages.iter().chain(&baseline.outages);
+    let outages: Spans = outages.map(|it| (it.at.0, it.at.0 + it.ms)).collect();
+    let differs = |(from, to): (u64, u64)| {
+        let [real, simulated] = [recorded, baseline].map(|course| {
+            let rest = &course.outages[course.outages.partition_point(|it| it.at.0 < from)..];
+            rest.iter().take_while(|it| it.at.0 < to).map(|it| it.ms).sum::<u64>()
+        });
+        real.abs_diff(simulated) > DEVIATION_MS.max(real / 5)
+    };
+    let outages = outages.widened(DEVIATION_MS);
+    outages.iter().any(differs)
         || !recorded.moves.iter().map(|it| &it.to).eq(baseline.moves.iter().map(|it| &it.to))
 }
 
@@ -150,9 +163,16 @@ fn warnings(recording: &Recording, groups: &[GroupComparison]) -> Vec<String> {
             "A recorded switchover of {group} got stuck. Its users may have been without service after the route had changed."
         ));
     }
-    if let Some(GroupComparison { group, .. }) = groups.iter().find(|it| deviates(it)) {
+    let unexplained: Vec<_> = groups.iter().filter(|it| deviates(it)).map(|it| &it.group).collect();
+    for group in unexplained.iter().take(UNEXPLAINED_SHOWN) {
         warnings.push(format!(
             "The recorded policy gives {group} another result in the simulator than it did. Something else affected the real cluster, such as a slow disk: see --tell. Compare the what-if result with the baseline."
+        ));
+    }
+    if unexplained.len() > UNEXPLAINED_SHOWN {
+        warnings.push(format!(
+            "The simulator gives another result for {} groups in all: compare `recorded` with `baseline` in the output of --json.",
+            unexplained.len()
         ));
     }
     if recording.reconfigured {

@@ -1,6 +1,7 @@
 //! Histories that the tests write themselves.
 
 use std::fs;
+use std::ops::Range;
 
 use biplane::kernel::domain::WallTime;
 use serde_json::{Value, json};
@@ -159,4 +160,125 @@ fn a_wrong_file_or_option_is_refused_with_its_cause() {
     let long = file("");
     long.as_file().set_len((64 << 20) + 1).unwrap();
     assert!(refusal(&[path(&long)], 1).contains("longer than 64 MiB"));
+}
+
+/// Half an hour in windows of 10 s.
+fn windows(header: &str, cells: impl Fn(i64) -> String) -> String {
+    let rows = (0..180).map(|row| format!("{},{}\n", row * 10, cells(row * 10)));
+    format!("time,{header}\n{}", rows.collect::<String>())
+}
+
+/// `usual`, or `slow` in these seconds.
+fn latency(second: i64, usual: i64, slow: i64, during: Range<i64>) -> i64 {
+    if during.contains(&second) { slow } else { usual }
+}
+
+fn text_of(text: &str) -> String {
+    String::from_utf8(backtest(&[path(&file(text))]).stdout).unwrap()
+}
+
+const TWO_SERVICES: &str = "a.east.ms,a.west.ms,b.east.ms,b.west.ms";
+
+#[test]
+fn a_second_fault_on_the_same_plane_gets_an_alarm_of_its_own() {
+    let services = |cells: &dyn Fn(i64) -> (i64, i64)| -> Vec<Value> {
+        let text = windows(TWO_SERVICES, |at| format!("{},20,{},20", cells(at).0, cells(at).1));
+        list(&report_of(&text, &[]), "alarms").iter().map(|it| it["service"].clone()).collect()
+    };
+    let in_a_row = |at| (latency(at, 19, 59, 600..720), latency(at, 20, 920, 700..900));
+    assert_eq!(services(&in_a_row), ["a", "b"]);
+    let in_turns = |at: i64| {
+        let swing = at / 30 % 2 * 20;
+        (latency(at, 20, 60 + swing, 600..900), latency(at, 20, 80 - swing, 600..900))
+    };
+    assert_eq!(services(&in_turns).len(), 1);
+}
+
+#[test]
+fn a_fault_on_each_plane_names_both() {
+    let text = windows(TWO_SERVICES, |at| {
+        format!("{},20,20,{}", latency(at, 19, 59, 600..720), latency(at, 20, 110, 650..900))
+    });
+    let said = report_of(&text, &[]);
+    let [shared] = list(&said, "shared") else { panic!("{said}") };
+    let both = list(shared, "separate").iter().map(|it| json!([it["plane"], it["service"]]));
+    assert_eq!(both.collect::<Vec<_>>(), [json!(["east", "a"]), json!(["west", "b"])]);
+    assert!(shared["plane"].is_null() && shared["service"].is_string(), "{shared}");
+    let shown = text_of(&text);
+    assert!(shown.contains("of its own") && shown.matches("b answers in").count() == 2, "{shown}");
+}
+
+#[test]
+fn a_date_and_its_time_of_day_may_be_apart() {
+    for (header, date, between, after) in [
+        ("date,time,orders\n", "1970-01-DD", ",", ","),
+        ("", "1970-01-DD", " ", " "),
+        ("time orders\n", "1970-01-DD", " ", " "),
+        ("date time orders\n", "1970-01-DD", " ", " "),
+        ("Zeit;orders\n", "DD.01.1970", " ", ";"),
+    ] {
+        let lines = hours(|second, value| {
+            let date = date.replace("DD", &format!("{:02}", second / HOUR / 24 + 1));
+            format!("{date}{between}{:02}:00:00{after}{value}\n", second / HOUR % 24)
+        });
+        let said = report_of(&(header.to_owned() + &lines.concat()), &[]);
+        assert_eq!(beginnings(&said), [130 * HOUR, 200 * HOUR], "{header}");
+        assert_eq!(said["alarms"][0]["series"], if header.is_empty() { "value" } else { "orders" });
+        assert_eq!(said["notes"], json!([]));
+    }
+}
+
+#[test]
+fn a_file_that_would_be_misread_is_refused_with_its_cause() {
+    for (text, why) in [
+        ("t;v\n0;900\n60;4.800\n", "line 3: the point in `4.800`"),
+        ("time,host,v\n0,a,1\n0,b,9\n", "differ in column `host`"),
+        ("time,v\n3/1/2026 0:00,1\n", "the date `3/1/2026`"),
+        (",time,v\n0,2026-03-01,1\n1,2026-03-02,1\n", "times are in column 2"),
+        ("name,tags,time,v\ncpu,,1772323200,1\n", "times are in column 3"),
+        (r#"{"status":"success","data":{"resultType":"matrix"}}"#, "answer of Prometheus"),
+    ] {
+        let said = refusal(&[path(&file(text))], 1);
+        assert!(said.split_whitespace().collect::<Vec<_>>().join(" ").contains(why), "{said}");
+    }
+}
+
+#[test]
+fn a_note_says_what_was_not_judged_and_why() {
+    let silent = |cell: &str| {
+        windows("a.east.ms,a.west.ms", |at| {
+            format!("{},20", if (600..720).contains(&at) { cell } else { "20" })
+        })
+    };
+    let lonely = windows("a.east.ms,a.west.ms,b.east.ms,bb.west.ms", |_| "9,9,9,9".to_owned());
+    let gap = "no values on `east` in 12 windows between second 600 and second 710";
+    let days = "day,v\n20260301,1\n20260331,1\n";
+    for (text, note) in [
+        (&*silent(""), gap),
+        (&silent("0"), gap),
+        (&lonely, "on both planes: `b`, `bb`"),
+        (days, "the times cover 30 s"),
+        (days, "write them as 2026-01-31"),
+        ("t,cart_east_ms,cart_west_ms\n0,1,1\n", "as `cart.west.ms`"),
+        ("t,host,v\n0,a,1\n1,b,9\n2,a,1\n", "column `host` were read as one series"),
+        ("t,host,v\n0,1,1\n0,2,9\n", "the time repeats"),
+        ("t;v\n0;1.200\n60;4.800\n", "read as a decimal point"),
+    ] {
+        let notes = report_of(text, &[])["notes"].to_string();
+        assert!(notes.contains(note), "{note}: {notes}");
+    }
+    assert!(text_of(&lonely).contains("windows of 1 service."));
+    let in_turns = windows("a.east.ms,a.west.ms", |at| format!("20,\n{},,20", at + 3));
+    assert_eq!(report_of(&in_turns, &[])["notes"], json!([]));
+}
+
+#[test]
+fn a_ranking_says_when_it_is_weighted_by_calls() {
+    let well = |calls: u32| json!({ "ms": [1, 1, 1], "calls": [calls] });
+    let issue = json!({ "worse": "ms", "rows": { "a": { "ms": [3] }, "b": { "ms": [9] } } });
+    let text = json!({ "well": { "a": well(100), "b": well(1) }, "issues": [issue] }).to_string();
+    let said = &report_of(&text, &[])["incidents"][0];
+    assert_eq!((&said["own_rises"], &said["weighted"]), (&json!([2.0, 8.0]), &json!(true)));
+    assert!(text_of(&text).contains("own rise times calls"));
+    assert!(!text_of(&text.replace("calls", "other")).contains("calls"));
 }

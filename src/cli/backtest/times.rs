@@ -1,0 +1,38 @@
+//! Where a table keeps its times, and why they cannot be read.
+
+use super::cells::date_time;
+use super::words::quoted;
+use crate::cli::exit::Failure;
+
+/// The time in a date and a time of day that have a cell each.
+pub(super) fn of_two_cells(cells: &[&str]) -> Option<f64> {
+    let [date, clock, ..] = cells else { return None };
+    (date.len() == 10 && clock.contains(':')).then(|| date_time(&format!("{date} {clock}")))?
+}
+
+/// Whether a header calls its column a time.
+pub(super) fn is_name(name: &str) -> bool {
+    const NAMES: [&str; 6] = ["time", "timestamp", "date", "datetime", "second", "seconds"];
+    NAMES.iter().any(|known| name.trim_matches(['_', '@']).eq_ignore_ascii_case(known))
+}
+
+/// The refusal of a table with its times in another column than the first. `column` counts from 0.
+pub(super) fn misplaced(column: usize) -> Failure {
+    Failure::failed(
+        format!("the times are in column {}, not in the first", column + 1),
+        "move them to the first column; in pandas, export with index=False",
+    )
+}
+
+/// The refusal of a line that begins with a date such as `3/1/2026`.
+pub(super) fn unclear_date(number: usize, line: &str) -> Option<Failure> {
+    let line = line.trim_start_matches([' ', '"']);
+    let date = line.split(|c: char| !c.is_ascii_digit() && !"/.-".contains(c)).next()?;
+    let lengths: Vec<usize> = date.split(['/', '.', '-']).map(str::len).collect();
+    (matches!(lengths[..], [1 | 2, 1 | 2, 2 | 4]) && date_time(date).is_none()).then(|| {
+        Failure::failed(
+            format!("line {number}: the date {} may begin with the day or the month", quoted(date)),
+            "write dates with the year first, such as 2026-01-31 12:00",
+        )
+    })
+}
