@@ -1,12 +1,14 @@
 //! A cluster's settings in the words of its file: the keys and the values that a person writes there. What a file may
 //! leave out stands here with the value that holds.
 
+mod values;
 mod zones;
 
 use std::collections::BTreeMap;
-use std::time::Duration;
 
 use serde_json::{Map, Value, json};
+
+use values::{filled, named, put, span, table};
 
 use super::cluster::{
     Cluster, Device, DoorCheck, FreezeWindow, GatewayRoute, Goals, Group, Member, Notify,
@@ -14,7 +16,7 @@ use super::cluster::{
 };
 use super::comparison::{ComparisonSettings, MetricSource};
 use crate::kernel::domain::{
-    BasicAuth, Decimal, Endpoint, PlaneName, ProbeKind, ProbeTarget, RequestFields, span_words,
+    BasicAuth, Decimal, Endpoint, PlaneName, ProbeKind, ProbeTarget, RequestFields,
 };
 use crate::kernel::drill::{AbortRule, RegularDrill};
 use crate::kernel::health::{Check, Require, Service};
@@ -65,29 +67,6 @@ pub fn key_as_written(key: &str) -> String {
     } else {
         Value::from(key).to_string()
     }
-}
-
-fn table(entries: impl Iterator<Item = (String, Value)>) -> Value {
-    Value::Object(entries.collect())
-}
-
-fn named<N: ToString, T>(all: &BTreeMap<N, T>, words: impl Fn(&T) -> Value) -> Value {
-    table(all.iter().map(|(name, one)| (name.to_string(), words(one))))
-}
-
-/// Puts in what is there.
-fn put(value: &mut Value, key: &str, what: Option<Value>) {
-    if let (Some(table), Some(what)) = (value.as_object_mut(), what) {
-        table.insert(key.to_owned(), what);
-    }
-}
-
-fn filled(text: &str) -> Option<Value> {
-    (!text.is_empty()).then(|| Value::from(text))
-}
-
-fn span(span: Duration) -> Value {
-    Value::from(span_words(span))
 }
 
 fn member(member: &Member) -> Value {

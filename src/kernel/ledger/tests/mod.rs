@@ -488,13 +488,7 @@ fn token() -> TokenChange {
 /// [`cluster`] with a group, a service and a zone more.
 fn wider() -> Cluster {
     let mut wider = cluster();
-    let served = Service {
-        critical: true,
-        checks: BTreeMap::new(),
-        require: Require::All,
-        calls: Vec::new(),
-    };
-    wider.services.insert(service("dav"), served);
+    wider.services.insert(service("dav"), wider.services[&service("web")].clone());
     let files = Group { home: plane("west"), ..settings(&["dav"]) };
     wider.groups.insert(group("files"), files);
     let (origin, zone) = zone("files");

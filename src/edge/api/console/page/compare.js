@@ -9,7 +9,7 @@ export const unusual = ({ name, comparison: { plane } }) => `${name} is worse th
 
 /** Whether to switch, and why the target may not carry the load. */
 export const advised = ({ advice, capacity_warning: warning }) => [
-  advice && h("p", h("b", stop(advice.text))),
+  advice && h("p", h("b", "Advice: "), stop(advice.text)),
   warning && h("p.notice", prose(stop(warning))),
 ];
 

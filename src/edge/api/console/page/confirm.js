@@ -143,7 +143,7 @@ function planShown({ action, plan, planError, overtaken }, again) {
     plan.obstacles.length > 0
       ? h("ul.notice", plan.obstacles.map(it => h("li", h("b", action.advisory ? "May prevent it: " : "Prevented: "), prose(stop(it)))))
       : h("p", "Nothing prevents this."),
-    plan.advice && h("p", h("b", stop(plan.advice.text))),
+    plan.advice && h("p", h("b", "Advice: "), stop(plan.advice.text)),
     plan.warnings?.length > 0 && h("ul.notice", plan.warnings.map(it => h("li", h("b", "Warning: "), prose(stop(it))))));
 }
 

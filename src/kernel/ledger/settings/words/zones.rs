@@ -2,7 +2,7 @@
 
 use serde_json::{Value, json};
 
-use super::{named, put, span, table};
+use super::values::{named, put, span, table};
 use crate::kernel::zone::{CutOff, FixedSet, NameServer, ZoneName, ZoneSettings, absolute};
 
 pub(super) fn zone(zone: &ZoneSettings) -> Value {

@@ -1,0 +1,31 @@
+//! Builds the JSON values that stand for tables, texts and times of the cluster file.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use serde_json::Value;
+
+use crate::kernel::domain::span_words;
+
+pub(super) fn table(entries: impl Iterator<Item = (String, Value)>) -> Value {
+    Value::Object(entries.collect())
+}
+
+pub(super) fn named<N: ToString, T>(all: &BTreeMap<N, T>, words: impl Fn(&T) -> Value) -> Value {
+    table(all.iter().map(|(name, one)| (name.to_string(), words(one))))
+}
+
+/// Puts in what is there.
+pub(super) fn put(value: &mut Value, key: &str, what: Option<Value>) {
+    if let (Some(table), Some(what)) = (value.as_object_mut(), what) {
+        table.insert(key.to_owned(), what);
+    }
+}
+
+pub(super) fn filled(text: &str) -> Option<Value> {
+    (!text.is_empty()).then(|| Value::from(text))
+}
+
+pub(super) fn span(span: Duration) -> Value {
+    Value::from(span_words(span))
+}
