@@ -37,9 +37,12 @@ pub(crate) fn run(rounds: usize) {
             (with, learned) = (with.min(spent), view.learned.to_json());
         }
         let percent = |spent: Duration| 100.0 * spent.div_duration_f64(WINDOW * WINDOWS);
+        // Memory that is used again would not show. So the first copies fill what the controllers have freed, and none is dropped.
+        let mut keep =
+            |copies| kept.extend((0..copies).map(|_| Learned::from_json(&learned).unwrap()));
+        keep(4 * COPIES);
         let before = resident();
-        // Nothing is freed before the end: memory that is used again would not show.
-        kept.extend((0..COPIES).map(|_| Learned::from_json(&learned).unwrap()));
+        keep(COPIES);
         let bytes = (resident() - before) / COPIES + SERVICES * size_of::<[Window; 2]>();
         println!(
             "    {SERVICES} services in groups of {size}: the kernel takes {:.2} % of a core, and {:.2} % without the comparison \

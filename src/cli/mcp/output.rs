@@ -72,6 +72,9 @@ pub(super) fn text(notes: &str, output: &str, keep: Keep) -> String {
     let mut text = clipped(visible_lines(notes), STRING_BYTES);
     text.extend(text.ends_with('…').then_some('\n'));
     let output = visible_lines(output);
+    if text.is_empty() && output.is_empty() {
+        return "nothing to show\n".to_owned();
+    }
     if text.len() + output.len() <= TEXT_BYTES {
         return text + &output;
     }

@@ -51,7 +51,7 @@ fn summary(group: &GroupName, summary: &ComparisonSummary) -> String {
     text
 }
 
-/// For `status`: a paragraph for each group with an unusual result, those whose users suffer first. It stands
+/// For `status`: a paragraph for each group with an unusual result, those whose users suffer first. It comes
 /// last, where a small terminal shows it.
 pub(super) fn findings(groups: &[GroupStatus]) -> String {
     let all = groups.iter().filter_map(|group| Some((&group.name, group.comparison.as_ref()?)));

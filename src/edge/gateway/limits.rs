@@ -55,6 +55,6 @@ pub const ADMIN_PATIENCE: Duration = Duration::from_secs(5);
 /// Bytes of an admin request's line and headers together; more get 431.
 pub const ADMIN_HEADER_BYTES: usize = 8 * 1024;
 
-/// Groups whose connection counts a report carries, besides those that are shifted or drilled. Controllers do not learn the load of
+/// Groups whose connection counts a report carries, in addition to those that are shifted or drilled. Controllers do not learn the load of
 /// further groups from this gateway.
 pub const COUNTED_GROUPS: usize = 200;

@@ -65,3 +65,6 @@ pub const KEYS_SINCE: u32 = 10;
 
 /// The ruleset from which on the planes are compared: its settings, its alarm, and its advice in records.
 pub const INSIGHT_SINCE: u32 = 11;
+
+/// The ruleset from which on a denied request is kept for as long as it stops new requests for its group.
+pub(super) const DENIALS_SINCE: u32 = 11;

@@ -46,7 +46,12 @@ impl Learned {
     /// Says what is wrong, and where.
     pub fn from_json(bytes: &[u8]) -> Result<Self, String> {
         let mut learned: Self = read_json(bytes)?;
-        learned.groups.iter_mut().for_each(|group| Arc::make_mut(group).current = false);
+        for group in &mut learned.groups {
+            // A copy has no spare room in its lists. What was read has up to four times its size.
+            let mut copy = Compared::clone(group);
+            copy.current = false;
+            *group = Arc::new(copy);
+        }
         learned.problems.clear();
         Ok(learned)
     }

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use super::ask::{ApprovalKey, Ask, AskState};
 use crate::kernel::domain::{AskId, GroupName, QuestionId, Reason, SwitchoverId, reasons};
 use crate::kernel::ledger::author::Done;
+use crate::kernel::ledger::since::DENIALS_SINCE;
 use crate::kernel::ledger::state::{Entry, Ledger};
 use crate::kernel::ledger::switchover::checks::{check_base, check_question};
 use crate::kernel::ledger::{Applied, EventKind, Evidence, KINDS_SINCE, Move};
@@ -37,8 +38,16 @@ pub(crate) fn request_approval(
             open_ask(ledger, entry, question, moved);
         }
     }
-    ledger.approvals.forget_old();
+    forget_old_asks(ledger);
     ledger.set_timers();
+}
+
+/// Drops the oldest requests that have ended. A denial stays until it expires: only that lets its group ask again.
+pub(crate) fn forget_old_asks(ledger: &mut Ledger) {
+    let (keeps_denials, groups) = (ledger.ruleset() >= DENIALS_SINCE, ledger.groups.all());
+    ledger.approvals.forget_old(|ask| {
+        keeps_denials && groups.get(&ask.group).is_some_and(|state| state.ask == Some(ask.id))
+    });
 }
 
 fn open_ask(ledger: &mut Ledger, entry: &mut Entry, question: QuestionId, moved: Move) {

@@ -171,12 +171,12 @@ impl ApprovalStore {
 
     /// Ended ones are kept for a while, so that who asked or answered can read what became of it. Those of proposers have places
     /// of their own, so that they push out no others.
-    pub(crate) fn forget_old(&mut self) {
-        self.keep_newest(limits::ASKS_KEPT, |ask| ask.proposer().is_none());
+    pub(super) fn forget_old(&mut self, needed: impl Fn(&Ask) -> bool) {
+        self.keep_newest(limits::ASKS_KEPT, |ask| ask.proposer().is_none() && !needed(ask));
         self.keep_newest(limits::PROPOSALS_KEPT, |ask| ask.proposer().is_some());
     }
 
-    fn keep_newest(&mut self, most: usize, among: fn(&Ask) -> bool) {
+    fn keep_newest(&mut self, most: usize, among: impl Fn(&Ask) -> bool) {
         let ended = |ask: &&Arc<Ask>| !ask.state.live() && among(ask);
         let excess = self.asks.values().filter(ended).count().saturating_sub(most);
         let old: Vec<AskId> =

@@ -8,7 +8,7 @@ use crate::kernel::domain::{
     AskId, DeviceName, Field, GroupName, HostName, PlaneName, Reason, reasons,
 };
 use crate::kernel::lease::{Asked, FencedBy, Tenure};
-use crate::kernel::ledger::approval::apply::{end_ask, insert_ask};
+use crate::kernel::ledger::approval::apply::{end_ask, forget_old_asks, insert_ask};
 use crate::kernel::ledger::author::{Done, shortened};
 use crate::kernel::ledger::state::{Entry, Ledger};
 use crate::kernel::ledger::{
@@ -143,7 +143,7 @@ pub(crate) fn certify(
         proposes: None,
     };
     insert_ask(ledger, entry, ask);
-    ledger.approvals.forget_old();
+    forget_old_asks(ledger);
     ledger.set_timers();
     Ok(id)
 }

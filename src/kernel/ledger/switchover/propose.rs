@@ -6,7 +6,7 @@ use super::admit::{By, admit_switch, against_switch, unless};
 use super::command::{Move, Proposal, SwitchCommand};
 use crate::kernel::domain::{AskId, reasons};
 use crate::kernel::ledger::access::proposer::is_from_proposer;
-use crate::kernel::ledger::approval::apply::{end_ask, insert_ask};
+use crate::kernel::ledger::approval::apply::{end_ask, forget_old_asks, insert_ask};
 use crate::kernel::ledger::author::shortened;
 use crate::kernel::ledger::state::{Entry, Ledger};
 use crate::kernel::ledger::{Ask, AskState, KINDS_SINCE, Outcome, RefusalReason, limits};
@@ -74,7 +74,7 @@ pub(crate) fn propose(
         proposes: Some(Arc::new(Proposal { switch, config: ledger.config_version() })),
     };
     insert_ask(ledger, entry, ask);
-    ledger.approvals.forget_old();
+    forget_old_asks(ledger);
     ledger.set_timers();
     Ok(id)
 }

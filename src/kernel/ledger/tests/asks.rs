@@ -160,6 +160,28 @@ fn ended_asks_are_kept_up_to_the_limit() {
 }
 
 #[test]
+fn a_denial_expires_even_if_many_requests_follow_it() {
+    for (ruleset, asks_again) in [(10, false), (11, true)] {
+        let mut book = Book::with(asking());
+        book.forms.stop();
+        book.log(vec![Command::Raise { ruleset }]);
+        book.all_report("web=uu imap=uu");
+        let denied = book.request_approval().1.expect("people are asked");
+        settle_done(&mut book, denied, false);
+        for _ in 0..limits::ASKS_KEPT + 2 {
+            let switch = book.switch_command(Kind::Planned, "mail", "west");
+            let Outcome::Asked(ask) = book.settle(Command::Propose(switch)) else {
+                panic!("the proposal is refused")
+            };
+            settle_done(&mut book, ask, false);
+        }
+        book.pass(secs(900));
+        let again = book.request_approval().1;
+        assert_eq!(again.is_some_and(|ask| ask != denied), asks_again, "ruleset {ruleset}");
+    }
+}
+
+#[test]
 fn a_freeze_and_a_drain_say_who_and_end_by_themselves() {
     let mut book = Book::new();
     book.log(vec![Command::Raise { ruleset: 3 }]);
