@@ -39,13 +39,14 @@ impl Service {
 
 /// Compares the services of one group on two planes, one window at a time.
 ///
-/// A service takes about 230 bytes, and 16 more for each of up to 20 load classes.
+/// A service takes about 200 bytes, and 16 more for each of up to 20 load classes.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Comparison {
-    services: Vec<Service>,
+    services: Box<[Service]>,
     classes: Classes,
     learning: u32,
-    assessment: Assessment,
+    /// None for [`Assessment::Normal`], which most groups are in.
+    assessment: Option<Box<Assessment>>,
     separate: Option<Box<[Finding; 2]>>,
 }
 
@@ -54,10 +55,10 @@ impl Comparison {
     pub fn new(services: usize, learning_windows: u32) -> Self {
         let learning = learning_windows.max(2);
         Self {
-            services: vec![Service::default(); services],
+            services: vec![Service::default(); services].into(),
             classes: Classes::default(),
             learning,
-            assessment: Assessment::Learning { windows: 0, needed: learning },
+            assessment: Some(Box::new(Assessment::Learning { windows: 0, needed: learning })),
             separate: None,
         }
     }
@@ -67,7 +68,7 @@ impl Comparison {
         self.services.len()
     }
 
-    /// The memory that its services take, in bytes.
+    /// The memory that its services take while no failures are suspected, in bytes.
     pub fn bytes(&self) -> usize {
         self.services
             .iter()
@@ -76,8 +77,8 @@ impl Comparison {
     }
 
     /// The result of the last window.
-    pub const fn assessment(&self) -> &Assessment {
-        &self.assessment
+    pub fn assessment(&self) -> &Assessment {
+        self.assessment.as_deref().unwrap_or(&Assessment::Normal)
     }
 
     /// By plane, the findings behind a shared result, if each plane has a problem of its own.
@@ -117,8 +118,9 @@ impl Comparison {
                 service.latency.judge(sample, peers, &load);
             }
         }
-        self.assessment = self.assess(calls);
-        &self.assessment
+        let assessment = self.assess(calls);
+        self.assessment = (assessment != Assessment::Normal).then(|| Box::new(assessment));
+        self.assessment()
     }
 
     fn assess(&mut self, calls: &Calls) -> Assessment {
@@ -143,8 +145,8 @@ impl Comparison {
 
     /// The result for a finding, which counts on from the last result if that was of the same kind.
     fn continued(&self, plane: Option<usize>, mut finding: Finding) -> Assessment {
-        if let Some(last) = self.assessment.finding()
-            && self.assessment.worse_plane() == plane
+        if let Some(last) = self.assessment().finding()
+            && self.assessment().worse_plane() == plane
         {
             finding.windows = last.windows.saturating_add(1);
         }

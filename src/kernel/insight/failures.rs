@@ -140,8 +140,8 @@ pub(super) struct Failures {
     learned: u32,
     /// Unusual comparisons in a row.
     paused: u16,
-    /// In the order of [`PLACES`].
-    runs: [Run; 3],
+    /// In the order of [`PLACES`]. None while nothing is suspected, which saves a quarter of a service's memory.
+    runs: Option<Box<[Run; 3]>>,
 }
 
 impl Failures {
@@ -152,7 +152,7 @@ impl Failures {
 
     /// Takes a window's readings. `caution` is in tenths of a deviation, as for latency.
     pub(super) fn read(&mut self, readings: &[Reading; 2], learning: u32, caution: i64) {
-        for run in self.runs.iter_mut().filter(|run| run.sum > 0) {
+        for run in self.runs.as_deref_mut().into_iter().flatten().filter(|run| run.sum > 0) {
             run.windows = run.windows.saturating_add(1);
         }
         let Some(counts) = self.collect(readings) else { return };
@@ -170,17 +170,24 @@ impl Failures {
                 own[1].min(above(1, roots[0])),
                 own[0].min(own[1]),
             ];
-            for ((run, place), score) in self.runs.iter_mut().zip(PLACES).zip(scores) {
+            let mut runs = self.runs();
+            for ((run, place), score) in runs.iter_mut().zip(PLACES).zip(scores) {
                 run.add(place, score, counts);
                 run.confirmed = (run.confirmed || i64::from(run.sum) >= CONFIRMED)
                     && run.holds(place, usual, caution);
             }
+            self.runs = (runs != [Run::default(); 3]).then(|| Box::new(runs));
         }
-        let suspected = self.runs.iter().any(|run| run.confirmed || i64::from(run.sum) > STEP / 2);
+        let suspected =
+            self.runs().iter().any(|run| run.confirmed || i64::from(run.sum) > STEP / 2);
         self.paused = if suspected { self.paused.saturating_add(1) } else { 0 };
         if !suspected || self.paused > PAUSE_WINDOWS {
             self.learn(counts, suspected);
         }
+    }
+
+    fn runs(&self) -> [Run; 3] {
+        self.runs.as_deref().copied().unwrap_or_default()
     }
 
     fn collect(&mut self, readings: &[Reading; 2]) -> Option<[Count; 2]> {
@@ -226,10 +233,11 @@ impl Failures {
 
     /// The problem that is confirmed, if one is. While both planes fail, one is named only at four times the other's share.
     pub(super) fn evidence(&self) -> Option<Evidence> {
-        let both = &self.runs[2];
+        let runs = self.runs();
+        let both = &runs[2];
         let [first, second] = both.counts.map(Count::ppm);
         let shared = i64::from(both.sum) >= STEP && first.max(second) < 4 * first.min(second);
-        let mut runs = self.runs.iter().zip(PLACES);
+        let mut runs = runs.iter().zip(PLACES);
         let (run, place) =
             runs.find(|(run, place)| run.confirmed && (*place == Place::Both || !shared))?;
         Some(Evidence {
@@ -242,7 +250,7 @@ impl Failures {
 
     /// The rise in parts per million at a place, if it stands out from the noise.
     pub(super) fn rise(&self, place: Place) -> Option<i64> {
-        let (run, _) = self.runs.iter().zip(PLACES).find(|(_, at)| *at == place)?;
+        let (run, _) = self.runs.as_deref()?.iter().zip(PLACES).find(|(_, at)| *at == place)?;
         (run.confirmed || i64::from(run.sum) >= STEP).then(|| self.values(run).rise(place))
     }
 }

@@ -70,7 +70,7 @@ impl Last {
 struct Source {
     by: MeasuredBy,
     comparison: Comparison,
-    last: Vec<[Last; 2]>,
+    last: Box<[[Last; 2]]>,
     /// Windows in a row without any reading.
     silent: u8,
 }
@@ -146,7 +146,7 @@ pub(super) struct Compared {
     /// The response time of each service on the active plane, by its health check.
     ranges: Vec<Range>,
     /// The services whose response time is outside its range.
-    pub(super) unusual: Vec<(usize, Unusual)>,
+    pub(super) unusual: Box<[(usize, Unusual)]>,
     pub(super) load: Option<Box<Load>>,
     /// When the present finding began.
     pub(super) since: Option<WallTime>,
@@ -162,7 +162,7 @@ impl Compared {
             current: false,
             sources: Vec::new(),
             ranges: Vec::new(),
-            unusual: Vec::new(),
+            unusual: Box::default(),
             load: None,
             since: None,
         }
@@ -250,7 +250,8 @@ impl Compared {
             Err(place) => {
                 let comparison = Comparison::new(readings.len(), learn);
                 self.sources.reserve_exact(1);
-                self.sources.insert(place, Source { by, comparison, last: Vec::new(), silent: 0 });
+                self.sources
+                    .insert(place, Source { by, comparison, last: Box::default(), silent: 0 });
                 place
             }
         };
