@@ -1,5 +1,6 @@
 """Tests one example program against its real servers: examples.py NAME. It needs root, and namespaces of its own."""
 
+import ctypes
 import json
 import os
 import shutil
@@ -181,6 +182,18 @@ def windows_dns():
     assert call("observe", "west") == {"owner": "prod", "group": "db", "epoch": "1.3", "plane": "west"}
 
 
+def collect_orphans():
+    """Does the work of init for the rest of this script. Patroni detaches PostgreSQL, and would wait for its zombie for ever."""
+    set_child_subreaper = 36
+    assert ctypes.CDLL(None).prctl(set_child_subreaper, 1, 0, 0, 0) == 0
+    script = os.fork()
+    while script:
+        ended, status = os.wait()
+        if ended == script:
+            sys.exit(status != 0)
+
+
+collect_orphans()
 try:
     {"patroni": patroni, "mysql": mysql, "windows-dns": windows_dns}[NAME]()
     print("passed")

@@ -72,13 +72,17 @@ fn a_change_by_someone_else(rig: &Rig) {
     rig.server.change(WEST);
     rig.serves(WEST);
     driver.signal(Signal::CONT);
-    rig.serves(EAST);
+    // First the count: an old worker of nginx may answer from east before the driver has looked.
+    let metrics = until(LIMIT, || {
+        let metrics = http(rig.port, "GET", "/metrics", "")?;
+        let name = "biplane_driver_drift_total{target=\"t0\"} ";
+        let drift = metrics.lines().find_map(|it| it.strip_prefix(name));
+        if drift.is_some_and(|count| count != "0") { Ok(metrics) } else { Err(metrics) }
+    });
     rig.settles_on(EAST);
-    let metrics = http(rig.port, "GET", "/metrics", "").unwrap();
-    let drift = metrics
-        .lines()
-        .find_map(|it| it.strip_prefix("biplane_driver_drift_total{target=\"t0\"} "));
-    assert!(drift.is_some_and(|count| count != "0"), "{metrics}");
+    for name in ["biplane_driver_in_sync{", "biplane_driver_call_seconds_count{"] {
+        assert!(metrics.contains(name), "{name} is missing: {metrics}");
+    }
 }
 
 /// It shows before a switchover needs it, and a switchover waits for the right one.
