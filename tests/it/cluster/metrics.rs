@@ -38,13 +38,17 @@ fn listed() -> BTreeSet<String> {
     let rows = page.lines().filter_map(|line| line.strip_prefix("| `"));
     let named = rows.filter_map(|row| row.split('`').next().map(str::to_owned));
     // What a holder measures is asked of holders, where those are tried, and a lag where somebody can say it; there was no drill.
-    // The guide to recovery has scheduled backups, and its test asks for them. The same holds for pull interfaces and zone transfers.
+    // The guide to recovery has scheduled backups, and its test asks for them. The same holds for pull interfaces, zone transfers,
+    // drivers, and the load that the plane comparison has seen.
     let others = [
         "biplane_agent_",
         "biplane_backup_",
+        "biplane_comparison_capacity_",
+        "biplane_comparison_expected_load_",
         "biplane_dns_notifies",
         "biplane_dns_transfers",
         "biplane_drill_succeeded",
+        "biplane_driver_",
         "biplane_kernel_gate_",
         "biplane_pull_",
         "biplane_replication_",

@@ -110,6 +110,7 @@ fn a_slow_service_shows_in_status_explain_alarms_metrics_and_console_and_a_resta
         "biplane_comparison_culprit{service=\"cart\"} 1",
         "biplane_comparison_latency_seconds{service=\"cart\",plane=\"east\",source=\"queries\"} 0.08",
         "biplane_comparison_capacity_per_second{group=\"shop\",plane=\"west\"} 40",
+        "biplane_comparison_expected_load_per_second{group=\"shop\"} ",
     ] {
         until(LIMIT, || {
             world
