@@ -10,15 +10,19 @@
 mod agent;
 mod approvals;
 mod audit;
+mod backtest;
 mod backup;
+mod capture;
 mod certificate;
 mod check_files;
 mod client_dir;
+mod compare;
 mod config;
 mod config_check;
 mod console;
 pub mod demo;
 mod drill;
+mod driver;
 mod evacuate;
 mod events;
 pub mod exit;
@@ -30,6 +34,7 @@ mod holder;
 pub mod init;
 mod known_generation;
 mod man_pages;
+mod mcp;
 mod member;
 mod member_text;
 mod new_cluster;
@@ -109,6 +114,8 @@ pub enum Command {
     Gateway(gateway::GatewayArgs),
     /// Run an agent: it starts and stops the service of an exclusive group
     Agent(agent::AgentArgs),
+    /// Run a driver: it writes routes to your own DNS servers, proxies and routers
+    Driver(driver::DriverArgs),
     /// Check configuration files; show, compare and change a cluster's configuration
     #[command(subcommand)]
     Config(config::ConfigCommand),
@@ -116,6 +123,8 @@ pub enum Command {
     Status(status::StatusArgs),
     /// Print a link that opens the web console, logged in with your token. It works once
     Console,
+    /// Serve an AI assistant over the Model Context Protocol, on standard input and output
+    Mcp,
     /// Switch a group to the other plane, and follow the switchover until it ends
     Switch(switch::SwitchArgs),
     /// Retry, skip, abort, pause or resume a switchover
@@ -163,6 +172,8 @@ pub enum Command {
     Evacuate(evacuate::EvacuateArgs),
     /// Explain why a group switched or did not, or show one switchover with its votes and steps
     Explain(explain::ExplainArgs),
+    /// Compare the planes: which is slower or fails more than usual, the likely culprit, and capacity
+    Compare(compare::CompareArgs),
     /// Write an incident report for a switchover: user impact, and recovery times against your goals
     Report(report::ReportArgs),
     /// Show cluster events, or follow them
@@ -181,8 +192,10 @@ pub enum Command {
     Upgrade(upgrade::UpgradeCommand),
     /// Run failure scenarios in the simulator
     Simulate(simulate::SimulateArgs),
-    /// Replay a controller's journal, and check that it gives the same outputs
+    /// Replay a controller's journal to check its outputs or to try another policy
     Replay(replay::ReplayArgs),
+    /// Run the detection over your own history, from a file or Prometheus: unusual values, plane comparison and culprits
+    Backtest(Box<backtest::BacktestArgs>),
     /// Generate shell completions
     Completions(man_pages::CompletionsArgs),
     /// Generate man pages, one for each command
@@ -239,6 +252,7 @@ const WITHOUT_A_CLUSTER: &[&[&str]] = &[
     &["node"],
     &["observer"],
     &["agent"],
+    &["driver"],
     &["config", "check"],
     &["certificate", "renew"],
     &["notify", "test"],
@@ -247,6 +261,7 @@ const WITHOUT_A_CLUSTER: &[&[&str]] = &[
     &["recover"],
     &["simulate"],
     &["replay"],
+    &["backtest"],
     &["completions"],
 ];
 
@@ -287,9 +302,11 @@ fn run(command: Command, context: &Context) -> Result<Exit, Failure> {
         Command::Observer(args) => observer::run(&args),
         Command::Gateway(args) => gateway::run(&args, context),
         Command::Agent(args) => agent::run(&args),
+        Command::Driver(args) => driver::run(&args, context),
         Command::Config(command) => config::run(command, context),
         Command::Status(args) => status::run(&args, context),
         Command::Console => console::run(context),
+        Command::Mcp => mcp::run(context),
         Command::Switch(args) => switch::run(args, context),
         Command::Switchover(command) => switchover::run(command, context),
         Command::Holder(command) => holder::run(command, context),
@@ -310,6 +327,7 @@ fn run(command: Command, context: &Context) -> Result<Exit, Failure> {
         Command::Undrain(args) => freeze::undrain(args, context),
         Command::Evacuate(args) => evacuate::run(args, context),
         Command::Explain(args) => explain::run(&args, context),
+        Command::Compare(args) => compare::run(&args, context),
         Command::Report(args) => report::run(args, context),
         Command::Events(args) => events::run(&args, context),
         Command::Audit(command) => audit::run(command, context),
@@ -319,6 +337,7 @@ fn run(command: Command, context: &Context) -> Result<Exit, Failure> {
         Command::Upgrade(command) => upgrade::run(command, context),
         Command::Simulate(args) => simulate::run(&args, context),
         Command::Replay(args) => replay::run(&args, context),
+        Command::Backtest(args) => backtest::run(&args, context),
         Command::Completions(args) => man_pages::completions(&args),
         Command::Man(args) => man_pages::man(&args),
         Command::DemoPlane(args) => demo::plane::run(args),
@@ -358,6 +377,9 @@ fn print(text: &str) {
 
 /// Prints a line to standard error, without control characters.
 fn say(text: &str) {
+    if capture::collect(|printed| printed.err.extend([text, "\n"])) {
+        return;
+    }
     // A closed standard error is no failure.
     let _ = writeln!(std::io::stderr(), "{}", legible::lines(text));
 }
@@ -376,6 +398,9 @@ fn reads_on(text: &str) -> bool {
 }
 
 fn write_out(text: &str) -> bool {
+    if capture::collect(|printed| printed.out.push_str(text)) {
+        return true;
+    }
     let mut out = std::io::stdout().lock();
     let Err(error) = out.write_all(text.as_bytes()).and_then(|()| out.flush()) else { return true };
     if error.kind() != std::io::ErrorKind::BrokenPipe {

@@ -5,6 +5,7 @@
 use std::time::Duration;
 
 pub use crate::kernel::domain::span_words as words;
+use crate::kernel::ledger::ComparisonSettings;
 
 /// A setting that is a time.
 #[derive(Clone, Copy, Debug)]
@@ -96,6 +97,7 @@ times! {
     REPLICATION_EVERY = "groups.replication.every", Some(ms(10_000)), ms(1000), ms(86_400_000);
     NOTIFY_TIMEOUT = "notify.timeout", Some(ms(10_000)), ms(100), ms(60_000);
     NOTIFY_ALIVE = "notify.alive", None, ms(1000), ms(86_400_000);
+    PULL_OVERLAP = "node.pull.overlap", Some(ms(3000)), ms(0), ms(60_000);
     BACKUP_INTERVAL = "node.backup.interval", Some(ms(3_600_000)), ms(1000), ms(604_800_000);
     RAISE_DELAY = "node.upgrade.delay", Some(ms(86_400_000)), ms(1000), ms(7_776_000_000);
     DEVICE_TIMEOUT = "devices.timeout", Some(ms(30_000)), ms(100), ms(600_000);
@@ -104,6 +106,7 @@ times! {
     GOAL_LOCATE = "goals.locate", Some(ms(300_000)), ms(1), ms(86_400_000);
     GOAL_RECOVER = "goals.recover", Some(ms(600_000)), ms(1), ms(86_400_000);
     GOAL_DRILL = "goals.drill", None, ms(3_600_000), ms(31_622_400_000);
+    COMPARISON_WINDOW = "comparison.window", Some(ComparisonSettings::WINDOW), ms(1000), ms(600_000);
     FREEZE_LASTS = "freezes.lasts", None, ms(60_000), ms(2_678_400_000);
     SERVFAIL = "zones.cut_off.servfail", None, ms(1000), ms(604_800_000);
     FIRST_FENCE = "agent.first_fence", Some(ms(10_000)), ms(100), ms(3_600_000);
@@ -112,12 +115,16 @@ times! {
     CONNECT_TIMEOUT = "gateway.connect_timeout", Some(ms(250)), ms(10), ms(10_000);
     STOP_TIMEOUT = "gateway.stop_timeout", Some(ms(2000)), ms(0), ms(3_600_000);
     DRAIN_TIMEOUT = "gateway.drain_timeout", Some(ms(3_600_000)), ms(0), ms(604_800_000);
+    TARGET_TIMEOUT = "driver.targets.timeout", Some(ms(10_000)), ms(100), ms(600_000);
+    TARGET_INTERVAL = "driver.targets.interval", Some(ms(10_000)), ms(100), ms(3_600_000);
+    PERMISSION_INTERVAL = "driver.targets.permission_interval", Some(ms(60_000)), ms(100), ms(86_400_000);
 }
 
 numbers! {
     MEMBERS = "members", None, 1, 9;
     ID = "id", None, 1, u64::MAX >> 1;
     OBSERVERS = "observers", None, 0, 16;
+    COMPARISON_LEARN = "comparison.learn", Some(ComparisonSettings::LEARN as u64), 10, 1000;
     FALL = "checks.fall", Some(3), 1, 100;
     RISE = "checks.rise", Some(2), 1, 100;
     CERTIFICATE_DAYS = "checks.days", Some(14), 0, 3650;
@@ -143,7 +150,13 @@ numbers! {
     JOURNAL_MIB = "node.journal_mib", Some(64), 0, 65_536;
     BACKUPS_KEPT = "node.backup.keep", Some(24), 1, 10_000;
     GATEWAY_CONNECTIONS = "gateway.connections", Some(10_000), 1, 1_000_000;
+    ALLOWED_NETWORKS = "node.allow", None, 1, 100;
+    SECONDARIES = "node.secondaries", None, 0, 32;
+    NOTIFIED_SECONDARIES = "node.secondaries.notify", None, 0, 16;
     PROXIES = "gateway.listen.proxies", None, 1, 100;
+    DRIVER_TARGETS = "driver.targets", None, 1, 100;
+    TARGET_TTL = "driver.targets.ttl", Some(5), 1, 86_400;
+    TARGET_ADDRESSES = "driver.targets.addresses", None, 1, 100;
     PROBE_RATE = "probes a second", None, 0, 20_000;
     NOTIFIED = "notify", None, 0, 16;
     TEMPLATE = "notify.template", None, 1, 4096;

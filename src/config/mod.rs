@@ -4,8 +4,10 @@
 //! `cluster.toml` is the same on every member and is carried by the log; the other files are local.
 
 mod agent;
+mod client;
 pub mod cluster;
 mod console;
+mod driver;
 mod duration;
 mod fault;
 mod files;
@@ -15,7 +17,9 @@ mod lifecycle;
 pub mod limits;
 mod listen;
 mod place;
+mod pull;
 mod reader;
+mod secondaries;
 mod syntax;
 mod taken;
 mod text;
@@ -24,13 +28,17 @@ mod text;
 mod tests;
 
 pub use agent::{AgentSettings, Hooks, KillHooksBy, parse_agent};
+pub use client::{ClientSettings, Credential, parse_client};
 pub use cluster::{Checked, parse_cluster};
+pub use driver::{DriverSettings, parse_driver};
 pub use duration::duration;
 pub use fault::{Fault, Faults, Position};
 pub use files::{
-    ClientSettings, Credential, GatewaySettings, LocalNotify, LogSettings, NodeSettings,
-    ObserverSettings, parse_client, parse_gateway, parse_node, parse_observer,
+    GatewaySettings, LocalNotify, LogSettings, NodeSettings, ObserverSettings, parse_gateway,
+    parse_node, parse_observer,
 };
 pub use lifecycle::BackupSettings;
 pub use place::line_of;
+pub use pull::PullSettings;
+pub use secondaries::SecondarySettings;
 pub use text::text_of;

@@ -7,6 +7,7 @@
     reason = "this is where the outside world is touched: clocks, sleeps and hash maps are allowed here"
 )]
 
+pub mod actuate;
 pub mod agent;
 pub mod api;
 pub mod audit;
@@ -21,6 +22,7 @@ pub mod notify;
 pub mod orphans;
 pub mod probe;
 mod program;
+pub mod pull;
 pub mod storage;
 pub mod telemetry;
 pub mod transport;

@@ -134,6 +134,8 @@ pub const FOLLOW_ASK_EVERY: Duration = Duration::from_secs(1);
 pub const FOLLOW_ASKED: Duration = Duration::from_millis(800);
 /// Messages from the other controllers that wait to be processed. With more, the watches of these controllers wait.
 pub const FOLLOW_NEWS: usize = 64;
+/// Pause between two reads that confirm the routes of the pull interfaces, while these may be outdated.
+pub const PULL_ASK_EVERY: Duration = Duration::from_millis(250);
 /// A kernel that has accepted no input for this time does not answer. Its controller counts as out of contact.
 pub const KERNEL_STUCK: Duration = Duration::from_secs(2);
 /// A process that was suspended for this time between two checks may have missed a switchover.
@@ -193,3 +195,9 @@ pub const BACKUP_GRACE: Duration = Duration::from_secs(30);
 pub const UPKEEP_EVERY: Duration = Duration::from_millis(500);
 /// Shortest time between two looks at who the controllers are.
 pub const ROSTER_EVERY: Duration = Duration::from_millis(50);
+
+/// Time between two saves of what the comparison of the planes has learned. A crash loses what it has learned since.
+pub const LEARNED_SAVED_EVERY: Duration = Duration::from_secs(300);
+
+/// The most bytes of that file that are read. A larger one is ignored, and the comparison learns again.
+pub const LEARNED_BYTES: u64 = 256 << 20;

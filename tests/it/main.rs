@@ -10,12 +10,14 @@
 )]
 
 mod alerts;
+mod backtest;
 mod chaos;
 mod cluster;
 mod config;
 mod console;
 mod demo;
 mod devices;
+mod drivers;
 mod exits;
 mod faults;
 mod hostile;

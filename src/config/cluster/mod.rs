@@ -2,6 +2,7 @@
 
 mod across;
 mod checks;
+mod comparison;
 mod devices;
 mod drills;
 mod freezes;
@@ -24,6 +25,7 @@ use std::borrow::Borrow;
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;
 
+pub(super) use self::zones::{domain_name, name_inside};
 use super::fault::Faults;
 use super::host::endpoint;
 use super::limits;
@@ -115,6 +117,7 @@ fn read_cluster(top: &Section<'_>) -> Option<Cluster> {
     let freezes = freezes::read(top, &groups);
     let rules = rules::read(top, known, &groups);
     let goals = timing::read_goals(top);
+    let comparison = comparison::read(top, known, &groups);
     let cluster = Cluster {
         name: name?,
         planes: planes?,
@@ -130,6 +133,7 @@ fn read_cluster(top: &Section<'_>) -> Option<Cluster> {
         freezes,
         rules,
         goals,
+        comparison,
         timing: timing?,
     };
     across::check(top, &cluster);

@@ -63,6 +63,18 @@ metrics_table! {
         "Whole days until a member's certificate expires; negative after that.";
     CLOCK_DIFFERENCE = "biplane_clock_difference_seconds", Gauge, "seconds", "member",
         "By how much another member's wall clock is ahead of this node's.";
+    COMPARISON_CAPACITY = "biplane_comparison_capacity_per_second", Gauge, "requests a second", "group, plane",
+        "The highest load that the plane has served well; connections, if there is no query for requests.";
+    COMPARISON_CULPRIT = "biplane_comparison_culprit", Gauge, "rank", "service",
+        "1 for the most likely culprit of an unusual comparison, 2 and 3 for the next ones, 0 for other services.";
+    COMPARISON_FAILURES = "biplane_comparison_failure_ratio", Gauge, "ratio", "service, plane, source",
+        "The share of requests that failed in the last window of the comparison; NaN without requests.";
+    COMPARISON_LATENCY = "biplane_comparison_latency_seconds", Gauge, "seconds", "service, plane, source",
+        "The median response time in the last window of the comparison; NaN without responses.";
+    COMPARISON_LOAD = "biplane_comparison_expected_load_per_second", Gauge, "requests a second", "group",
+        "The load that the next hour is unlikely to exceed; connections, if there is no query for requests.";
+    COMPARISON_RESULT = "biplane_comparison_result", Gauge, "state", "group",
+        "0 learning, 1 nothing unusual, 2 the active plane does worse, 3 the standby plane does, 4 both do.";
     API_CONNECTIONS_REFUSED = "biplane_api_connections_refused_total", Counter, "connections", "",
         "Connections to the admin API that were closed because there were too many.";
     API_LOGINS_FAILED = "biplane_api_logins_failed_total", Counter, "requests", "",
@@ -91,10 +103,14 @@ metrics_table! {
         "DNS messages that the server ignored because they were incomplete or were answers.";
     DNS_LIMITED = "biplane_dns_limited_total", Counter, "messages", "",
         "DNS messages beyond the rate limit of their network: answered truncated, or not at all.";
+    DNS_NOTIFIES = "biplane_dns_notifies_total", Counter, "messages", "secondary, result",
+        "NOTIFY messages to secondaries: confirmed, refused, unanswered.";
     DNS_PANICS = "biplane_dns_panics_total", Counter, "queries", "",
         "DNS queries that made the server panic; each was answered with SERVFAIL.";
     DNS_QUERIES = "biplane_dns_queries_total", Counter, "queries", "transport",
         "Messages that the DNS server received.";
+    DNS_TRANSFERS = "biplane_dns_transfers_total", Counter, "requests", "result",
+        "Requests for zone transfers: axfr, ixfr, current, refused, bad-key, withheld, busy, failed.";
     EVENTS = "biplane_events_total", Counter, "events", "kind, level",
         "Events that the controller reported.";
     FRAMES_DROPPED = "biplane_frames_dropped_total", Counter, "frames", "peer",
@@ -113,6 +129,12 @@ metrics_table! {
         "Time that the kernel took for one input.";
     DRILLED = "biplane_drill_succeeded_timestamp_seconds", Gauge, "seconds", "group",
         "When a drill of a group last succeeded, in seconds since 1970; absent if none has. `time() - biplane_drill_succeeded_timestamp_seconds` is how long ago.";
+    DRIVER_CALL_SECONDS = "biplane_driver_call_seconds", Histogram, "seconds", "target, call, result",
+        "Time of a driver's calls to a target: observe, apply, check. Results: ok, newer, foreign, denied, invalid, busy, unknown. Calls that time out are not counted.";
+    DRIVER_DRIFT = "biplane_driver_drift_total", Counter, "changes", "target",
+        "Times that a target stopped showing its route without a switchover, so that the driver repaired it.";
+    DRIVER_IN_SYNC = "biplane_driver_in_sync", Gauge, "bool", "target",
+        "1 while a target serves its route and the driver may write to it.";
     DRILL_COVERAGE = "biplane_drill_coverage_ratio", Gauge, "ratio", "",
         "Share of groups with a successful drill within `[goals] drill`, or within 90 days if that is not set.";
     DRILL_OVERDUE = "biplane_drill_overdue", Gauge, "bool", "group",
@@ -153,6 +175,12 @@ metrics_table! {
         "Time of each stage that a probe completed: connect, tls, first_byte.";
     PROBES = "biplane_probes_total", Counter, "probes", "kind, result",
         "Probes that ended.";
+    PULL_CURRENT = "biplane_pull_current", Gauge, "bool", "",
+        "1 while the pull interfaces of this controller have routes that the quorum has confirmed.";
+    PULL_REFUSED = "biplane_pull_connections_refused_total", Counter, "connections", "why",
+        "Connections to a pull interface that were closed at once: not-allowed, too-many.";
+    PULL_REQUESTS = "biplane_pull_requests_total", Counter, "requests", "interface, result",
+        "Requests to the pull interfaces health, agent-check, envoy and traefik: answered, stale, withheld, invalid.";
     QUEUE_DEPTH = "biplane_queue_depth", Gauge, "items", "queue",
         "Items that wait in a queue of this process: persist, journal, and the lanes of the kernel's inbox.";
     QUEUE_DROPPED = "biplane_queue_dropped_total", Counter, "items", "queue",

@@ -12,8 +12,8 @@ use super::ids::RequestId;
 use super::upkeep_report::UpkeepReport;
 use crate::kernel::domain::{
     AlarmId, AskId, DrillId, Epoch, GatewayName, GroupName, HolderName, HostName, Incarnation,
-    MemberId, MemberName, PlaneName, PrincipalName, ProbeResult, RuleName, ServiceName, ShiftId,
-    SwitchoverId, WallTime, as_text,
+    MemberId, MemberName, MetricSample, PlaneName, PrincipalName, ProbeResult, RuleName,
+    ServiceName, ShiftId, SwitchoverId, WallTime, as_text,
 };
 use crate::kernel::drill::DrillKind;
 use crate::kernel::lease::{Holder, Renewal, Run, Unwell};
@@ -366,6 +366,9 @@ pub struct SwitchRequest {
     /// It begins when another person has approved.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub proposed: bool,
+    /// Whether the client has the role `proposer`. Only with `proposed`.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub proposer: bool,
 }
 
 /// A drill of one group.
@@ -432,7 +435,7 @@ pub struct GatewayReport {
     /// The same by group; groups that lost none are left out.
     #[serde(default)]
     pub lost: BTreeMap<GroupName, u64>,
-    /// What became of the connections of groups that are shifted.
+    /// What became of the connections of each group since its route changed.
     #[serde(default)]
     pub traffic: BTreeMap<GroupName, Traffic>,
 }
@@ -477,4 +480,6 @@ pub enum ReceiptOutcome {
     },
     /// Nobody listens where a DNS server was asked.
     Absent,
+    /// The result of a query.
+    Samples(Vec<MetricSample>),
 }

@@ -57,5 +57,14 @@ pub const RESTORE_SINCE: u32 = 9;
 /// The ruleset from which on the state records since when verdicts stand, and events tell of their changes.
 pub const HEALTH_SINCE: u32 = 10;
 
+/// The ruleset from which on there is the role `proposer`.
+pub const PROPOSER_SINCE: u32 = 11;
+
 /// The ruleset from which on every command can have an idempotency key.
 pub const KEYS_SINCE: u32 = 10;
+
+/// The ruleset from which on the planes are compared: its settings, its alarm, and its advice in records.
+pub const INSIGHT_SINCE: u32 = 11;
+
+/// The ruleset from which on a denied request is kept for as long as it stops new requests for its group.
+pub(super) const DENIALS_SINCE: u32 = 11;

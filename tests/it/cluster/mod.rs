@@ -3,6 +3,7 @@
 mod access;
 mod agents;
 mod alarms;
+mod assistants;
 mod audit;
 mod certificates;
 mod config;
@@ -21,12 +22,13 @@ mod modes;
 mod observers;
 mod pasts;
 mod released;
-mod senses;
+pub(crate) mod senses;
 mod service;
 mod shifts;
 mod systemd;
 mod told;
 mod two_sites;
+mod what_if;
 mod witness;
 
 use std::net::SocketAddr;

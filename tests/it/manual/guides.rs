@@ -40,6 +40,10 @@ const CONNECT: &[Step] = &[
     ),
     Until("biplane --dir . status"),
     Do("cp -r ann bob && biplane token create bob --role operator > bob/token"),
+    Page("assistants"),
+    Run("mkdir assistant"),
+    InputOf("mcpServers", "python3 -m json.tool"),
+    Until("biplane --dir assistant switch shop --dry-run"),
     Page("gateways"),
     Do("cp prod/gateway.{toml,token} ."),
     Replace("curl", "curl -s"),
@@ -80,6 +84,8 @@ const CONFIGURE: &[Step] = &[
 ];
 
 const SWITCH: &[Step] = &[
+    Page("plane-comparison"),
+    Run("biplane compare"),
     Page("switchovers"),
     Await("west --dry-run"),
     Run("INC-4711"),

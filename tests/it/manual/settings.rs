@@ -15,6 +15,11 @@ const SNIPPETS: &[(&str, &str, &str)] = &[
     ("agents", "controllers =", "agent"),
     ("alerting", "secret =", "node"),
     ("alerting", "# node.toml", "node"),
+    ("drivers", "[targets.", "driver"),
+    ("drivers-cloud", "[targets.", "driver"),
+    ("drivers-dns", "[targets.", "driver"),
+    ("drivers-files", "[targets.", "driver"),
+    ("drivers-programs", "[targets.", "driver"),
     ("fencing", "[kernel_gate]", "agent"),
     ("fencing", "watchdog =", "agent"),
     ("fencing", "program =", "node"),
@@ -25,6 +30,8 @@ const SNIPPETS: &[(&str, &str, &str)] = &[
     ("health-checks", "kind =", "cluster/services/web/checks/added"),
     ("health-checks", "/secrets/", CHECK),
     ("monitoring", "[log]", "node"),
+    ("pull-interfaces", "[pull]", "node"),
+    ("zone-transfers", "[secondaries.", "node"),
     ("backup-and-recovery", "[backup]", "node"),
     ("upgrades", "[upgrade]", "node"),
 ];
@@ -53,6 +60,8 @@ const TABLES: &[(&str, &str, &[&str])] = &[
     ("health-checks", "basic_auth", &[CHECK]),
     ("incident-replay", "journal_mib", &["node"]),
     ("monitoring", "level", &["node/log"]),
+    ("pull-interfaces", "agent_check", &["node/pull"]),
+    ("zone-transfers", "notify", &["node/secondaries/example"]),
     ("switchover-hooks", "before", &["cluster/groups/db/hooks"]),
     ("switchover-hooks", "max_lag", &["cluster/groups/db/replication"]),
 ];
@@ -126,6 +135,7 @@ fn check(place: &str, snippet: Table) -> Vec<Fault> {
     let faults = match kind {
         "agent" => config::parse_agent(name, &text).err(),
         "client" => config::parse_client(name, &text).err(),
+        "driver" => config::parse_driver(name, &text).err(),
         "gateway" => config::parse_gateway(name, &text).err(),
         "node" => config::parse_node(name, &text).err(),
         _ => config::parse_cluster(kind, &text).map_or_else(Some, |checked| checked.idle),
@@ -201,7 +211,11 @@ fn table_faults(manual: &Manual) -> Vec<String> {
 /// A setting in the text, such as `mode = "ask"`, must be valid in some table.
 fn span_faults(manual: &Manual) -> Vec<String> {
     let mut places: Vec<&str> = TABLES.iter().flat_map(|row| row.2).copied().collect();
-    places.extend(["cluster/members/c", "cluster/services/web/checks/certificate"]);
+    places.extend([
+        "cluster/members/c",
+        "cluster/services/web/checks/certificate",
+        "cluster/comparison/prometheus",
+    ]);
     let mut seen = BTreeSet::new();
     let mut faults = Vec::new();
     for span in &manual.spans {

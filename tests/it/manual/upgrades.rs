@@ -8,19 +8,19 @@ use super::tour::take;
 pub(super) const TOUR: &[&[Step]] = &[&[
     Page("upgrades"),
     Do(". \"$TESTS/recovery.sh\" && unpack_released && start_nodes prod a b"),
-    Until("biplane status | grep 'ruleset 10 waits for c'"),
+    Until("biplane status | grep 'ruleset 11 waits for c'"),
     Until("{ biplane upgrade finish || true; } |& grep 'add --lost c'"),
     Do("start_nodes prod c"),
     Await("$ biplane status"),
     Await("upgrade check"),
     Do("echo 'nonsense = 1' > node.toml && ! biplane upgrade check node.toml"),
-    Until("biplane backup --check prod/b/data/before-ruleset-10.backup | grep 'ruleset 7'"),
+    Until("biplane backup --check prod/b/data/before-ruleset-11.backup | grep 'ruleset 7'"),
     Await("$ biplane upgrade finish"),
     Do("biplane events | grep 'admin finished the upgrade' && stop KILL a b c"),
     Run("--keep-ruleset"),
     InputOf("[upgrade]", "tee -a old/?/node.toml"),
     Do("start_nodes old a b c"),
-    Until("biplane status | grep 'from 7 to 10$'"),
+    Until("biplane status | grep 'from 7 to 11$'"),
 ]];
 
 #[test]

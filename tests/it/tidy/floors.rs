@@ -7,7 +7,14 @@ const FLOORS: &[&[&str]] = &[
     // Planted faults, off in every build that is shipped: whoever carries one asks whether it is on.
     &["kernel::mutants"],
     &["kernel::domain"],
-    &["kernel::health", "kernel::lease", "kernel::schedule", "kernel::zone", "kernel::consensus"],
+    &[
+        "kernel::health",
+        "kernel::insight",
+        "kernel::lease",
+        "kernel::schedule",
+        "kernel::zone",
+        "kernel::consensus",
+    ],
     &["kernel::drill", "kernel::policy", "kernel::shift", "kernel::switchover"],
     &["kernel::ledger"],
     &["kernel::controller"],
@@ -27,6 +34,7 @@ const FLOORS: &[&[&str]] = &[
         "edge::notify",
         "edge::orphans",
         "edge::probe",
+        "edge::pull",
         "edge::storage",
         "edge::telemetry",
         "edge::transport",
@@ -38,7 +46,10 @@ const FLOORS: &[&[&str]] = &[
 ];
 
 /// Imports that cross a floor on purpose, each with its reason: (from, to).
-const ALLOWED: &[(&str, &str)] = &[];
+const ALLOWED: &[(&str, &str)] = &[
+    // Webhooks of drivers have the URLs and the signature of those of alarms.
+    ("edge::actuate", "edge::notify"),
+];
 
 /// The room of a module path such as `kernel::policy::guard`, and its floor.
 fn room(module: &str) -> Option<(usize, &'static str)> {

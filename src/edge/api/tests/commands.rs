@@ -35,6 +35,7 @@ async fn a_switch_reaches_the_kernel_whole_and_says_where_to_follow_it() {
         accept_loss: None,
         overrides: Arc::default(),
         proposed: false,
+        proposer: false,
         group: shop(),
         to: Some(plane("west")),
         kind: SwitchKind::Forced,
@@ -65,6 +66,7 @@ async fn an_empty_switch_goes_to_the_other_plane() {
 async fn a_dry_run_shows_the_plan() {
     let node = Node::with_table(4, "east");
     let plan = Plan {
+        advice: None,
         group: shop(),
         epoch: Epoch { generation: 1, counter: 7 },
         from: "east".to_owned(),

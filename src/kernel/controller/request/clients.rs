@@ -10,9 +10,9 @@ use sha2::{Digest as _, Sha256};
 use super::configure::{configure_command, resend_after};
 use super::reads::Reads;
 use super::refusals::refusal;
-use crate::kernel::controller::lease::holders::Holders;
 use crate::kernel::controller::output::{Output, Refusal, RefusalKind, Response};
 use crate::kernel::controller::sink::LeaderAt;
+use crate::kernel::controller::soft_state::SoftState;
 use crate::kernel::controller::switchover::plan::plan;
 use crate::kernel::controller::{Action, ClientRequest, ConfigRequest, SwitchKind, SwitchRequest};
 use crate::kernel::controller::{Context, RequestId, Sink};
@@ -21,7 +21,7 @@ use crate::kernel::domain::{Moment, pairs};
 use crate::kernel::ledger::{
     AbortEvacuationCommand, By, ClientKey, Command, EvacuateCommand, InterveneCommand, KEYS_SINCE,
     Ledger, MemberCommand, Move, Outcome, RefusalReason, RequestKey, SteerCommand, SwitchCommand,
-    UpgradeCommand, outcome_of_key,
+    UpgradeCommand, foregone_proposal, outcome_of_key,
 };
 use crate::kernel::switchover::Kind;
 
@@ -136,7 +136,7 @@ impl Requests {
         cx: &Context,
         out: &mut Sink,
         leader_at: LeaderAt,
-        holders: &Holders,
+        soft: &SoftState,
         id: RequestId,
         switch: &SwitchRequest,
     ) {
@@ -173,11 +173,15 @@ impl Requests {
             idempotency,
             accept_loss: switch.accept_loss,
             overrides: switch.overrides.as_ref().clone(),
+            proposer: switch.proposer,
         };
         if switch.dry_run {
             let by = if switch.proposed { By::Two } else { By::One };
-            let response = plan(cx, holders, &command, by);
+            let response = plan(cx, soft, &command, by);
             return self.reply(out, id, response);
+        }
+        if let Some(outcome) = foregone_proposal(&cx.ledger, &command) {
+            return self.reply(out, id, response_to(&cx.ledger, &outcome));
         }
         let proposed = switch.proposed;
         let command = if proposed { Command::Propose(command) } else { Command::Switch(command) };

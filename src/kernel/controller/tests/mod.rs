@@ -5,6 +5,7 @@ mod agreement;
 mod alarms;
 mod bounds;
 mod cluster;
+mod comparing;
 mod configure;
 mod detected;
 mod disk;
@@ -16,6 +17,7 @@ mod hooks;
 mod leases;
 mod lost_gateways;
 mod overview;
+mod proposers;
 mod repaired;
 mod scheduling;
 mod settings;
@@ -313,6 +315,7 @@ fn switch(name: &str, to: Option<&str>, kind: SwitchKind) -> SwitchRequest {
         accept_loss: None,
         overrides: Arc::default(),
         proposed: false,
+        proposer: false,
     }
 }
 

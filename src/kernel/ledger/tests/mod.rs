@@ -11,6 +11,7 @@ mod controllers;
 mod cut_short;
 mod devices;
 mod doors;
+mod downtime;
 mod drills;
 mod dry_runs;
 mod dwells;
@@ -23,6 +24,7 @@ mod kinds;
 mod leases;
 mod members;
 mod months;
+mod proposers;
 mod questions;
 mod random;
 mod ratify;
@@ -30,6 +32,7 @@ mod requests;
 mod restores;
 mod rules;
 mod ruleset_10;
+mod ruleset_11;
 mod ruleset_9;
 mod schedules;
 mod settings;
@@ -211,6 +214,7 @@ impl Book {
             idempotency: None,
             accept_loss: None,
             overrides: BTreeSet::new(),
+            proposer: false,
         }
     }
 
@@ -408,7 +412,12 @@ fn cluster() -> Cluster {
         };
         (member.id, member)
     };
-    let served = |critical| Service { critical, checks: BTreeMap::new(), require: Require::All };
+    let served = |critical| Service {
+        critical,
+        checks: BTreeMap::new(),
+        require: Require::All,
+        calls: Vec::new(),
+    };
     Cluster {
         name: MemberName::new("test").expect("a good name"),
         planes: ["east", "west"].map(|name| Plane { name: plane(name), site: site(name) }),
@@ -428,6 +437,7 @@ fn cluster() -> Cluster {
         devices: BTreeMap::new(),
         freezes: BTreeMap::new(),
         goals: Goals::default(),
+        comparison: Default::default(),
         rules: BTreeMap::new(),
         timing: Timing {
             tick: Duration::from_millis(50),
@@ -478,8 +488,7 @@ fn token() -> TokenChange {
 /// [`cluster`] with a group, a service and a zone more.
 fn wider() -> Cluster {
     let mut wider = cluster();
-    let served = Service { critical: true, checks: BTreeMap::new(), require: Require::All };
-    wider.services.insert(service("dav"), served);
+    wider.services.insert(service("dav"), wider.services[&service("web")].clone());
     let files = Group { home: plane("west"), ..settings(&["dav"]) };
     wider.groups.insert(group("files"), files);
     let (origin, zone) = zone("files");

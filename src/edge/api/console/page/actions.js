@@ -72,7 +72,21 @@ export function acknowledge({ id, kind, group, text }) {
   });
 }
 
+/** All that a proposer may do. */
+function propose(name, to) {
+  const request = ({ reason }, plan) => ({ path: `/v1/groups/${name}/propose`, match: plan?.epoch, body: { to, reason } });
+  return {
+    group: name, proposes: true, main: true, request,
+    label: `Propose a switch to ${to}`, verb: "Request approval", title: `Propose to switch ${name} to ${to}?`,
+    effects: ["Nothing moves until an operator approves."],
+    plan: values => dryRun(request(values)).then(routePlan),
+    command: ({ reason }, plan) => commandLine(["switch", name], { to, epoch: plan?.epoch, "with-approval": true, reason }),
+    done: () => ({ message: "The request waits for an operator.", go: "#/" }),
+  };
+}
+
 export function switchTo({ name, plane, exclusive }, to = otherPlane(plane), forced = false) {
+  if (live.who.role === "proposer" && !forced && to !== plane) return propose(name, to);
   const request = (values, plan) => ({
     path: `/v1/groups/${name}/${values.approval ? "propose" : "switch"}`,
     match: plan?.epoch,
@@ -244,9 +258,10 @@ export function startShift({ group, kind, steps, bake }) {
     effects: ["This moves real users. They go back if the new plane does worse.",
       bake.trim() && /^\d+\s*[a-z]+$/i.test(bake.trim()) && `Each step lasts at least ${bake.trim()}.`],
     plan: async values => {
-      const { home, to, steps: shares, obstacles } = await dryRun(request(values));
+      const { home, to, steps: shares, obstacles, warnings } = await dryRun(request(values));
       const last = trial ? `send all users back to ${home}` : `switch all users to ${to}`;
-      return { basis: home, obstacles, steps: [...shares.map(share => `send ${share} % of the users to ${to}, and compare`), last] };
+      const first = shares.map(share => `send ${share} % of the users to ${to}, and compare`);
+      return { basis: home, obstacles, warnings, steps: [...first, last] };
     },
     command: ({ reason }) => commandLine(["shift", "start", group], {
       steps: given().steps?.join(), bake: given().bake_ms && spanWord(given().bake_ms), trial, reason,
