@@ -9,7 +9,7 @@ use super::table::{Column, Table};
 use super::words::quoted;
 use crate::cli::exit::Failure;
 
-/// What a column of a table of planes holds.
+/// The quantity in one column of a table of planes.
 #[derive(Clone, Copy, Debug, PartialEq)]
 enum Unit {
     /// Latency, with the microseconds in its unit.
@@ -52,7 +52,7 @@ fn misspelled(columns: &[Column]) -> Option<String> {
     })
 }
 
-/// The history in a table. `requests` stands in for `requests` columns that are missing.
+/// The history in a table. `requests` is the default where a `requests` column is missing.
 pub(super) fn history(
     table: Table,
     requests: u64,

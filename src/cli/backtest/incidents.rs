@@ -49,7 +49,7 @@ struct Ranked {
     issue: usize,
     signal: String,
     culprits: Vec<String>,
-    /// Of each culprit, in the unit of the signal.
+    /// Each culprit's own rise, in the unit of the signal.
     own_rises: Vec<f64>,
     /// Whether the order is that of each own rise times the calls of its service.
     weighted: bool,
@@ -137,7 +137,7 @@ pub(super) fn rank(text: &str) -> Result<Report, Failure> {
     Ok(report)
 }
 
-/// What is usual in a system.
+/// The usual values of a system.
 struct Baseline<'a> {
     system: &'a System,
     /// The median by service and signal, once it was needed.

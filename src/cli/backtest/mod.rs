@@ -55,7 +55,7 @@ fn parse_calls(text: &str) -> Result<(String, Vec<String>), String> {
     Ok((caller.trim().to_owned(), callees))
 }
 
-/// What a file or a Prometheus holds.
+/// The data read from a file or from Prometheus.
 enum History {
     Signals(Vec<signals::Series>, signals::Labels),
     Planes(planes::Planes),
@@ -74,7 +74,7 @@ enum Report {
 struct Output {
     #[serde(flatten)]
     report: Report,
-    /// What was assumed or left out while reading.
+    /// Notes on assumptions and on skipped input.
     notes: Vec<String>,
 }
 

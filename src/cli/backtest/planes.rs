@@ -14,7 +14,7 @@ const MAX_READINGS: usize = 20_000_000;
 /// Windows without readings after which the comparison has dropped every finding, so that more of them change nothing.
 const GAP_WINDOWS: u64 = 31;
 
-/// What is known of a service on a plane in a window.
+/// A kind of measurement of one service on one plane in one window.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Figure {
     /// Median latency.

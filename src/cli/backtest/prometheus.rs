@@ -24,7 +24,7 @@ const FIRST_PAGE: u64 = 100;
 const PAGE: u64 = 10_000;
 /// Values that a page aims at, over all series.
 const PAGE_VALUES: u64 = 500_000;
-/// The requests that a share of failures stands for.
+/// The number of requests assumed for a share of failures.
 const REQUESTS: f64 = 10_000.0;
 const DAY: u64 = 86_400;
 

@@ -1,6 +1,6 @@
 //! Brings numbers of any size to the whole numbers that the kernel's rules take, and back.
 
-/// The whole number that stands for the largest value.
+/// The largest value is scaled to this whole number.
 const FULL: f64 = 4e18;
 
 /// One factor for a set of numbers. The rules give the same results at any factor.
@@ -29,7 +29,7 @@ impl Scale {
     }
 }
 
-/// A number to so many significant digits.
+/// Rounds to `digits` significant digits.
 pub(super) fn rounded(number: f64, digits: usize) -> f64 {
     let text = format!("{number:.*e}", digits - 1);
     text.parse().ok().filter(|short: &f64| short.is_finite()).unwrap_or(number)

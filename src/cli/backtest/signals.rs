@@ -23,7 +23,7 @@ pub(super) struct Series {
     pub(super) points: Vec<(f64, f64)>,
 }
 
-/// What the comments of a file say about its anomalies.
+/// The known anomalies, from the comments of a file.
 #[derive(Debug, Default, PartialEq)]
 pub(super) struct Labels {
     /// `# judged from second N`: earlier values are only learned.
@@ -81,7 +81,7 @@ struct Alarm {
     /// Its last unusual value.
     until: Second,
     series: String,
-    /// Of its first value, like the next three.
+    /// This field and the next three describe the first value.
     side: Side,
     value: f64,
     usual_low: f64,

@@ -10,7 +10,7 @@ use crate::cli::exit::Failure;
 
 /// Maximum number of cells in a history file, with those that short rows leave out.
 const MAX_CELLS: usize = 20_000_000;
-/// The first that splits a line into a time and more is the file's. A blank stands for any white space.
+/// The first that splits a line into a time and more is the file's. A space matches any white space.
 const SEPARATORS: [char; 5] = ['\t', ';', ',', '|', ' '];
 const FORMAT: &str =
     "write a time and a number on each line, such as 300,18.5 or 2026-01-31T12:00:00Z,18.5";

@@ -58,7 +58,7 @@ pub(super) fn count(how_many: usize, noun: &str) -> String {
     format!("{how_many} {noun}{}", if how_many == 1 { "" } else { "s" })
 }
 
-/// The beginning of somebody's text, in backquotes.
+/// The beginning of a text from the input, in backquotes.
 pub(super) fn quoted(text: &str) -> String {
     let shown: String = text.chars().take(QUOTED_CHARS).collect();
     format!("`{}{}`", printable(&shown), if shown.len() < text.len() { "…" } else { "" })

@@ -200,6 +200,12 @@ mod tests {
     }
 
     #[test]
+    fn an_empty_result_says_so() {
+        assert_eq!(text("", "", Keep::Last), "nothing to show\n");
+        assert_eq!(text("no quorum", "", Keep::Last), "no quorum\n");
+    }
+
+    #[test]
     fn hidden_characters_become_visible_in_text_keys_values_and_errors() {
         let raw = "a\u{1b}[2J\u{202e}\u{200b}\u{fe0f}\u{e0041}\tü";
         let shown = "a\\u001b[2J\\u202e\\u200b\\ufe0f\\udb40\\udc41 ü";
