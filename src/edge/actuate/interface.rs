@@ -138,6 +138,18 @@ pub enum Failure {
 }
 
 impl Failure {
+    /// The DNS name of a stamp has more than one TXT record.
+    pub(super) fn of_several_stamps(name: &str) -> Self {
+        Self::Foreign(format!("{name} has several TXT records: remove them"))
+    }
+
+    /// The DNS name of a route is an alias.
+    pub(super) fn of_cname(name: &str) -> Self {
+        Self::Invalid(format!(
+            "{name} is a CNAME, so it can have no other records: remove it from the zone"
+        ))
+    }
+
     /// One word, for metrics and logs.
     pub const fn word(&self) -> &'static str {
         match self {

@@ -62,11 +62,7 @@ impl Rfc2136 {
             [(_, data)] => {
                 Some(String::from_utf8_lossy(data.get(1..).unwrap_or_default()).into_owned())
             }
-            _ => {
-                return Err(Failure::Foreign(format!(
-                    "{place} has several TXT records: remove them"
-                )));
-            }
+            _ => return Err(Failure::of_several_stamps(&place)),
         };
         let stamp = version.as_ref().map(|text| Stamp::parse(text, &place)).transpose()?;
         let mut found = session.query(&records.name, Rtype::A).await?;
@@ -131,9 +127,7 @@ impl Session<'_> {
         for record in answer.answer().map_err(malformed)? {
             let record = record.map_err(malformed)?;
             if record.rtype() == Rtype::CNAME {
-                return Err(Failure::Invalid(format!(
-                    "{name} is a CNAME, so it can have no other records: remove it from the zone"
-                )));
+                return Err(Failure::of_cname(name));
             }
             let record = record.to_record::<UnknownRecordData<_>>().map_err(malformed)?;
             let record = record.filter(|it| it.rtype() == rtype && it.owner().name_eq(&asked));

@@ -136,17 +136,11 @@ impl Route53 {
         let stamp = match &xml::texts(&stamps.concat(), "Value")[..] {
             [] => None,
             [text] => Some(Stamp::parse(text.trim_matches('"'), &place)?),
-            _ => {
-                return Err(Failure::Foreign(format!(
-                    "{place} has several TXT records: remove them"
-                )));
-            }
+            _ => return Err(Failure::of_several_stamps(&place)),
         };
         let sets = self.list(name, &["A", "AAAA", "CNAME"]).await?;
         if sets.iter().any(|set| xml::text(set, "Type") == "CNAME") {
-            return Err(Failure::Invalid(format!(
-                "{name} is a CNAME, so it can have no other records: remove it from the zone"
-            )));
+            return Err(Failure::of_cname(name));
         }
         let found: BTreeSet<_> = sets.iter().map(|set| RecordSet::parse(set)).collect();
         let version = stamps.iter().chain(&sets).map(|set| format!("<Set>{set}</Set>")).collect();
