@@ -145,6 +145,7 @@ impl Target for FileTarget {
 
     fn check<'a>(&'a self, wanted: &'a Wanted) -> Reply<'a, ()> {
         Box::pin(async {
+            let mut texts = Vec::new();
             for plane in wanted.weights.keys() {
                 let mut switched = Wanted { plane: plane.clone(), ..wanted.clone() };
                 for (other, weight) in &mut switched.weights {
@@ -155,6 +156,7 @@ impl Target for FileTarget {
                 if self.checks_candidate() {
                     self.validate(&switched, &candidate.path).await?;
                 }
+                texts.push(text);
             }
             if !self.checks_candidate() && self.settings.file.exists() {
                 self.validate(wanted, &self.settings.file).await?;
@@ -165,7 +167,7 @@ impl Target for FileTarget {
                     .map_err(|error| Failure::Denied(format!("cannot run `{program}`: {error}")))?;
             }
             match self.map() {
-                Some(map) => map.check().await,
+                Some(map) => map.check(&texts).await,
                 None => Ok(()),
             }
         })

@@ -2,6 +2,7 @@
 //!
 //! The socket has no status codes: a command that works prints nothing, or what was asked for.
 
+use std::collections::BTreeSet;
 use std::path::Path;
 use std::time::Duration;
 
@@ -62,10 +63,21 @@ impl Map<'_> {
         Ok(())
     }
 
-    /// Checks the level of the socket, and that HAProxy uses the map.
-    pub(super) async fn check(&self) -> Result<(), Failure> {
+    /// Checks the level of the socket, that HAProxy uses the map, and that it has the backends which these texts name. It accepts
+    /// any value, and sends the requests for an unknown one to its default backend.
+    pub(super) async fn check(&self, texts: &[String]) -> Result<(), Failure> {
         self.check_level().await?;
-        self.show().await.map(drop)
+        self.show().await?;
+        let shown = self.ask("show backend").await?;
+        let backends: BTreeSet<&str> = shown.lines().collect();
+        let mut named = texts.iter().flat_map(|text| text.lines()).filter_map(entry);
+        match named.find(|(_, backend)| !backends.contains(backend)) {
+            None => Ok(()),
+            Some((_, backend)) => Err(Failure::Invalid(format!(
+                "HAProxy has no backend `{}`: add it to haproxy.cfg, or write the names of your backends in the template",
+                detail(backend)
+            ))),
+        }
     }
 
     async fn check_level(&self) -> Result<(), Failure> {

@@ -57,14 +57,18 @@ impl Rfc2136 {
         let mut session = self.connect().await?;
         // The stamp first: if a write comes between the queries, the old stamp fails as a prerequisite.
         let place = records.stamp_name();
-        let version = match &session.query(&place, Rtype::TXT).await?[..] {
-            [] => None,
+        let stamp = match &session.query(&place, Rtype::TXT).await?[..] {
+            [] => Ok(None),
             [(_, data)] => {
-                Some(String::from_utf8_lossy(data.get(1..).unwrap_or_default()).into_owned())
+                let text = String::from_utf8_lossy(data.get(1..).unwrap_or_default()).into_owned();
+                Stamp::parse(&text, &place).map(|stamp| Some((stamp, text)))
             }
-            _ => return Err(Failure::of_several_stamps(&place)),
+            _ => Err(Failure::of_several_stamps(&place)),
         };
-        let stamp = version.as_ref().map(|text| Stamp::parse(text, &place)).transpose()?;
+        let (stamp, version) = match stamp {
+            Err(_) if session.is_unused(&place).await? => (None, None),
+            stamp => stamp?.unzip(),
+        };
         let mut found = session.query(&records.name, Rtype::A).await?;
         found.extend(session.query(&records.name, Rtype::AAAA).await?);
         let expected: BTreeSet<_> =
@@ -127,7 +131,8 @@ impl Session<'_> {
         for record in answer.answer().map_err(malformed)? {
             let record = record.map_err(malformed)?;
             if record.rtype() == Rtype::CNAME {
-                return Err(Failure::of_cname(name));
+                let wildcard = self.is_unused(name).await?;
+                return if wildcard { Ok(Vec::new()) } else { Err(Failure::of_cname(name)) };
             }
             let record = record.to_record::<UnknownRecordData<_>>().map_err(malformed)?;
             let record = record.filter(|it| it.rtype() == rtype && it.owner().name_eq(&asked));
@@ -139,6 +144,14 @@ impl Session<'_> {
             )));
         }
         Ok(found)
+    }
+
+    /// Whether the zone has no record of this name, so that an answer for it came from a wildcard. A prerequisite ignores wildcards.
+    async fn is_unused(&mut self, name: &str) -> Result<bool, Failure> {
+        match self.update(&[(name, Class::NONE, 0, Rtype::ANY, Vec::new())], &[]).await {
+            Err(Failure::Newer) => Ok(false),
+            result => result.map(|()| true),
+        }
     }
 
     async fn update(
@@ -196,7 +209,9 @@ impl Session<'_> {
         let Rfc2136Settings { server, zone, records, .. } = self.settings;
         let (key, name) = (self.key.name(), &records.name);
         match (rcode, signature) {
-            (Rcode::NXRRSET | Rcode::YXRRSET | Rcode::NXDOMAIN, None) => Failure::Newer,
+            (Rcode::NXRRSET | Rcode::YXRRSET | Rcode::NXDOMAIN | Rcode::YXDOMAIN, None) => {
+                Failure::Newer
+            }
             (_, Some(ValidationError::ServerBadTime { .. } | ValidationError::BadTime)) => {
                 Failure::Denied(format!(
                     "the clocks of {server} and this host differ by more than TSIG allows: set them"
@@ -205,7 +220,7 @@ impl Session<'_> {
             // Knot answers BADKEY also when its ACL forbids the update, and PowerDNS an unsigned REFUSED for a wrong key.
             (Rcode::NOTAUTH | Rcode::REFUSED, _) => Failure::Denied(format!(
                 "{server} answered {rcode} for key {key}: compare the key with the server's, check \
-                 that it is the primary of {zone}, and allow the key to update A and AAAA of {name} \
+                 that it is the primary of {zone} and has not frozen it, and allow the key to update A and AAAA of {name} \
                  and TXT of _biplane.{name} (update-policy, acl or TSIG-ALLOW-DNSUPDATE)"
             )),
             (Rcode::NOTZONE | Rcode::NOTIMP | Rcode::FORMERR, _) => Failure::Invalid(format!(
@@ -214,7 +229,9 @@ impl Session<'_> {
             (Rcode::NOERROR | Rcode::NXDOMAIN, Some(error)) => Failure::Denied(format!(
                 "the answer of {server} is not signed with key {key} ({error}): give it this key"
             )),
-            _ => Failure::Unknown(format!("{server} answered {rcode}: see its log")),
+            _ => Failure::Unknown(format!(
+                "{server} answered {rcode}: see its log; it may be unable to write the journal of {zone}"
+            )),
         }
     }
 }

@@ -205,3 +205,38 @@ fn the_unit_of_an_agent_lets_its_hooks_start_and_stop_a_unit_and_is_started_anew
     assert_eq!(machine.shows(AGENT, "Result"), "success");
     writer_is("inactive");
 }
+
+#[test]
+fn the_unit_of_a_driver_writes_a_file_only_where_a_drop_in_allows_it() {
+    if !can() {
+        return;
+    }
+    let _turn = alone();
+    let world = World::steady();
+    let seed = tempfile::tempdir().unwrap();
+    let file = seed.path().join("driver.toml");
+    let text = format!(
+        "name = 'edge'\nowner = 'world'\ncontrollers = ['{}']\nca = 'ca.crt'\ntoken = 'gateway.token'\n\
+         data_dir = '/var/lib/biplane-driver'\nadmin = '127.0.0.35:{}'\n\
+         [targets.file]\nkind = 'file'\nroute = 'shop'\ntemplate = '/etc/plane.tmpl'\nfile = '/etc/routes/web'\n",
+        world.api_address(0),
+        world.gateway_admin().port(),
+    );
+    std::fs::write(&file, text).unwrap();
+    let (ca, token) = (world.file("ca.crt"), world.file("gateway.token"));
+    let machine = Machine::boot(&[&file, &ca, &token, &of_tree("config/biplane-driver.service")]);
+    let prepare = "cd /root\necho '{{plane}}' >/etc/plane.tmpl\ninstall -d -m 777 /etc/routes";
+    machine.does(&format!("{prepare}\n{}", guide("drivers"))).unwrap();
+    until(LIMIT, || {
+        machine.does("journalctl -u biplane-driver | tee /dev/stderr | grep -i 'read-only'")
+    });
+    let drop_in = "/etc/systemd/system/biplane-driver.service.d";
+    let allow = format!(
+        "mkdir {drop_in}\nprintf '[Service]\\nReadWritePaths=/etc/routes\\n' >{drop_in}/files.conf\n\
+         systemctl daemon-reload\nsystemctl restart biplane-driver"
+    );
+    machine.does(&allow).unwrap();
+    until(LIMIT, || machine.does("grep -x east /etc/routes/web"));
+    machine.does("systemctl stop biplane-driver").unwrap();
+    assert_eq!(machine.shows("biplane-driver", "Result"), "success");
+}

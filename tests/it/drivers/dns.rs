@@ -11,8 +11,9 @@ use crate::world::EAST;
 
 const SECRETS: [&str; 2] =
     ["dGhlIHJpZ2h0IHNlY3JldCBvZiB0aGlzIHRlc3QgLi4=", "YSB3cm9uZyBzZWNyZXQgb2YgdGhpcyB0ZXN0"];
+/// Its wildcard also answers for the name of the epoch, until the driver has written that.
 const ZONE: &str = "$ORIGIN example.com.\n$TTL 300\n@ SOA ns hostmaster 1 60 60 3600 5\n@ NS ns\n\
-                    ns A 192.0.2.53\nshop A 192.0.2.20\n";
+                    ns A 192.0.2.53\nshop A 192.0.2.20\n*.shop TXT \"v=spf1 -all\"\n";
 const PATIENCE: Duration = Duration::from_secs(5);
 
 struct Dns {
@@ -29,7 +30,7 @@ fn dns(dir: &Path, port: u16, command: String) -> Box<dyn Server> {
 
 pub(super) fn bind(path: &Path) -> Box<dyn Server> {
     let (dir, secret) = (path.display(), SECRETS[0]);
-    write(path.join("zone"), ZONE);
+    write(path.join("zone"), &ZONE.replace("TXT \"v=spf1 -all\"", "CNAME shop"));
     let conf = format!(
         r#"key "biplane" {{ algorithm hmac-sha256; secret "{secret}"; }};
         options {{ directory "{dir}"; listen-on port 5301 {{ 127.0.0.1; }}; listen-on-v6 {{ none; }};

@@ -4,7 +4,7 @@ use std::path::Path;
 
 use serde_json::{Value, json};
 
-use super::server::{Server, find, plane_in, shipped, write};
+use super::server::{Server, find, plane_in, run, shipped, write};
 use crate::world::{EAST, PLANES};
 
 const SECRET: &str = "the secret of this test";
@@ -121,6 +121,12 @@ impl Server for ExternalDns {
             record("shop.example.com", HOSTS[plane])
         ]);
         write(format!("{}/state", self.0), &records.to_string());
+    }
+
+    fn change_as_target(&self, plane: usize) {
+        let call = json!({ "plane": "it", "upstream": { "it": format!("{}:80", HOSTS[plane]) } });
+        let program = shipped("config/drivers/external-dns.py");
+        run(&format!("echo '{call}' | {program} http://127.0.0.1:8005 shop.example.com 5 apply"));
     }
 
     fn authorize(&self, allowed: bool) {

@@ -14,20 +14,22 @@ pub(super) fn measure(rig: &mut Rig, rounds: u64) {
     rig.settles_on(EAST);
     let (mut driven, mut by_hand) = (Vec::new(), Vec::new());
     for (plane, back) in [(WEST, EAST), (EAST, WEST)].into_iter().cycle().take(rounds as usize) {
+        stays_on(rig, back);
         let _switch = rig.request_switch(plane, &rig.next_key());
         let answered = first_answer(rig, plane);
         rig.end_switch(plane);
         let record = rig.switchover();
         let decided = record["steps"][0]["wall"].as_u64().unwrap();
         let decided = SystemTime::UNIX_EPOCH + Duration::from_millis(decided);
-        driven.push(answered.duration_since(decided).unwrap_or_default());
+        driven.push(answered.duration_since(decided).expect("the answer follows the decision"));
 
         let driver = rig.driver.as_ref().unwrap();
         driver.signal(rustix::process::Signal::STOP);
+        stays_on(rig, plane);
         let began = SystemTime::now();
-        rig.server.change(back);
+        rig.server.change_as_target(back);
         by_hand.push(first_answer(rig, back).duration_since(began).unwrap());
-        rig.server.change(plane);
+        rig.server.change_as_target(plane);
         first_answer(rig, plane);
         driver.signal(rustix::process::Signal::CONT);
         rig.settles_on(plane);
@@ -50,4 +52,11 @@ fn first_answer(rig: &Rig, plane: usize) -> SystemTime {
         std::thread::sleep(Duration::from_millis(1));
     }
     SystemTime::now()
+}
+
+/// After a reload, the old workers of nginx answer for a moment longer.
+fn stays_on(rig: &Rig, plane: usize) {
+    first_answer(rig, plane);
+    std::thread::sleep(Duration::from_millis(150));
+    first_answer(rig, plane);
 }

@@ -36,6 +36,7 @@ const SERVERS: &[Entry] = &[
     ("powerdns", &["pdns_server", "pdnsutil", "sqlite3", "nsupdate"], dns::powerdns),
     ("nginx", &["nginx", "curl"], proxies::nginx),
     ("haproxy", &["haproxy"], proxies::haproxy),
+    ("envoy", &["envoy", "curl"], proxies::envoy),
     ("bird", &["bird", "birdc"], routers::bird),
     ("frr", &["bird", "/usr/lib/frr/bgpd", "vtysh"], routers::frr),
     ("exabgp", &["bird", "exabgp"], routers::exabgp),

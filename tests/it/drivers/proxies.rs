@@ -1,9 +1,12 @@
-//! nginx and HAProxy in front of the world's planes, with the templates of `config/drivers`.
+//! nginx, HAProxy and Envoy in front of the world's planes, with the templates of `config/drivers`.
 
 use std::io::{Read as _, Write as _};
+use std::net::SocketAddr;
 use std::os::unix::net::UnixStream;
 use std::path::Path;
 use std::sync::OnceLock;
+
+use serde_json::json;
 
 use super::server::{Server, find, run, set_writable, shipped, write};
 use crate::world::{EAST, Heard, PLANES, WEST, get};
@@ -22,7 +25,7 @@ fn served_at(port: u16) -> Result<usize, String> {
     }
 }
 
-/// Both proxies of this test distribute 100 requests in a row exactly by their weights.
+/// The proxies of this test distribute 100 requests in a row exactly by their weights.
 fn share_at(port: u16) -> Result<u64, String> {
     (0..100).map(|_| served_at(port).map(|plane| u64::from(plane == WEST))).sum()
 }
@@ -120,6 +123,7 @@ pub(super) fn haproxy(path: &Path) -> Box<dyn Server> {
     );
     write(path.join("haproxy.cfg"), &conf);
     write(path.join("routes/web.map"), "");
+    std::fs::copy(shipped("config/drivers/haproxy.map.tmpl"), path.join("map.tmpl")).unwrap();
     let server = Haproxy(dir.to_string());
     server.authorize(true);
     Box::new(server)
@@ -131,10 +135,9 @@ impl Server for Haproxy {
     }
 
     fn targets(&self) -> Vec<String> {
-        let template = shipped("config/drivers/haproxy.map.tmpl");
         let dir = &self.0;
         vec![format!(
-            "kind = 'file'\ntemplate = '{template}'\nfile = 'routes/web.map'\nhaproxy = '{dir}/sock'"
+            "kind = 'file'\ntemplate = 'map.tmpl'\nfile = 'routes/web.map'\nhaproxy = '{dir}/sock'"
         )]
     }
 
@@ -157,7 +160,82 @@ impl Server for Haproxy {
         run(&format!("ln -sf {}.sock {}/sock", if allowed { "admin" } else { "user" }, self.0));
     }
 
+    fn mistype(&self) -> bool {
+        write(
+            format!("{}/map.tmpl", self.0),
+            "{{#slots}}\n{{slot}} {{route}}_{{plane}}\n{{/slots}}\n",
+        );
+        true
+    }
+
     fn share(&self) -> Option<Result<u64, String>> {
         Some(share_at(8003))
+    }
+}
+
+struct Envoy(String);
+
+pub(super) fn envoy(path: &Path) -> Box<dyn Server> {
+    let dir = path.display().to_string();
+    let at = |port| json!({ "socket_address": { "address": "127.0.0.1", "port_value": port } });
+    let proxy = "type.googleapis.com/envoy.extensions.filters.network.tcp_proxy.v3.TcpProxy";
+    let proxy = json!({ "@type": proxy, "stat_prefix": "web", "cluster": "envoy" });
+    let source = json!({ "path_config_source": { "path": format!("{dir}/routes/web.json") } });
+    let conf = json!({
+        "node": { "id": "edge", "cluster": "edge" },
+        "admin": { "address": at(8021) },
+        "static_resources": {
+            "listeners": [{ "address": at(8020), "filter_chains": [{ "filters": [{ "name": "proxy", "typed_config": proxy }] }] }],
+            "clusters": [{
+                "name": "envoy", "type": "EDS", "eds_cluster_config": { "eds_config": source },
+                "common_lb_config": { "update_merge_window": "0s" },
+            }],
+        },
+    });
+    write(path.join("envoy.json"), &conf.to_string());
+    let server = Envoy(dir);
+    server.change(EAST);
+    Box::new(server)
+}
+
+impl Server for Envoy {
+    fn command(&self) -> String {
+        format!("envoy --disable-hot-restart --concurrency 1 -l warn -c {}/envoy.json", self.0)
+    }
+
+    fn targets(&self) -> Vec<String> {
+        let (template, curl) = (shipped("config/drivers/envoy.json.tmpl"), find("curl").unwrap());
+        vec![format!(
+            "kind = 'file'\ntemplate = '{template}'\nfile = 'routes/web.json'\n\
+             verify = [{curl:?}, '-sS', 'http://127.0.0.1:8021/stats?filter=^cluster.{{{{route}}}}.version_text']\n\
+             expect = '\"{{{{epoch}}}}\"'"
+        )]
+    }
+
+    fn serves(&self) -> Result<usize, String> {
+        served_at(8020)
+    }
+
+    fn change(&self, plane: usize) {
+        let address: SocketAddr = upstream(plane).parse().unwrap();
+        let address =
+            json!({ "socket_address": { "address": address.ip(), "port_value": address.port() } });
+        let assignment = json!({
+            "@type": "type.googleapis.com/envoy.config.endpoint.v3.ClusterLoadAssignment",
+            "cluster_name": "envoy",
+            "endpoints": [{ "lb_endpoints": [{ "endpoint": { "address": address } }] }],
+        });
+        write(
+            format!("{}/routes/web.json", self.0),
+            &json!({ "resources": [assignment] }).to_string(),
+        );
+    }
+
+    fn authorize(&self, allowed: bool) {
+        set_writable(&format!("{}/routes", self.0), allowed);
+    }
+
+    fn share(&self) -> Option<Result<u64, String>> {
+        Some(share_at(8020))
     }
 }

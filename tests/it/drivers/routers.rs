@@ -105,11 +105,11 @@ pub(super) fn frr(path: &Path) -> Box<dyn Server> {
          verify = [{vtysh}, '-c', 'show running-config']\n\
          expect = 'network {PREFIX} route-map biplane-{{{{role}}}}'"
     );
+    let template = shipped("config/drivers/frr.conf.tmpl");
     let change = |role| {
-        format!(
-            "vtysh --vty_socket {dir} --config_dir {dir} -c configure -c 'router bgp 65001' \
-             -c 'address-family ipv4 unicast' -c 'network {PREFIX} route-map biplane-{role}'"
-        )
+        run(&format!("sed 's/{{{{role}}}}/{role}/' {template} >{dir}/{role}"));
+        let vtysh = format!("vtysh --vty_socket {dir} --config_dir {dir}");
+        format!("{vtysh} --dryrun -f {dir}/{role}; {vtysh} -f {dir}/{role}")
     };
     let options =
         format!("-Z -n -S -P 0 -f {dir}/bgpd.conf -i {dir}/pid --vty_socket {dir} --log stdout");

@@ -30,6 +30,10 @@ pub(super) trait Server {
     /// Gives the driver working credentials, or wrong ones.
     fn authorize(&self, allowed: bool);
 
+    /// Makes the change with the commands that its target names: what a driver's time is compared with.
+    fn change_as_target(&self, plane: usize) {
+        self.change(plane);
+    }
     /// Whether it has started.
     fn is_up(&self) -> Result<(), String> {
         self.serves().map(drop)
@@ -39,6 +43,10 @@ pub(super) trait Server {
     /// Whether the driver can ask it what it serves.
     fn reads_back(&self) -> bool {
         true
+    }
+    /// Makes the target name something that the server lacks, if the server would accept that.
+    fn mistype(&self) -> bool {
+        false
     }
     /// If it has weights: the percentage that goes to west.
     fn share(&self) -> Option<Result<u64, String>> {

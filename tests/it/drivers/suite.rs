@@ -25,6 +25,9 @@ pub(super) fn run(rig: &mut Rig) {
     assert!(rig.driver.as_mut().unwrap().ended(LIMIT).success());
     another_owner(rig, &runtime);
     shares_and_exclusive_groups(rig, &runtime);
+    if rig.server.mistype() {
+        checks_as(rig, 1, "invalid");
+    }
 }
 
 fn checks_as(rig: &Rig, code: i32, state: &str) {

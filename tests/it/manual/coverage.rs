@@ -21,6 +21,7 @@ const LISTED: &[(&str, &str, &str)] = &[
     ("access-control", "NAME ROLE SHA256", NOTATION),
     ("agents", "systemctl enable", "run by tests/it/cluster/systemd.rs"),
     ("drivers", "biplane driver --check", "run by tests/it/drivers"),
+    ("drivers", "systemctl enable", "run by tests/it/cluster/systemd.rs"),
     ("drivers-dns", "update-policy", DRIVERS),
     ("drivers-dns", "update-owner", DRIVERS),
     ("drivers-dns", "pdnsutil", DRIVERS),

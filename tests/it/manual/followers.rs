@@ -30,7 +30,7 @@ const PULL: &[Step] = &[
     InputOf("[pull]", "add_to_nodes"),
     InputOf("[routes.web]", "cat >> prod/cluster.toml"),
     InputOf("listen biplane", "write_haproxy"),
-    InputOf("static_resources", "cat > envoy.yml"),
+    InputOf("static_resources", "write_envoy"),
     InputOf("providers:", "write_traefik"),
     InputOf("routers:", "cat > routers.yml"),
 ];
@@ -80,7 +80,7 @@ const SWITCH: &[Step] = &[
     Until("secondaries_on west && same_zones"),
     Until("got_differences"),
     Do("metric a 'biplane_dns_notifies_total{secondary=\"company\",result=\"confirmed\"}'"),
-    Until("envoy_gets 'west=198.51.100.20:8080*100' web:1.1:1"),
+    Until("envoy_gets 200 web:1.1:1"),
     // As after a restore that these controllers have missed.
     Do("envoy_gets 503 web:2.1:1"),
     Do("metric a 'biplane_pull_requests_total{interface=\"agent-check\",result=\"answered\"}'"),
@@ -102,7 +102,7 @@ const SHIFT: &[Step] = &[
     Until("biplane shift start shop --steps 25 --bake 1h --no-wait"),
     Until("weights web 'east 75 west 25' && health_is b shop '200 200'"),
     Until("! has traefik || gets 80 '15 east 5 west'"),
-    Until("envoy_gets 'east=192.0.2.20:8080*75 west=198.51.100.20:8080*25'"),
+    Until("! has envoy || gets 83 '15 east 5 west'"),
     Until("same_zones && secondaries_on east"),
     Do("biplane shift abort"),
     Until("proxies_on east"),
@@ -139,7 +139,7 @@ const NO_QUORUM: &[Step] = &[
 fn proxies_and_secondaries_follow_the_cluster_through_faults() {
     let _turn = alone();
     in_a_room(|| {
-        for tool in ["traefik", "xds-python"] {
+        for tool in ["traefik", "envoy"] {
             let found = Command::new("sh").args(["-c", "command -v \"$0\"", tool]).output();
             if !found.unwrap().status.success() {
                 println!("SKIPPED: examples of the manual that need {tool} (tests/run --all)");

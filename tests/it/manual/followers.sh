@@ -89,6 +89,18 @@ start_traefik() {
     exec traefik --configFile=traefik.yml
 }
 
+# Reads the snippet of the guide, and adds a listener for users.
+write_envoy() {
+    local proxy='{ "@type": type.googleapis.com/envoy.extensions.filters.network.tcp_proxy.v3.TcpProxy, stat_prefix: web, cluster: web }'
+    printf '%s\n' "$(cat)" '  listeners:' '  - address: { socket_address: { address: 127.0.0.1, port_value: 83 } }' \
+        "    filter_chains: [{ filters: [{ name: proxy, typed_config: $proxy }] }]" > envoy.yaml
+    ! has envoy || servers+=(envoy)
+}
+
+start_envoy() {
+    exec envoy --disable-hot-restart --concurrency 1 -l warn -c envoy.yaml
+}
+
 # weights BACKEND STATES: compares the weight of each server in HAProxy, or its state if it gets no requests.
 weights() {
     curl -sS 'http://127.0.0.1:8404/;csv' |
@@ -98,19 +110,22 @@ weights() {
 
 # gets PORT COUNTS: which planes answer 20 requests through a proxy.
 gets() {
-    curl -sS --max-time 20 "http://127.0.0.1:$1/?[1-20]" | sort | uniq -c | xargs | tee /dev/stderr | grep -x "$2"
+    curl -sS --max-time 20 -H 'Connection: close' "http://127.0.0.1:$1/?[1-20]" | sort | uniq -c | xargs | tee /dev/stderr | grep -x "$2"
 }
 
 # proxies_on PLANE
 proxies_on() {
     local states='east 100 west out'
     [ "$1" = east ] || states='east out west 100'
-    weights web "$states" && gets 81 "20 $1" && { ! has traefik || gets 80 "20 $1"; }
+    weights web "$states" && gets 81 "20 $1" && { ! has traefik || gets 80 "20 $1"; } && { ! has envoy || gets 83 "20 $1"; }
 }
 
-# envoy_gets ANSWER [VERSION]: from every controller.
+# envoy_gets STATUS VERSION: the answer of every controller to an Envoy that has this version.
 envoy_gets() {
-    ! has xds-python || [ "$(xds-python "$TESTS/poll_eds.py" envoy.yml "${@:2}" | tee /dev/stderr | grep -cFx "$1")" = 3 ]
+    for name in a b c; do
+        curl -sS -o /dev/null -w '%{http_code}\n' -d '{"version_info":"'"$2"'","resource_names":["web"]}' \
+            "http://${address[$name]}:7430/v3/discovery:endpoints" | tee /dev/stderr | grep -x "$1" || return
+    done
 }
 
 # health CONTROLLER GROUP/PLANE: prints the status, and "true" if the answer is stale.
@@ -132,6 +147,7 @@ agent() {
 start_users() {
     local ports=(81)
     ! has traefik || ports+=(80)
+    ! has envoy || ports+=(83)
     for port in "${ports[@]}"; do
         curl -sSN --rate 50/s "http://127.0.0.1:$port/?[1-100000]" &> "users-$port" &
         users+=($!)
