@@ -8,6 +8,8 @@ pub use biplane_kernel::kernel;
 
 pub use biplane_edge::edge;
 
+pub use biplane_gateway::gateway;
+
 pub use biplane_config::config;
 
 pub use biplane_runtime::runtime;

@@ -121,7 +121,7 @@ fn warnings_of(file: &Path, name: &str, text: &str) -> Result<Vec<String>, Fault
     match kind_of(file, text) {
         "node" => parse_node(file, text).map(|node| programs::of_node(file, text, &node)),
         "observer" => parse_observer(file, text).map(|_| Vec::new()),
-        "gateway" => parse_gateway(file, text).map(|_| Vec::new()),
+        "gateway" => parse_gateway(file, text).map(|gateway| programs::of_gateway(file, &gateway)),
         "agent" => parse_agent(file, text).map(|agent| programs::of_agent(file, text, &agent)),
         "driver" => parse_driver(file, text).map(|driver| driver::warnings(&driver)),
         "client" => parse_client(file, text).map(|_| Vec::new()),

@@ -9,8 +9,8 @@ use super::node::{on_runtime, start_log};
 use super::remove_gateway::{self, GatewayCommand};
 use super::{Context, reach};
 use crate::config::parse_gateway;
-use crate::edge::gateway::Sockets;
 use crate::edge::telemetry::Metrics;
+use crate::gateway::Sockets;
 use crate::runtime::gateway_life::{self, Begin};
 use crate::runtime::shutdown::stop_on_signals;
 

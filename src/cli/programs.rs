@@ -8,11 +8,13 @@ use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
 
 use super::{check_files, reach};
-use crate::config::{AgentSettings, NodeSettings, line_of, parse_cluster};
-use crate::edge::identity::CompanyTls;
+use crate::config::{AgentSettings, GatewaySettings, NodeSettings, line_of, parse_cluster};
+use crate::edge::identity::{CompanyFiles, CompanyTls, site_ends};
 use crate::edge::probe::Programs;
+use crate::gateway::{GatewayError, Listen, Tls};
 use crate::kernel::domain::ProbeKind;
 use crate::kernel::ledger::Cluster;
+use crate::runtime::clock::Clock;
 
 /// A file that names programs, and its text.
 struct Source<'a> {
@@ -84,6 +86,22 @@ pub(super) fn of_agent(file: &Path, text: &str, settings: &AgentSettings) -> Vec
         }
     }
     told
+}
+
+/// Certificates and authorities of a gateway's listeners that cannot be used here.
+pub(super) fn of_gateway(file: &Path, settings: &GatewaySettings) -> Vec<String> {
+    let unusable = |listen: &Listen| {
+        let why = Tls::read(listen.http.as_ref()?).err()?;
+        Some(format!("{}: {}", file.display(), GatewayError::Tls { address: listen.address, why }))
+    };
+    let expired = |files: &CompanyFiles| {
+        let (file, certificate) = (file.display(), files.certificate.display());
+        (site_ends(files)? < Clock.wall())
+            .then(|| format!("{file}: {certificate} has expired, so clients reject it: renew it"))
+    };
+    let certificates =
+        settings.listen.iter().flat_map(|it| &it.http).flat_map(|it| &it.certificates);
+    settings.listen.iter().filter_map(unusable).chain(certificates.filter_map(expired)).collect()
 }
 
 /// Programs of a controller that cannot run here: those of its own file, and those of the cluster file.

@@ -15,9 +15,9 @@ use super::pull::{PullSettings, read_pull};
 use super::reader::{Reader, Section};
 use super::secondaries::{SecondarySettings, read_secondaries};
 use super::taken::Taken;
-use crate::edge::gateway::Listen;
 use crate::edge::identity::CompanyFiles;
 use crate::edge::kernel_gate::GateSettings;
+use crate::gateway::Listen;
 use crate::kernel::controller::Raise;
 use crate::kernel::domain::{Address, DeviceName, GatewayName, HostName, MemberName, NotifyName};
 
@@ -288,7 +288,11 @@ fn read_devices(top: &Section<'_>) -> BTreeMap<DeviceName, Vec<String>> {
     all
 }
 
-fn path_or_none(file: &Path, section: &Section<'_>, key: &'static str) -> Option<PathBuf> {
+pub(super) fn path_or_none(
+    file: &Path,
+    section: &Section<'_>,
+    key: &'static str,
+) -> Option<PathBuf> {
     section.has(key).then(|| path(file, section, key, "the path of a file")).flatten()
 }
 
@@ -301,7 +305,7 @@ pub fn parse_gateway(file: &Path, text: &str) -> Result<GatewaySettings, Faults>
         let token = path(file, top, "token", "the path of a file that holds a token");
         let admin = top.parsed_or_none("admin", "ADDRESS:PORT", super::cluster::socket);
         let admin = admin.unwrap_or(GATEWAY_ADMIN);
-        let listen = read_listen(top, admin);
+        let listen = read_listen(file, top, admin);
         let connect_timeout = top.time("connect_timeout", &limits::CONNECT_TIMEOUT);
         let connections = top.number("connections", &limits::GATEWAY_CONNECTIONS);
         let stop_timeout = top.time("stop_timeout", &limits::STOP_TIMEOUT);

@@ -1,6 +1,7 @@
 //! Reads configuration files. A crate of its own, so that the compiler keeps the floors apart.
 
 use biplane_edge::edge;
+use biplane_gateway::gateway;
 use biplane_kernel::kernel;
 
 #[path = "mod.rs"]

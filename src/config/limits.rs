@@ -113,6 +113,9 @@ times! {
     AGENT_CHECK_INTERVAL = "agent.groups.check_interval", Some(ms(10_000)), ms(100), ms(3_600_000);
     WATCHDOG_TIMEOUT = "agent.watchdog_timeout", None, ms(1000), ms(3_600_000);
     CONNECT_TIMEOUT = "gateway.connect_timeout", Some(ms(250)), ms(10), ms(10_000);
+    IDLE_TIMEOUT = "gateway.listen.idle_timeout", Some(ms(60_000)), ms(100), ms(86_400_000);
+    RESPONSE_TIMEOUT = "gateway.upstreams.response_timeout", Some(ms(60_000)), ms(10), ms(86_400_000);
+    HEDGE_AFTER = "gateway.upstreams.hedge_after", None, ms(1), ms(3_600_000);
     STOP_TIMEOUT = "gateway.stop_timeout", Some(ms(2000)), ms(0), ms(3_600_000);
     DRAIN_TIMEOUT = "gateway.drain_timeout", Some(ms(3_600_000)), ms(0), ms(604_800_000);
     TARGET_TIMEOUT = "driver.targets.timeout", Some(ms(10_000)), ms(100), ms(600_000);
@@ -154,6 +157,8 @@ numbers! {
     SECONDARIES = "node.secondaries", None, 0, 32;
     NOTIFIED_SECONDARIES = "node.secondaries.notify", None, 0, 16;
     PROXIES = "gateway.listen.proxies", None, 1, 100;
+    LISTEN_RULES = "gateway.listen.rules", None, 0, 1_000;
+    LISTEN_CERTIFICATES = "gateway.listen.certificates", None, 1, 100;
     DRIVER_TARGETS = "driver.targets", None, 1, 100;
     TARGET_TTL = "driver.targets.ttl", Some(5), 1, 86_400;
     TARGET_ADDRESSES = "driver.targets.addresses", None, 1, 100;

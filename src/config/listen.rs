@@ -1,37 +1,43 @@
 //! `[[listen]]` of gateway.toml.
 
 use std::net::SocketAddr;
+use std::path::Path;
 
 use super::cluster::{PROXY_WORDS, proxy_protocol, socket};
+use super::http_mode::{read_http, read_upstreams};
 use super::limits;
 use super::reader::Section;
 use super::taken::Taken;
-use crate::edge::gateway::{Listen, Network};
+use crate::gateway::{Listen, Network};
 use crate::kernel::domain::ServiceName;
 
 /// Where a gateway takes connections, and for which routes.
-pub(super) fn read_listen(top: &Section<'_>, admin: SocketAddr) -> Vec<Listen> {
+pub(super) fn read_listen(file: &Path, top: &Section<'_>, admin: SocketAddr) -> Vec<Listen> {
     let (mut listen, mut taken) = (Vec::new(), Taken::on_one_host());
     // Where nothing is written the default is taken all the same.
     taken.take(top, "admin", "", admin.into());
-    for entry in top.tables("listen") {
+    let entries = top.tables("listen");
+    for entry in &entries {
         let address = entry.parsed("address", "ADDRESS:PORT", socket);
         let route = entry.parsed("route", "the name of a route", ServiceName::new);
-        let proxies = read_proxies(&entry);
+        let proxies = read_proxies(entry);
         let proxy_protocol = entry.parsed_or_none("proxy_protocol", PROXY_WORDS, proxy_protocol);
         let free_bind = entry.boolean("free_bind", false);
+        let http = read_http(file, entry);
         entry.finish();
         if let Some(address) = address {
-            taken.take(&entry, "address", &format!(" of {}", entry.path), address.into());
+            taken.take(entry, "address", &format!(" of {}", entry.path), address.into());
         }
         if let (Some(address), Some(route)) = (address, route) {
-            listen.push(Listen { address, route, proxies, proxy_protocol, free_bind });
+            listen.push(Listen { address, route, proxies, proxy_protocol, free_bind, http });
         }
     }
     if !top.has("listen") {
         let what = "is missing: the gateway would accept no connection".to_owned();
         top.fault(&top.place, "listen", what, "write [[listen]] with address and route");
     }
+    let whole = !listen.is_empty() && listen.len() == entries.len();
+    read_upstreams(file, top, &mut listen, whole);
     listen
 }
 

@@ -12,6 +12,7 @@ mod duration;
 mod fault;
 mod files;
 mod host;
+mod http_mode;
 mod kernel_gate;
 mod lifecycle;
 pub mod limits;

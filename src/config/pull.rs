@@ -7,7 +7,7 @@ use super::cluster::socket;
 use super::limits;
 use super::reader::Section;
 use super::taken::Taken;
-use crate::edge::gateway::Network;
+use crate::gateway::Network;
 
 /// The pull interfaces of one controller. At least one of the two listeners is set.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -9,7 +9,7 @@ use super::files::path;
 use super::limits;
 use super::pull::read_allow;
 use super::reader::Section;
-use crate::edge::gateway::Network;
+use crate::gateway::Network;
 use crate::kernel::domain::HostName;
 
 /// DNS servers that may transfer zones from this controller. At least one of `allow` and `key` restricts them.

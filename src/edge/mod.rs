@@ -13,7 +13,6 @@ pub mod api;
 pub mod audit;
 pub mod device;
 pub mod dns;
-pub mod gateway;
 pub mod identity;
 pub mod journal;
 pub mod kernel_gate;

@@ -25,9 +25,9 @@ use crate::edge::actuate::{
     Failure, Inspection, Status, TargetSettings, Wanted, drive, inspect, lock_data_dir,
 };
 use crate::edge::api::client::{ApiClient, Watch, WatchEvent};
-use crate::edge::gateway::serve_pages;
 use crate::edge::names::Names;
 use crate::edge::telemetry::Metrics;
+use crate::gateway::serve_pages;
 use crate::kernel::controller::{GatewayReport, RouteEntry, RouteTable};
 use crate::kernel::domain::{Epoch, GatewayName, Incarnation, ServiceName};
 

@@ -22,8 +22,8 @@ use super::relay::{Known, Relay, tell};
 use super::{gateway_stored, kernel_gate, service};
 use crate::edge::agent::KeptError;
 use crate::edge::api::client::{ApiClient, ClientTimes, NewestLog};
-use crate::edge::gateway::{Gateway, GatewayError, Sockets, Successor};
 use crate::edge::kernel_gate::{GateError, KernelGate};
+use crate::gateway::{Gateway, GatewayError, Sockets, Successor};
 use crate::kernel::controller::RouteTable;
 use crate::kernel::domain::{GroupName, Incarnation};
 

@@ -18,10 +18,10 @@ use super::limits::{
 use super::{descriptors, service};
 use crate::config::{self, parse_gateway, text_of};
 use crate::edge::agent::KeptError;
-use crate::edge::gateway::{
-    Gateway, Predecessor, Sockets, Successor, TakeoverDesk, TakeoverFault, hand_over,
-};
 use crate::edge::telemetry::Metrics;
+use crate::gateway::{
+    Gateway, HttpMode, Predecessor, Sockets, Successor, TakeoverDesk, TakeoverFault, hand_over,
+};
 
 /// How a gateway's process begins.
 #[derive(Debug)]
@@ -122,11 +122,7 @@ async fn blocking<T: Send + 'static>(
 /// Waits until each listener knows where to, or long enough.
 async fn has_routes(gateway: &Gateway) {
     let mut changes = gateway.changes();
-    let lacking = || {
-        let followed = gateway.followed();
-        let listening = gateway.listening().into_iter().map(|(_, route)| route);
-        listening.filter(|route| !followed.routes.contains_key(route)).collect::<Vec<_>>()
-    };
+    let lacking = || gateway.unknown_routes();
     let complete = async { while !lacking().is_empty() && changes.changed().await.is_ok() {} };
     if timeout(TAKEOVER_ROUTES, complete).await.is_err() {
         for route in lacking() {
@@ -187,16 +183,20 @@ fn own_program() -> Option<PathBuf> {
 }
 
 /// The files that a gateway goes by.
-fn file_names(file: &Path, settings: &config::GatewaySettings) -> [PathBuf; 3] {
-    [file.to_owned(), settings.ca.clone(), settings.token.clone()]
+fn file_names(file: &Path, settings: &config::GatewaySettings) -> Vec<PathBuf> {
+    let http = settings.listen.iter().filter_map(|listen| listen.http.as_ref());
+    let own = [file, &settings.ca, &settings.token];
+    own.into_iter().chain(http.flat_map(HttpMode::files)).map(Path::to_owned).collect()
 }
 
-async fn stamps(files: &[PathBuf; 3]) -> [Stamp; 3] {
-    let stamp = async |file: &Path| -> Stamp {
-        let found = tokio::fs::metadata(file).await.ok()?;
+async fn stamps(files: &[PathBuf]) -> Vec<Stamp> {
+    let stamp = |file: &PathBuf| {
+        let found = std::fs::metadata(file).ok()?;
         Some((found.modified().ok()?, found.len()))
     };
-    [stamp(&files[0]).await, stamp(&files[1]).await, stamp(&files[2]).await]
+    let files = files.to_vec();
+    let stamps = tokio::task::spawn_blocking(move || files.iter().map(stamp).collect());
+    stamps.await.unwrap_or_default()
 }
 
 fn open_desk(dir: &Path) -> Option<TakeoverDesk> {
@@ -235,7 +235,7 @@ struct Life {
     settings: config::GatewaySettings,
     running: RunningGateway,
     /// Its files as they were read last.
-    seen: [Stamp; 3],
+    seen: Vec<Stamp>,
     /// Whether its `ca` gave no access when it was tried last. That may change without a change of the file.
     distrusted: bool,
 }

@@ -10,10 +10,10 @@ use crate::config;
 use crate::edge::agent::KeptError;
 use crate::edge::api::PartyKind;
 use crate::edge::api::client::ApiClient;
-use crate::edge::gateway::{GatewayError, GatewaySettings, StoredRoutes, TakeoverFault};
 use crate::edge::identity::{IdentityError, Trust, trusting_client_tls};
 use crate::edge::kernel_gate::{GateError, GateSettings};
 use crate::edge::telemetry::Metrics;
+use crate::gateway::{GatewayError, GatewaySettings, StoredRoutes, TakeoverFault};
 use crate::kernel::domain::{Address, HostName, Incarnation};
 
 /// What a gateway is made of: its settings, with every file read.

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use tokio::time::timeout;
 
 use super::limits::ROUTES_CONFIRMED_EVERY;
-use crate::edge::gateway::{Gateway, RoutesFrom, StoredRoutes};
+use crate::gateway::{Gateway, RoutesFrom, StoredRoutes};
 use crate::kernel::controller::RouteTable;
 
 /// What a gateway begins with.

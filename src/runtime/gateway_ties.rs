@@ -11,10 +11,10 @@ use super::kernel_gate;
 use super::limits::REPORT_EVERY;
 use super::relay::Relay;
 use crate::edge::api::client::{ApiClient, Watch, WatchEvent};
-use crate::edge::gateway::{Gateway, RoutesFrom};
 use crate::edge::kernel_gate::KernelGate;
 use crate::edge::telemetry::names::GATEWAY_ROUTES_AGE;
 use crate::edge::telemetry::{Metrics, UPKEEP_INTERVAL};
+use crate::gateway::{Gateway, RoutesFrom};
 use crate::kernel::controller::{DataPlaneHint, RouteTable};
 
 /// A task that can be ended, and waited for.

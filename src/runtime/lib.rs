@@ -2,6 +2,7 @@
 
 use biplane_config::config;
 use biplane_edge::edge;
+use biplane_gateway::gateway;
 use biplane_kernel::kernel;
 
 #[path = "mod.rs"]

@@ -102,6 +102,21 @@ pub fn answer(
     out: &mut Vec<u8>,
 ) -> Verdict {
     out.clear();
+    match super::direct::answer(published, now, query, asker, out) {
+        Some(()) => Verdict::Answered(OptRcode::NOERROR),
+        None => answer_any(published, now, query, asker, out),
+    }
+}
+
+/// The same, without the short way for addresses.
+pub(super) fn answer_any(
+    published: &Published,
+    now: Instant,
+    query: &[u8],
+    asker: &Asker<'_>,
+    out: &mut Vec<u8>,
+) -> Verdict {
+    out.clear();
     match Query::parse(query) {
         Err(Unfit::Drop) => Verdict::Dropped,
         Err(Unfit::Refuse(rcode, edns)) => {
@@ -170,7 +185,7 @@ fn find<'z>(
 }
 
 /// The zone with the longest origin that the name is at or below.
-fn enclosing<'z>(published: &'z Published, name: &str) -> Option<&'z Arc<Zone>> {
+pub(super) fn enclosing<'z>(published: &'z Published, name: &str) -> Option<&'z Arc<Zone>> {
     let mut origin = name;
     loop {
         if let Some(zone) = published.zones.get(origin) {

@@ -19,6 +19,10 @@ pub(super) const UDP_CLASSIC: u16 = 512;
 pub(super) const TCP_PAYLOAD: u16 = u16::MAX;
 /// The longest query accepted over UDP or TCP, in octets. A longer one is cut off (UDP) or ends the connection (TCP).
 pub(super) const MAX_QUERY: usize = 4096;
+/// UDP messages that a thread receives or sends with one system call.
+pub(super) const BATCH: usize = 32;
+/// After a batch of one message, this many are received one by one. That is cheaper while no queue forms.
+pub(super) const SINGLES: u8 = 31;
 
 /// TTL of the record that answers an ANY query, in seconds (RFC 8482, section 4.2).
 pub(super) const ANY_TTL: u32 = 3600;

@@ -7,6 +7,7 @@
 mod answer;
 mod client;
 mod compose;
+mod direct;
 mod find;
 mod limits;
 mod query;

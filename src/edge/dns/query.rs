@@ -138,22 +138,30 @@ pub(super) struct NameText {
     len: usize,
 }
 
+impl Default for NameText {
+    fn default() -> Self {
+        Self { octets: [FOREIGN; MAX_NAME], len: 0 }
+    }
+}
+
 impl NameText {
     pub(super) fn of(name: &ParsedName<&[u8]>) -> Self {
-        let mut text = Self { octets: [FOREIGN; MAX_NAME], len: 0 };
-        for label in name.iter_labels().filter(|label| !label.is_root()) {
-            if text.len > 0 {
-                text.put(b'.');
-            }
-            for octet in label.as_slice() {
-                text.put(if octet.is_ascii_graphic() && *octet != b'.' {
-                    octet.to_ascii_lowercase()
-                } else {
-                    FOREIGN
-                });
-            }
-        }
+        let mut text = Self::default();
+        name.iter_labels()
+            .filter(|label| !label.is_root())
+            .for_each(|label| text.push(label.as_slice()));
         text
+    }
+
+    /// Adds a label at the end.
+    pub(super) fn push(&mut self, label: &[u8]) {
+        if self.len > 0 {
+            self.put(b'.');
+        }
+        for octet in label {
+            let known = octet.is_ascii_graphic() && *octet != b'.';
+            self.put(if known { octet.to_ascii_lowercase() } else { FOREIGN });
+        }
     }
 
     fn put(&mut self, octet: u8) {

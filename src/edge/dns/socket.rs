@@ -1,85 +1,189 @@
-//! A UDP socket that answers from the address at which it was asked.
+//! A UDP socket that receives and sends in batches, and answers from the address at which it was asked.
 //!
 //! At `0.0.0.0` or `[::]` an answer would leave from the address that the kernel's routes prefer, and resolvers drop it if
 //! that is not the one they asked (RFC 2181, section 4.1). So each message comes with its destination, which becomes the
-//! source of the answer: `IP_PKTINFO` and `IPV6_RECVPKTINFO`. `quinn-udp` has them as safe calls; the standard library,
+//! source of the answer: `IP_PKTINFO` and `IPV6_RECVPKTINFO`. `nix` has these and `recvmmsg` as safe calls; the standard library,
 //! `socket2` and `rustix` have not.
 
-use std::io::{self, IoSliceMut};
-use std::net::{IpAddr, SocketAddr, UdpSocket};
+use std::io::{self, IoSlice, IoSliceMut};
+use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, UdpSocket};
+use std::os::fd::AsRawFd as _;
 
-use quinn_udp::{RecvMeta, Transmit, UdpSocketState};
+use nix::errno::Errno;
+use nix::libc::{in_addr, in_pktinfo, in6_addr, in6_pktinfo};
+use nix::sys::socket::{
+    ControlMessage, ControlMessageOwned, MsgFlags, MultiHeaders, SockaddrStorage, recvfrom,
+    recvmmsg, sendmmsg, sendto, setsockopt, sockopt,
+};
 
-use super::limits::MAX_QUERY;
-
-/// Octets that the kernel hands over at once, at the most: several messages of one asker may come together.
-const TOGETHER: usize = 1 << 16;
+use super::limits::{BATCH, MAX_QUERY, SINGLES};
 
 /// A socket, bound.
 #[derive(Debug)]
 pub(super) struct Socket {
     socket: UdpSocket,
-    /// Of one that is bound to all addresses.
-    any: Option<UdpSocketState>,
-}
-
-/// What came: messages of this length, the last one perhaps shorter.
-#[derive(Clone, Copy, Debug)]
-pub(super) struct Received {
-    pub(super) octets: usize,
-    pub(super) each: usize,
-    pub(super) from: From,
-}
-
-/// Who asked, and at which of this host's addresses, where that is not the socket's own.
-#[derive(Clone, Copy, Debug)]
-pub(super) struct From {
-    pub(super) peer: SocketAddr,
-    at: Option<IpAddr>,
+    /// `0.0.0.0` or `[::]`, if it is bound to all addresses.
+    any: Option<IpAddr>,
 }
 
 impl Socket {
     pub(super) fn new(socket: UdpSocket) -> io::Result<Self> {
-        let any = if socket.local_addr()?.ip().is_unspecified() {
-            let state = UdpSocketState::new((&socket).into())?;
-            // It is for event loops; here a thread waits.
-            socket.set_nonblocking(false)?;
-            Some(state)
-        } else {
-            None
-        };
+        let any = Some(socket.local_addr()?.ip()).filter(IpAddr::is_unspecified);
+        match any {
+            Some(IpAddr::V4(_)) => setsockopt(&socket, sockopt::Ipv4PacketInfo, &true)?,
+            Some(IpAddr::V6(_)) => setsockopt(&socket, sockopt::Ipv6RecvPacketInfo, &true)?,
+            None => {}
+        }
         Ok(Self { socket, any })
     }
 
-    /// Room for what [`Self::receive`] may bring.
-    pub(super) fn buffer(&self) -> Vec<u8> {
-        vec![0; if self.any.is_some() { TOGETHER } else { MAX_QUERY }]
-    }
-
-    /// Waits for messages, no longer than the socket's timeout.
-    pub(super) fn receive(&self, into: &mut [u8]) -> io::Result<Received> {
-        let Some(any) = &self.any else {
-            let (octets, peer) = self.socket.recv_from(into)?;
-            return Ok(Received { octets, each: octets, from: From { peer, at: None } });
+    /// The buffers of the thread that serves it.
+    pub(super) fn batch(&self) -> Batch<'_> {
+        let control = || match self.any? {
+            IpAddr::V4(_) => Some(nix::cmsg_space!(in_pktinfo)),
+            IpAddr::V6(_) => Some(nix::cmsg_space!(in6_pktinfo)),
         };
-        let mut meta = [RecvMeta::default()];
-        any.recv((&self.socket).into(), &mut [IoSliceMut::new(into)], &mut meta)?;
-        let [RecvMeta { addr: peer, len: octets, stride: each, dst_ip: at, .. }] = meta;
-        Ok(Received { octets, each, from: From { peer, at } })
+        Batch {
+            socket: self,
+            receiving: MultiHeaders::preallocate(BATCH, control()),
+            sending: MultiHeaders::preallocate(BATCH, control()),
+            queries: vec![[0; MAX_QUERY]; BATCH],
+            received: Vec::with_capacity(BATCH),
+            answers: vec![Vec::new(); BATCH],
+            peers: Vec::with_capacity(BATCH),
+            sources: Vec::with_capacity(BATCH),
+            singles: 0,
+        }
+    }
+}
+
+/// The messages that one call has received, and their answers.
+pub(super) struct Batch<'a> {
+    socket: &'a Socket,
+    receiving: MultiHeaders<SockaddrStorage>,
+    sending: MultiHeaders<SockaddrStorage>,
+    queries: Vec<[u8; MAX_QUERY]>,
+    /// For each query: its length, who sent it, and to which of this host's addresses.
+    received: Vec<(usize, Option<SockaddrStorage>, Option<IpAddr>)>,
+    answers: Vec<Vec<u8>>,
+    /// For each answer: where it goes to, and where from.
+    peers: Vec<Option<SockaddrStorage>>,
+    sources: Vec<Option<IpAddr>>,
+    /// Messages to receive one by one before the next try of a batch.
+    singles: u8,
+}
+
+impl Batch<'_> {
+    /// Waits for one message, no longer than the socket's timeout, and takes those that wait behind it.
+    pub(super) fn receive(&mut self) -> io::Result<()> {
+        let Socket { socket, any } = self.socket;
+        self.received.clear();
+        if self.singles > 0 {
+            self.singles -= 1;
+            let (length, peer) = recvfrom(socket.as_raw_fd(), &mut self.queries[0])?;
+            self.received.push((length, peer, None));
+            return Ok(());
+        }
+        let mut buffers = self.queries.iter_mut();
+        let mut buffers: [[IoSliceMut<'_>; 1]; BATCH] =
+            std::array::from_fn(|_| [IoSliceMut::new(buffers.next().map_or(&mut [], |it| it))]);
+        let flags = MsgFlags::MSG_WAITFORONE;
+        for message in recvmmsg(socket.as_raw_fd(), &mut self.receiving, &mut buffers, flags, None)?
+        {
+            let told = || message.cmsgs().ok()?.find_map(|control| destination(&control));
+            self.received.push((
+                message.bytes,
+                message.address,
+                any.map(|any| told().unwrap_or(any)),
+            ));
+        }
+        if any.is_none() && self.received.len() == 1 {
+            self.singles = SINGLES;
+        }
+        Ok(())
     }
 
-    /// Sends an answer.
-    pub(super) fn send(&self, contents: &[u8], to: &From) -> io::Result<()> {
-        let From { peer: destination, at: src_ip } = *to;
-        match &self.any {
-            None => self.socket.send_to(contents, destination).map(|_| ()),
-            Some(any) => {
-                let answer =
-                    Transmit { destination, ecn: None, contents, segment_size: None, src_ip };
-                any.try_send((&self.socket).into(), &answer)
+    /// Calls `reply` with each message and its sender. It writes the answer, and says whether there is one.
+    pub(super) fn answer(&mut self, mut reply: impl FnMut(&[u8], IpAddr, &mut Vec<u8>) -> bool) {
+        self.peers.clear();
+        self.sources.clear();
+        for (query, (length, peer, at)) in self.queries.iter().zip(&self.received) {
+            let Some(asker) = peer.as_ref().and_then(address) else { continue };
+            if reply(&query[..MAX_QUERY.min(*length)], asker, &mut self.answers[self.peers.len()]) {
+                self.peers.push(*peer);
+                self.sources.push(*at);
             }
         }
     }
+
+    /// Sends the answers. One that the system refuses is reported, and does not stop the others.
+    pub(super) fn send(&mut self, mut failed: impl FnMut(io::Error)) {
+        let (socket, flags) = (self.socket.socket.as_raw_fd(), MsgFlags::empty());
+        if let ([Some(peer)], None) = (&self.peers[..], self.socket.any) {
+            if let Err(error) = sendto(socket, &self.answers[0], peer, flags) {
+                failed(error.into());
+            }
+            return;
+        }
+        let answers: [[IoSlice<'_>; 1]; BATCH] =
+            std::array::from_fn(|at| [IoSlice::new(&self.answers[at])]);
+        let mut next = 0;
+        while let Some(source) = self.sources.get(next) {
+            // One call has one source.
+            let end = next + self.sources[next..].iter().take_while(|it| *it == source).count();
+            let (four, six);
+            let control = match source {
+                None => None,
+                Some(IpAddr::V4(ip)) => {
+                    let (ipi_spec_dst, ipi_addr) =
+                        (in_addr { s_addr: ip.to_bits().to_be() }, in_addr { s_addr: 0 });
+                    four = in_pktinfo { ipi_ifindex: 0, ipi_spec_dst, ipi_addr };
+                    Some(ControlMessage::Ipv4PacketInfo(&four))
+                }
+                Some(IpAddr::V6(ip)) => {
+                    six = in6_pktinfo {
+                        ipi6_addr: in6_addr { s6_addr: ip.octets() },
+                        ipi6_ifindex: 0,
+                    };
+                    Some(ControlMessage::Ipv6PacketInfo(&six))
+                }
+            };
+            let peers = &self.peers[next..end];
+            match sendmmsg(
+                socket,
+                &mut self.sending,
+                &answers[next..end],
+                peers,
+                control.as_slice(),
+                flags,
+            ) {
+                Ok(sent) => next += sent.count().max(1),
+                Err(Errno::EINTR) => {}
+                Err(error) => {
+                    failed(error.into());
+                    next += 1;
+                }
+            }
+        }
+    }
+}
+
+fn destination(control: &ControlMessageOwned) -> Option<IpAddr> {
+    match control {
+        ControlMessageOwned::Ipv4PacketInfo(info) => {
+            Some(Ipv4Addr::from_bits(u32::from_be(info.ipi_addr.s_addr)).into())
+        }
+        ControlMessageOwned::Ipv6PacketInfo(info) => {
+            Some(Ipv6Addr::from(info.ipi6_addr.s6_addr).into())
+        }
+        _ => None,
+    }
+}
+
+/// An IPv4 client of a socket for both families is ::ffff:a.b.c.d, and becomes IPv4 again.
+fn address(peer: &SockaddrStorage) -> Option<IpAddr> {
+    let four = peer.as_sockaddr_in().map(|it| it.ip().into());
+    four.or_else(|| Some(peer.as_sockaddr_in6()?.ip().to_canonical()))
 }
 
 #[cfg(test)]
@@ -88,33 +192,54 @@ mod tests {
 
     use super::*;
 
-    /// Asks a socket at `listen` from `from`, at `at`; says from where the answer came.
-    fn answered_from(listen: &str, from: &str, at: &str) -> String {
+    /// Sends each text to its address, all before the server at `listen` receives. Returns the echoes, each with its source.
+    fn echoed(listen: &str, from: &str, asked: &[(&str, &str)]) -> Vec<String> {
         let bound = UdpSocket::bind((listen, 0)).unwrap();
         let port = bound.local_addr().unwrap().port();
         let server = Socket::new(bound).unwrap();
         let client = UdpSocket::bind((from, 0)).unwrap();
         client.set_read_timeout(Some(Duration::from_secs(10))).unwrap();
-        client.send_to(b"where?", (at, port)).unwrap();
-        let mut octets = server.buffer();
-        let Received { octets: len, each, from } = server.receive(&mut octets).unwrap();
-        assert_eq!((&octets[..len], each), (&b"where?"[..], 6));
-        assert_eq!(from.peer.port(), client.local_addr().unwrap().port());
-        server.send(b"here", &from).unwrap();
-        let (_, source) = client.recv_from(&mut octets).unwrap();
-        assert_eq!(source.port(), port);
-        source.ip().to_string()
+        for (at, text) in asked {
+            client.send_to(text.as_bytes(), (*at, port)).unwrap();
+        }
+        let (mut batch, mut seen, mut echoes) = (server.batch(), 0, 0);
+        while seen < asked.len() {
+            batch.receive().unwrap();
+            batch.answer(|query, asker, out| {
+                assert_eq!(asker.to_string(), from);
+                *out = if query == b"too long" { vec![0; 70_000] } else { query.to_vec() };
+                (seen, echoes) = (seen + 1, echoes + usize::from(query != b"dropped"));
+                query != b"dropped"
+            });
+            batch.send(|_| echoes -= 1);
+        }
+        let echo = |_| {
+            let mut text = [0; 16];
+            let (length, source) = client.recv_from(&mut text).unwrap();
+            format!("{} {}", source.ip(), String::from_utf8_lossy(&text[..length]))
+        };
+        (0..echoes).map(echo).collect()
     }
 
     #[test]
     fn an_answer_comes_from_the_address_that_was_asked() {
-        for listen in ["0.0.0.0", "127.0.0.9"] {
-            assert_eq!(answered_from(listen, "127.0.0.1", "127.0.0.9"), "127.0.0.9");
-        }
+        let (eight, nine) = ("127.0.0.8", "127.0.0.9");
+        let asked = [(nine, "a"), (nine, "b"), (eight, "c"), (nine, "")];
+        let answers = ["127.0.0.9 a", "127.0.0.9 b", "127.0.0.8 c", "127.0.0.9 "];
+        assert_eq!(echoed("0.0.0.0", "127.0.0.1", &asked), answers);
+        assert_eq!(echoed(nine, "127.0.0.1", &asked[..2]), answers[..2]);
         if UdpSocket::bind("[::1]:0").is_ok() {
-            assert_eq!(answered_from("::", "::1", "::1"), "::1");
-            assert_eq!(answered_from("::", "127.0.0.1", "127.0.0.9"), "127.0.0.9");
+            assert_eq!(echoed("::", "::1", &[("::1", "a")]), ["::1 a"]);
+            assert_eq!(echoed("::", "127.0.0.1", &asked), answers);
         }
+    }
+
+    #[test]
+    fn a_dropped_or_refused_answer_loses_no_other_one_also_beyond_one_batch() {
+        let texts = ["a", "dropped", "b", "too long", "c"].repeat(BATCH / 4);
+        let asked: Vec<_> = texts.into_iter().map(|text| ("127.0.0.9", text)).collect();
+        let answers = ["127.0.0.9 a", "127.0.0.9 b", "127.0.0.9 c"].repeat(BATCH / 4);
+        assert_eq!(echoed("0.0.0.0", "127.0.0.1", &asked), answers);
     }
 
     #[test]
@@ -123,7 +248,7 @@ mod tests {
         bound.set_read_timeout(Some(Duration::from_millis(50))).unwrap();
         let server = Socket::new(bound).unwrap();
         let began = std::time::Instant::now();
-        let error = server.receive(&mut server.buffer()).unwrap_err();
+        let error = server.batch().receive().unwrap_err();
         assert_eq!(error.kind(), io::ErrorKind::WouldBlock);
         assert!(began.elapsed() >= Duration::from_millis(40), "it would turn in a busy loop");
     }

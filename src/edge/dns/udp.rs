@@ -1,14 +1,15 @@
 //! One UDP socket, one thread.
 
 use std::io::ErrorKind;
+use std::net::IpAddr;
 use std::sync::Arc;
 
 use super::Published;
 use super::answer::Transport;
-use super::limits::{ERROR_PAUSE, MAX_QUERY, TCP_PAYLOAD};
+use super::limits::ERROR_PAUSE;
 use super::rate::{Rate, Rates};
 use super::server::Shared;
-use super::socket::{From, Received, Socket};
+use super::socket::Socket;
 
 /// Answers until told to stop.
 pub(super) fn serve(socket: &Socket, shared: &Shared) {
@@ -16,62 +17,44 @@ pub(super) fn serve(socket: &Socket, shared: &Shared) {
     let seed =
         shared.identity.secret.iter().fold(0, |seed: u64, octet| seed << 4 ^ u64::from(*octet));
     let mut rates = Rates::new(seed);
-    let mut octets = socket.buffer();
-    let mut out = Vec::with_capacity(usize::from(TCP_PAYLOAD));
+    let mut batch = socket.batch();
     while !shared.stopped() {
-        let received = match socket.receive(&mut octets) {
-            Ok(received) => received,
-            Err(error) => {
-                match error.kind() {
-                    // Nobody asked for a while: let go of a zone that has been replaced.
-                    ErrorKind::WouldBlock | ErrorKind::TimedOut => drop(published.load()),
-                    ErrorKind::Interrupted => {}
-                    _ => {
-                        if shared.tally.socket_errors.up().is_power_of_two() {
-                            tracing::warn!(%error, "DNS cannot receive");
-                        }
-                        std::thread::sleep(ERROR_PAUSE);
+        match batch.receive().map_err(|error| (error.kind(), error)) {
+            Ok(()) => {
+                let (published, age) = (published.load(), shared.started.elapsed());
+                batch.answer(|query, asker, out| {
+                    reply(shared, published, rates.take(asker, age), (query, asker), out)
+                });
+                batch.send(|error| {
+                    if shared.tally.socket_errors.up().is_power_of_two() {
+                        tracing::debug!(%error, "a DNS answer could not be sent");
                     }
+                });
+            }
+            // Nobody asked for a while: let go of a zone that has been replaced.
+            Err((ErrorKind::WouldBlock | ErrorKind::TimedOut, _)) => drop(published.load()),
+            Err((ErrorKind::Interrupted, _)) => {}
+            Err((_, error)) => {
+                if shared.tally.socket_errors.up().is_power_of_two() {
+                    tracing::warn!(%error, "DNS cannot receive");
                 }
-                continue;
+                std::thread::sleep(ERROR_PAUSE);
             }
-        };
-        let Received { octets: len, each, from } = received;
-        let mut rest = octets.get(..len).unwrap_or_default();
-        // An empty message is one too.
-        loop {
-            let (query, more) = rest.split_at(each.min(rest.len()));
-            let query = &query[..query.len().min(MAX_QUERY)];
-            reply(socket, shared, published.load(), &mut rates, query, &from, &mut out);
-            if more.is_empty() || each == 0 {
-                break;
-            }
-            rest = more;
         }
     }
 }
 
-/// Answers one message, if its network has not asked for too many.
+/// Writes the answer to one message, if its network has not asked for too many. Says whether there is one.
 fn reply(
-    socket: &Socket,
     shared: &Shared,
     published: &Published,
-    rates: &mut Rates,
-    query: &[u8],
-    from: &From,
+    rate: Rate,
+    (query, asker): (&[u8], IpAddr),
     out: &mut Vec<u8>,
-) {
-    // An IPv4 client of a socket for both is ::ffff:a.b.c.d.
-    let asker = from.peer.ip().to_canonical();
-    let rate = rates.take(asker, shared.started.elapsed());
+) -> bool {
     if rate != Rate::Answer && shared.tally.limited.up().is_power_of_two() {
         tracing::warn!(network = %asker, "DNS answers beyond the rate limit are truncated or not sent");
     }
-    if rate != Rate::Drop
+    rate != Rate::Drop
         && shared.reply(published, query, (Transport::Udp, asker), rate == Rate::Truncate, out)
-        && let Err(error) = socket.send(out, from)
-        && shared.tally.socket_errors.up().is_power_of_two()
-    {
-        tracing::debug!(%error, %asker, "a DNS answer could not be sent");
-    }
 }

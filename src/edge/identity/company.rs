@@ -11,7 +11,7 @@ use super::pem::{certificate_ends, certificates, key};
 use super::tls::{ApiTls, provider};
 use crate::kernel::domain::WallTime;
 
-/// `[console]` of `node.toml`.
+/// `[console]` of `node.toml`, or one of the `certificates` of a listener in `gateway.toml`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct CompanyFiles {
     /// The certificate, followed by its intermediates.
@@ -40,10 +40,7 @@ impl CompanyTls {
     /// A file cannot be read, or the key is not that of the certificate: in words, with what to do.
     pub fn read(files: &CompanyFiles) -> Result<Self, String> {
         let unusable = |why: String| format!("{why}: correct [console] in node.toml");
-        let unreadable = |error| match error {
-            super::IdentityError::File { file, why } => unusable(format!("{file}: {why}")),
-            other => other.to_string(),
-        };
+        let unreadable = |error: super::IdentityError| unusable(error.without_advice());
         let chain = certificates(&files.certificate).map_err(unreadable)?;
         let own_key = key(&files.key).map_err(unreadable)?;
         let server = ServerConfig::builder_with_provider(provider())

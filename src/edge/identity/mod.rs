@@ -8,6 +8,7 @@ mod company;
 mod current;
 mod own;
 mod pem;
+mod sites;
 mod tls;
 mod token;
 mod trust;
@@ -21,6 +22,7 @@ pub use company::{CompanyFiles, CompanyTls};
 pub use current::{Changes, Current};
 pub use own::{OwnCertificate, OwnTls};
 pub use pem::certificate_ends;
+pub use sites::{site_ends, sites_tls};
 pub use tls::{
     ALPN, ApiTls, MemberTls, TlsFiles, api_client_tls, certified_client_tls, key_is_exposed,
     member_tls, peer_client, peer_member, peer_observer, read_secret, read_token,
@@ -85,4 +87,14 @@ pub enum IdentityError {
     /// A certificate could not be made.
     #[error("cannot make a certificate: {0}")]
     Issue(String),
+}
+
+impl IdentityError {
+    /// The error for a file that does not come from `biplane init`.
+    pub fn without_advice(&self) -> String {
+        match self {
+            Self::File { file, why } => format!("{file}: {why}"),
+            other => other.to_string(),
+        }
+    }
 }

@@ -120,11 +120,19 @@ metrics_table! {
     GATEWAY_CONNECTIONS = "biplane_gateway_connections_total", Counter, "connections", "route, plane, result",
         "Connections of a gateway that ended: carried, broken, cut, not-connected, no-lease.";
     GATEWAY_REFUSED = "biplane_gateway_clients_refused_total", Counter, "connections", "route, why",
-        "Clients that a gateway refused before it connected to a plane: `sender`, `no-header` (PROXY protocol).";
+        "Clients that a gateway refused before it connected to a plane: `sender`, `no-header` (PROXY protocol), `tls` (failed handshake).";
     GATEWAY_ROUTES_AGE = "biplane_gateway_routes_age_seconds", Gauge, "seconds", "",
         "Time since a controller last confirmed the routes of a gateway; 0 while one does.";
     GATEWAY_OPEN = "biplane_gateway_open_connections", Gauge, "connections", "route, plane",
         "Connections open through a gateway now.";
+    GATEWAY_REQUESTS = "biplane_gateway_requests_total", Counter, "requests", "route, plane, result",
+        "HTTP requests that a gateway sent to a plane, retries included: `1xx` to `5xx`, `error`, `timeout`, `cancelled`.";
+    GATEWAY_REQUEST_DURATION = "biplane_gateway_request_duration_seconds", Histogram, "seconds", "route, plane",
+        "Time from an HTTP request until the head of the plane's response, without the time of an upload.";
+    GATEWAY_RETRIES = "biplane_gateway_retries_total", Counter, "requests", "route, plane",
+        "HTTP requests that a gateway sent to the other plane because this one failed or was slow.";
+    GATEWAY_ERRORS = "biplane_gateway_error_responses_total", Counter, "requests", "route, status",
+        "HTTP requests that a gateway answered itself, with an error status.";
     HANDLE_SECONDS = "biplane_handle_seconds", Histogram, "seconds", "input",
         "Time that the kernel took for one input.";
     DRILLED = "biplane_drill_succeeded_timestamp_seconds", Gauge, "seconds", "group",

@@ -7,8 +7,8 @@ use tokio::sync::watch;
 
 use crate::config::DriverSettings;
 use crate::edge::actuate::{State, Status};
-use crate::edge::gateway::Page;
 use crate::edge::telemetry::Metrics;
+use crate::gateway::Page;
 
 /// What the pages are made from.
 pub(super) struct Pages {

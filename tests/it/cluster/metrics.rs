@@ -39,7 +39,7 @@ fn listed() -> BTreeSet<String> {
     let named = rows.filter_map(|row| row.split('`').next().map(str::to_owned));
     // What a holder measures is asked of holders, where those are tried, and a lag where somebody can say it; there was no drill.
     // The guide to recovery has scheduled backups, and its test asks for them. The same holds for pull interfaces, zone transfers,
-    // drivers, and the load that the plane comparison has seen.
+    // drivers, `http` mode, and the load that the plane comparison has seen.
     let others = [
         "biplane_agent_",
         "biplane_backup_",
@@ -49,6 +49,9 @@ fn listed() -> BTreeSet<String> {
         "biplane_dns_transfers",
         "biplane_drill_succeeded",
         "biplane_driver_",
+        "biplane_gateway_error_responses",
+        "biplane_gateway_request",
+        "biplane_gateway_retries",
         "biplane_kernel_gate_",
         "biplane_pull_",
         "biplane_replication_",

@@ -61,6 +61,9 @@ fn read_with(path: &str, value: Option<Value>) -> Result<String, Vec<String>> {
     let mut tables = tables.split('.');
     let file = tables.next().unwrap();
     let mut content = MINIMAL[file].clone();
+    if path == "gateway.listen[].mode" {
+        content.as_table_mut().unwrap().remove("upstreams");
+    }
     let table = tables.fold(&mut content, |outer, name| {
         // In the minimal files, a check has the name of its kind. Other names are `x`.
         let kind = name.strip_prefix("NAME(").map(|kind| kind.trim_end_matches(')'));
@@ -71,6 +74,10 @@ fn read_with(path: &str, value: Option<Value>) -> Result<String, Vec<String>> {
         if name.ends_with("[]") { &mut inner[0] } else { inner }
     });
     let (table, key) = (table.as_table_mut().unwrap(), key.replace("PLANE", "x"));
+    if path == "gateway.listen[].mode" {
+        // These keys need the mode `http`.
+        table.retain(|key, _| !["certificates", "rules"].contains(&key));
+    }
     match value {
         Some(value) => table.insert(key, value),
         None => table.remove(&key),

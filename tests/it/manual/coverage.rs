@@ -3,8 +3,8 @@
 use super::pages::{Excerpt, Manual};
 use super::tour::{Step, resolve};
 use super::{
-    certificates, dns, followers, guides, hosts, incident, integrations, members, offline, proxies,
-    recovery, settings, tutorial, upgrades,
+    certificates, dns, followers, guides, hosts, http, incident, integrations, members, offline,
+    proxies, recovery, settings, tutorial, upgrades,
 };
 
 const EXAMPLE: &str = "run by tests/it/cluster/agents/guide.rs";
@@ -58,6 +58,7 @@ fn named(manual: &Manual) -> Vec<(&Excerpt, &'static str)> {
         proxies::NGINX,
         hosts::SSH,
         hosts::SYSTEMD,
+        &[http::TOUR],
         certificates::TOUR,
         recovery::TOUR,
         upgrades::TOUR,

@@ -10,6 +10,7 @@ mod dns;
 mod followers;
 mod guides;
 mod hosts;
+mod http;
 mod incident;
 mod integrations;
 mod members;

@@ -24,6 +24,7 @@ const SNIPPETS: &[(&str, &str, &str)] = &[
     ("fencing", "watchdog =", "agent"),
     ("fencing", "program =", "node"),
     ("gateways", "[[listen]]", "gateway"),
+    ("http-mode", "[upstreams.", "gateway"),
     ("health-checks", "[services.", "cluster"),
     ("health-checks", "[routes.", "cluster"),
     ("health-checks", "exec =", "node"),
@@ -58,6 +59,8 @@ const TABLES: &[(&str, &str, &[&str])] = &[
     ("health-checks", "require", &["cluster/services/web"]),
     ("health-checks", "interval", &[CHECK]),
     ("health-checks", "basic_auth", &[CHECK]),
+    ("http-mode", "retry", &["gateway/upstreams/web"]),
+    ("http-mode", "protocol", &["gateway/upstreams/web"]),
     ("incident-replay", "journal_mib", &["node"]),
     ("monitoring", "level", &["node/log"]),
     ("pull-interfaces", "agent_check", &["node/pull"]),
@@ -105,6 +108,11 @@ fn base(kind: &str) -> Table {
         }
         // The guide replaces the token by a certificate.
         "client" => drop(file.remove("token")),
+        // `[upstreams.NAME]` needs a listener in `http` mode for its route.
+        "gateway" => {
+            let http = "mode = 'http'\nrules = [{ path = '/api', route = 'api' }]";
+            merge(file["listen"][0].as_table_mut().unwrap(), http.parse().unwrap());
+        }
         _ => {}
     }
     file

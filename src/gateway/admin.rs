@@ -1,0 +1,262 @@
+//! The admin port: what this gateway does, for people, load balancers and Prometheus.
+
+use std::collections::BTreeMap;
+use std::convert::Infallible;
+use std::sync::Arc;
+
+use bytes::Bytes;
+use http_body_util::Full;
+use hyper::body::Incoming;
+use hyper::header::{ALLOW, CONTENT_TYPE};
+use hyper::service::service_fn;
+use hyper::{Method, Request, Response, StatusCode};
+use hyper_util::rt::{TokioIo, TokioTimer};
+use serde::Serialize;
+use tokio::net::TcpListener;
+use tokio::sync::Semaphore;
+use tokio::time::Instant;
+
+use super::lane::Lane;
+use super::limits;
+use super::shared::{RoutesFrom, Shared};
+use crate::kernel::domain::{Epoch, GatewayName, GroupName, PlaneName, ServiceName};
+use crate::kernel::ledger::OnSwitch;
+use crate::kernel::shift::Tally;
+
+/// `GET /routes`.
+#[derive(Serialize)]
+struct RoutesShown<'a> {
+    gateway: &'a GatewayName,
+    /// While no controller confirms the routes: since how many seconds.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    unconfirmed_s: Option<u64>,
+    /// Who told them, where it is the disk.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    from: Option<&'static str>,
+    routes: BTreeMap<&'a ServiceName, RouteShown>,
+}
+
+/// One route; without a plane while no table has come.
+#[derive(Serialize)]
+struct RouteShown {
+    group: Option<GroupName>,
+    plane: Option<PlaneName>,
+    epoch: Option<Epoch>,
+    on_switch: Option<OnSwitch>,
+    /// Of an exclusive group: whether this gateway holds the lease there, so that connections pass.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    lease: Option<bool>,
+    /// What the kernel gate does with the group's packets to this plane: `open`, `closed` or `failed`; absent without one.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    kernel_gate: Option<&'static str>,
+    /// While the group is shifted: of a hundred clients so many are sent to the other plane.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    share: Option<u8>,
+    /// Open connections by plane.
+    open: BTreeMap<PlaneName, usize>,
+    /// Recent HTTP requests by plane.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    requests: BTreeMap<PlaneName, RequestsShown>,
+}
+
+/// The HTTP requests to one plane in the last 30 to 60 s.
+#[derive(Serialize)]
+struct RequestsShown {
+    total: u64,
+    failed: u64,
+    /// Rounded down.
+    success_percent: u64,
+    /// Time until the head of a good answer: the median, and that of 99 in 100.
+    p50_us: Option<u64>,
+    p99_us: Option<u64>,
+}
+
+impl From<Tally> for RequestsShown {
+    fn from(tally: Tally) -> Self {
+        Self {
+            total: tally.all(),
+            failed: tally.failed,
+            success_percent: tally.answered * 100 / tally.all().max(1),
+            p50_us: tally.waits.within_us(50),
+            p99_us: tally.waits.within_us(99),
+        }
+    }
+}
+
+/// Answers until the gateway stops.
+pub(super) async fn serve(shared: Arc<Shared>, listener: Arc<TcpListener>) {
+    let silent = shared.silent.clone();
+    silent.run_until_cancelled(accept(&listener, move |path| answer(&shared, path))).await;
+}
+
+/// An answer of another process's admin port.
+#[derive(Debug)]
+pub enum Page {
+    /// 200, with plain text.
+    Text(String),
+    /// 200, with JSON.
+    Json(String),
+    /// 503.
+    Unavailable(String),
+    /// 404.
+    NotFound(&'static str),
+}
+
+/// Serves the admin port of another process, with the limits of a gateway's. `page` gets the path. Runs until it is dropped.
+pub async fn serve_pages(
+    listener: TcpListener,
+    page: impl Fn(&str) -> Page + Send + Sync + 'static,
+) {
+    accept(&listener, move |path| match page(path) {
+        Page::Text(body) => text(StatusCode::OK, body),
+        Page::Json(body) => typed(StatusCode::OK, "application/json", body),
+        Page::Unavailable(body) => text(StatusCode::SERVICE_UNAVAILABLE, body),
+        Page::NotFound(body) => text(StatusCode::NOT_FOUND, body.to_owned()),
+    })
+    .await;
+}
+
+async fn accept(
+    listener: &TcpListener,
+    answer: impl Fn(&str) -> Response<Full<Bytes>> + Send + Sync + 'static,
+) {
+    let answer = Arc::new(answer);
+    let room = Arc::new(Semaphore::new(limits::ADMIN_CONNECTIONS));
+    loop {
+        let Ok((stream, _)) = listener.accept().await else {
+            tokio::time::sleep(limits::ACCEPT_PAUSE).await;
+            continue;
+        };
+        let Ok(permit) = Arc::clone(&room).try_acquire_owned() else { continue };
+        let answer = Arc::clone(&answer);
+        tokio::spawn(async move {
+            let service = service_fn(|request| {
+                let answer = refusal(&request).unwrap_or_else(|| answer(request.uri().path()));
+                async { Ok::<_, Infallible>(answer) }
+            });
+            let connection = hyper::server::conn::http1::Builder::new()
+                .timer(TokioTimer::new())
+                .header_read_timeout(limits::ADMIN_PATIENCE)
+                .max_buf_size(limits::ADMIN_HEADER_BYTES)
+                // A buffer may grow beyond what is asked of it.
+                .max_header_size(limits::ADMIN_HEADER_BYTES)
+                // One request a connection: nobody holds one of the few for longer than it takes.
+                .keep_alive(false)
+                .serve_connection(TokioIo::new(stream), service);
+            // What a client did wrong is the client's to find out.
+            let _ = tokio::time::timeout(limits::ADMIN_PATIENCE * 2, connection).await;
+            drop(permit);
+        });
+    }
+}
+
+fn refusal(request: &Request<Incoming>) -> Option<Response<Full<Bytes>>> {
+    if request.method() != Method::GET && request.method() != Method::HEAD {
+        let mut refused = text(StatusCode::METHOD_NOT_ALLOWED, "only GET\n".to_owned());
+        refused.headers_mut().insert(ALLOW, hyper::header::HeaderValue::from_static("GET, HEAD"));
+        return Some(refused);
+    }
+    None
+}
+
+fn answer(shared: &Shared, path: &str) -> Response<Full<Bytes>> {
+    match path {
+        "/healthz" => text(StatusCode::OK, "ok\n".to_owned()),
+        "/readyz" => ready(shared),
+        "/routes" => routes(shared),
+        "/metrics" => text(StatusCode::OK, (shared.metrics)()),
+        path => match path.strip_prefix("/routes/").and_then(|rest| rest.split_once('/')) {
+            Some((route, plane)) => leads_to(shared, route, plane),
+            None => {
+                let known = "not found; there are /healthz, /readyz, /routes, /routes/ROUTE/PLANE and /metrics\n";
+                text(StatusCode::NOT_FOUND, known.to_owned())
+            }
+        },
+    }
+}
+
+/// Whether a route leads to a plane: the health check of a load balancer that follows it.
+fn leads_to(shared: &Shared, route: &str, plane: &str) -> Response<Full<Bytes>> {
+    let routes = Arc::clone(&shared.routes.borrow());
+    let Some(carried) = routes.get(route) else {
+        let known: Vec<&str> = routes.keys().map(ServiceName::as_str).collect();
+        let why = format!("this gateway has no route `{route}`; it has: {}\n", known.join(", "));
+        return text(StatusCode::NOT_FOUND, why);
+    };
+    let Some(entry) = carried.entry.borrow().clone() else {
+        return text(StatusCode::SERVICE_UNAVAILABLE, format!("no route yet for {route}\n"));
+    };
+    let Some((plane, _)) = entry.upstream.get_key_value(plane) else {
+        let known: Vec<&str> = entry.upstream.keys().map(PlaneName::as_str).collect();
+        let why = format!("{route} has no plane `{plane}`; it has: {}\n", known.join(", "));
+        return text(StatusCode::NOT_FOUND, why);
+    };
+    let leads = entry.leads_to(plane);
+    let status = if leads { StatusCode::OK } else { StatusCode::SERVICE_UNAVAILABLE };
+    text(status, format!("{route} leads to {}\n", entry.plane))
+}
+
+fn text(status: StatusCode, body: String) -> Response<Full<Bytes>> {
+    typed(status, "text/plain; charset=utf-8", body)
+}
+
+fn typed(status: StatusCode, kind: &'static str, body: String) -> Response<Full<Bytes>> {
+    let mut response = Response::new(Full::new(Bytes::from(body)));
+    *response.status_mut() = status;
+    response.headers_mut().insert(CONTENT_TYPE, hyper::header::HeaderValue::from_static(kind));
+    response
+}
+
+/// Ready when every listener knows where to.
+fn ready(shared: &Shared) -> Response<Full<Bytes>> {
+    let waiting = shared.unknown_routes();
+    let waiting: Vec<&str> = waiting.iter().map(ServiceName::as_str).collect();
+    if waiting.is_empty() {
+        let source = shared.source();
+        let old = source.age().map(|age| {
+            let from =
+                if matches!(source, RoutesFrom::Disk(_)) { ", read from the disk" } else { "" };
+            format!("; no controller has confirmed the routes for {} s{from}", age.as_secs())
+        });
+        return text(StatusCode::OK, format!("ok{}\n", old.unwrap_or_default()));
+    }
+    let why = format!("no route yet for: {}\n", waiting.join(", "));
+    text(StatusCode::SERVICE_UNAVAILABLE, why)
+}
+
+fn routes(shared: &Shared) -> Response<Full<Bytes>> {
+    let routes = Arc::clone(&shared.routes.borrow());
+    let shown = routes.iter().map(|(name, route)| {
+        let (entry, lanes) = (route.entry.borrow().clone(), route.lanes());
+        let open = |lane: &Arc<Lane>| Some((lane.plane.clone(), lane.open()?));
+        let requests =
+            |lane: &Arc<Lane>| Some((lane.plane.clone(), lane.recent(Instant::now())?.into()));
+        let shown = RouteShown {
+            group: entry.as_ref().map(|entry| entry.group.clone()),
+            plane: entry.as_ref().map(|entry| entry.plane.clone()),
+            epoch: entry.as_ref().map(|entry| entry.epoch),
+            on_switch: entry.as_ref().map(|entry| entry.on_switch),
+            share: entry.as_ref().map(|entry| entry.share).filter(|share| *share > 0),
+            kernel_gate: entry.as_ref().and_then(|entry| {
+                shared.kernel_gate.get().and_then(|shown| shown(&entry.group, &entry.plane))
+            }),
+            lease: entry
+                .filter(|entry| entry.exclusive)
+                .map(|entry| shared.gates.of(&entry.group, &entry.plane).is_open((shared.clock)())),
+            open: lanes.iter().filter_map(open).collect(),
+            requests: lanes.iter().filter_map(requests).collect(),
+        };
+        (name, shown)
+    });
+    let (settings, source) = (shared.settings.load(), shared.source());
+    let shown = RoutesShown {
+        gateway: &settings.name,
+        unconfirmed_s: source.age().map(|age| age.as_secs()),
+        from: matches!(source, RoutesFrom::Disk(_)).then_some("disk"),
+        routes: shown.collect(),
+    };
+    match serde_json::to_string(&shown) {
+        Ok(body) => typed(StatusCode::OK, "application/json", body),
+        Err(error) => text(StatusCode::INTERNAL_SERVER_ERROR, format!("{error}\n")),
+    }
+}

@@ -1,0 +1,162 @@
+//! One connection of a `tcp` listener, from a client to a plane.
+
+use std::future::poll_fn;
+use std::pin::{Pin, pin};
+use std::sync::Arc;
+use std::task::Poll;
+
+use tokio::net::TcpStream;
+use tokio::time::sleep;
+
+use super::client::{self, Accepted};
+use super::lane::Lane;
+use super::link::{self, Link, Right, Unlinked};
+use super::relay::{Passing, Relay, Stopped};
+use super::route::CarriedRoute;
+use super::settings::Listen;
+use super::shared::Shared;
+use super::traffic::Counter;
+use super::when_woken::WhenWoken;
+use super::{limits, upstream};
+use crate::kernel::domain::Epoch;
+
+/// A link, and what is known of it.
+struct Opened {
+    link: Link,
+    lane: Arc<Lane>,
+    /// Of the route that led there.
+    epoch: Epoch,
+    /// Until the plane has answered.
+    counter: Option<Counter>,
+}
+
+/// How the copying ended.
+enum End {
+    Closed,
+    Broken { by_plane: bool },
+    Cut,
+}
+
+/// Carries a client's connection until it ends or is cut.
+pub(super) async fn carry(
+    shared: &Shared,
+    (route, listen): (&CarriedRoute, &Listen),
+    mut client: Accepted,
+) {
+    // On the heap, so that an open connection does not keep the memory for connecting.
+    let Some(mut opened) = Box::pin(open(shared, (route, listen), &mut client)).await else {
+        return upstream::abort(client.stream);
+    };
+    let guard = opened.lane.opened();
+    let end = copy(shared, route, &mut client.stream, &mut opened).await;
+    drop(guard);
+    let Opened { link: Link { stream, right, .. }, lane, counter, .. } = opened;
+    let result = match end {
+        End::Closed => "carried",
+        End::Broken { by_plane } => {
+            if by_plane && counter.is_some() {
+                shared.count_failed(route);
+                shared.hints.send(&route.name, &lane.plane);
+            }
+            "broken"
+        }
+        End::Cut => {
+            shared.count_failed(route);
+            "cut"
+        }
+    };
+    lane.ended(result);
+    if matches!(end, End::Closed) {
+        if matches!(right, Right::Lease(_)) {
+            upstream::keep_the_rest(&stream);
+        }
+        drop((stream, client));
+    } else {
+        upstream::abort(stream);
+        upstream::abort(client.stream);
+    }
+    // Both connections have ended by now: whoever shuts the gate may say so.
+    drop(right);
+}
+
+/// Connects to the route's plane, or else to the other one. Begins anew when the route moves meanwhile.
+async fn open(
+    shared: &Shared,
+    (route, listen): (&CarriedRoute, &Listen),
+    accepted: &mut Accepted,
+) -> Option<Opened> {
+    let client = client::identify(accepted, route, listen).await.ok()?;
+    'anew: while let Some(entry) = link::current(route).await {
+        let (first, other) = link::planes(route, &entry, &client);
+        for plane in std::iter::once(first).chain(other) {
+            let (lane, mut counter) = (route.lane(plane), shared.counts.of(&entry, plane));
+            match link::open(shared, (route, &entry), &lane, &client).await {
+                Ok(link) => {
+                    counter.connected(link.began);
+                    return Some(Opened { link, lane, epoch: entry.epoch, counter: Some(counter) });
+                }
+                Err(Unlinked::Moved) => continue 'anew,
+                Err(Unlinked::Plane) => counter.refused(),
+                Err(Unlinked::NoLease | Unlinked::Own) => {}
+            }
+        }
+        break;
+    }
+    shared.count_failed(route);
+    None
+}
+
+async fn copy(
+    shared: &Shared,
+    route: &CarriedRoute,
+    client: &mut TcpStream,
+    opened: &mut Opened,
+) -> End {
+    let Opened { link: Link { stream, right, .. }, lane, epoch, counter } = opened;
+    let right = &*right;
+    let allows = || right.allows(&shared.clock);
+    let passing = match right {
+        Right::Lease(_) => Passing::Guarded(&allows),
+        Right::Shared { .. } => Passing::Free(&shared.pipes),
+    };
+    let (mut there, mut back) = (Relay::new(passing), Relay::new(passing));
+    let revoked = pin!(link::revoked(shared, route, (&lane.plane, *epoch), right));
+    let mut revoked = WhenWoken::new(revoked);
+    let mut young = pin!(Some(sleep(limits::KEEP_ALIVE_FROM)));
+    let mut handshake_waits = true;
+    poll_fn(|context| {
+        if young.as_mut().as_pin_mut().is_some_and(|young| young.poll(context).is_ready()) {
+            young.set(None);
+            upstream::keep_alive(stream);
+        }
+        if Pin::new(&mut revoked).poll(context).is_ready() {
+            return Poll::Ready(End::Cut);
+        }
+        let asked = there.poll(context, (client, stream), &mut |_| {
+            handshake_waits = false;
+            counter.iter_mut().for_each(Counter::asks);
+        });
+        if std::mem::take(&mut handshake_waits) {
+            upstream::complete_handshake(stream);
+        }
+        let answered = back.poll(context, (stream, client), &mut |first| {
+            if let Some(counter) = counter.take() {
+                counter.answered(first);
+            }
+        });
+        Poll::Ready(match (asked, answered) {
+            (Poll::Ready(Err(Stopped::Expired)), _) | (_, Poll::Ready(Err(Stopped::Expired))) => {
+                End::Cut
+            }
+            (Poll::Ready(Err(why)), _) => End::Broken { by_plane: why == Stopped::Receiver },
+            (_, Poll::Ready(Err(why))) => End::Broken { by_plane: why == Stopped::Sender },
+            (Poll::Ready(Ok(())), Poll::Ready(Ok(()))) => End::Closed,
+            (Poll::Pending, _) | (_, Poll::Pending) => {
+                there.pass_on_end(stream);
+                back.pass_on_end(client);
+                return Poll::Pending;
+            }
+        })
+    })
+    .await
+}

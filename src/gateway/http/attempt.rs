@@ -1,0 +1,240 @@
+//! One request to one plane.
+
+use std::error::Error as _;
+use std::pin::pin;
+use std::sync::{Arc, OnceLock};
+
+use hyper::body::Incoming;
+use hyper::http::uri::Scheme;
+use hyper::{Response, StatusCode};
+use tokio::time::{Instant, timeout_at};
+
+use super::body::Upload;
+use super::failure::Failure;
+use super::front::Backend;
+use super::pool::Checkout;
+use super::request::{Kind, Outgoing};
+use super::session::Session;
+use super::{headers, plane};
+use crate::gateway::lane::{Lane, Served};
+use crate::gateway::limits;
+use crate::gateway::link::Unlinked;
+use crate::kernel::controller::RouteEntry;
+use crate::kernel::domain::PlaneName;
+
+/// The head of a plane's response, and the connection that its body comes on.
+pub(super) struct Answer {
+    pub(super) response: Response<Incoming>,
+    pub(super) connection: Checkout,
+}
+
+/// How an attempt ends.
+pub(super) type Outcome = Result<Answer, Failure>;
+
+/// A request under one entry of its route.
+pub(super) struct Exchange<'a> {
+    pub(super) session: &'a Session,
+    pub(super) backend: &'a Backend,
+    pub(super) entry: &'a Arc<RouteEntry>,
+    pub(super) request: &'a Outgoing,
+    /// How the attempt that has lost a hedge counts.
+    pub(super) loser: OnceLock<Served>,
+}
+
+/// Counts an attempt once, also if it is dropped.
+struct Count<'a> {
+    exchange: &'a Exchange<'a>,
+    lane: Arc<Lane>,
+    began: Instant,
+    counted: bool,
+}
+
+impl Count<'_> {
+    /// `None` is for an attempt that says nothing about the plane.
+    fn finish(&mut self, served: Option<Served>, now: Instant) {
+        self.counted = true;
+        let Some(served) = served else { return };
+        let Exchange { session, entry, .. } = self.exchange;
+        self.lane.served(served, now);
+        if served != Served::Cancelled {
+            session.shared().counts.count(entry, &self.lane.plane, served.wait());
+        }
+    }
+}
+
+impl Drop for Count<'_> {
+    fn drop(&mut self) {
+        if self.counted {
+            return;
+        }
+        let (now, exchange) = (Instant::now(), self.exchange);
+        let uploading = exchange.request.upload.as_ref().is_some_and(|it| it.progress().waits);
+        let gave_up = !uploading && now - exchange.waits_since(self.began) >= limits::GAVE_UP;
+        let served = if gave_up { Served::Timeout } else { Served::Cancelled };
+        self.finish(Some(exchange.loser.get().copied().unwrap_or(served)), now);
+    }
+}
+
+impl Exchange<'_> {
+    /// Sends the request to a plane, and counts the result.
+    pub(super) async fn attempt(&self, plane: &PlaneName) -> Outcome {
+        let (lane, began) = (self.backend.route.lane(plane), Instant::now());
+        let mut count = Count { exchange: self, lane, began, counted: false };
+        let outcome = self.send(&count.lane, began).await;
+        let now = Instant::now();
+        let served = match &outcome {
+            Ok(answer) => {
+                let status = self.status_of(&answer.response).as_u16();
+                Some(Served::Status(status, now - self.waits_since(began)))
+            }
+            Err(Failure::Unreachable | Failure::Broken) => Some(Served::Error),
+            Err(Failure::Timeout) => Some(Served::Timeout),
+            Err(Failure::Moved | Failure::BodyBroken | Failure::BodyStalled) => {
+                Some(Served::Cancelled)
+            }
+            Err(_) => None,
+        };
+        count.finish(served, now);
+        if matches!(outcome, Err(Failure::Broken | Failure::Timeout)) {
+            self.session.shared().hints.send(&self.backend.route.name, plane);
+        }
+        outcome
+    }
+
+    /// The status that counts for a response. A gRPC server that fails at once answers 200, with the failure in `grpc-status`.
+    fn status_of(&self, response: &Response<Incoming>) -> StatusCode {
+        let grpc = self.request.kind == Kind::Grpc;
+        let code = grpc.then(|| response.headers().get("grpc-status")).flatten();
+        match code.map(|code| code.as_bytes()) {
+            // UNKNOWN, DEADLINE_EXCEEDED, INTERNAL, UNAVAILABLE, DATA_LOSS
+            Some(b"2" | b"4" | b"13" | b"14" | b"15") => StatusCode::INTERNAL_SERVER_ERROR,
+            _ => response.status(),
+        }
+    }
+
+    /// The time of an upload is not the plane's.
+    fn waits_since(&self, began: Instant) -> Instant {
+        self.request.upload.as_ref().map_or(began, |upload| upload.progress().at.max(began))
+    }
+
+    async fn send(&self, lane: &Arc<Lane>, began: Instant) -> Outcome {
+        let Self { session, backend, entry, request, .. } = *self;
+        let http2 = match request.kind {
+            Kind::Plain => backend.settings.http2,
+            Kind::Grpc => true,
+            Kind::WebSocket => false,
+        };
+        // A PROXY header ties a connection to one client.
+        let proxied = session.client.proxy_protocol.or(entry.proxy_protocol).is_some();
+        let pooled = !proxied && request.kind != Kind::WebSocket;
+        if pooled && let Some(connection) = backend.pool.take((entry, &lane.plane), http2, began) {
+            match self.ask(connection, http2, (began, true)).await {
+                // The plane may have closed this connection for being idle, or old.
+                Err(Failure::Broken | Failure::Unreachable) if request.may_be_sent() => {}
+                outcome => return outcome,
+            }
+        }
+        Box::pin(self.send_on_new_connection(lane, http2, pooled)).await
+    }
+
+    async fn send_on_new_connection(&self, lane: &Arc<Lane>, http2: bool, pooled: bool) -> Outcome {
+        let Self { session, backend, entry, .. } = *self;
+        for _ in 0..limits::REPLAYS {
+            let connected = plane::connect((session, backend), (entry, lane), http2).await;
+            let connection = connected.map_err(|why| match why {
+                Unlinked::Moved => Failure::Moved,
+                Unlinked::NoLease => Failure::NoLease,
+                Unlinked::Own => Failure::Overloaded,
+                Unlinked::Plane => Failure::Unreachable,
+            })?;
+            let connection =
+                if pooled { backend.pool.adopt(connection) } else { Checkout::single(connection) };
+            match self.ask(connection, http2, (Instant::now(), false)).await {
+                Err(Failure::Unreachable) => {}
+                outcome => return outcome,
+            }
+        }
+        Err(Failure::Unreachable)
+    }
+
+    /// Sends the request on a connection, and waits for the head of the response. `Unreachable` says that the plane has not
+    /// processed it.
+    async fn ask(
+        &self,
+        mut checkout: Checkout,
+        http2: bool,
+        (began, reused): (Instant, bool),
+    ) -> Outcome {
+        let Self { backend, entry, request, .. } = *self;
+        let connection = checkout.connection();
+        let endpoint = entry.upstream.get(&connection.plane).ok_or(Failure::NoRoute)?;
+        let scheme = || if backend.tls.is_some() { Scheme::HTTPS } else { Scheme::HTTP };
+        let sent = connection.send(request.for_plane(endpoint, http2.then(scheme))?);
+        let answered = self.in_time(pin!(sent), began).await?;
+        let (why, unread) = match answered {
+            Ok(mut response) => {
+                checkout.answered();
+                let hop = headers::remove_hop_by_hop(response.headers_mut());
+                let switches = response.status() == StatusCode::SWITCHING_PROTOCOLS;
+                let may_switch = hop.websocket && request.kind == Kind::WebSocket;
+                if !hop.unknown_coding && (may_switch || !switches) {
+                    return Ok(Answer { response, connection: checkout });
+                }
+                ("it chose an unknown transfer coding or protocol".to_owned(), false)
+            }
+            Err(mut error) => {
+                let unsent = error.take_message().is_some();
+                let error = error.into_error();
+                (error.to_string(), (unsent || is_refusal(&error)) && request.take_back())
+            }
+        };
+        let connection = checkout.connection();
+        if connection.tasks.cut.is_cancelled() {
+            return Err(Failure::Moved);
+        }
+        if request.upload.as_ref().is_some_and(|upload| upload.progress().broken) {
+            return Err(Failure::BodyBroken);
+        }
+        if unread {
+            return Err(Failure::Unreachable);
+        }
+        if !(reused && request.may_be_sent()) && backend.told.again() {
+            let (route, plane) = (&backend.route.name, &connection.plane);
+            tracing::warn!(%route, %plane, "a plane sent no valid response: {why}; if this lasts, check `protocol` and `tls` in [upstreams.{route}]");
+        }
+        Err(Failure::Broken)
+    }
+
+    /// Waits for `response_timeout`, which begins anew with each piece of an upload.
+    async fn in_time<F: Future + Unpin>(
+        &self,
+        mut response: F,
+        began: Instant,
+    ) -> Result<F::Output, Failure> {
+        if self.request.kind == Kind::Grpc {
+            return Ok(response.await);
+        }
+        let deadline = || self.waits_since(began) + self.backend.settings.response_timeout;
+        loop {
+            if let Ok(response) = timeout_at(deadline(), &mut response).await {
+                return Ok(response);
+            }
+            if deadline() <= Instant::now() {
+                let progress = self.request.upload.as_ref().map(Upload::progress);
+                let stalled = progress.is_some_and(|progress| progress.waits);
+                return Err(if stalled { Failure::BodyStalled } else { Failure::Timeout });
+            }
+        }
+    }
+}
+
+/// Whether an HTTP/2 server says that it has not processed the request (RFC 9113, section 8.7). It does so whenever it ends a connection
+/// that has served its number of requests.
+fn is_refusal(error: &hyper::Error) -> bool {
+    let cause = error.source().and_then(|cause| cause.downcast_ref::<h2::Error>());
+    cause.filter(|cause| cause.is_remote()).is_some_and(|cause| match cause.reason() {
+        Some(h2::Reason::NO_ERROR) => cause.is_go_away(),
+        Some(h2::Reason::REFUSED_STREAM) => cause.is_reset(),
+        _ => false,
+    })
+}

@@ -1,0 +1,92 @@
+//! A running `http` listener: its rules, and a backend for each of its routes.
+
+use std::collections::BTreeMap;
+use std::sync::{Arc, Weak};
+use std::time::Duration;
+
+use tokio::time::Instant;
+use tokio_rustls::TlsAcceptor;
+use tokio_util::sync::CancellationToken;
+
+use super::pool::Pool;
+use super::rules::Rule;
+use super::settings::UpstreamSettings;
+use super::tls::{PlaneTls, Tls};
+use crate::gateway::client::Told;
+use crate::gateway::route::CarriedRoute;
+use crate::gateway::settings::Listen;
+use crate::gateway::shared::Shared;
+
+/// One route of a listener.
+pub(super) struct Backend {
+    pub(super) route: Arc<CarriedRoute>,
+    pub(super) settings: UpstreamSettings,
+    pub(super) tls: Option<PlaneTls>,
+    pub(super) pool: Arc<Pool>,
+    /// Of failed requests.
+    pub(super) told: Told,
+}
+
+/// What all connections of a listener share.
+pub(in crate::gateway) struct Front {
+    /// In the order of precedence.
+    rules: Vec<(Rule, Arc<Backend>)>,
+    /// For requests that match no rule.
+    pub(super) default: Arc<Backend>,
+    pub(super) tls: Option<TlsAcceptor>,
+    pub(super) idle_timeout: Duration,
+    /// The listener has closed or has new settings: its connections end when their requests have.
+    pub(super) over: CancellationToken,
+}
+
+impl Front {
+    /// None for a `tcp` listener. The gateway must already listen for its routes.
+    pub(in crate::gateway) fn start(
+        shared: &Shared,
+        listen: &Listen,
+        tls: &Tls,
+        over: CancellationToken,
+    ) -> Option<Arc<Self>> {
+        let mode = listen.http.as_ref()?;
+        let backend = |name| {
+            let backend = Backend {
+                route: shared
+                    .route(name)
+                    .expect("the gateway listens for the routes of a listener"),
+                settings: mode.upstreams.get(name).cloned().unwrap_or_default(),
+                tls: tls.planes.get(name).cloned(),
+                pool: Arc::default(),
+                told: Told::default(),
+            };
+            (name, Arc::new(backend))
+        };
+        let backends: BTreeMap<_, _> = listen.routes().map(backend).collect();
+        let rule = |rule: &Rule| (rule.clone(), Arc::clone(&backends[&rule.route]));
+        let mut rules: Vec<_> = mode.rules.iter().map(rule).collect();
+        rules.sort_by_key(|(rule, _)| rule.rank());
+        tokio::spawn(close_idle(backends.values().map(|it| Arc::downgrade(&it.pool)).collect()));
+        Some(Arc::new(Self {
+            rules,
+            default: Arc::clone(&backends[&listen.route]),
+            tls: tls.clients.clone().map(TlsAcceptor::from),
+            idle_timeout: mode.idle_timeout,
+            over,
+        }))
+    }
+
+    /// The backend for a request.
+    pub(super) fn backend(&self, host: &str, path: &str) -> &Backend {
+        let found = self.rules.iter().find(|(rule, _)| rule.matches(host, path));
+        found.map_or(&self.default, |(_, backend)| backend)
+    }
+}
+
+/// Closes unused connections to planes, as long as the pools exist.
+async fn close_idle(mut pools: Vec<Weak<Pool>>) {
+    while !pools.is_empty() {
+        tokio::time::sleep(Duration::from_secs(1)).await;
+        pools.retain(|pool| {
+            pool.upgrade().inspect(|pool| pool.close_idle(Instant::now())).is_some()
+        });
+    }
+}

@@ -1,0 +1,235 @@
+//! Opens an HTTP connection to a plane. A lease guards each write, and a switchover cuts it, as in `tcp` mode.
+
+use std::io::{self, IoSlice};
+use std::pin::Pin;
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+use std::task::{Context, Poll, ready};
+
+use futures_util::FutureExt as _;
+use hyper::client::conn::{http1, http2};
+use hyper::rt::Executor as _;
+use hyper_util::rt::TokioIo;
+use rustls::pki_types::ServerName;
+use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
+use tokio::net::TcpStream;
+use tokio_rustls::TlsConnector;
+use tokio_util::either::Either;
+use tokio_util::sync::CancellationToken;
+
+use super::front::Backend;
+use super::pool::{Connection, Sender, Tasks};
+use super::session::Session;
+use crate::gateway::lane::{Lane, OpenGuard};
+use crate::gateway::link::{self, Link, Right, Unlinked};
+use crate::gateway::shared::Shared;
+use crate::gateway::{limits, upstream};
+use crate::kernel::controller::RouteEntry;
+
+/// A connection's place among the gateway's connections to planes.
+struct Slot(Arc<Shared>);
+
+impl Drop for Slot {
+    fn drop(&mut self) {
+        self.0.upstreams.open.fetch_sub(1, Ordering::Relaxed);
+    }
+}
+
+/// What a socket and its watcher share. It is dropped after the socket.
+struct Held {
+    right: Right,
+    slot: Slot,
+    lane: Arc<Lane>,
+    _open: OpenGuard,
+    cut: CancellationToken,
+    closed: CancellationToken,
+}
+
+/// The socket of a connection to a plane.
+struct Socket {
+    stream: TcpStream,
+    held: Arc<Held>,
+    /// Whether the plane has closed its side, and whether the gateway has.
+    ended: (bool, bool),
+    broken: bool,
+}
+
+impl Socket {
+    /// Fails once the lease has ended, which also cuts the connection.
+    fn allowed(&self) -> io::Result<()> {
+        if self.held.right.allows(&self.held.slot.0.clock) {
+            return Ok(());
+        }
+        self.held.cut.cancel();
+        Err(io::ErrorKind::ConnectionAborted.into())
+    }
+
+    fn noted<T>(&mut self, result: io::Result<T>) -> Poll<io::Result<T>> {
+        self.broken |= result.is_err();
+        Poll::Ready(result)
+    }
+}
+
+impl Drop for Socket {
+    fn drop(&mut self) {
+        let cut = self.held.cut.is_cancelled();
+        if cut {
+            upstream::reset_at_close(&self.stream);
+        } else if self.ended == (true, true) {
+            upstream::keep_the_rest(&self.stream);
+        }
+        self.held.lane.ended(if cut {
+            "cut"
+        } else if self.broken {
+            "broken"
+        } else {
+            "carried"
+        });
+        self.held.closed.cancel();
+    }
+}
+
+impl AsyncRead for Socket {
+    fn poll_read(
+        mut self: Pin<&mut Self>,
+        context: &mut Context<'_>,
+        buffer: &mut ReadBuf<'_>,
+    ) -> Poll<io::Result<()>> {
+        let room = buffer.remaining();
+        let read = ready!(Pin::new(&mut self.stream).poll_read(context, buffer));
+        self.ended.0 |= room > 0 && buffer.remaining() == room;
+        if let Err(expired) = self.allowed() {
+            buffer.set_filled(buffer.capacity() - room);
+            return Poll::Ready(Err(expired));
+        }
+        self.noted(read)
+    }
+}
+
+impl AsyncWrite for Socket {
+    fn poll_write(
+        self: Pin<&mut Self>,
+        context: &mut Context<'_>,
+        bytes: &[u8],
+    ) -> Poll<io::Result<usize>> {
+        self.poll_write_vectored(context, &[IoSlice::new(bytes)])
+    }
+
+    fn poll_write_vectored(
+        mut self: Pin<&mut Self>,
+        context: &mut Context<'_>,
+        pieces: &[IoSlice<'_>],
+    ) -> Poll<io::Result<usize>> {
+        self.allowed()?;
+        let (leased, stream) = (matches!(self.held.right, Right::Lease(_)), &mut self.stream);
+        let written = match pieces.iter().find(|piece| !piece.is_empty()) {
+            // A process that is paused after the check can still write one piece, so that is kept small.
+            Some(first) if leased || pieces.len() == 1 => {
+                let most = if leased { limits::COPY_BYTES } else { first.len() };
+                Pin::new(stream).poll_write(context, &first[..most.min(first.len())])
+            }
+            _ => Pin::new(stream).poll_write_vectored(context, pieces),
+        };
+        self.noted(ready!(written))
+    }
+
+    fn is_write_vectored(&self) -> bool {
+        true
+    }
+
+    fn poll_flush(self: Pin<&mut Self>, _: &mut Context<'_>) -> Poll<io::Result<()>> {
+        Poll::Ready(Ok(()))
+    }
+
+    fn poll_shutdown(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<io::Result<()>> {
+        self.allowed()?;
+        self.ended.1 = true;
+        Pin::new(&mut self.stream).poll_shutdown(context)
+    }
+}
+
+/// Connects to the plane of `lane`.
+pub(super) async fn connect(
+    (session, backend): (&Session, &Backend),
+    (entry, lane): (&Arc<RouteEntry>, &Arc<Lane>),
+    http2: bool,
+) -> Result<Connection, Unlinked> {
+    let (shared, route, plane) = (session.shared(), &backend.route, &lane.plane);
+    let slot = shared.raise(&shared.upstreams.open).then(|| Slot(Arc::clone(shared)));
+    let slot = slot.ok_or(Unlinked::Own)?;
+    let Link { stream, right, .. } =
+        link::open(shared, (route, entry), lane, &session.client).await?;
+    upstream::keep_alive(&stream);
+    let (cut, closed) = (CancellationToken::new(), CancellationToken::new());
+    let tasks = Tasks { cut: cut.clone(), tracker: shared.upstreams.tasks.clone() };
+    let held = Held { right, slot, lane: Arc::clone(lane), _open: lane.opened(), cut, closed };
+    let held = Arc::new(held);
+    let socket = Socket { stream, held: Arc::clone(&held), ended: (false, false), broken: false };
+    let (watched, epoch) = (Arc::clone(route), entry.epoch);
+    tasks.tracker.spawn(async move {
+        let revoked = link::revoked(&held.slot.0, &watched, (&held.lane.plane, epoch), &held.right);
+        if held.closed.run_until_cancelled(revoked).await.is_some() {
+            held.cut.cancel();
+        }
+    });
+
+    let host = entry.upstream.get(plane).map_or("", |endpoint| &endpoint.host);
+    let patience = shared.settings.load().connect_timeout * limits::UPSTREAM_HANDSHAKE;
+    let handshake =
+        tokio::time::timeout(patience, handshake(backend, (socket, host), http2, &tasks));
+    let error = match tasks.cut.run_until_cancelled(handshake).await {
+        Some(Ok(Ok(sender))) => {
+            return Ok(Connection {
+                sender,
+                entry: Arc::clone(entry),
+                plane: plane.clone(),
+                tasks,
+            });
+        }
+        Some(Ok(Err(error))) if !tasks.cut.is_cancelled() => error,
+        Some(Err(late)) => late.into(),
+        Some(Ok(Err(_))) | None => return Err(Unlinked::Moved),
+    };
+    shared.hints.send(&route.name, plane);
+    if backend.told.again() {
+        let route = &route.name;
+        tracing::warn!(%route, %plane, "the handshake with a plane failed: {error}; check `tls`, `ca` and `server_name` in [upstreams.{route}]");
+    }
+    Err(Unlinked::Plane)
+}
+
+async fn handshake(
+    backend: &Backend,
+    (socket, host): (Socket, &str),
+    http2: bool,
+    tasks: &Tasks,
+) -> io::Result<Sender> {
+    let stream = match backend.tls.as_ref().zip(backend.settings.tls.as_ref()) {
+        None => Either::Left(socket),
+        Some((tls, settings)) => {
+            let name = settings.server_name.as_deref().unwrap_or(host).to_owned();
+            let name = ServerName::try_from(name).map_err(io::Error::other)?;
+            let tls = Arc::clone(if http2 { &tls.http2 } else { &tls.http1 });
+            Either::Right(Box::new(Box::pin(TlsConnector::from(tls).connect(name, socket)).await?))
+        }
+    };
+    // An error of a connection reaches the requests that use it.
+    if http2 {
+        let mut builder = http2::Builder::new(tasks.clone());
+        builder
+            .max_header_list_size(limits::HEAD_BYTES)
+            .max_send_buf_size(limits::HTTP_BUFFER)
+            .initial_stream_window_size(limits::STREAM_WINDOW)
+            .initial_connection_window_size(limits::STREAM_WINDOW * limits::STREAMS);
+        let handshake = Box::pin(builder.handshake(TokioIo::new(stream)));
+        let (sender, connection) = handshake.await.map_err(io::Error::other)?;
+        tasks.execute(connection.map(drop));
+        return Ok(Sender::Http2(sender, Arc::default()));
+    }
+    let mut builder = http1::Builder::new();
+    builder.max_header_size(limits::HEAD_BYTES as usize).max_buf_size(limits::HTTP_BUFFER);
+    let (sender, connection) =
+        builder.handshake(TokioIo::new(stream)).await.map_err(io::Error::other)?;
+    tasks.execute(connection.with_upgrades().map(drop));
+    Ok(Sender::Http1(sender))
+}

@@ -1,0 +1,199 @@
+//! Connections to planes that further requests may use.
+
+use std::collections::BTreeMap;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+
+use futures_util::FutureExt as _;
+use futures_util::future::select;
+use hyper::body::Incoming;
+use hyper::client::conn::{TrySendError, http1, http2};
+use hyper::rt::Executor;
+use hyper::{Request, Response};
+use tokio::time::Instant;
+use tokio_util::sync::CancellationToken;
+use tokio_util::task::TaskTracker;
+
+use super::body::RequestBody;
+use crate::gateway::limits;
+use crate::gateway::when_woken::WhenWoken;
+use crate::kernel::controller::RouteEntry;
+use crate::kernel::domain::PlaneName;
+
+/// Connections that are looked at for one request. An HTTP/1 connection that has just come back may not be ready yet.
+const LOOKED_AT: usize = 8;
+
+/// Runs the tasks of one connection to a plane. They own its socket, and end when it is cut.
+#[derive(Clone, Debug)]
+pub(super) struct Tasks {
+    pub(super) cut: CancellationToken,
+    pub(super) tracker: TaskTracker,
+}
+
+impl<F: Future<Output = ()> + Send + 'static> Executor<F> for Tasks {
+    fn execute(&self, task: F) {
+        let cut = WhenWoken::new(Box::pin(self.cut.clone().cancelled_owned()));
+        self.tracker.spawn(select(cut, Box::pin(task)).map(drop));
+    }
+}
+
+/// Sends requests on a connection.
+pub(super) enum Sender {
+    Http1(http1::SendRequest<RequestBody>),
+    /// Each request under way holds a clone of the `Arc`. It is set after a request got no response: the connection may be dead, so
+    /// new requests avoid it.
+    Http2(http2::SendRequest<RequestBody>, Arc<AtomicBool>),
+}
+
+/// A handle of a connection to a plane.
+pub(super) struct Connection {
+    pub(super) sender: Sender,
+    /// The entry that led there. After any change of the route, new requests get new connections.
+    pub(super) entry: Arc<RouteEntry>,
+    pub(super) plane: PlaneName,
+    pub(super) tasks: Tasks,
+}
+
+impl Connection {
+    /// Waits for the head of the response.
+    pub(super) async fn send(
+        &mut self,
+        request: Request<RequestBody>,
+    ) -> Result<Response<Incoming>, TrySendError<Request<RequestBody>>> {
+        match &mut self.sender {
+            Sender::Http1(sender) => sender.try_send_request(request).await,
+            Sender::Http2(sender, _) => sender.try_send_request(request).await,
+        }
+    }
+
+    fn is_closed(&self) -> bool {
+        match &self.sender {
+            Sender::Http1(sender) => sender.is_closed(),
+            Sender::Http2(sender, retired) => sender.is_closed() || retired.load(Ordering::Relaxed),
+        }
+    }
+
+    /// Requests under way on an HTTP/2 connection of the pool.
+    fn streams(&self) -> usize {
+        match &self.sender {
+            Sender::Http1(_) => 0,
+            Sender::Http2(_, streams) => Arc::strong_count(streams) - 1,
+        }
+    }
+
+    /// Another handle, for one more request on an HTTP/2 connection.
+    fn share(&self) -> Option<Self> {
+        let Sender::Http2(sender, streams) = &self.sender else { return None };
+        let sender = Sender::Http2(sender.clone(), Arc::clone(streams));
+        let (entry, plane) = (Arc::clone(&self.entry), self.plane.clone());
+        Some(Self { sender, entry, plane, tasks: self.tasks.clone() })
+    }
+}
+
+/// The connections to one plane, each with the time of its last use. The latest comes last.
+#[derive(Default)]
+struct Kept {
+    /// Without a request.
+    http1: Vec<(Connection, Instant)>,
+    /// With or without requests.
+    http2: Vec<(Connection, Instant)>,
+}
+
+/// The connections of one route. The gateway's `connections` limits their number.
+#[derive(Default)]
+pub(super) struct Pool(Mutex<BTreeMap<PlaneName, Kept>>);
+
+impl Pool {
+    fn planes(&self) -> MutexGuard<'_, BTreeMap<PlaneName, Kept>> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// A connection that was opened under this entry and can take a request now.
+    pub(super) fn take(
+        self: &Arc<Self>,
+        (entry, plane): (&Arc<RouteEntry>, &PlaneName),
+        http2: bool,
+        now: Instant,
+    ) -> Option<Checkout> {
+        let mut planes = self.planes();
+        let kept = planes.get_mut(plane)?;
+        let usable = |it: &Connection| Arc::ptr_eq(&it.entry, entry) && !it.is_closed();
+        let connection = if http2 {
+            kept.http2.retain(|(it, _)| usable(it));
+            let has_room = |it: &Connection| it.streams() < limits::STREAMS as usize;
+            let (connection, used) = kept.http2.iter_mut().find(|(it, _)| has_room(it))?;
+            *used = now;
+            connection.share()?
+        } else {
+            while kept.http1.pop_if(|(it, _)| !usable(it)).is_some() {}
+            let ready = |(it, _): &(Connection, Instant)| {
+                usable(it) && matches!(&it.sender, Sender::Http1(sender) if sender.is_ready())
+            };
+            let from_end = kept.http1.iter().rev().take(LOOKED_AT).position(ready)?;
+            kept.http1.remove(kept.http1.len() - 1 - from_end).0
+        };
+        Some(Checkout {
+            connection: Some(connection),
+            pool: Some(Arc::clone(self)),
+            answered: false,
+        })
+    }
+
+    /// Makes a new connection one of the pool's.
+    pub(super) fn adopt(self: &Arc<Self>, connection: Connection) -> Checkout {
+        if let Some(shared) = connection.share() {
+            let plane = shared.plane.clone();
+            self.planes().entry(plane).or_default().http2.push((shared, Instant::now()));
+        }
+        Checkout { connection: Some(connection), pool: Some(Arc::clone(self)), answered: false }
+    }
+
+    /// Closes the connections that were not used for [`limits::POOL_IDLE`].
+    pub(super) fn close_idle(&self, now: Instant) {
+        for kept in self.planes().values_mut().flat_map(|it| [&mut it.http1, &mut it.http2]) {
+            kept.retain_mut(|(connection, used)| {
+                if connection.streams() > 0 {
+                    *used = now;
+                }
+                !connection.is_closed() && now.saturating_duration_since(*used) < limits::POOL_IDLE
+            });
+        }
+    }
+}
+
+/// A connection that serves a request. If the request is dropped half-way, hyper closes an HTTP/1 connection, and the pool drops it.
+pub(super) struct Checkout {
+    connection: Option<Connection>,
+    pool: Option<Arc<Pool>>,
+    answered: bool,
+}
+
+impl Checkout {
+    /// A connection for this request only.
+    pub(super) const fn single(connection: Connection) -> Self {
+        Self { connection: Some(connection), pool: None, answered: false }
+    }
+
+    /// The head of the response has come.
+    pub(super) const fn answered(&mut self) {
+        self.answered = true;
+    }
+
+    pub(super) const fn connection(&mut self) -> &mut Connection {
+        self.connection.as_mut().expect("it is there until the drop")
+    }
+}
+
+impl Drop for Checkout {
+    fn drop(&mut self) {
+        let (Some(connection), Some(pool)) = (self.connection.take(), &self.pool) else { return };
+        match &connection.sender {
+            Sender::Http1(sender) if self.answered && !sender.is_closed() => {
+                let plane = connection.plane.clone();
+                pool.planes().entry(plane).or_default().http1.push((connection, Instant::now()));
+            }
+            Sender::Http2(_, retired) if !self.answered => retired.store(true, Ordering::Relaxed),
+            Sender::Http1(_) | Sender::Http2(..) => {}
+        }
+    }
+}

@@ -1,0 +1,157 @@
+//! A client's request, as it is sent to planes.
+
+use std::sync::atomic::{AtomicBool, Ordering};
+
+use hyper::body::{Body as _, Incoming};
+use hyper::header::{CONTENT_TYPE, EXPECT, HOST, HeaderMap, HeaderValue, TE, TRANSFER_ENCODING};
+use hyper::http::uri::{Authority, PathAndQuery, Scheme};
+use hyper::upgrade::OnUpgrade;
+use hyper::{Method, Request, Uri, Version};
+
+use super::body::{RequestBody, Upload};
+use super::failure::Failure;
+use super::headers;
+use super::session::Session;
+use crate::kernel::domain::Endpoint;
+
+/// What a request asks for.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Kind {
+    Plain,
+    /// Needs HTTP/2, and has a deadline of its own.
+    Grpc,
+    /// Needs HTTP/1.1, and a connection of its own.
+    WebSocket,
+}
+
+/// A request without the headers of its connection.
+pub(super) struct Outgoing {
+    method: Method,
+    /// An HTTP/1.0 client may name none.
+    host: Option<Authority>,
+    path: PathAndQuery,
+    headers: HeaderMap,
+    /// Whether a plane may have seen it.
+    sent: AtomicBool,
+    pub(super) upload: Option<Upload>,
+    pub(super) kind: Kind,
+}
+
+impl Outgoing {
+    /// Checks a request. The second result gives the client's connection once it has become a WebSocket.
+    pub(super) fn new(
+        request: Request<Incoming>,
+        session: &Session,
+    ) -> Result<(Self, Option<OnUpgrade>), Failure> {
+        let (mut head, body) = request.into_parts();
+        if head.method == Method::CONNECT {
+            return Err(Failure::Connect);
+        }
+        let target = head.uri.into_parts();
+        let host = host_of(target.authority, &head.headers, head.version)?;
+        let mut headers = head.headers;
+        let hop = headers::remove_hop_by_hop(&mut headers);
+        if hop.unknown_coding {
+            return Err(Failure::Coding);
+        }
+        let upload = Upload::new(body, head.version);
+        if upload.is_some() {
+            // The gateway itself answers `100 Continue`, once it has a connection to a plane.
+            headers.remove(EXPECT);
+        }
+        if hop.trailers {
+            headers.insert(TE, HeaderValue::from_static("trailers"));
+        }
+        headers::add_forwarded(&mut headers, &session.address, session.front.tls.is_some());
+        let upgrade = head.extensions.remove::<OnUpgrade>().filter(|_| hop.websocket);
+        let kind = if head.version == Version::HTTP_2 {
+            headers::join_cookies(&mut headers);
+            if headers.get(CONTENT_TYPE).is_some_and(is_grpc) { Kind::Grpc } else { Kind::Plain }
+        } else if upgrade.is_some() {
+            headers::add_websocket(&mut headers);
+            Kind::WebSocket
+        } else {
+            Kind::Plain
+        };
+        let path = target.path_and_query.unwrap_or_else(|| PathAndQuery::from_static("/"));
+        let sent = AtomicBool::new(false);
+        Ok((Self { method: head.method, host, path, headers, sent, upload, kind }, upgrade))
+    }
+
+    /// Its host without the port, and its path without the query.
+    pub(super) fn target(&self) -> (&str, &str) {
+        (self.host.as_ref().map_or("", Authority::host), self.path.path())
+    }
+
+    /// Whether sending it twice does no harm: a safe method (RFC 9110, section 9.2.1), and no body.
+    pub(super) fn is_safe(&self) -> bool {
+        let methods = [Method::GET, Method::HEAD, Method::OPTIONS, Method::TRACE];
+        self.upload.is_none() && methods.contains(&self.method)
+    }
+
+    /// Whether it is safe, or no plane has seen it.
+    pub(super) fn may_be_sent(&self) -> bool {
+        self.is_safe() || !self.sent.load(Ordering::SeqCst)
+    }
+
+    /// Notes that the plane has not processed it. Says whether it can be sent again.
+    pub(super) fn take_back(&self) -> bool {
+        let whole = self.upload.as_ref().is_none_or(Upload::rewind);
+        self.sent.store(!whole, Ordering::SeqCst);
+        whole
+    }
+
+    /// The request for a plane at `endpoint`: in HTTP/2 with this scheme, or else in HTTP/1.1.
+    pub(super) fn for_plane(
+        &self,
+        endpoint: &Endpoint,
+        http2: Option<Scheme>,
+    ) -> Result<Request<RequestBody>, Failure> {
+        let host = self.host.clone().or_else(|| endpoint.to_string().parse().ok());
+        let host = host.ok_or(Failure::Host)?;
+        let again = self.sent.swap(true, Ordering::SeqCst);
+        assert!(!again || self.is_safe(), "a request that is not safe reaches a plane once");
+        let body = self.upload.as_ref().map(|it| it.body(http2.is_some())).unwrap_or_default();
+        let mut headers = self.headers.clone();
+        let uri = if let Some(scheme) = http2 {
+            headers.remove(HOST);
+            let uri = Uri::builder().scheme(scheme).authority(host);
+            uri.path_and_query(self.path.clone()).build().map_err(|_| Failure::Host)?
+        } else {
+            if headers.get(HOST).is_none_or(|written| written != host.as_str()) {
+                headers.insert(HOST, host.as_str().try_into().map_err(|_| Failure::Host)?);
+            }
+            // Without this header, hyper would drop the body of a GET.
+            if body.size_hint().exact().is_none() {
+                headers.insert(TRANSFER_ENCODING, HeaderValue::from_static("chunked"));
+            }
+            Uri::from(self.path.clone())
+        };
+        let mut request = Request::new(body);
+        (*request.method_mut(), *request.uri_mut()) = (self.method.clone(), uri);
+        *request.headers_mut() = headers;
+        Ok(request)
+    }
+}
+
+/// The host that selects the rule, and that the plane is told. That of the target comes first (RFC 9112, section 3.2).
+fn host_of(
+    of_target: Option<Authority>,
+    headers: &HeaderMap,
+    version: Version,
+) -> Result<Option<Authority>, Failure> {
+    let mut written = headers.get_all(HOST).iter();
+    let host = match (of_target, written.next(), written.next()) {
+        (Some(host), _, None) => host,
+        (None, Some(host), None) => host.as_bytes().try_into().map_err(|_| Failure::Host)?,
+        (None, None, _) if version == Version::HTTP_10 => return Ok(None),
+        _ => return Err(Failure::Host),
+    };
+    if host.as_str().contains('@') { Err(Failure::Host) } else { Ok(Some(host)) }
+}
+
+/// gRPC-Web has another type, and is plain HTTP.
+fn is_grpc(content_type: &HeaderValue) -> bool {
+    let rest = content_type.as_bytes().strip_prefix(b"application/grpc");
+    rest.is_some_and(|rest| matches!(rest.first(), None | Some(b'+' | b';')))
+}

@@ -1,0 +1,67 @@
+//! What the requests of one client connection share.
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
+
+use hyper::header::HeaderValue;
+
+use super::front::Front;
+use crate::gateway::client::Client;
+use crate::gateway::shared::{Place, Shared};
+
+/// Times in one `idle_timeout` that a connection looks whether it was used.
+const LOOKS: u32 = 8;
+
+/// One client connection. It counts as open until its last request or its WebSocket has ended.
+pub(super) struct Session {
+    pub(super) front: Arc<Front>,
+    pub(super) client: Client,
+    /// The client's address, for `X-Forwarded-For`.
+    pub(super) address: HeaderValue,
+    place: Place,
+    /// Requests that are under way.
+    busy: AtomicUsize,
+    /// Whether a request has ended since the last look.
+    used: AtomicBool,
+    /// Whether the next response is the last one.
+    pub(super) closing: AtomicBool,
+}
+
+impl Session {
+    pub(super) fn new(front: Arc<Front>, client: Client, place: Place) -> Self {
+        let address = HeaderValue::try_from(client.address().to_string());
+        let address = address.expect("an IP address is a valid header value");
+        let (busy, used, closing) = Default::default();
+        Self { front, client, address, place, busy, used, closing }
+    }
+
+    pub(super) const fn shared(&self) -> &Arc<Shared> {
+        &self.place.shared
+    }
+
+    /// Counts a request as under way until the result is dropped.
+    pub(super) fn begin(self: &Arc<Self>) -> Busy {
+        self.busy.fetch_add(1, Ordering::SeqCst);
+        Busy(Arc::clone(self))
+    }
+
+    /// Ends when no request was under way for `idle_timeout`. A request begins when its head is complete.
+    pub(super) async fn idle(&self) {
+        let mut quiet = 0;
+        while quiet < LOOKS {
+            tokio::time::sleep(self.front.idle_timeout / LOOKS).await;
+            let busy = self.busy.load(Ordering::SeqCst) > 0;
+            quiet = if self.used.swap(false, Ordering::SeqCst) || busy { 0 } else { quiet + 1 };
+        }
+    }
+}
+
+/// A request that is under way.
+pub(super) struct Busy(pub(super) Arc<Session>);
+
+impl Drop for Busy {
+    fn drop(&mut self) {
+        self.0.used.store(true, Ordering::SeqCst);
+        self.0.busy.fetch_sub(1, Ordering::SeqCst);
+    }
+}

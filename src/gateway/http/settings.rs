@@ -1,0 +1,70 @@
+//! The settings of an `http` listener.
+
+use std::collections::BTreeMap;
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+
+use super::rules::Rule;
+use crate::edge::identity::CompanyFiles;
+use crate::gateway::limits;
+use crate::kernel::domain::ServiceName;
+
+/// What an `http` listener has beyond a `tcp` one.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct HttpMode {
+    /// Routes for some hosts and paths, in any order.
+    pub rules: Vec<Rule>,
+    /// With any, clients must use TLS.
+    pub certificates: Vec<CompanyFiles>,
+    /// A client's connection is closed after this long without a request.
+    pub idle_timeout: Duration,
+    /// For those of its routes that differ from the default.
+    pub upstreams: BTreeMap<ServiceName, UpstreamSettings>,
+}
+
+impl HttpMode {
+    /// The certificates, keys and authorities that it reads.
+    pub fn files(&self) -> impl Iterator<Item = &Path> {
+        let own = self.certificates.iter().flat_map(|it| [it.certificate.as_path(), &it.key]);
+        own.chain(self.upstreams.values().filter_map(|it| it.tls.as_ref()?.ca.as_deref()))
+    }
+}
+
+/// How the requests of a route reach its planes.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct UpstreamSettings {
+    /// Whether all requests use HTTP/2. gRPC calls always do.
+    pub http2: bool,
+    /// None for plain TCP.
+    pub tls: Option<UpstreamTls>,
+    /// A plane must begin its response within this time.
+    pub response_timeout: Duration,
+    /// Whether a safe request that failed goes to the other plane.
+    pub retry: bool,
+    /// Statuses that count as such a failure.
+    pub retry_statuses: Vec<u16>,
+    /// A safe request that has no response after this time goes to the other plane too.
+    pub hedge_after: Option<Duration>,
+}
+
+impl Default for UpstreamSettings {
+    fn default() -> Self {
+        Self {
+            http2: false,
+            tls: None,
+            response_timeout: limits::RESPONSE,
+            retry: true,
+            retry_statuses: vec![500, 502, 503, 504],
+            hedge_after: None,
+        }
+    }
+}
+
+/// How the certificate of a plane is verified.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct UpstreamTls {
+    /// Its authority; those of the system if absent.
+    pub ca: Option<PathBuf>,
+    /// The name that it must have; the host of the plane's upstream if absent.
+    pub server_name: Option<String>,
+}

@@ -1,0 +1,70 @@
+//! Reads the certificates and authorities of an `http` listener.
+
+use std::collections::BTreeMap;
+use std::io::Read as _;
+use std::path::Path;
+use std::sync::Arc;
+
+use rustls::{ClientConfig, ServerConfig};
+use sha2::{Digest as _, Sha256};
+
+use super::settings::HttpMode;
+use crate::edge::identity::{sites_tls, webhook_tls};
+use crate::gateway::limits;
+use crate::kernel::domain::ServiceName;
+
+/// TLS towards planes.
+#[derive(Clone, Debug)]
+pub(super) struct PlaneTls {
+    pub(super) http1: Arc<ClientConfig>,
+    pub(super) http2: Arc<ClientConfig>,
+}
+
+/// What the files of a listener held. Two are equal if the files were.
+#[derive(Clone, Debug, Default)]
+pub struct Tls {
+    pub(super) clients: Option<Arc<ServerConfig>>,
+    pub(super) planes: BTreeMap<ServiceName, PlaneTls>,
+    digest: [u8; 32],
+}
+
+impl PartialEq for Tls {
+    fn eq(&self, other: &Self) -> bool {
+        self.digest == other.digest
+    }
+}
+
+impl Tls {
+    /// Reads the files.
+    ///
+    /// # Errors
+    /// One of them cannot be used: in words, with what to do.
+    pub fn read(mode: &HttpMode) -> Result<Self, String> {
+        let mut digest = Sha256::new();
+        for path in mode.files() {
+            // A file that cannot be read is reported below.
+            let file = std::fs::File::open(path).map(|file| file.take(limits::TLS_FILE_BYTES));
+            let _ = file.and_then(|mut file| std::io::copy(&mut file, &mut digest));
+        }
+        let clients = (!mode.certificates.is_empty()).then(|| sites_tls(&mode.certificates));
+        let clients =
+            clients.transpose().map_err(|why| format!("{why}; correct its `certificates`"))?;
+        let (mut planes, mut by_authority) = (BTreeMap::new(), BTreeMap::new());
+        for (route, settings) in &mode.upstreams {
+            let Some(tls) = &settings.tls else { continue };
+            let read = by_authority.entry(&tls.ca).or_insert_with(|| to_planes(tls.ca.as_deref()));
+            let read =
+                read.clone().map_err(|why| format!("{why}; correct `ca` in [upstreams.{route}]"));
+            planes.insert(route.clone(), read?);
+        }
+        Ok(Self { clients, planes, digest: digest.finalize().into() })
+    }
+}
+
+fn to_planes(ca: Option<&Path>) -> Result<PlaneTls, String> {
+    let http1 = webhook_tls(ca).map_err(|error| error.without_advice())?;
+    let http1 = http1.ok_or("this host has no bundle of trusted authorities")?;
+    let mut http2 = ClientConfig::clone(&http1);
+    http2.alpn_protocols = vec![b"h2".to_vec()];
+    Ok(PlaneTls { http1, http2: Arc::new(http2) })
+}

@@ -1,0 +1,203 @@
+//! The traffic of one route to one plane, as `/metrics` and `/routes` show it.
+
+use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
+use std::time::Duration;
+
+use metrics::{Counter, Gauge, Histogram, Label};
+use tokio::time::Instant;
+
+use super::{limits, traffic};
+use crate::kernel::domain::{PlaneName, ServiceName};
+use crate::kernel::shift::Tally;
+
+/// The values of the label `result` of requests.
+const RESULTS: [&str; 8] = ["1xx", "2xx", "3xx", "4xx", "5xx", "error", "timeout", "cancelled"];
+
+/// What became of an HTTP request at a plane.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Served {
+    /// It answered with this status, after so long.
+    Status(u16, Duration),
+    /// It accepted no connection, or broke it.
+    Error,
+    /// It did not answer in time.
+    Timeout,
+    /// The gateway stopped waiting: the client left, the other plane was faster, or the route moved.
+    Cancelled,
+}
+
+impl Served {
+    /// The time until a good answer; none for a failure.
+    pub(super) const fn wait(self) -> Option<Duration> {
+        match self {
+            Self::Status(..500, wait) => Some(wait),
+            Self::Status(..) | Self::Error | Self::Timeout | Self::Cancelled => None,
+        }
+    }
+
+    /// Its place in [`RESULTS`].
+    fn place(self) -> usize {
+        match self {
+            Self::Status(status, _) => usize::from(status / 100).clamp(1, 5) - 1,
+            Self::Error => 5,
+            Self::Timeout => 6,
+            Self::Cancelled => 7,
+        }
+    }
+}
+
+/// Counts for one route and plane. It keeps the series of its metrics: looking one up costs more than counting.
+#[derive(Debug)]
+pub(super) struct Lane {
+    pub(super) plane: PlaneName,
+    labels: [Label; 2],
+    /// From its first connection on.
+    open: Mutex<Option<(usize, Gauge)>>,
+    ended: Mutex<Vec<(&'static str, Counter)>>,
+    /// From its first HTTP request on.
+    requests: OnceLock<Requests>,
+}
+
+#[derive(Debug)]
+struct Requests {
+    results: [Counter; RESULTS.len()],
+    retries: Counter,
+    duration: Histogram,
+    recent: Mutex<Recent>,
+}
+
+/// The requests of the current period of [`limits::RECENT`], and of the one before it.
+#[derive(Debug)]
+struct Recent {
+    began: Instant,
+    periods: [Tally; 2],
+}
+
+impl Recent {
+    fn at(&mut self, now: Instant) -> &mut [Tally; 2] {
+        let age = now.saturating_duration_since(self.began);
+        if age >= 2 * limits::RECENT {
+            *self = Self { began: now, periods: Default::default() };
+        } else if age >= limits::RECENT {
+            self.periods[1] = std::mem::take(&mut self.periods[0]);
+            self.began += limits::RECENT;
+        }
+        &mut self.periods
+    }
+}
+
+fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+    mutex.lock().unwrap_or_else(PoisonError::into_inner)
+}
+
+impl Lane {
+    pub(super) fn new(route: &ServiceName, plane: &PlaneName) -> Self {
+        let labels =
+            [Label::new("route", route.to_string()), Label::new("plane", plane.to_string())];
+        let (open, ended) = Default::default();
+        Self { plane: plane.clone(), labels, open, ended, requests: OnceLock::new() }
+    }
+
+    fn labels(&self, result: Option<&'static str>) -> Vec<Label> {
+        let result = result.map(|result| Label::new("result", result));
+        self.labels.iter().cloned().chain(result).collect()
+    }
+
+    /// Its open connections; none if it never had one.
+    pub(super) fn open(&self) -> Option<usize> {
+        lock(&self.open).as_ref().map(|(open, _)| *open)
+    }
+
+    /// Counts a connection as open until the guard is dropped.
+    pub(super) fn opened(self: &Arc<Self>) -> OpenGuard {
+        self.count_open(1);
+        OpenGuard(Arc::clone(self))
+    }
+
+    fn count_open(&self, more: isize) {
+        let mut open = lock(&self.open);
+        let (number, gauge) = open.get_or_insert_with(|| {
+            (0, metrics::gauge!("biplane_gateway_open_connections", self.labels(None)))
+        });
+        *number = number.saturating_add_signed(more);
+        gauge.set(f64::from(u32::try_from(*number).unwrap_or(u32::MAX)));
+    }
+
+    /// Counts how a connection ended, or that it did not begin.
+    pub(super) fn ended(&self, result: &'static str) {
+        let mut ended = lock(&self.ended);
+        let place = ended.iter().position(|(known, _)| *known == result).unwrap_or_else(|| {
+            ended.push((
+                result,
+                metrics::counter!("biplane_gateway_connections_total", self.labels(Some(result))),
+            ));
+            ended.len() - 1
+        });
+        ended[place].1.increment(1);
+    }
+
+    fn requests(&self) -> &Requests {
+        self.requests.get_or_init(|| Requests {
+            results: RESULTS.map(|it| {
+                metrics::counter!("biplane_gateway_requests_total", self.labels(Some(it)))
+            }),
+            retries: metrics::counter!("biplane_gateway_retries_total", self.labels(None)),
+            duration: metrics::histogram!(
+                "biplane_gateway_request_duration_seconds",
+                self.labels(None)
+            ),
+            recent: Mutex::new(Recent { began: Instant::now(), periods: Default::default() }),
+        })
+    }
+
+    /// Counts an HTTP request that ended at `now`.
+    pub(super) fn served(&self, served: Served, now: Instant) {
+        let requests = self.requests();
+        requests.results[served.place()].increment(1);
+        if let Served::Status(_, wait) = served {
+            requests.duration.record(wait);
+        }
+        if served != Served::Cancelled {
+            traffic::note(&mut lock(&requests.recent).at(now)[0], served.wait());
+        }
+    }
+
+    /// Counts a request that goes to the other plane because this one failed or was slow.
+    pub(super) fn retried(&self) {
+        self.requests().retries.increment(1);
+    }
+
+    /// Its HTTP requests of the last one to two periods of [`limits::RECENT`]; none if there were none.
+    pub(super) fn recent(&self, now: Instant) -> Option<Tally> {
+        let mut all = Tally::default();
+        lock(&self.requests.get()?.recent).at(now).iter().for_each(|period| all.add(period));
+        (all.all() > 0).then_some(all)
+    }
+}
+
+/// An open connection.
+#[derive(Debug)]
+pub(super) struct OpenGuard(Arc<Lane>);
+
+impl Drop for OpenGuard {
+    fn drop(&mut self) {
+        self.0.count_open(-1);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn old_and_cancelled_requests_are_not_in_the_recent_ones() {
+        let route = ServiceName::new("web").expect("a good name");
+        let lane = Lane::new(&route, &PlaneName::new("east").expect("a good name"));
+        lane.served(Served::Status(503, Duration::ZERO), Instant::now());
+        let later = |periods| Instant::now() + limits::RECENT * periods;
+        lane.served(Served::Status(404, Duration::ZERO), later(1));
+        lane.served(Served::Cancelled, later(1));
+        let recent = |periods| lane.recent(later(periods)).map(|it| (it.answered, it.failed));
+        assert_eq!([recent(1), recent(2), recent(3)], [Some((1, 1)), Some((1, 0)), None]);
+    }
+}

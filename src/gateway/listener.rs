@@ -1,0 +1,231 @@
+//! Accepting connections, a bounded number at once.
+
+use std::io;
+use std::net::SocketAddr;
+use std::sync::{Arc, Mutex, PoisonError};
+use std::time::Instant;
+
+use tokio::net::{TcpListener, TcpStream};
+use tokio_util::sync::CancellationToken;
+
+use super::client::Accepted;
+use super::connection::carry;
+use super::http::{self, Front, Tls};
+use super::limits;
+use super::route::CarriedRoute;
+use super::settings::{GatewayError, Listen};
+use super::shared::Shared;
+use super::sockets::{Bind, Sockets, bind, share};
+use super::upstream::{abort, settle};
+use super::when_woken::WhenWoken;
+use crate::kernel::domain::ServiceName;
+
+/// One address that is listened on.
+struct Door {
+    listen: Listen,
+    /// What the files of an `http` listener held.
+    tls: Tls,
+    socket: Arc<TcpListener>,
+    /// Ends the task that accepts its connections; there is none before the gateway begins.
+    accepting: Option<CancellationToken>,
+}
+
+/// All of them.
+#[derive(Default)]
+pub(super) struct Doors(Mutex<Vec<Door>>);
+
+impl Doors {
+    /// Takes the ports, or those of the sockets given that are for them.
+    pub(super) fn open(wanted: &[Listen], given: &mut Sockets) -> Result<Self, GatewayError> {
+        let mut doors = Vec::new();
+        // Each listener finds the socket at its address before a name leads to it.
+        let found: Vec<_> = wanted.iter().map(|listen| given.take(listen.address)).collect();
+        for (listen, found) in wanted.iter().zip(found) {
+            let how = Bind { free: listen.free_bind, beside: false };
+            let port = listen.address.port();
+            let socket = match found.or_else(|| given.take_named(listen.route.as_str())) {
+                Some(socket) => socket,
+                None => bind(listen.address, how).map_err(|error| match given.has_port(port) {
+                    Some(address) => GatewayError::Given { address, wanted: listen.address },
+                    None => refused(listen, error),
+                })?,
+            };
+            doors.push(Door::new(listen, read_tls(listen)?, Arc::new(socket)));
+        }
+        Ok(Self(Mutex::new(doors)))
+    }
+
+    /// Listens where these say instead. Nothing has changed when that fails. Those that are given up serve who waits in
+    /// their queue.
+    pub(super) fn change(&self, wanted: &[Listen]) -> Result<(), GatewayError> {
+        let tls = wanted.iter().map(read_tls).collect::<Result<Vec<_>, _>>()?;
+        let mut doors = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut kept: Vec<Option<usize>> = Vec::new();
+        for listen in wanted {
+            let same = |(at, door): (usize, &Door)| {
+                let free = !kept.contains(&Some(at));
+                (free && door.listen.address == listen.address).then_some(at)
+            };
+            let found = doors.iter().enumerate().find_map(same);
+            kept.push(found);
+        }
+        let fresh = wanted.iter().zip(&kept).filter(|(_, kept)| kept.is_none());
+        let fresh = fresh.map(|(listen, _)| take_beside(&doors, listen));
+        let mut fresh = fresh.collect::<Result<Vec<_>, _>>()?.into_iter();
+        let mut old: Vec<Option<Door>> =
+            std::mem::take(&mut *doors).into_iter().map(Some).collect();
+        for ((listen, tls), kept) in wanted.iter().zip(tls).zip(kept) {
+            let door = kept.and_then(|at| old[at].take());
+            let door = match door {
+                Some(door) if door.listen == *listen && door.tls == tls => door,
+                Some(door) => {
+                    door.end();
+                    Door::new(listen, tls, door.socket)
+                }
+                None => {
+                    let Some(socket) = fresh.next() else { continue };
+                    Door::new(listen, tls, Arc::new(socket))
+                }
+            };
+            doors.push(door);
+        }
+        old.iter().flatten().for_each(Door::end);
+        Ok(())
+    }
+
+    /// Accepts connections wherever nobody does yet.
+    pub(super) fn begin(&self, shared: &Arc<Shared>) {
+        let mut doors = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        for door in doors.iter_mut().filter(|door| door.accepting.is_none()) {
+            let Some(route) = shared.route(&door.listen.route) else { continue };
+            let over = shared.closing.child_token();
+            door.accepting = Some(over.clone());
+            let http = Front::start(shared, &door.listen, &door.tls, over.clone());
+            let entry = Arc::new(Entry { route, listen: door.listen.clone(), http });
+            let accepting = accept(Arc::clone(shared), entry, Arc::clone(&door.socket), over);
+            shared.accepting.spawn(accepting);
+        }
+    }
+
+    /// Where it listens, for which route.
+    pub(super) fn listening(&self) -> Vec<(SocketAddr, ServiceName)> {
+        let doors = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let at = |door: &Door| Some((door.socket.local_addr().ok()?, door.listen.route.clone()));
+        doors.iter().filter_map(at).collect()
+    }
+
+    /// Gives all of them up.
+    pub(super) fn close(&self) {
+        let doors = std::mem::take(&mut *self.0.lock().unwrap_or_else(PoisonError::into_inner));
+        doors.iter().for_each(Door::end);
+    }
+
+    /// The sockets, for another process.
+    pub(super) fn sockets(&self) -> Vec<Arc<TcpListener>> {
+        let doors = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        doors.iter().map(|door| Arc::clone(&door.socket)).collect()
+    }
+}
+
+impl Door {
+    fn new(listen: &Listen, tls: Tls, socket: Arc<TcpListener>) -> Self {
+        settle(&socket);
+        Self { listen: listen.clone(), tls, socket, accepting: None }
+    }
+
+    fn end(&self) {
+        if let Some(accepting) = &self.accepting {
+            accepting.cancel();
+        }
+    }
+}
+
+fn read_tls(listen: &Listen) -> Result<Tls, GatewayError> {
+    let tls = listen.http.as_ref().map(Tls::read).transpose();
+    tls.map(Option::unwrap_or_default)
+        .map_err(|why| GatewayError::Tls { address: listen.address, why })
+}
+
+/// Takes a port that one of the doors may have, at another address: both have it until that one is given up.
+fn take_beside(doors: &[Door], listen: &Listen) -> Result<TcpListener, GatewayError> {
+    let port = listen.address.port();
+    let beside: Vec<&Door> =
+        doors.iter().filter(|door| door.listen.address.port() == port).collect();
+    let how = Bind { free: listen.free_bind, beside: !beside.is_empty() };
+    let shared = |may| beside.iter().try_for_each(|door| share(&door.socket, may));
+    let taken = shared(true).and_then(|()| bind(listen.address, how));
+    // Only for that moment: another gateway that is given this port by mistake shall hear that it is taken.
+    let _ = shared(false);
+    taken.map_err(|error| refused(listen, error))
+}
+
+fn refused(listen: &Listen, source: io::Error) -> GatewayError {
+    let Listen { address, route, .. } = listen;
+    let key = format!("`address` beside route = \"{route}\"");
+    GatewayError::Bind { address: *address, what: route.to_string(), key, source }
+}
+
+/// By which listener a connection comes, for which route.
+struct Entry {
+    route: Arc<CarriedRoute>,
+    listen: Listen,
+    http: Option<Arc<Front>>,
+}
+
+/// Accepts until this listener is given up, or the gateway closes; then those who wait in its queue.
+async fn accept(
+    shared: Arc<Shared>,
+    entry: Arc<Entry>,
+    listener: Arc<TcpListener>,
+    over: CancellationToken,
+) {
+    let mut told: Option<Instant> = None;
+    // These may have come before the socket had its options.
+    let queue = || std::iter::from_fn(|| waiting(&listener)).take(limits::BACKLOG as usize);
+    queue().for_each(|client| take(&shared, &entry, client));
+    let mut over = WhenWoken::new(Box::pin(over.cancelled()));
+    loop {
+        let client = tokio::select! {
+            biased;
+            () = &mut over => break,
+            client = listener.accept() => client,
+        };
+        match client {
+            Ok((stream, peer)) => take(&shared, &entry, Accepted { stream, peer }),
+            Err(error) => {
+                if told.is_none_or(|at| at.elapsed() >= limits::ACCEPT_AGAIN) {
+                    told = Some(Instant::now());
+                    let route = &entry.route.name;
+                    tracing::warn!(%route, %error, "cannot accept connections: raise the limit of open files of this process");
+                }
+                tokio::time::sleep(limits::ACCEPT_PAUSE).await;
+            }
+        }
+    }
+    queue().for_each(|client| take(&shared, &entry, client));
+}
+
+/// One who waits in the queue, if anybody does.
+fn waiting(listener: &TcpListener) -> Option<Accepted> {
+    let (socket, peer) = socket2::SockRef::from(listener).accept().ok()?;
+    socket.set_nonblocking(true).ok()?;
+    settle(&socket);
+    Some(Accepted { stream: TcpStream::from_std(socket.into()).ok()?, peer: peer.as_socket()? })
+}
+
+fn take(shared: &Arc<Shared>, entry: &Arc<Entry>, client: Accepted) {
+    let Some(place) = shared.admit() else {
+        shared.count_failed(&entry.route);
+        return abort(client.stream);
+    };
+    let entry = Arc::clone(entry);
+    match entry.http.clone() {
+        None => tokio::spawn(async move {
+            carry(&place.shared, (&entry.route, &entry.listen), client).await;
+            drop(place);
+        }),
+        Some(front) => tokio::spawn(async move {
+            http::serve(front, (&entry.route, &entry.listen), client, place).await;
+        }),
+    };
+}

@@ -1,0 +1,380 @@
+//! The PROXY protocol, versions 1 and 2: a header before the first byte of a connection, by which a proxy tells whose connection it
+//! passes on. The specification is `proxy-protocol.txt` of HAProxy.
+
+use std::io;
+use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
+use std::time::Duration;
+
+use tokio::io::AsyncReadExt as _;
+use tokio::net::TcpStream;
+
+use super::limits::PROXY_LINE;
+use crate::kernel::ledger::ProxyProtocol;
+
+/// How version 2 begins.
+const SIGNATURE: [u8; 12] = *b"\r\n\r\n\0\r\nQUIT\n";
+/// How version 1 begins.
+const WORD: &[u8] = b"PROXY ";
+/// Bytes of a header of version 2 before its addresses.
+const HEAD: usize = 16;
+/// Bytes that tell the versions apart; no header is shorter.
+const START: usize = 8;
+
+/// Both ends of a connection, as a client has it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) struct Ends {
+    /// The client.
+    pub(super) source: SocketAddr,
+    /// Where it connected to.
+    pub(super) destination: SocketAddr,
+}
+
+impl Ends {
+    /// An IPv4 address that came through an IPv6 socket is an IPv4 one again.
+    pub(super) fn new(source: SocketAddr, destination: SocketAddr) -> Self {
+        let plain =
+            |address: SocketAddr| SocketAddr::new(address.ip().to_canonical(), address.port());
+        Self { source: plain(source), destination: plain(destination) }
+    }
+}
+
+/// Why a connection that should begin with a header is not carried.
+#[derive(Debug, thiserror::Error)]
+pub(super) enum ProxyFault {
+    /// What came is none.
+    #[error("it does not begin with a PROXY header")]
+    None,
+    /// It is broken.
+    #[error("its PROXY header is broken: {0}")]
+    Broken(&'static str),
+    /// The connection ended, or broke.
+    #[error("it ended before its PROXY header was complete")]
+    Ended(#[from] io::Error),
+    /// It takes too long.
+    #[error("its PROXY header did not come within {} s", .0.as_secs_f32())]
+    Late(Duration),
+}
+
+/// Reads the header, and not a byte more. Nothing where it names no addresses: a proxy's own connection, or another kind of socket.
+pub(super) async fn read(
+    stream: &mut TcpStream,
+    patience: Duration,
+) -> Result<Option<Ends>, ProxyFault> {
+    let read = async {
+        let mut start = [0; START];
+        stream.read_exact(&mut start).await?;
+        if start == SIGNATURE[..START] {
+            read_v2(stream, &start).await
+        } else if start.starts_with(WORD) {
+            read_v1(stream, &start).await
+        } else {
+            Err(ProxyFault::None)
+        }
+    };
+    tokio::time::timeout(patience, read).await.map_err(|_| ProxyFault::Late(patience))?
+}
+
+/// A line has no length: it is looked at before it is taken, for what follows it belongs to the client.
+async fn read_v1(stream: &mut TcpStream, start: &[u8]) -> Result<Option<Ends>, ProxyFault> {
+    let mut line = start.to_vec();
+    loop {
+        let mut next = [0; PROXY_LINE];
+        let room = PROXY_LINE - line.len();
+        if room == 0 {
+            return Err(ProxyFault::Broken("its line is too long"));
+        }
+        let seen = stream.peek(&mut next[..room]).await?;
+        let end = next[..seen].iter().position(|byte| *byte == b'\n');
+        let take = end.map_or(seen, |end| end + 1);
+        if take == 0 {
+            return Err(io::Error::from(io::ErrorKind::UnexpectedEof).into());
+        }
+        stream.read_exact(&mut next[..take]).await?;
+        line.extend_from_slice(&next[..take]);
+        if end.is_some() {
+            return parse_v1(&line).map_err(ProxyFault::Broken);
+        }
+    }
+}
+
+fn parse_v1(line: &[u8]) -> Result<Option<Ends>, &'static str> {
+    let text = std::str::from_utf8(line).ok().and_then(|line| line.strip_suffix("\r\n"));
+    let mut words = text.ok_or("its line does not end with CR LF")?.split(' ');
+    let kind = words.nth(1).ok_or("it names no family")?;
+    if kind == "UNKNOWN" {
+        return Ok(None);
+    }
+    let mut address = || match kind {
+        "TCP4" => words.next()?.parse::<Ipv4Addr>().ok().map(IpAddr::from),
+        "TCP6" => words.next()?.parse::<Ipv6Addr>().ok().map(IpAddr::from),
+        _ => None,
+    };
+    let (Some(source), Some(destination)) = (address(), address()) else {
+        return Err("its addresses are not of its family");
+    };
+    let mut port = || words.next().and_then(port_of).ok_or("it has no port from 0 to 65535");
+    let (from, to) = (port()?, port()?);
+    match words.next() {
+        Some(_) => Err("it has more than two ports"),
+        None => Ok(Some(Ends {
+            source: SocketAddr::new(source.to_canonical(), from),
+            destination: SocketAddr::new(destination.to_canonical(), to),
+        })),
+    }
+}
+
+/// A number without a sign and without a zero before it.
+fn port_of(text: &str) -> Option<u16> {
+    let plain = text.bytes().all(|byte| byte.is_ascii_digit());
+    let plain = plain && (text == "0" || !text.starts_with('0'));
+    text.parse().ok().filter(|_| plain)
+}
+
+async fn read_v2(stream: &mut TcpStream, start: &[u8]) -> Result<Option<Ends>, ProxyFault> {
+    let mut head = [0; HEAD];
+    head[..START].copy_from_slice(start);
+    stream.read_exact(&mut head[START..]).await?;
+    let (family, length) = parse_head(&head).map_err(ProxyFault::Broken)?;
+    let mut addresses = [0; Family::LONGEST];
+    let addresses = &mut addresses[..family.map_or(0, Family::bytes)];
+    let rest = usize::from(length)
+        .checked_sub(addresses.len())
+        .ok_or(ProxyFault::Broken("it is too short for its addresses"))?;
+    stream.read_exact(addresses).await?;
+    // What else it tells (TLVs) is passed over, in pieces.
+    let rest = u64::try_from(rest).unwrap_or(u64::MAX);
+    let passed = tokio::io::copy(&mut stream.take(rest), &mut tokio::io::sink()).await?;
+    if passed < rest {
+        return Err(io::Error::from(io::ErrorKind::UnexpectedEof).into());
+    }
+    Ok(family.map(|family| family.ends(addresses)))
+}
+
+/// Whose addresses a header of version 2 has.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Family {
+    V4,
+    V6,
+}
+
+impl Family {
+    /// Size of the longest addresses and ports, in bytes.
+    const LONGEST: usize = 36;
+
+    const fn bytes(self) -> usize {
+        match self {
+            Self::V4 => 12,
+            Self::V6 => Self::LONGEST,
+        }
+    }
+
+    /// Both addresses, then both ports.
+    fn ends(self, bytes: &[u8]) -> Ends {
+        let (addresses, ports) = bytes.split_at(self.bytes() - 4);
+        let (source, destination) = addresses.split_at(addresses.len() / 2);
+        let address = |bytes: &[u8]| match self {
+            Self::V4 => <[u8; 4]>::try_from(bytes).map(IpAddr::from),
+            Self::V6 => <[u8; 16]>::try_from(bytes).map(IpAddr::from),
+        };
+        let end = |bytes, port: &[u8]| {
+            // The lengths are those of the family.
+            let address = address(bytes).unwrap_or(IpAddr::V6(Ipv6Addr::UNSPECIFIED));
+            SocketAddr::new(address.to_canonical(), u16::from_be_bytes([port[0], port[1]]))
+        };
+        Ends { source: end(source, &ports[..2]), destination: end(destination, &ports[2..]) }
+    }
+}
+
+/// The family, where addresses of TCP are told, and how many bytes follow.
+fn parse_head(head: &[u8; HEAD]) -> Result<(Option<Family>, u16), &'static str> {
+    if !head.starts_with(&SIGNATURE) {
+        return Err("its signature is not that of version 2");
+    }
+    let length = u16::from_be_bytes([head[14], head[15]]);
+    let family = match (head[12], head[13]) {
+        // LOCAL: the proxy's own connection, a health check of its.
+        (0x20, _) => None,
+        (0x21, 0x11) => Some(Family::V4),
+        (0x21, 0x21) => Some(Family::V6),
+        // Unknown, datagrams, sockets of a host.
+        (0x21, 0x00 | 0x12 | 0x22 | 0x31 | 0x32) => None,
+        (0x21, _) => return Err("it names an unknown address family"),
+        _ => return Err("it has an unknown version or command"),
+    };
+    Ok((family, length))
+}
+
+/// The header for a connection with these ends; that of a connection whose ends are not known where there are none.
+pub(super) fn header(version: ProxyProtocol, ends: Option<Ends>) -> Vec<u8> {
+    let ends = ends.map(|Ends { source, destination }| {
+        // Of two families the wider one can write both.
+        let wide = |end: SocketAddr| match end.ip() {
+            IpAddr::V4(ip) if source.is_ipv4() != destination.is_ipv4() => {
+                SocketAddr::new(ip.to_ipv6_mapped().into(), end.port())
+            }
+            ip => SocketAddr::new(ip, end.port()),
+        };
+        (wide(source), wide(destination))
+    });
+    match version {
+        ProxyProtocol::V1 => header_v1(ends),
+        ProxyProtocol::V2 => header_v2(ends),
+    }
+}
+
+fn header_v1(ends: Option<(SocketAddr, SocketAddr)>) -> Vec<u8> {
+    let Some((source, destination)) = ends else { return b"PROXY UNKNOWN\r\n".to_vec() };
+    let family = if source.is_ipv4() { "TCP4" } else { "TCP6" };
+    let (from, to) = (source.port(), destination.port());
+    format!("PROXY {family} {} {} {from} {to}\r\n", source.ip(), destination.ip()).into_bytes()
+}
+
+fn header_v2(ends: Option<(SocketAddr, SocketAddr)>) -> Vec<u8> {
+    let mut bytes = SIGNATURE.to_vec();
+    let Some((source, destination)) = ends else {
+        bytes.extend([0x20, 0x00, 0, 0]);
+        return bytes;
+    };
+    bytes.extend(if source.is_ipv4() { [0x21, 0x11, 0, 12] } else { [0x21, 0x21, 0, 36] });
+    for end in [source, destination] {
+        match end.ip() {
+            IpAddr::V4(ip) => bytes.extend(ip.octets()),
+            IpAddr::V6(ip) => bytes.extend(ip.octets()),
+        }
+    }
+    bytes.extend(source.port().to_be_bytes());
+    bytes.extend(destination.port().to_be_bytes());
+    bytes
+}
+
+#[cfg(test)]
+mod tests {
+    use proptest::prelude::*;
+    use tokio::io::AsyncWriteExt as _;
+    use tokio::net::TcpListener;
+
+    use super::*;
+
+    const PATIENCE: Duration = Duration::from_secs(10);
+
+    fn ends(source: &str, destination: &str) -> Ends {
+        let parse = |text: &str| text.parse().expect("an address");
+        Ends { source: parse(source), destination: parse(destination) }
+    }
+
+    /// What is read of these pieces, each sent by itself, and what is left of them for the plane.
+    async fn sent(pieces: &[&[u8]]) -> (Result<Option<Ends>, ProxyFault>, Vec<u8>) {
+        let listener = TcpListener::bind("127.0.0.1:0").await.expect("a port");
+        let address = listener.local_addr().expect("an address");
+        let mut client = TcpStream::connect(address).await.expect("connects");
+        client.set_nodelay(true).expect("an option");
+        let (mut server, _) = listener.accept().await.expect("a client");
+        let read = async {
+            let ends = read(&mut server, PATIENCE).await;
+            let mut rest = Vec::new();
+            if ends.is_ok() {
+                server.read_to_end(&mut rest).await.expect("reads");
+            }
+            (ends, rest)
+        };
+        let write = async {
+            for piece in pieces {
+                // It may have been refused by now.
+                let _ = client.write_all(piece).await;
+                tokio::time::sleep(Duration::from_millis(2)).await;
+            }
+            let _ = client.shutdown().await;
+        };
+        tokio::join!(read, write).0
+    }
+
+    #[tokio::test]
+    async fn both_versions_are_read_and_nothing_of_the_client_with_them() {
+        let four = ends("203.0.113.7:51000", "192.0.2.1:443");
+        let six = ends("[2001:db8::7]:51000", "[2001:db8::1]:443");
+        for version in [ProxyProtocol::V1, ProxyProtocol::V2] {
+            for ends in [Some(four), Some(six), None] {
+                let header = header(version, ends);
+                let whole = [&header[..], b"GET / HTTP/1.1\n"].concat();
+                let (read, rest) = sent(&[&whole]).await;
+                assert_eq!(read.expect("a header"), ends);
+                assert_eq!(rest, b"GET / HTTP/1.1\n");
+                let bytes: Vec<&[u8]> = whole.chunks(5).collect();
+                assert_eq!(sent(&bytes).await.0.expect("a header"), ends, "in pieces");
+            }
+        }
+    }
+
+    #[tokio::test]
+    async fn what_a_header_tells_beside_addresses_is_passed_over() {
+        let client = ends("203.0.113.7:51000", "192.0.2.1:443");
+        let mut header = header(ProxyProtocol::V2, Some(client));
+        header[14..16].copy_from_slice(&60_012_u16.to_be_bytes());
+        header.extend(vec![7; 60_000]);
+        header.extend(b"hello");
+        let (read, rest) = sent(&[&header]).await;
+        assert_eq!((read.expect("a header"), &rest[..]), (Some(client), &b"hello"[..]));
+    }
+
+    #[tokio::test]
+    async fn what_is_no_header_is_refused() {
+        let long = [b"PROXY TCP4 ".as_slice(), &[b'1'; 200]].concat();
+        for (bytes, says) in [
+            (b"GET / HTTP/1.1\r\n\r\n".as_slice(), "does not begin"),
+            (b"PROXY TCP4 1.2.3.4 1.2.3.5 1\r\n", "no port"),
+            (b"PROXY TCP4 1.2.3.4 1.2.3.5 01 2\r\n", "no port"),
+            (b"PROXY TCP4 1.2.3.4 1.2.3.5 +1 2\r\n", "no port"),
+            (b"PROXY TCP4 ::1 ::1 1 2\r\n", "not of its family"),
+            (b"PROXY TCP4 1.2.3.4 1.2.3.5 1 2 3\r\n", "more than two"),
+            (b"PROXY TCP4 1.2.3.4 1.2.3.5 1 2\n", "CR LF"),
+            (b"PROXY TC", "ended"),
+            (&long, "too long"),
+            (b"\r\n\r\n\0\r\nQUIT\n\x31\x11\0\x0c", "version"),
+            (b"\r\n\r\n\0\r\nQUIT\n\x21\x11\0\x04abcd", "too short"),
+            (b"\r\n\r\n\0\r\nQUIT\n\x21\x11\0\x0cabcd", "ended"),
+        ] {
+            let why = sent(&[bytes]).await.0.expect_err("it is broken").to_string();
+            assert!(why.contains(says), "{}: {why}", String::from_utf8_lossy(bytes));
+        }
+    }
+
+    proptest! {
+        #[test]
+        fn any_ends_come_back(
+            source: [u8; 16], destination: [u8; 16], ports: (u16, u16), four: (bool, bool), first: bool,
+        ) {
+            let address = |bytes: [u8; 16], four: bool, port| {
+                let narrow = Ipv4Addr::new(bytes[0], bytes[1], bytes[2], bytes[3]);
+                let wide = IpAddr::from(bytes).to_canonical();
+                SocketAddr::new(if four { narrow.into() } else { wide }, port)
+            };
+            let ends = Ends {
+                source: address(source, four.0, ports.0),
+                destination: address(destination, four.1, ports.1),
+            };
+            let version = if first { ProxyProtocol::V1 } else { ProxyProtocol::V2 };
+            let header = header(version, Some(ends));
+            let back = if first {
+                prop_assert!(header.len() <= PROXY_LINE);
+                parse_v1(&header)
+            } else {
+                let head = <[u8; HEAD]>::try_from(&header[..HEAD]).expect("so many");
+                let (family, length) = parse_head(&head).expect("a head");
+                prop_assert_eq!(usize::from(length), header.len() - HEAD);
+                Ok(family.map(|family| family.ends(&header[HEAD..])))
+            };
+            prop_assert_eq!(back, Ok(Some(ends)));
+        }
+
+        #[test]
+        fn no_bytes_do_harm(mut line: Vec<u8>, mut head: [u8; HEAD], known: bool) {
+            if known {
+                line.splice(..0, *b"PROXY TCP4 ");
+                line.extend(b"\r\n");
+                head[..SIGNATURE.len()].copy_from_slice(&SIGNATURE);
+            }
+            let _ = parse_v1(&line);
+            let _ = parse_head(&head);
+        }
+    }
+}

@@ -1,0 +1,121 @@
+//! `http` listeners, between real clients and real servers.
+
+mod connections;
+mod messages;
+mod protocols;
+mod retries;
+mod server;
+
+use bytes::Bytes;
+use http_body_util::{BodyExt as _, Full};
+use hyper::client::conn::http1::SendRequest;
+use hyper::{Request, Response};
+use hyper_util::rt::TokioIo;
+
+use super::super::{HostPattern, HttpMode, Rule, UpstreamSettings};
+use super::*;
+use server::{Behaviour, Server};
+
+/// A gateway whose first listener is in `http` mode, and follows east.
+struct Site {
+    world: World,
+    east: Server,
+    west: Server,
+}
+
+fn mode(change: impl FnOnce(&mut HttpMode, &mut UpstreamSettings)) -> HttpMode {
+    let (rules, certificates, upstreams) = Default::default();
+    let mut mode = HttpMode { rules, certificates, idle_timeout: 6 * PATIENCE, upstreams };
+    let mut upstream = UpstreamSettings::default();
+    change(&mut mode, &mut upstream);
+    mode.upstreams.insert(name(ServiceName::new("web")), upstream);
+    mode
+}
+
+async fn http_world(planes: [SocketAddr; 2], mode: HttpMode) -> World {
+    let world = World::start_with(planes, |settings| settings.listeners[0].http = Some(mode));
+    world.publish(1, "east", OnSwitch::Drain).await;
+    world
+}
+
+impl Site {
+    async fn start() -> Self {
+        Self::start_with(|_, _| {}).await
+    }
+
+    async fn start_with(change: impl FnOnce(&mut HttpMode, &mut UpstreamSettings)) -> Self {
+        let (east, west) = (Server::start("east", None).await, Server::start("west", None).await);
+        Self { world: http_world([east.address, west.address], mode(change)).await, east, west }
+    }
+}
+
+/// A keep-alive connection in HTTP/1.1.
+struct Client(SendRequest<Full<Bytes>>);
+
+impl Client {
+    async fn on(
+        stream: impl tokio::io::AsyncRead + tokio::io::AsyncWrite + Send + Unpin + 'static,
+    ) -> Self {
+        let handshake = hyper::client::conn::http1::handshake(TokioIo::new(stream));
+        let (sender, connection) = handshake.await.expect("a handshake");
+        tokio::spawn(connection);
+        Self(sender)
+    }
+
+    /// `line` is such as `GET /`.
+    async fn send(&mut self, line: &str, body: &str) -> Response<hyper::body::Incoming> {
+        let (method, path) = line.split_once(' ').expect("a method and a path");
+        let request = Request::builder().method(method).uri(path).header("host", "shop.test");
+        let request = request.body(Full::from(body.to_owned())).expect("a request");
+        in_time(self.0.ready()).await.expect("the connection is open");
+        in_time(self.0.send_request(request)).await.expect("a response")
+    }
+
+    /// The status, and the plane that answered: `200 east`, or `502 gateway`.
+    async fn ask(&mut self, line: &str, body: &str) -> String {
+        let (head, body) = self.send(line, body).await.into_parts();
+        in_time(body.collect()).await.expect("a whole body");
+        let plane = head.headers.get("plane").map_or("gateway", |it| it.to_str().expect("text"));
+        format!("{} {plane}", head.status.as_u16())
+    }
+
+    async fn get(&mut self) -> String {
+        self.ask("GET /", "").await
+    }
+
+    async fn post(&mut self) -> String {
+        self.ask("POST /", "an order").await
+    }
+}
+
+impl World {
+    async fn client(&self) -> Client {
+        Client::on(self.connect().await).await
+    }
+
+    /// All that the gateway sends for these bytes, until it closes the connection.
+    async fn exchange(&self, request: &str) -> String {
+        let (mut stream, mut answer) = (self.connect().await, Vec::new());
+        stream.write_all(request.as_bytes()).await.expect("sends");
+        // A refusal may end with a reset.
+        let _ = in_time(stream.read_to_end(&mut answer)).await;
+        String::from_utf8_lossy(&answer).into_owned()
+    }
+
+    /// `requests` of a plane in `/routes`.
+    async fn requests(&self, plane: &str) -> serde_json::Value {
+        let page = self.get("/routes").await;
+        let (_, json) = page.split_once("\r\n\r\n").expect("a body");
+        let shown: serde_json::Value = serde_json::from_str(json).expect("JSON");
+        shown["routes"]["web"]["requests"][plane].clone()
+    }
+}
+
+async fn until(holds: impl Fn() -> bool) {
+    in_time(async {
+        while !holds() {
+            tokio::time::sleep(Duration::from_millis(5)).await;
+        }
+    })
+    .await;
+}

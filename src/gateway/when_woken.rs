@@ -1,0 +1,80 @@
+//! A future that is polled only after something has woken it.
+//!
+//! A task that copies bytes is woken for each piece. `select!` would then also poll everything that watches for a switchover or a
+//! shutdown, and each of those takes a lock that all connections share.
+
+use std::pin::Pin;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, Mutex, PoisonError};
+use std::task::{Context, Poll, Wake, Waker};
+
+/// Remembers a wake-up, and passes it on to the task.
+struct Signal {
+    woken: AtomicBool,
+    task: Mutex<Waker>,
+}
+
+impl Wake for Signal {
+    fn wake(self: Arc<Self>) {
+        self.woken.store(true, Ordering::SeqCst);
+        let task = self.task.lock().unwrap_or_else(PoisonError::into_inner).clone();
+        task.wake();
+    }
+}
+
+/// The future, with a waker of its own.
+pub(super) struct WhenWoken<F> {
+    future: F,
+    signal: Arc<Signal>,
+    /// The waker that the signal has.
+    task: Waker,
+}
+
+impl<F> WhenWoken<F> {
+    pub(super) fn new(future: F) -> Self {
+        let signal =
+            Signal { woken: AtomicBool::new(true), task: Mutex::new(Waker::noop().clone()) };
+        Self { future, signal: Arc::new(signal), task: Waker::noop().clone() }
+    }
+}
+
+impl<F: Future + Unpin> Future for WhenWoken<F> {
+    type Output = F::Output;
+
+    fn poll(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<F::Output> {
+        if !self.task.will_wake(context.waker()) {
+            self.task.clone_from(context.waker());
+            self.signal.task.lock().unwrap_or_else(PoisonError::into_inner).clone_from(&self.task);
+        }
+        let woken = &self.signal.woken;
+        if !(woken.load(Ordering::SeqCst) && woken.swap(false, Ordering::SeqCst)) {
+            return Poll::Pending;
+        }
+        let waker = Waker::from(Arc::clone(&self.signal));
+        Pin::new(&mut self.future).poll(&mut Context::from_waker(&waker))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::cell::{Cell, RefCell};
+
+    use super::*;
+
+    #[test]
+    fn it_is_polled_at_first_and_after_each_wake_up() {
+        let (polls, waker) = (Cell::new(0), RefCell::new(None));
+        let mut future = WhenWoken::new(std::future::poll_fn(|context| {
+            polls.set(polls.get() + 1);
+            waker.replace(Some(context.waker().clone()));
+            Poll::<()>::Pending
+        }));
+        let mut poll = || {
+            let _ = Pin::new(&mut future).poll(&mut Context::from_waker(Waker::noop()));
+            polls.get()
+        };
+        assert_eq!([poll(), poll()], [1, 1]);
+        waker.take().expect("it was polled").wake();
+        assert_eq!([poll(), poll()], [2, 2]);
+    }
+}
