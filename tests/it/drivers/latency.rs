@@ -54,9 +54,15 @@ fn first_answer(rig: &Rig, plane: usize) -> SystemTime {
     SystemTime::now()
 }
 
-/// After a reload, the old workers of nginx answer for a moment longer.
+/// Waits until no answer was another plane's for a while. After a reload, the old workers of nginx answer for a moment longer.
 fn stays_on(rig: &Rig, plane: usize) {
-    first_answer(rig, plane);
-    std::thread::sleep(Duration::from_millis(150));
-    first_answer(rig, plane);
+    let calm = Duration::from_millis(if rig.name == "nginx" { 700 } else { 30 });
+    let mut since = Instant::now();
+    while since.elapsed() < calm {
+        if rig.server.serves() != Ok(plane) {
+            first_answer(rig, plane);
+            since = Instant::now();
+        }
+        std::thread::sleep(Duration::from_millis(5));
+    }
 }
