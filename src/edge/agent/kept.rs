@@ -61,8 +61,15 @@ struct Held {
 #[derive(Debug)]
 pub struct Kept {
     dir: PathBuf,
-    _lock: File,
+    lock: File,
     held: Held,
+}
+
+impl Drop for Kept {
+    /// Closing the file is not enough: a child shares the lock between its `fork` and its `exec`.
+    fn drop(&mut self) {
+        let _ = flock(&self.lock, FlockOperation::Unlock);
+    }
 }
 
 impl Kept {
@@ -82,7 +89,7 @@ impl Kept {
         let file = dir.join(NAME);
         let next = "it is unknown which epochs were fenced: make sure that no service of its groups runs here";
         let held = read(&file, next)?.unwrap_or_default();
-        Ok(Self { dir: dir.to_owned(), _lock: lock, held })
+        Ok(Self { dir: dir.to_owned(), lock, held })
     }
 
     /// What was fenced of a group.
