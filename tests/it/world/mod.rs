@@ -33,7 +33,6 @@ pub(crate) const LIMIT: Duration = Duration::from_secs(20);
 #[derive(Debug)]
 pub(crate) struct World {
     dir: TempDir,
-    ports: Ports,
     nodes: [Option<Running>; 3],
     planes: [Option<Plane>; 2],
     gateway: Option<Running>,
@@ -41,6 +40,8 @@ pub(crate) struct World {
     observers: BTreeMap<String, Running>,
     /// The nodes that answer neither DNS nor clients.
     witnesses: Vec<usize>,
+    /// Last, so that the processes have ended before another test claims their ports.
+    ports: Ports,
 }
 
 impl World {

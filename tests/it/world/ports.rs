@@ -2,6 +2,7 @@
 
 use std::fmt::Write as _;
 use std::net::{Ipv4Addr, SocketAddr, TcpListener};
+use std::sync::atomic::{AtomicUsize, Ordering};
 
 use super::planes::PLANES;
 use super::{NAME, NODES};
@@ -25,8 +26,11 @@ pub(super) struct Ports {
 impl Ports {
     pub(super) fn claim() -> Self {
         let claim = |base: u16| TcpListener::bind((Ipv4Addr::LOCALHOST, base + CLAIM)).ok();
-        (FIRST..LAST)
-            .step_by(100)
+        // A browser or a client can outlive its world for a moment. So no block is reused at once, by this process or another.
+        static CLAIMS: AtomicUsize = AtomicUsize::new(0);
+        let blocks = (FIRST..LAST).step_by(100);
+        let start = std::process::id() as usize * 37 + CLAIMS.fetch_add(1, Ordering::Relaxed);
+        (blocks.clone().cycle().skip(start % blocks.len()).take(blocks.len()))
             .find_map(|base| Some(Self { base, _claim: claim(base)? }))
             .expect("a free block of ports")
     }
