@@ -6,7 +6,7 @@ use serde::Serialize;
 
 use super::exit::{Exit, Failure};
 use super::render::printable;
-use super::{Context, check_files, driver, print, programs, reach};
+use super::{Context, check_files, driver, print, programs, reach, tls_files};
 use crate::config::{
     Fault, Faults, Position, parse_agent, parse_client, parse_cluster, parse_driver, parse_gateway,
     parse_node, parse_observer,
@@ -55,6 +55,20 @@ pub(super) fn run(files: &[PathBuf], context: &Context) -> Result<Exit, Failure>
 pub(super) fn faults_of(file: &Path) -> Option<String> {
     let (report, words) = check(file);
     (!report.ok).then_some(words)
+}
+
+/// Why the process of a valid file could not start with the certificates that it names, or would be rejected by the others.
+pub(super) fn tls_fault_of(file: &Path) -> Option<String> {
+    let text = reach::read(file).ok()?;
+    let fault = match kind_of(file, &text) {
+        "node" => tls_files::of_node(&parse_node(file, &text).ok()?),
+        "observer" => tls_files::of_observer(&parse_observer(file, &text).ok()?),
+        "gateway" => tls_files::of_ca(&parse_gateway(file, &text).ok()?.ca),
+        "agent" => tls_files::of_ca(&parse_agent(file, &text).ok()?.ca),
+        "driver" => tls_files::of_ca(&parse_driver(file, &text).ok()?.ca),
+        _ => None,
+    };
+    fault.map(|fault| printable(&fault))
 }
 
 fn check(file: &Path) -> (FileReport, String) {

@@ -56,6 +56,7 @@ pub mod simulate;
 mod status;
 pub mod switch;
 mod switchover;
+mod tls_files;
 mod token;
 mod toml_values;
 mod trouble;

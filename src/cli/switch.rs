@@ -87,6 +87,12 @@ pub(super) fn run(args: SwitchArgs, context: &Context) -> Result<Exit, Failure> 
     }
 }
 
+/// The plane whose fence the group waits for.
+async fn fenced_plane(reach: &Reach, group: &GroupName) -> Option<PlaneName> {
+    let status: GroupStatus = reach.client.get_json(&format!("/v1/groups/{group}")).await.ok()?;
+    Some(status.lease?.fence?.plane)
+}
+
 /// Requests the approval of a second person, and waits for it unless `--no-wait` is given.
 async fn certify(
     args: SwitchArgs,
@@ -98,6 +104,14 @@ async fn certify(
     let path = format!("/v1/groups/{group}/certify-fenced");
     let body = CertifyBody { plane: plane.clone(), fence, reason };
     let sent = reach.client.post_json::<_, AskedBody>(&path, &body, None).await;
+    if sent.as_ref().is_err_and(|error| error.status() == Some(409))
+        && let Some(fenced) = fenced_plane(reach, &group).await.filter(|fenced| *fenced != plane)
+    {
+        return Err(Failure::failed(
+            format!("{group} waits for the fence of {fenced}, not of {plane}"),
+            format!("if the service runs on no host of {fenced}, use --certify-fenced {fenced}"),
+        ));
+    }
     let AskedBody { ask, url } = sent
         .map_err(|error| match error {
             ApiError::UnknownOutcome { why, .. } => Failure {

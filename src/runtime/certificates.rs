@@ -71,7 +71,7 @@ impl Certificates {
         let (certificate, key) = (self.files.certificate.display(), self.files.key.display());
         if let Some(name) = self.names.iter().find(|name| !own.is_for(name)) {
             return Err(format!(
-                "{certificate} is not a certificate for {name}: copy the one that `biplane certificate renew` made for this process"
+                "{certificate} is not a certificate for {name}: copy the one that `biplane certificate renew` made for this process. If its address has changed, renew with the current cluster file: --cluster-file FILE"
             ));
         }
         own.check(&self.files, self.serves, Clock.wall())?;

@@ -1,6 +1,6 @@
 //! What this controller knows about the certificates and tokens of all parties, itself included.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -82,14 +82,17 @@ impl Parties {
         }
     }
 
-    /// Without revoked names, and without other controllers, which follow the routes as `member-NAME`.
+    /// Without revoked names, and without current or retired controllers, which follow the routes as `member-NAME`.
     fn visits(&self, view: &View) -> Vec<(Duration, Visit)> {
-        let members = || view.cluster.iter().flat_map(|cluster| cluster.members.values());
+        let current = view.cluster.iter().flat_map(|cluster| cluster.members.values());
+        let retired = view.ledger.members().retired.values().map(|retired| retired.name.as_str());
+        let members: BTreeSet<&str> =
+            current.map(|member| member.name.as_str()).chain(retired).collect();
         let mut visits = self.visitors.recent(Clock.now());
         visits.retain(|(_, Visit { login, .. })| {
             let member = login.as_str().strip_prefix("member-");
             let token = view.ledger.tokens().get(login);
-            !members().any(|known| member == Some(known.name.as_str()))
+            member.is_none_or(|name| !members.contains(name))
                 && token.is_none_or(|token| token.revoked.is_none())
         });
         visits

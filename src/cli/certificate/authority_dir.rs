@@ -28,7 +28,17 @@ impl From<IdentityError> for Failure {
 
 /// The authority that signs.
 pub(in crate::cli) fn open(dir: &Path) -> Result<Authority, Failure> {
-    let (bundle, key) = (reach::read(&dir.join(BUNDLE))?, reach::read(&dir.join(KEY))?);
+    let read = |name: &str| {
+        reach::read(&dir.join(name)).map_err(|failure| {
+            if dir.join(name).try_exists().unwrap_or(true) {
+                return failure;
+            }
+            let next = "name the directory with ca.crt and ca.key: --authority DIR. If ca.key is lost, replace the CA with \
+                        `biplane certificate rotate-ca`";
+            Failure { next: next.to_owned(), ..failure }
+        })
+    };
+    let (bundle, key) = (read(BUNDLE)?, read(KEY)?);
     Ok(Authority::open(&bundle, &key)?)
 }
 

@@ -7,8 +7,8 @@ use crate::cli::reach::Reach;
 use crate::cli::render::Table;
 use crate::cli::{Context, block_on, print, print_json, say};
 use crate::edge::api::client::{ApiError, Census};
-use crate::edge::api::{PartiesBody, Party};
-use crate::edge::identity::Fingerprint;
+use crate::edge::api::{PartiesBody, Party, PartyKind};
+use crate::edge::identity::{Fingerprint, OwnCertificate};
 
 /// The answers of the controllers.
 #[derive(Debug, Default)]
@@ -52,6 +52,20 @@ impl Survey {
             ));
         }
     }
+}
+
+/// The controllers that would reject the holder of `own`, or that it would reject. Empty if no controller reports.
+pub(in crate::cli) async fn strangers_to(reach: &Reach, own: &OwnCertificate) -> Vec<String> {
+    let Ok(survey) = Survey::take(reach).await else { return Vec::new() };
+    let (signer, trusted) = (own.signer(), own.trust().fingerprints());
+    let is_stranger = |party: &&Party| {
+        let rejects = party.trusts.as_ref().zip(signer.as_ref());
+        rejects.is_some_and(|(trusts, signer)| !trusts.contains(signer))
+            || party.signer.as_ref().is_some_and(|signer| !trusted.contains(signer))
+    };
+    let parties = survey.census.reports().filter_map(<[Party]>::first);
+    let controllers = parties.filter(|party| party.kind == PartyKind::Controller);
+    controllers.filter(is_stranger).map(|party| party.name.clone()).collect()
 }
 
 pub(super) fn list(context: &Context) -> Result<Exit, Failure> {

@@ -111,7 +111,11 @@ pub(super) fn run(command: &RotateCommand, context: &Context) -> Result<Exit, Fa
 
 fn out_of_order(step: &StepArgs, due: &str) -> Failure {
     let dir = step.authority.display();
-    let when = if due == "prepare" { "no rotation is in progress; to start one, " } else { "" };
+    let when = if due == "prepare" {
+        "no rotation is in progress: if you ran `finish`, it is complete. To start a new one, "
+    } else {
+        ""
+    };
     Failure::failed(
         format!("the next step in {dir} is `{due}`; nothing was changed"),
         format!("{when}run `biplane certificate rotate-ca {due} --authority {dir}`"),

@@ -4,14 +4,17 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 use crate::cli::certificate::authority_dir::{self, BUNDLE, KEY, PUBLIC, SECRET};
+use crate::cli::certificate::strangers_to;
 use crate::cli::client_dir::Surroundings;
 use crate::cli::exit::Failure;
 use crate::cli::init::{NO_TOKENS, hosts_of, node_toml};
 use crate::cli::new_cluster::entropy;
+use crate::cli::reach::Reach;
 use crate::cli::token::{day_of, in_days};
 use crate::cli::{Context, reach};
+use crate::edge::identity::{OwnCertificate, TlsFiles};
 use crate::edge::storage::{BIRTH_TOKEN_FILE, join_token, with_lineage};
-use crate::kernel::domain::Lineage;
+use crate::kernel::domain::{Lineage, MemberName};
 use crate::kernel::ledger::{Cluster, Member};
 
 /// Where the files go, and who signs the certificate.
@@ -64,6 +67,32 @@ impl FileArgs {
             ("member.crt", issued.certificate.as_str(), PUBLIC),
         ];
         authority_dir::replace(&self.out, &files)
+    }
+
+    /// Removes the files again if the other controllers would not accept them. `old` names the controller that they are for.
+    pub(super) async fn check_trusted(
+        &self,
+        reach: &Reach,
+        authority: &Path,
+        old: &MemberName,
+    ) -> Result<(), Failure> {
+        let [ca, certificate, key] =
+            [BUNDLE, "member.crt", "member.key"].map(|name| self.out.join(name));
+        let own = OwnCertificate::read(&TlsFiles { ca, certificate, key })?;
+        let mut strangers = strangers_to(reach, &own).await;
+        strangers.retain(|name| name != old.as_str());
+        if strangers.is_empty() {
+            return Ok(());
+        }
+        self.remove();
+        Err(Failure::failed(
+            format!(
+                "the CA in {} is not that of controller {}, so nothing was changed",
+                authority.display(),
+                strangers.join(", ")
+            ),
+            "name the current directory of this cluster's CA with --authority; `biplane certificate list` shows what each controller trusts",
+        ))
     }
 
     /// Adds what a new controller needs beside that.

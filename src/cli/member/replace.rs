@@ -167,7 +167,9 @@ impl Active {
                 format!("write it as a table [members.{name}], and apply that with `biplane config apply`"),
             )
         })?;
-        parse_cluster("the new configuration", &text)?;
+        parse_cluster("the new configuration", &text).map_err(|faults| {
+            Failure::failed(faults.to_string(), "choose another address, name or site")
+        })?;
         Ok(text)
     }
 
@@ -246,6 +248,7 @@ pub(super) async fn replace(
     let text = active.with(&new)?;
     let tokens = tokens(args.tokens.as_deref(), &authority, &active.cluster, &new)?;
     files.write(&authority, &active.cluster, &new, &text)?;
+    files.check_trusted(reach, &authority, &active.member.name).await?;
     files.write_new(&new, &tokens, changes.lineage)?;
     let described = active.described(&text, &new);
     let body = ReplaceBody { version: active.version, text, hold, living, accept_site, reason };
@@ -284,6 +287,7 @@ pub(super) async fn relocate(
     }
     let text = active.with(&new)?;
     files.write(&authority, &active.cluster, &new, &text)?;
+    files.check_trusted(reach, &authority, &active.member.name).await?;
     let described = active.described(&text, &new);
     let body = MoveBody { version: active.version, text, member: new.id, reason };
     request(reach, "/v1/members/move", &body, &files).await?;

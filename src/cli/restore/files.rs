@@ -30,6 +30,12 @@ impl From<InitError> for Failure {
 }
 
 pub(super) fn check_empty(out: &Path) -> Result<(), Failure> {
+    if out.join("cluster.toml").exists() {
+        return Err(Failure::failed(
+            format!("{}: it is not empty: it holds the files of a cluster", out.display()),
+            "if an earlier run of this command wrote them, they are complete: use them. Otherwise name a new directory",
+        ));
+    }
     let why = match fs::read_dir(out).map(|mut entries| entries.next().is_none()) {
         Err(error) if error.kind() != io::ErrorKind::NotFound => error.to_string(),
         Ok(false) => "it is not empty".to_owned(),
@@ -42,7 +48,8 @@ pub(super) fn check_empty(out: &Path) -> Result<(), Failure> {
 pub(super) fn write(plan: &Plan<'_>, history: Option<History<'_>>) -> Result<(), Failure> {
     let out = &plan.new.out;
     let name = out.file_name().unwrap_or_default().display();
-    let partial = out.with_file_name(format!("{name}.incomplete-{}", std::process::id()));
+    let prefix = format!("{name}.incomplete-");
+    let partial = out.with_file_name(format!("{prefix}{}", std::process::id()));
     let writer = Writer { dir: &partial };
     writer.claim()?;
     let written = write_all(plan, &writer, history).and_then(|()| {
@@ -51,8 +58,21 @@ pub(super) fn write(plan: &Plan<'_>, history: Option<History<'_>>) -> Result<(),
     });
     if written.is_err() {
         let _ = fs::remove_dir_all(&partial);
+    } else {
+        remove_interrupted(&out.join(".."), &prefix);
     }
     written
+}
+
+/// Removes what killed runs have left: it holds keys and tokens. A run that still writes there could not finish anyway.
+fn remove_interrupted(parent: &Path, prefix: &str) {
+    for entry in fs::read_dir(parent).into_iter().flatten().flatten() {
+        let name = entry.file_name();
+        let pid = name.to_str().and_then(|name| name.strip_prefix(prefix));
+        if pid.is_some_and(|pid| pid.parse::<u32>().is_ok()) {
+            let _ = fs::remove_dir_all(entry.path());
+        }
+    }
 }
 
 fn unwritten(path: &Path, error: &dyn std::fmt::Display) -> Failure {

@@ -1,6 +1,7 @@
 //! `biplane restore` and `biplane recover`: make the files of a new cluster that remembers the old one. Both work without a
 //! running cluster, and change nothing until every check has passed.
 
+mod authority;
 mod cluster_file;
 mod files;
 mod generation;
@@ -69,9 +70,12 @@ struct Plan<'a> {
     /// The first state of the new cluster.
     ledger: Ledger,
     record: AuditRecord,
+    /// Doubts about the arguments, for the report.
+    warnings: Vec<String>,
 }
 
 pub(super) fn run(args: &RestoreArgs, context: &Context) -> Result<Exit, Failure> {
+    files::check_empty(&args.new.out)?;
     let backup = backup::read(&args.file)?;
     if !context.shared.json {
         print(&format!("{}:\n{}", args.file.display(), backup::described(&backup)));
@@ -89,18 +93,23 @@ impl<'a> Plan<'a> {
         (isolated, keep_ruleset): (bool, bool),
         context: &Context,
     ) -> Result<Self, Failure> {
-        files::check_empty(&new.out)?;
         let last = if isolated { 0 } else { generation::last(&new.authority)? };
-        let generation = last.max(backup.header.generation).saturating_add(1);
+        let looked = new.routes.look(&backup.ledger)?;
+        // A gateway may know of a restore that the authority's directory has not counted.
+        let last = last.max(backup.header.generation).max(looked.generation());
+        let generation = last.saturating_add(1);
         let file = NewFile::new(backup, new.cluster_file.as_deref(), generation, isolated)?;
-        let authority = if isolated {
-            Authority::create(file.cluster.name.as_str())?
+        let (authority, warnings) = if isolated {
+            (Authority::create(file.cluster.name.as_str())?, Vec::new())
         } else {
-            super::certificate::open_authority(&new.authority)?
-        };
-        if !isolated {
+            let authority = super::certificate::open_authority(&new.authority)?;
             file.check_nobody_answers(backup)?;
-        }
+            let warnings = [
+                authority::of_another_cluster(&new.authority, &backup.ledger),
+                new.routes.unchecked(&backup.ledger, &looked),
+            ];
+            (authority, warnings.into_iter().flatten().collect())
+        };
         let mut random = [0; 12];
         random.copy_from_slice(&entropy(12)[..12]);
         let lineage = Lineage::new(generation, random);
@@ -110,7 +119,7 @@ impl<'a> Plan<'a> {
             name: file.cluster.name.clone(),
             members: file.cluster.members.clone(),
             text: file.text.clone(),
-            routes: new.routes.confirmed(&backup.ledger, context)?,
+            routes: new.routes.confirmed(&backup.ledger, &looked, context)?,
             keep_ruleset,
             at: Clock.wall(),
             by: new.by.clone().or_else(user).unwrap_or_else(|| "an operator".to_owned()),
@@ -118,7 +127,7 @@ impl<'a> Plan<'a> {
         };
         let restored = restore.apply(&backup.ledger);
         let (ledger, record) = restored.map_err(|error| Failure::failed(error.to_string(), ""))?;
-        Ok(Self { new, backup, isolated, authority, file, lineage, ledger, record })
+        Ok(Self { new, backup, isolated, authority, file, lineage, ledger, record, warnings })
     }
 
     /// Before the first new store: no later restore may get this generation again.

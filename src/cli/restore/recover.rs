@@ -25,6 +25,7 @@ pub struct RecoverArgs {
 }
 
 pub(in crate::cli) fn run(args: &RecoverArgs, context: &Context) -> Result<Exit, Failure> {
+    files::check_empty(&args.new.out)?;
     let opened = args.from.iter().map(|dir| Ok((dir.as_path(), open(dir)?)));
     let survivors = opened.collect::<Result<Vec<_>, Failure>>()?;
     let best = survivors.iter().max_by_key(|(_, store)| store.last());
@@ -44,7 +45,7 @@ pub(in crate::cli) fn run(args: &RecoverArgs, context: &Context) -> Result<Exit,
         print(&format!("later entries that only {} had are lost\n", lost.join(" and ")));
         if best.sealed {
             print(
-                "warning: an earlier recovery has used it; what that cluster did since is lost\n",
+                "warning: an earlier recovery has used it. If that cluster ran, its log is lost\n",
             );
         }
     }

@@ -57,7 +57,7 @@ fn valid_tokens(ledger: &Ledger) -> Vec<(u64, String, &'static str)> {
     all
 }
 
-/// Lists earlier freezes that `biplane thaw --all` would end by mistake, and shifts whose users move.
+/// Lists the plan's doubts, earlier freezes that `biplane thaw --all` would end by mistake, and shifts whose users move.
 fn notes(plan: &Plan<'_>) -> Vec<String> {
     let old = &plan.backup.ledger;
     let frozen = old.groups().iter().filter_map(|(group, state)| {
@@ -69,7 +69,7 @@ fn notes(plan: &Plan<'_>) -> Vec<String> {
             plan.ledger.routes()[group].plane
         )
     });
-    frozen.chain(shifted).collect()
+    plan.warnings.iter().cloned().chain(frozen).chain(shifted).collect()
 }
 
 fn next_steps(plan: &Plan<'_>) -> Vec<String> {
@@ -78,14 +78,16 @@ fn next_steps(plan: &Plan<'_>) -> Vec<String> {
     if plan.isolated {
         next.push(format!("start each controller: biplane node {out}/NAME/node.toml"));
     } else {
-        next.push(format!(
-            "give each controller {out}/cluster.toml and {out}/NAME/data, and start it"
-        ));
-    }
-    if !plan.isolated {
-        next.push(format!(
-            "copy {out}/cluster.toml to the authority's directory: it has the new ids"
-        ));
+        let authority = plan.new.authority.display();
+        next.extend([
+            format!(
+                "add your own settings to each {out}/NAME/node.toml that you install:\n     \
+                 permitted programs, secrets, notifications, fencing devices, [backup]"
+            ),
+            format!("give each controller {out}/cluster.toml and {out}/NAME/data, and start it"),
+            format!("copy {out}/cluster.toml to the authority's directory: it has the new ids"),
+            format!("if {authority} is a copy, copy its file `restores` back to the original"),
+        ]);
     }
     if !cluster.observers.is_empty() {
         next.push(format!("give each observer {out}/cluster.toml, and restart it"));
@@ -93,11 +95,12 @@ fn next_steps(plan: &Plan<'_>) -> Vec<String> {
     next.push(format!("check the routes: biplane --dir {out} status"));
     for (group, tenure) in plan.ledger.tenures() {
         match (tenure.fence_standing(), plan.ledger.routes().get(group)) {
-            (Some(fence), _) if tenure.awaits_certificate() => next.push(format!(
+            (Some(fence), Some(route)) if tenure.awaits_certificate() => next.push(format!(
                 "{group} is stopped until two people confirm that the old controllers are off:\n     \
                  biplane switch {group} --certify-fenced {}\n     \
+                 Then it starts on {}: make sure that this plane has the last writes.\n     \
                  If its lease was made longer after the backup, wait that long first.",
-                fence.plane
+                fence.plane, route.plane
             )),
             (_, Some(route)) if plan.ledger.is_exclusive(group) => next.push(format!(
                 "{group} is stopped. When the old controllers are off:\n     biplane switch {group} --to {} --forced",
@@ -107,6 +110,11 @@ fn next_steps(plan: &Plan<'_>) -> Vec<String> {
         }
     }
     next.push("revoke again what was revoked after the backup: biplane token list".to_owned());
-    next.push("allow automatic failover again: biplane thaw --all".to_owned());
+    let was_frozen = plan.backup.ledger.groups().values().any(|group| group.frozen.is_some());
+    next.push(if was_frozen {
+        "allow automatic failover again, for each group that was not frozen before:\n     biplane thaw GROUP".to_owned()
+    } else {
+        "allow automatic failover again: biplane thaw --all".to_owned()
+    });
     next
 }

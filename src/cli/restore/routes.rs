@@ -1,6 +1,6 @@
 //! Where the users of each group are. They may have moved since the backup, so a person confirms every route.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
 use serde::Deserialize;
@@ -12,6 +12,9 @@ use crate::edge::api::client::ApiClient;
 use crate::edge::storage::{STORE_FILE, Survivor};
 use crate::kernel::domain::{Address, Epoch, GroupName, PlaneName};
 use crate::kernel::ledger::{Ledger, replay_store};
+
+/// A warning names at most this many groups.
+const NAMED: usize = 5;
 
 /// The plane and the epoch of each group, as one source knows them.
 type Routes = BTreeMap<GroupName, (PlaneName, Epoch)>;
@@ -45,15 +48,53 @@ fn route(text: &str) -> Result<(GroupName, PlaneName), String> {
     Ok((group, PlaneName::new(plane).map_err(|error| error.to_string())?))
 }
 
+/// What `--look` has found: the routes of each source, in the order of the arguments.
+pub(super) struct Looked(Vec<Routes>);
+
+impl Looked {
+    /// The highest generation of any epoch; 0 if there is none.
+    pub(super) fn generation(&self) -> u32 {
+        let epochs = self.0.iter().flat_map(Routes::values);
+        epochs.map(|(_, epoch)| epoch.generation).max().unwrap_or(0)
+    }
+}
+
 impl RouteArgs {
+    /// Reads every `--look`.
+    pub(super) fn look(&self, backup: &Ledger) -> Result<Looked, Failure> {
+        let looked = self.look.iter().map(|place| look(place, backup));
+        looked.collect::<Result<_, _>>().map(Looked)
+    }
+
+    /// A warning about the groups whose route only the backup knows. They may have moved in the part of the log that is lost.
+    pub(super) fn unchecked(&self, backup: &Ledger, Looked(looked): &Looked) -> Option<String> {
+        let named: BTreeSet<_> = self.route.iter().map(|(group, _)| group).collect();
+        let mut groups: Vec<_> = (backup.routes().keys())
+            .filter(|group| !named.contains(group))
+            .filter(|group| looked.iter().all(|routes| !routes.contains_key(*group)))
+            .collect();
+        // The wrong plane costs an exclusive group its last writes.
+        groups.sort_by_key(|group| !backup.is_exclusive(group));
+        let first = *groups.first()?;
+        let mut names: Vec<_> = groups.iter().take(NAMED).map(ToString::to_string).collect();
+        if groups.len() > NAMED {
+            names.push(format!("{} more", groups.len() - NAMED));
+        }
+        Some(format!(
+            "no --look confirms the route of {}.\n  \
+             A later switchover may be lost. Check on the planes where each one ran\n  \
+             last, and name that plane: --route {first}=PLANE",
+            names.join(", ")
+        ))
+    }
+
     /// Shows what each source knows, and returns the confirmed plane of each group.
     pub(super) fn confirmed(
         &self,
         backup: &Ledger,
+        found @ Looked(looked): &Looked,
         context: &Context,
     ) -> Result<BTreeMap<GroupName, PlaneName>, Failure> {
-        let looked = self.look.iter().map(|place| look(place, backup));
-        let looked = looked.collect::<Result<Vec<Routes>, Failure>>()?;
         let mut chosen: BTreeMap<_, _> = self.route.iter().cloned().collect();
         if let Some((group, _)) = self.route.iter().find(|(group, plane)| chosen[group] != *plane) {
             return Err(Failure::usage(
@@ -88,6 +129,9 @@ impl RouteArgs {
             print(&format!("\n{}\n", table.render()));
         }
         let Some(first) = open.first() else { return Ok(chosen) };
+        if let Some(warning) = self.unchecked(backup, found).filter(|_| !context.shared.json) {
+            print(&format!("warning: {warning}\n"));
+        }
         Err(match self.routes {
             None => Failure::failed(
                 "nothing was written: the routes are not confirmed",

@@ -31,7 +31,7 @@ struct Controller {
     version: Option<String>,
     /// The newest ruleset that it knows. Controllers of the first release do not tell clients.
     ruleset: Option<u32>,
-    /// Whether it runs this program.
+    /// Whether it runs this program. Of a witness, only the ruleset tells that.
     upgraded: bool,
     /// Whether it counts for the quorum, and has caught up.
     healthy: bool,
@@ -60,14 +60,14 @@ async fn controllers(reach: &Reach, status: &Status) -> Vec<Controller> {
         let ruleset = rulesets.get(&member.name).copied();
         // What the others heard of it may be from before a downgrade.
         let is_old = own.is_some_and(|(_, _, upgrade)| upgrade.is_none());
+        let runs = ["leader", "follower"].contains(&member.role.as_str());
         Controller {
             name: member.name.clone(),
             role: member.role.clone(),
             upgraded: !is_old
                 && ruleset == Some(RULESET)
-                && version.as_deref().is_none_or(|it| it == VERSION),
-            healthy: ["leader", "follower"].contains(&member.role.as_str())
-                && member.lag.is_none_or(|lag| lag <= LAG_MAX),
+                && version.as_deref().map_or(runs, |it| it == VERSION),
+            healthy: runs && member.lag.is_none_or(|lag| lag <= LAG_MAX),
             version,
             ruleset,
         }
@@ -122,6 +122,7 @@ pub(super) async fn run(
         problems.push(format!("this program rejects the active configuration:\n{faults}"));
     }
     problems.extend(files.iter().filter_map(|file| config_check::faults_of(file)));
+    problems.extend(files.iter().filter_map(|file| config_check::tls_fault_of(file)));
     let next = next_of(&all).map(|next| &next.name);
     if context.shared.json {
         print_json(&serde_json::json!({

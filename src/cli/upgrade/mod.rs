@@ -54,6 +54,11 @@ async fn finish(
         ),
         _ => error.into(),
     })?;
+    if let Some(name) = lost.iter().find(|name| !status.known.contains_key(*name)) {
+        let known: Vec<&str> = status.known.keys().map(MemberName::as_str).collect();
+        let what = format!("the cluster has no controller `{name}`");
+        return Err(Failure::failed(what, format!("name one of {}", known.join(", "))));
+    }
     let ruleset = status.known.values().flatten().copied().fold(status.ruleset, u32::max);
     let (json, mut written) = (context.shared.json, None);
     if ruleset > status.ruleset {

@@ -40,7 +40,7 @@ pub enum StoreError {
     },
     /// The file belongs to another cluster or member.
     #[error(
-        "the store belongs to {found}, but this node is {wanted}: check data_dir in node.toml. A controller that replaces another needs the data directory that `biplane member replace` wrote"
+        "the store belongs to {found}, but this node is {wanted}: check `data_dir` and `cluster` in node.toml. After `biplane recover`, `restore` or `member replace`, a controller needs both the data directory and the cluster.toml that the command wrote"
     )]
     Foreign {
         /// Whose it is.

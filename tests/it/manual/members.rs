@@ -14,6 +14,14 @@ pub(super) const TOUR: &[&[Step]] = &[&[
     Until("biplane config show"),
     Do("kill -9 $c; rm -r prod/c/data"),
     Await("$ biplane member list"),
+    Do("biplane init other && ! biplane member replace c --authority other --out x 2> said"),
+    Do("grep 'is not that of controller a, b' said && test ! -e x"),
+    Do("! biplane upgrade finish --lost d 2> said && grep 'no controller `d`' said"),
+    Do("biplane upgrade check prod/a/node.toml prod/gateway.toml | grep 'next: restart c'"),
+    Do("cp -r prod/{a,b,cluster.toml} other && cp prod/b/member.* other/a"),
+    Do("! biplane upgrade check other/a/node.toml > said && grep 'not a certificate for a' said"),
+    Do("cp prod/a/member.key other/b && ! biplane upgrade check other/b/node.toml"),
+    Do(": > other/ca.crt && ! biplane upgrade check other/gateway.toml"),
     // The reader starts the new controller while the command waits.
     Do(
         "(until biplane member list | grep -q planned; do sleep 0.2; done; exec biplane node new-c/node.toml) 2> new.log &",
@@ -25,6 +33,15 @@ pub(super) const TOUR: &[&[Step]] = &[&[
     Do("biplane node new-b/node.toml 2> new-b.log &"),
     Run("member promote"),
     Until(ALL_FOLLOW),
+    // A controller logs in at the others. That login must not hold up a new CA once the controller has left.
+    Do(
+        "curl -f --cacert prod/ca.crt --cert new-c/member.crt --key new-c/member.key https://127.0.0.1:7401/v1/status",
+    ),
+    Until("biplane member replace c --as d --living --address 127.0.0.23 --out new-d --no-wait"),
+    Do("biplane node new-d/node.toml 2> new-d.log &"),
+    Until("biplane member promote d"),
+    Until(ALL_FOLLOW),
+    Until("biplane certificate list > said && ! grep member-c said"),
     Replace("biplane-1.example.com", "localhost"),
     Await("member move"),
 ]];
@@ -32,5 +49,5 @@ pub(super) const TOUR: &[&[Step]] = &[&[
 #[test]
 fn the_commands_of_the_guide_to_replacing_controllers_work_on_a_cluster() {
     let _turn = alone();
-    in_a_room(|| take(TOUR, &[]));
+    in_a_room(|| take(TOUR, &["curl"]));
 }

@@ -57,11 +57,15 @@ const RECOVER: &[Step] = &[
     Do("stop TERM a"),
     Do("refuses majority recover new --authority prod --from prod/a/data --from prod/c/data"),
     Do("refuses exactly recover new --authority prod --from prod/a/data --lost b"),
+    Do("refuses 'ca.key: --authority' recover new --from prod/a/data --lost b,c"),
     DATA,
     Fails("--lost b,c --look 127.0.0.1:7460\n"),
     Do("test ! -e new && test ! -e prod/restores"),
+    Do("mkdir new.incomplete-1 new.incomplete-mine"),
     DATA,
     Run("--lost b,c --look 127.0.0.1:7460 --routes"),
+    Do("test ! -e new.incomplete-1 && test -e new.incomplete-mine"),
+    Do("refuses 'are complete' recover new --authority prod --from prod/a/data --lost b,c"),
     Do("refuses sealed node prod/a/node.toml && grep '^# The cluster file' new/cluster.toml"),
     DATA,
     Replace("biplane:biplane", "$(id -u)"),
@@ -99,6 +103,7 @@ const OLD_CONTROLLER: &[Step] = &[
 ];
 
 const REOPEN: &[Step] = &[
+    Until("refuses 'use --certify-fenced west' switch db --certify-fenced east --no-wait"),
     Replace(
         "$ biplane approve p4311744580-0",
         "$ biplane approve $(biplane pending | awk '$2 == \"open\" { print $1 }')",
@@ -117,6 +122,13 @@ const REOPEN: &[Step] = &[
 const RESTORE: &[Step] = &[
     Do("stop KILL a b c"),
     Do("refuses moved restore shop.backup x --authority prod --look prod/a/data --routes backup"),
+    // The file `restores` is lost, and the CA is another cluster's. The gateway knows generation 2.
+    Do("biplane init other && sed -i -E 's/:74([0-9])/:84\\1/' other/cluster.toml"),
+    Do(
+        "biplane restore shop.backup y --authority other --look 127.0.0.1:7460 --routes newest > y.txt",
+    ),
+    Do("grep 'generation 3' y.txt && grep 'describes another cluster' y.txt"),
+    Do("grep 'confirms the route of db[.]' y.txt && grep 'Then it starts on east' y.txt"),
     Run("shop.backup restored"),
     Do("start_nodes restored a b c"),
     Until("curl 127.0.0.1:7460/routes | grep '\"3.1\"' && [ $(curl 127.0.0.1:7480) = west ]"),
