@@ -10,7 +10,7 @@ use crate::config::{NodeSettings, ObserverSettings, parse_cluster};
 use crate::edge::identity::{OwnCertificate, TlsFiles, Trust, member_server_name, observer_name};
 use crate::runtime::clock::Clock;
 
-/// What is wrong with the files of a controller.
+/// Returns the first fault in the files of a controller.
 pub(super) fn of_node(node: &NodeSettings) -> Option<String> {
     let NodeSettings { member, cluster, ca, certificate, key, .. } = node;
     let files = TlsFiles { ca: ca.clone(), certificate: certificate.clone(), key: key.clone() };
@@ -18,7 +18,7 @@ pub(super) fn of_node(node: &NodeSettings) -> Option<String> {
     fault(&files, name.as_deref(), true)
 }
 
-/// What is wrong with the files of a standalone observer.
+/// Returns the first fault in the files of a standalone observer.
 pub(super) fn of_observer(settings: &ObserverSettings) -> Option<String> {
     let ObserverSettings { observer, cluster, ca, certificate, key, .. } = settings;
     let files = TlsFiles { ca: ca.clone(), certificate: certificate.clone(), key: key.clone() };
@@ -26,7 +26,7 @@ pub(super) fn of_observer(settings: &ObserverSettings) -> Option<String> {
     fault(&files, name.as_deref(), false)
 }
 
-/// What is wrong with a `ca.crt`.
+/// Returns the fault of a `ca.crt`.
 pub(super) fn of_ca(ca: &Path) -> Option<String> {
     Trust::read(ca).err().filter(|_| !is_forbidden(ca)).map(|error| error.to_string())
 }

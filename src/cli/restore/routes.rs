@@ -48,7 +48,7 @@ fn route(text: &str) -> Result<(GroupName, PlaneName), String> {
     Ok((group, PlaneName::new(plane).map_err(|error| error.to_string())?))
 }
 
-/// What `--look` has found: the routes of each source, in the order of the arguments.
+/// The routes that each `--look` has found, in the order of the arguments.
 pub(super) struct Looked(Vec<Routes>);
 
 impl Looked {

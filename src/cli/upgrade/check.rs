@@ -31,7 +31,7 @@ struct Controller {
     version: Option<String>,
     /// The newest ruleset that it knows. Controllers of the first release do not tell clients.
     ruleset: Option<u32>,
-    /// Whether it runs this program. Of a witness, only the ruleset tells that.
+    /// Whether it runs this program. A witness is judged by its ruleset alone.
     upgraded: bool,
     /// Whether it counts for the quorum, and has caught up.
     healthy: bool,
