@@ -141,7 +141,11 @@ fn shares_and_exclusive_groups(rig: &Rig, runtime: &Runtime) {
         for writer in rig.second_writer() {
             let seen = runtime.block_on(writer.observe(&route)).unwrap();
             runtime.block_on(writer.apply(&route, &seen)).unwrap();
-            assert_eq!(runtime.block_on(inspect(&*writer, &route, LIMIT)), Ok(Inspection::InSync));
+            // After a reload, an old worker of nginx may still answer for a moment.
+            until(LIMIT, || match runtime.block_on(inspect(&*writer, &route, LIMIT)) {
+                Ok(Inspection::InSync) => Ok(()),
+                other => Err(format!("{other:?}")),
+            });
         }
     };
     assert_ne!(rig.server.withdrawn(), Some(true), "the idle plane of a shared group is a backup");
