@@ -221,11 +221,14 @@ def alarming_lines(cluster):
 
     found = []
     for log in sorted(cluster.dir.glob("*.log")):
-        starts = []
+        # A restarted controller first applies its log, however long that takes. It sends heartbeats once it knows the leader.
+        starts, joined = 0, None
         for line in log.read_text().splitlines():
             if "node started" in line:
-                starts.append(at(line))
-            restarted = DROPPED_REPORT in line and len(starts) > 1 and at(line) - starts[-1] < DOWNGRADE_SECONDS
+                starts, joined = starts + 1, None
+            if joined is None and 'kind="leader"' in line:
+                joined = at(line)
+            restarted = DROPPED_REPORT in line and starts > 1 and (joined is None or at(line) - joined < DOWNGRADE_SECONDS)
             if ALARMING.search(line) and not restarted:
                 found.append(f"{log.name}: {line}")
     return found
