@@ -20,6 +20,7 @@ pub(super) const TOUR: &[&[Step]] = &[&[
     Do("biplane upgrade check prod/a/node.toml prod/gateway.toml | grep 'next: restart c'"),
     Do("cp -r prod/{a,b,cluster.toml} other && cp prod/b/member.* other/a"),
     Do("! biplane upgrade check other/a/node.toml > said && grep 'not a certificate for a' said"),
+    Do("biplane upgrade check other/b/node.toml other/gateway.toml"),
     Do("cp prod/a/member.key other/b && ! biplane upgrade check other/b/node.toml"),
     Do(": > other/ca.crt && ! biplane upgrade check other/gateway.toml"),
     // The reader starts the new controller while the command waits.

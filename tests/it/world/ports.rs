@@ -26,7 +26,7 @@ pub(super) struct Ports {
 impl Ports {
     pub(super) fn claim() -> Self {
         let claim = |base: u16| TcpListener::bind((Ipv4Addr::LOCALHOST, base + CLAIM)).ok();
-        // A browser or a client can outlive its world for a moment. So no block is reused at once, by this process or another.
+        // A browser or a client can outlive its world for a moment. So each search starts at another block.
         static CLAIMS: AtomicUsize = AtomicUsize::new(0);
         let blocks = (FIRST..LAST).step_by(100);
         let start = std::process::id() as usize * 37 + CLAIMS.fetch_add(1, Ordering::Relaxed);
