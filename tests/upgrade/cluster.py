@@ -166,6 +166,14 @@ class Cluster:
             code = self.processes.pop(name).wait(30)
             require(code == 0 or by == signal.SIGKILL, f"{name} ended with {code}")
 
+    @contextlib.contextmanager
+    def paused(self, name):
+        self.processes[name].send_signal(signal.SIGSTOP)
+        try:
+            yield
+        finally:
+            self.processes[name].send_signal(signal.SIGCONT)
+
     def cli(self, *args, code=0, binary=None):
         environment = {**os.environ, "BIPLANE_DIR": str(self.dir)}
         ran = subprocess.run([binary or self.client, *args], cwd=self.dir, env=environment, capture_output=True, text=True, timeout=90)

@@ -26,6 +26,8 @@ ALARMING = re.compile("holds another state|not that of a majority|differs from t
 # The others learn of a downgrade with the first heartbeat. Until then, they may send reports that the old version drops.
 DROPPED_REPORT = "sent a frame that this version cannot read"
 DOWNGRADE_SECONDS = 3
+# Less than `election_min`, so that the pause starts no election.
+PAUSE_SECONDS = 0.4
 
 
 class Load:
@@ -98,10 +100,19 @@ class Upgrade:
         return until("a leader", lambda: self.cluster.api("/v1/status")["leader"])
 
     def hand_over_to(self, members):
+        """A leader hands over to its most current follower. So a follower that is not wanted pauses for a moment."""
+        cluster = self.cluster
         for _ in range(20):
-            if self.leader() in members:
+            leader = self.leader()
+            if leader in members:
                 return
-            self.cluster.cli("drill", "start", "shop", "--kind", "controllers", "--stay", "1s")
+            with contextlib.ExitStack() as pauses:
+                for rival in set(API) - members - {leader}:
+                    pauses.enter_context(self.load.avoiding(rival))
+                    pauses.enter_context(cluster.paused(rival))
+                drill = cluster.api("/v1/drills", leader, {"group": "shop", "kind": "controllers", "stay_ms": 1000})
+                time.sleep(PAUSE_SECONDS)
+            until("the drill to end", lambda: cluster.api(drill["url"]).get("ended"))
         require(False, f"none of {members} became leader")
 
     def switch(self, group):
@@ -151,7 +162,6 @@ class Upgrade:
         self.replace("edge-2", self.new)
         self.switch("shop")
         old, new = set(API), set()
-        # Leaders mostly hand over to the lowest id. In this order, a and b run different versions in both mixed states.
         for member in ["a", "c"]:
             self.replace(member, self.new)
             old.remove(member)
