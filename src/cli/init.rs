@@ -1,7 +1,6 @@
 //! `biplane init`: creates all files of a new cluster in one directory: the cluster file, a directory for each
 //! controller with its certificate, key and birth token, and the files of clients and gateways.
 
-use std::collections::BTreeSet;
 use std::fmt::Write as _;
 use std::fs::{self, DirBuilder, File, OpenOptions};
 use std::io::{self, Write as _};
@@ -11,7 +10,7 @@ use std::path::{Path, PathBuf};
 use crate::config::parse_cluster;
 use crate::edge::identity::{Authority, IdentityError, new_token};
 use crate::edge::storage::{BIRTH_TOKEN_FILE, birth_token};
-use crate::kernel::domain::{Address, MemberId, MemberName, SiteName};
+use crate::kernel::domain::{Address, MemberId, MemberName, SiteName, SortedSet};
 use crate::kernel::ledger::{Cluster, Member, Observer};
 
 /// A controller of the new cluster.
@@ -235,7 +234,7 @@ pub(super) fn write_clients(
          data_dir = \"gateway-1\"       # unique for each gateway; keep it across restarts\n"
     );
     let doors = cluster.routes.values().filter_map(|route| route.front_door.as_ref());
-    let taken: BTreeSet<String> = doors.map(ToString::to_string).collect();
+    let taken: SortedSet<String> = doors.map(ToString::to_string).collect();
     // With controllers on several hosts, users connect from other hosts.
     let local = |member: &NewMember| member.member.socket().is_some_and(|at| at.ip().is_loopback());
     let host = if options.members.iter().all(local) { "127.0.0.1" } else { "0.0.0.0" };
@@ -282,7 +281,7 @@ fn next_commands(options: &InitOptions, cluster: &Cluster) -> Vec<String> {
 /// The mode of the group in a new cluster file, with an explanation. With fewer than three sites there is no automatic
 /// failover, and `auto` would not request an approval either.
 fn mode(members: &[NewMember]) -> &'static str {
-    let sites: BTreeSet<&SiteName> = members.iter().map(|member| &member.site).collect();
+    let sites: SortedSet<&SiteName> = members.iter().map(|member| &member.site).collect();
     if sites.len() >= 3 {
         "# auto: if the active plane fails and the other one is healthy, fail over at once. ask: wait for approval.\n\
          mode = \"auto\"\n"

@@ -1,8 +1,9 @@
 //! The text output of `status`, `explain` and switchovers. Pure.
 
-use std::collections::BTreeMap;
 use std::fmt::Write as _;
 use std::time::Duration;
+
+use crate::kernel::domain::SortedMap;
 
 pub(super) mod comparison;
 mod leases;
@@ -322,8 +323,8 @@ fn observers(explanation: &Explanation) -> Table {
 }
 
 /// `web east down, west up; …`
-fn states(states: &BTreeMap<ServiceName, BTreeMap<PlaneName, HealthState>>) -> String {
-    let service = |(name, planes): (&ServiceName, &BTreeMap<PlaneName, HealthState>)| {
+fn states(states: &SortedMap<ServiceName, SortedMap<PlaneName, HealthState>>) -> String {
+    let service = |(name, planes): (&ServiceName, &SortedMap<PlaneName, HealthState>)| {
         let planes: Vec<String> =
             planes.iter().map(|(plane, state)| format!("{plane} {state}")).collect();
         format!("{name} {}", planes.join(", "))

@@ -1,7 +1,5 @@
 //! `biplane token`: access to the cluster.
 
-use std::collections::BTreeMap;
-
 use clap::Subcommand;
 use serde::Serialize;
 
@@ -12,7 +10,7 @@ use super::{Context, block_on, print, print_json, say, typed};
 use crate::edge::api::client::{Answer, ApiError};
 use crate::edge::api::{NewToken, TokenShown};
 use crate::edge::identity::new_token;
-use crate::kernel::domain::{AccessRole, GroupName, PrincipalName, WallTime};
+use crate::kernel::domain::{AccessRole, GroupName, PrincipalName, SortedMap, WallTime};
 use crate::runtime::clock::Clock;
 
 const DAY_MS: u64 = 86_400_000;
@@ -75,7 +73,7 @@ pub(super) fn run(command: TokenCommand, context: &Context) -> Result<Exit, Fail
             }
         }
         TokenCommand::List => {
-            let tokens: BTreeMap<PrincipalName, TokenShown> =
+            let tokens: SortedMap<PrincipalName, TokenShown> =
                 block_on(reach.client.get_json("/v1/tokens"))??;
             if context.shared.json {
                 print_json(&tokens)?;
@@ -84,7 +82,7 @@ pub(super) fn run(command: TokenCommand, context: &Context) -> Result<Exit, Fail
             }
         }
         TokenCommand::Revoke { name } => {
-            let tokens: BTreeMap<PrincipalName, TokenShown> =
+            let tokens: SortedMap<PrincipalName, TokenShown> =
                 block_on(reach.client.get_json("/v1/tokens"))??;
             block_on(reach.client.delete(&format!("/v1/tokens/{name}")))?.map_err(unsettled)?;
             if context.shared.json {
@@ -119,7 +117,7 @@ fn unsettled(error: ApiError) -> Failure {
     }
 }
 
-fn listed(tokens: &BTreeMap<PrincipalName, TokenShown>) -> String {
+fn listed(tokens: &SortedMap<PrincipalName, TokenShown>) -> String {
     let mut table = Table::new(&["NAME", "ROLE", "GROUPS", "EXPIRES", "CREATED BY", "REVOKED"]);
     for (name, token) in tokens {
         let groups: Vec<&str> = token.groups.iter().map(GroupName::as_str).collect();

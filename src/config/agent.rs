@@ -1,6 +1,5 @@
 //! `agent.toml`: an agent beside a service on a plane's host.
 
-use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
@@ -12,7 +11,7 @@ use super::kernel_gate::read_kernel_gate;
 use super::limits;
 use super::reader::{Reader, Section};
 use crate::edge::kernel_gate::GateSettings;
-use crate::kernel::domain::{Address, GroupName, HolderName, HostName, PlaneName};
+use crate::kernel::domain::{Address, GroupName, HolderName, HostName, PlaneName, SortedMap};
 use crate::kernel::lease::CheckRule;
 
 /// `agent.toml`.
@@ -45,7 +44,7 @@ pub struct AgentSettings {
     /// What passes through this host under a lease alone.
     pub kernel_gate: Option<GateSettings>,
     /// What it does for each group.
-    pub groups: BTreeMap<GroupName, Hooks>,
+    pub groups: SortedMap<GroupName, Hooks>,
     /// How it logs.
     pub log: LogSettings,
 }
@@ -172,8 +171,8 @@ fn read_check(section: &Section<'_>) -> (Vec<String>, Option<CheckRule>) {
     (check, Some(CheckRule { every, stops }))
 }
 
-fn read_groups(top: &Section<'_>) -> BTreeMap<GroupName, Hooks> {
-    let mut groups = BTreeMap::new();
+fn read_groups(top: &Section<'_>) -> SortedMap<GroupName, Hooks> {
+    let mut groups = SortedMap::new();
     for (name, section) in named_sections(top, "groups", GroupName::new) {
         let (check, check_rule) = read_check(&section);
         let hooks = Hooks {
@@ -197,7 +196,7 @@ fn read_groups(top: &Section<'_>) -> BTreeMap<GroupName, Hooks> {
 fn known_groups(
     top: &Section<'_>,
     gate: Option<&GateSettings>,
-    groups: &BTreeMap<GroupName, Hooks>,
+    groups: &SortedMap<GroupName, Hooks>,
 ) {
     let passes = gate.into_iter().flat_map(|gate| &gate.passes);
     for pass in passes.filter(|pass| !groups.contains_key(&pass.way.0)) {

@@ -2,7 +2,6 @@
 
 mod kinds;
 
-use std::collections::BTreeMap;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::path::{Path, PathBuf};
 
@@ -12,7 +11,7 @@ use super::files::{LogSettings, path, read_controllers, read_log};
 use super::limits;
 use super::reader::{Reader, Section};
 use crate::edge::actuate::{TargetSettings, Timing};
-use crate::kernel::domain::{Address, GatewayName, MemberName, ServiceName};
+use crate::kernel::domain::{Address, GatewayName, MemberName, ServiceName, SortedMap};
 
 /// The default of `admin`.
 const ADMIN: SocketAddr = SocketAddr::new(IpAddr::V4(Ipv4Addr::LOCALHOST), 7465);
@@ -78,7 +77,7 @@ fn read_targets(
         let write = format!("write 1 to {most} tables [targets.NAME]");
         top.fault(&top.place_of("targets"), "targets", what, &write);
     }
-    let (mut targets, mut places) = (Vec::new(), BTreeMap::new());
+    let (mut targets, mut places) = (Vec::new(), SortedMap::new());
     for (name, section) in sections {
         let route =
             section.parsed("route", "the name of a route in the cluster file", ServiceName::new);

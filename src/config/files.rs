@@ -1,6 +1,5 @@
 //! The local files: `node.toml`, `observer.toml`, `gateway.toml`. Relative paths are relative to the file.
 
-use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
@@ -19,7 +18,9 @@ use crate::edge::identity::CompanyFiles;
 use crate::edge::kernel_gate::GateSettings;
 use crate::gateway::Listen;
 use crate::kernel::controller::Raise;
-use crate::kernel::domain::{Address, DeviceName, GatewayName, HostName, MemberName, NotifyName};
+use crate::kernel::domain::{
+    Address, DeviceName, GatewayName, HostName, MemberName, NotifyName, SortedMap,
+};
 
 /// How a process logs.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -56,9 +57,9 @@ pub struct NodeSettings {
     /// Threads that answer DNS over UDP.
     pub dns_threads: usize,
     /// What this node alone knows of those who are told of alarms.
-    pub notify: BTreeMap<NotifyName, LocalNotify>,
+    pub notify: SortedMap<NotifyName, LocalNotify>,
     /// The programs of fencing devices, each with its arguments.
-    pub devices: BTreeMap<DeviceName, Vec<String>>,
+    pub devices: SortedMap<DeviceName, Vec<String>>,
     /// MiB that the audit trail may take; 0 for none.
     pub audit_mib: u64,
     /// MiB that the journal of its kernel's inputs may take; 0 for none.
@@ -74,7 +75,7 @@ pub struct NodeSettings {
     /// Its pull interfaces, if it serves any.
     pub pull: Option<PullSettings>,
     /// The DNS servers that may transfer its zones, by name.
-    pub secondaries: BTreeMap<String, SecondarySettings>,
+    pub secondaries: SortedMap<String, SecondarySettings>,
     /// When it raises the ruleset after an upgrade.
     pub raise: Raise,
     /// How it logs.
@@ -247,8 +248,8 @@ pub fn parse_observer(file: &Path, text: &str) -> Result<ObserverSettings, Fault
     })
 }
 
-fn read_notify(file: &Path, top: &Section<'_>) -> BTreeMap<NotifyName, LocalNotify> {
-    let mut all = BTreeMap::new();
+fn read_notify(file: &Path, top: &Section<'_>) -> SortedMap<NotifyName, LocalNotify> {
+    let mut all = SortedMap::new();
     for (name, section) in super::cluster::named_sections(top, "notify", NotifyName::new) {
         let secret = path_or_none(file, &section, "secret");
         let token = path_or_none(file, &section, "token");
@@ -273,8 +274,8 @@ fn read_program(section: &Section<'_>, example: &str) -> Vec<String> {
     program.into_iter().map(|word| word.value).collect()
 }
 
-fn read_devices(top: &Section<'_>) -> BTreeMap<DeviceName, Vec<String>> {
-    let mut all = BTreeMap::new();
+fn read_devices(top: &Section<'_>) -> SortedMap<DeviceName, Vec<String>> {
+    let mut all = SortedMap::new();
     for (name, section) in super::cluster::named_sections(top, "devices", DeviceName::new) {
         let program = read_program(&section, "/usr/local/sbin/fence-ipmi");
         if section.is_empty("program") {
@@ -407,7 +408,7 @@ pub(super) fn read_controllers(top: &Section<'_>) -> Vec<Address> {
         top.fault(&place, "controllers", what, "write [\"HOST:PORT\", …]");
     }
     let mut controllers = Vec::new();
-    let mut lines: BTreeMap<Address, usize> = BTreeMap::new();
+    let mut lines: SortedMap<Address, usize> = SortedMap::new();
     for item in list {
         match Address::try_from(item.value) {
             Ok(address) => {

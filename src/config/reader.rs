@@ -3,7 +3,6 @@
 mod lists;
 
 use std::cell::{Cell, RefCell};
-use std::collections::BTreeSet;
 use std::ops::Range;
 use std::time::Duration;
 
@@ -14,8 +13,8 @@ use super::duration::duration;
 use super::fault::{Fault, Faults};
 use super::limits::{NumberLimit, TimeLimit, words};
 use super::syntax;
-use crate::kernel::domain::Decimal;
 use crate::kernel::domain::nearest;
+use crate::kernel::domain::{Decimal, SortedSet};
 
 /// Faults that are kept for one file; further ones are only counted.
 pub(super) const FAULTS: usize = 1_000;
@@ -98,13 +97,13 @@ pub(super) struct Section<'a> {
     pub(super) path: String,
     pub(super) place: Range<usize>,
     table: &'a DeTable<'a>,
-    known: RefCell<BTreeSet<&'static str>>,
+    known: RefCell<SortedSet<&'static str>>,
     open: bool,
 }
 
 impl<'a> Section<'a> {
     fn new(reader: &'a Reader, path: String, place: Range<usize>, table: &'a DeTable<'a>) -> Self {
-        let known = RefCell::new(BTreeSet::new());
+        let known = RefCell::new(SortedSet::new());
         Self { reader, path, place, table, known, open: false }
     }
 

@@ -1,6 +1,5 @@
 //! `[secondaries.NAME]` of `node.toml`.
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::net::{IpAddr, SocketAddr};
 use std::path::{Path, PathBuf};
 
@@ -10,7 +9,7 @@ use super::limits;
 use super::pull::read_allow;
 use super::reader::Section;
 use crate::gateway::Network;
-use crate::kernel::domain::HostName;
+use crate::kernel::domain::{HostName, SortedMap, SortedSet};
 
 /// DNS servers that may transfer zones from this controller. At least one of `allow` and `key` restricts them.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -22,14 +21,14 @@ pub struct SecondarySettings {
     /// The file with the TSIG key that must sign requests.
     pub key: Option<PathBuf>,
     /// The origins of the zones; all zones if it is empty.
-    pub zones: BTreeSet<String>,
+    pub zones: SortedSet<String>,
 }
 
 pub(super) fn read_secondaries(
     file: &Path,
     top: &Section<'_>,
-) -> BTreeMap<String, SecondarySettings> {
-    let mut all = BTreeMap::new();
+) -> SortedMap<String, SecondarySettings> {
+    let mut all = SortedMap::new();
     for (name, section) in named_sections(top, "secondaries", HostName::new) {
         let write = "a list of addresses, for example [\"192.0.2.53\", \"192.0.2.54:5353\"]";
         let notify = read_list(&section, "notify", write, notify_address);

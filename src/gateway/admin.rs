@@ -1,6 +1,5 @@
 //! The admin port: what this gateway does, for people, load balancers and Prometheus.
 
-use std::collections::BTreeMap;
 use std::convert::Infallible;
 use std::sync::Arc;
 
@@ -19,7 +18,7 @@ use tokio::time::Instant;
 use super::lane::Lane;
 use super::limits;
 use super::shared::{RoutesFrom, Shared};
-use crate::kernel::domain::{Epoch, GatewayName, GroupName, PlaneName, ServiceName};
+use crate::kernel::domain::{Epoch, GatewayName, GroupName, PlaneName, ServiceName, SortedMap};
 use crate::kernel::ledger::OnSwitch;
 use crate::kernel::shift::Tally;
 
@@ -33,7 +32,7 @@ struct RoutesShown<'a> {
     /// Who told them, where it is the disk.
     #[serde(skip_serializing_if = "Option::is_none")]
     from: Option<&'static str>,
-    routes: BTreeMap<&'a ServiceName, RouteShown>,
+    routes: SortedMap<&'a ServiceName, RouteShown>,
 }
 
 /// One route; without a plane while no table has come.
@@ -53,10 +52,10 @@ struct RouteShown {
     #[serde(skip_serializing_if = "Option::is_none")]
     share: Option<u8>,
     /// Open connections by plane.
-    open: BTreeMap<PlaneName, usize>,
+    open: SortedMap<PlaneName, usize>,
     /// Recent HTTP requests by plane.
-    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
-    requests: BTreeMap<PlaneName, RequestsShown>,
+    #[serde(skip_serializing_if = "SortedMap::is_empty")]
+    requests: SortedMap<PlaneName, RequestsShown>,
 }
 
 /// The HTTP requests to one plane in the last 30 to 60 s.

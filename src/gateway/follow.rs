@@ -1,21 +1,20 @@
 //! Following the route table, forward only.
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use super::limits;
 use crate::kernel::controller::{RouteEntry, RouteTable};
-use crate::kernel::domain::{Epoch, GroupName, PlaneName, ServiceName};
+use crate::kernel::domain::{Epoch, GroupName, PlaneName, ServiceName, SortedMap, SortedSet};
 
 /// What a gateway follows: for each of its routes the entry with the highest epoch seen.
 #[derive(Debug, Default)]
 pub(super) struct Followed {
     /// The routes it carries.
-    mine: BTreeSet<ServiceName>,
-    entries: BTreeMap<ServiceName, Arc<RouteEntry>>,
-    epochs: BTreeMap<GroupName, Epoch>,
+    mine: SortedSet<ServiceName>,
+    entries: SortedMap<ServiceName, Arc<RouteEntry>>,
+    epochs: SortedMap<GroupName, Epoch>,
     /// Routes of its own that the last table lacked.
-    lacked: BTreeSet<ServiceName>,
+    lacked: SortedSet<ServiceName>,
 }
 
 /// What a table changed.
@@ -35,7 +34,7 @@ pub(super) struct News {
 
 impl Followed {
     #[cfg(test)]
-    fn new(mine: BTreeSet<ServiceName>) -> Self {
+    fn new(mine: SortedSet<ServiceName>) -> Self {
         Self { mine, ..Self::default() }
     }
 
@@ -47,7 +46,7 @@ impl Followed {
     }
 
     /// The highest epoch seen of each group that it carries.
-    pub(super) fn carried(&self) -> BTreeMap<GroupName, Epoch> {
+    pub(super) fn carried(&self) -> SortedMap<GroupName, Epoch> {
         let groups = self.entries.values().map(|entry| &entry.group);
         let epoch = |group: &GroupName| Some((group.clone(), *self.epochs.get(group)?));
         groups.filter_map(epoch).collect()
@@ -76,7 +75,7 @@ impl Followed {
         }
         // An empty table is that of a controller that knows nothing yet.
         if table.revision > 0 {
-            let lacked: BTreeSet<ServiceName> = self
+            let lacked: SortedSet<ServiceName> = self
                 .mine
                 .iter()
                 .filter(|name| !table.routes.contains_key(*name))
@@ -86,7 +85,7 @@ impl Followed {
             self.lacked = lacked;
         }
         if self.epochs.len() > limits::GROUPS {
-            let named: BTreeSet<&GroupName> = table
+            let named: SortedSet<&GroupName> = table
                 .routes
                 .values()
                 .chain(self.entries.values().map(Arc::as_ref))
@@ -190,7 +189,7 @@ mod tests {
                 plane: PlaneName::new("east").expect("a good name"),
                 epoch: Epoch { generation: 1, counter: epoch },
                 on_switch: OnSwitch::Cut,
-                upstream: BTreeMap::new(),
+                upstream: SortedMap::new(),
                 exclusive: false,
                 share: 0,
                 counted: false,

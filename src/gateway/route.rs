@@ -1,6 +1,5 @@
 //! One route that this gateway carries, as its connections see it.
 
-use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, PoisonError};
 
 use tokio::sync::watch;
@@ -10,7 +9,7 @@ use super::client::Told;
 use super::lane::Lane;
 use super::limits;
 use crate::kernel::controller::RouteEntry;
-use crate::kernel::domain::{Epoch, PlaneName, ServiceName};
+use crate::kernel::domain::{Epoch, PlaneName, ServiceName, SortedMap};
 
 /// The entry to follow, and its traffic to each plane.
 #[derive(Debug)]
@@ -18,7 +17,7 @@ pub(super) struct CarriedRoute {
     pub(super) name: ServiceName,
     /// Nothing before the first table.
     pub(super) entry: watch::Sender<Option<Arc<RouteEntry>>>,
-    lanes: Mutex<BTreeMap<PlaneName, Arc<Lane>>>,
+    lanes: Mutex<SortedMap<PlaneName, Arc<Lane>>>,
     silent: Mutex<Option<Silent>>,
     /// Of clients that were refused.
     pub(super) told: Told,

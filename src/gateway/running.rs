@@ -1,6 +1,5 @@
 //! The gateway's life: start, follow, report, change, end.
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;
 use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex, OnceLock, PoisonError};
@@ -23,7 +22,7 @@ use super::shared::{RoutesFrom, Shared, Upstreams};
 use super::sockets::{Bind, Sockets, bind};
 use crate::edge::names::Names;
 use crate::kernel::controller::{DataPlaneHint, GatewayReport, RouteTable};
-use crate::kernel::domain::{GroupName, Moment, PlaneName, ServiceName};
+use crate::kernel::domain::{GroupName, Moment, PlaneName, ServiceName, SortedMap, SortedSet};
 
 /// A running gateway. Dropping it cuts every connection.
 pub struct Gateway {
@@ -173,7 +172,7 @@ impl Gateway {
     }
 
     /// The exclusive groups of the routes that it carries.
-    pub fn exclusive(&self) -> BTreeSet<GroupName> {
+    pub fn exclusive(&self) -> SortedSet<GroupName> {
         let followed = self.followed();
         let exclusive = followed.routes.into_values().filter(|entry| entry.exclusive);
         exclusive.map(|entry| entry.group).collect()
@@ -228,7 +227,7 @@ impl Gateway {
 
     /// What it says when it leaves: it carries nothing.
     pub fn farewell(&self) -> GatewayReport {
-        GatewayReport { groups: BTreeMap::new(), ..self.report() }
+        GatewayReport { groups: SortedMap::new(), ..self.report() }
     }
 
     /// Changes whenever the epoch of a group in the report has risen: report at once.

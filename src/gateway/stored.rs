@@ -144,7 +144,7 @@ mod tests {
 
     use super::*;
     use crate::kernel::controller::RouteEntry;
-    use crate::kernel::domain::{Epoch, GroupName, PlaneName, ServiceName};
+    use crate::kernel::domain::{Epoch, GroupName, PlaneName, ServiceName, SortedMap};
     use crate::kernel::ledger::OnSwitch;
 
     fn table(names: &[&str]) -> RouteTable {
@@ -153,7 +153,7 @@ mod tests {
             plane: PlaneName::new("west").expect("a good name"),
             epoch: Epoch { generation: 1, counter: 7 },
             on_switch: OnSwitch::Cut,
-            upstream: std::collections::BTreeMap::new(),
+            upstream: SortedMap::new(),
             exclusive: name == "db",
             share: 0,
             counted: false,

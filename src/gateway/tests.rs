@@ -7,7 +7,6 @@ mod listeners;
 mod relaying;
 mod shared;
 
-use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -20,7 +19,7 @@ use tokio::sync::{mpsc, watch};
 use super::{Gateway, GatewayError, GatewaySettings, Listen, upstream};
 use crate::kernel::controller::{DataPlaneHint, RouteEntry, RouteTable};
 use crate::kernel::domain::{
-    Endpoint, Epoch, GatewayName, GroupName, Incarnation, Moment, PlaneName, ServiceName,
+    Endpoint, Epoch, GatewayName, GroupName, Incarnation, Moment, PlaneName, ServiceName, SortedMap,
 };
 use crate::kernel::ledger::OnSwitch;
 
@@ -141,7 +140,7 @@ impl World {
 
     async fn publish_entry(&self, epoch: u64, plane: &str, change: impl FnOnce(&mut RouteEntry)) {
         let told = self.told.fetch_add(1, Ordering::Relaxed) + 1;
-        let upstream: BTreeMap<PlaneName, Endpoint> = ["east", "west"]
+        let upstream: SortedMap<PlaneName, Endpoint> = ["east", "west"]
             .into_iter()
             .zip(self.planes)
             .map(|(plane, at)| {

@@ -7,7 +7,6 @@ mod listen;
 mod teller;
 mod unheld;
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, PoisonError};
 
 use tokio::sync::mpsc;
@@ -26,7 +25,7 @@ use crate::edge::api::client::{NewestLog, Watch, WatchEvent};
 use crate::edge::identity::IdentityError;
 use crate::edge::kernel_gate::{GateError, KernelGate};
 use crate::edge::telemetry::Metrics;
-use crate::kernel::domain::{Epoch, GroupName, HolderName, Moment};
+use crate::kernel::domain::{Epoch, GroupName, HolderName, Moment, SortedMap, SortedSet};
 use crate::kernel::lease::{Agent, AgentInput, AgentOutput, Holder, HookKind, Run};
 
 use guard::Guard;
@@ -108,12 +107,12 @@ struct RunningAgent {
     guard: Arc<Guard>,
     gate: Option<KernelGate>,
     /// The groups that its watchdog cannot watch, as was told.
-    unwatched: BTreeSet<GroupName>,
+    unwatched: SortedSet<GroupName>,
     unheld: Arc<Unheld>,
     speaker: Arc<Speaker>,
     inputs: mpsc::Receiver<AgentInput>,
     into: mpsc::Sender<AgentInput>,
-    kills: BTreeMap<GroupName, CancellationToken>,
+    kills: SortedMap<GroupName, CancellationToken>,
     tasks: TaskTracker,
     /// Ends what serves applications and follows the controllers.
     end: CancellationToken,
@@ -197,11 +196,11 @@ impl RunningAgent {
             hooks,
             guard,
             gate,
-            unwatched: BTreeSet::new(),
+            unwatched: SortedSet::new(),
             unheld,
             inputs,
             into,
-            kills: BTreeMap::new(),
+            kills: SortedMap::new(),
             tasks,
             end,
             wake: now,
@@ -259,7 +258,7 @@ impl RunningAgent {
     fn tell_unwatched(&mut self) {
         let machine = locked(&self.machine);
         let unwatched = machine.groups().filter(|group| machine.is_watched(group) == Some(false));
-        let unwatched: BTreeSet<GroupName> = unwatched.cloned().collect();
+        let unwatched: SortedSet<GroupName> = unwatched.cloned().collect();
         drop(machine);
         for group in unwatched.difference(&self.unwatched) {
             tracing::warn!(%group, "the watchdog does not cover this group: watchdog_timeout must be less than the lease's length, and more than length − stop");

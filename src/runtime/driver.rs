@@ -6,7 +6,6 @@
 mod access;
 mod admin;
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use futures_util::future::join_all;
@@ -29,7 +28,7 @@ use crate::edge::names::Names;
 use crate::edge::telemetry::Metrics;
 use crate::gateway::serve_pages;
 use crate::kernel::controller::{GatewayReport, RouteEntry, RouteTable};
-use crate::kernel::domain::{Epoch, GatewayName, Incarnation, ServiceName};
+use crate::kernel::domain::{Epoch, GatewayName, Incarnation, ServiceName, SortedMap};
 
 /// Reported for a target that is not known to serve any route, or that the driver may not write to. It is behind every route.
 const UNCONFIRMED: Epoch = Epoch { generation: 0, counter: 0 };
@@ -40,7 +39,7 @@ const UNCONFIRMED: Epoch = Epoch { generation: 0, counter: 0 };
 pub struct DriverError(String);
 
 /// The channel to the targets of each route.
-type Routes = BTreeMap<ServiceName, watch::Sender<Option<Arc<Wanted>>>>;
+type Routes = SortedMap<ServiceName, watch::Sender<Option<Arc<Wanted>>>>;
 
 /// Runs until `stop` is cancelled. Needs a multi-threaded runtime.
 pub fn run(
@@ -99,7 +98,7 @@ async fn run_until_stopped(
 /// Passes each route from the controllers to its targets. They ignore older epochs themselves.
 async fn follow(mut watch: Watch, owner: String, routes: Routes) {
     let mut lost = false;
-    let mut faults: BTreeMap<ServiceName, Failure> = BTreeMap::new();
+    let mut faults: SortedMap<ServiceName, Failure> = SortedMap::new();
     let mut offer = |route: &ServiceName, entry: Option<&RouteEntry>| {
         let Some(targets) = routes.get(route) else { return };
         match wanted(&owner, route, entry) {
@@ -163,8 +162,8 @@ async fn report(
                 incarnation,
                 groups: [(wanted.group.clone(), confirmed.unwrap_or(UNCONFIRMED))].into(),
                 connections_failed: 0,
-                lost: BTreeMap::new(),
-                traffic: BTreeMap::new(),
+                lost: SortedMap::new(),
+                traffic: SortedMap::new(),
             };
             let sent = client.put_json(&path, &report).await;
             match (std::mem::replace(&mut reached, sent.is_ok()), sent) {

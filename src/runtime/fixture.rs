@@ -1,6 +1,5 @@
 //! Views and a cluster for the tests of the runtime.
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::sync::Arc;
 use std::time::Duration;
@@ -8,7 +7,7 @@ use std::time::Duration;
 use crate::kernel::controller::View;
 use crate::kernel::domain::{
     Address, CheckName, Endpoint, GroupName, MemberId, MemberName, Moment, NameError, PlaneName,
-    ProbeKind, ProbeTarget, ServiceName, SiteName, WallTime,
+    ProbeKind, ProbeTarget, ServiceName, SiteName, SortedMap, SortedSet, WallTime,
 };
 use crate::kernel::health::{Check, Require, Service};
 use crate::kernel::ledger::{Cluster, Group, Ledger, Member, OnSwitch, Plane, Role, Timing};
@@ -27,21 +26,21 @@ pub(super) fn view(leader: Option<u64>) -> View {
         leader: leader.map(MemberId),
         in_quorum: true,
         cut_off_since: Moment::ZERO,
-        heard: BTreeMap::new(),
+        heard: SortedMap::new(),
         started: Moment::ZERO,
         made: Moment::ZERO,
         wall: WallTime(0),
         cards: Arc::default(),
         cluster: None,
-        routes: Arc::new(BTreeMap::new()),
-        zones: Arc::new(BTreeMap::new()),
+        routes: Arc::new(SortedMap::new()),
+        zones: Arc::new(SortedMap::new()),
         ledger: Arc::new(Ledger::default()),
         gateways: Arc::default(),
         holders: Arc::default(),
         details: None,
-        apart: BTreeSet::new(),
-        seen: BTreeMap::new(),
-        applied_by: BTreeMap::new(),
+        apart: SortedSet::new(),
+        seen: SortedMap::new(),
+        applied_by: SortedMap::new(),
         warnings: Vec::new(),
     }
 }
@@ -124,14 +123,14 @@ pub(super) fn cluster(addresses: &[SocketAddr; 3]) -> Cluster {
         .into(),
         groups: [(name(GroupName::new("shop")), group)].into(),
         zones: [("demo.test".to_owned(), zone())].into(),
-        routes: BTreeMap::new(),
-        references: BTreeMap::new(),
-        notify: BTreeMap::new(),
-        devices: BTreeMap::new(),
-        freezes: BTreeMap::new(),
+        routes: SortedMap::new(),
+        references: SortedMap::new(),
+        notify: SortedMap::new(),
+        devices: SortedMap::new(),
+        freezes: SortedMap::new(),
         goals: crate::kernel::ledger::Goals::default(),
         comparison: Default::default(),
-        rules: BTreeMap::new(),
+        rules: SortedMap::new(),
         timing: timing(),
     }
 }
@@ -160,7 +159,7 @@ fn zone() -> ZoneSettings {
             (name(PlaneName::new("west")), address(WEST_ADDRESS)),
         ]
         .into(),
-        aliases: BTreeMap::new(),
+        aliases: SortedMap::new(),
     };
     ZoneSettings {
         origin: "demo.test".to_owned(),

@@ -1,6 +1,5 @@
 //! A gateway: follows the route table of whichever controller lives, and tells all of them what it sees.
 
-use std::collections::BTreeSet;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
@@ -25,7 +24,7 @@ use crate::edge::api::client::{ApiClient, ClientTimes, NewestLog};
 use crate::edge::kernel_gate::{GateError, KernelGate};
 use crate::gateway::{Gateway, GatewayError, Sockets, Successor};
 use crate::kernel::controller::RouteTable;
-use crate::kernel::domain::{GroupName, Incarnation};
+use crate::kernel::domain::{GroupName, Incarnation, SortedSet};
 
 /// Bytes that a directory must have room for before the gateway that uses it is replaced.
 const ROOM: usize = 64 << 10;
@@ -316,7 +315,7 @@ fn tell_each(reports: &ApiClient, parts: &GatewayParts, names: &Known) -> Ties {
 }
 
 /// Gives the leases of these groups back.
-async fn resign(speaker: Option<&Speaker>, exclusive: BTreeSet<GroupName>) {
+async fn resign(speaker: Option<&Speaker>, exclusive: SortedSet<GroupName>) {
     let Some(speaker) = speaker.filter(|_| !exclusive.is_empty()) else { return };
     // Else it may have something under way: a fence waits.
     if is_shut(speaker.gate.as_ref()).await {

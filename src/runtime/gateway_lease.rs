@@ -1,7 +1,6 @@
 //! A gateway as a holder of leases: for each plane the same machine that agents run, whose hooks open and shut ways. What it holds
 //! is known to no disk: with the process its connections end.
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 use std::sync::{Arc, Mutex};
 
@@ -19,7 +18,9 @@ use crate::edge::api::client::ApiClient;
 use crate::edge::kernel_gate::{GateSettings, KernelGate};
 use crate::gateway::Gateway;
 use crate::kernel::controller::RouteTable;
-use crate::kernel::domain::{GroupName, HolderName, HostName, Moment, PlaneName};
+use crate::kernel::domain::{
+    GroupName, HolderName, HostName, Moment, PlaneName, SortedMap, SortedSet,
+};
 use crate::kernel::lease::{Agent, AgentInput, AgentOutput, Holder, HookKind, Run};
 
 /// What one plane's machine is told.
@@ -29,14 +30,14 @@ type Told = (PlaneName, AgentInput);
 struct Side {
     machine: Agent,
     wake: Moment,
-    hooks: BTreeMap<GroupName, CancellationToken>,
+    hooks: SortedMap<GroupName, CancellationToken>,
 }
 
 /// The holder of one gateway.
 pub(super) struct GatewayLeases {
     gateway: Arc<Gateway>,
     speaker: Arc<Speaker>,
-    sides: BTreeMap<PlaneName, Side>,
+    sides: SortedMap<PlaneName, Side>,
     /// Where it has a directory of its own.
     earlier: Option<Arc<Earlier>>,
     inputs: mpsc::Receiver<Told>,
@@ -77,10 +78,10 @@ impl GatewayLeases {
                 let after = kept.begin(holder.run)?;
                 (Some(Arc::new(Earlier::new(Arc::new(Mutex::new(kept)), after.clone()))), after)
             }
-            None => (None, BTreeSet::new()),
+            None => (None, SortedSet::new()),
         };
         let (into, inputs) = mpsc::channel(AGENT_INPUTS);
-        let (sides, tasks) = (BTreeMap::new(), TaskTracker::new());
+        let (sides, tasks) = (SortedMap::new(), TaskTracker::new());
         let unheard = Unheard::default();
         let gate = gate.map(|settings| kernel_gate::of(settings, &holder));
         let patience = Speaker::unhurried();
@@ -135,13 +136,13 @@ impl GatewayLeases {
         self.speaker.follow(&table.leases);
         let groups = self.gateway.exclusive();
         let mine = table.routes.values().filter(|entry| groups.contains(&entry.group));
-        let planes: BTreeSet<PlaneName> =
+        let planes: SortedSet<PlaneName> =
             mine.flat_map(|entry| entry.upstream.keys().cloned()).collect();
         for plane in planes {
             if !self.sides.contains_key(&plane) {
-                let (now, none) = (Clock.now(), BTreeMap::new());
+                let (now, none) = (Clock.now(), SortedMap::new());
                 let machine = Agent::new(&self.speaker.holder, &plane, none, AGENT_ANSWER, now);
-                let side = Side { machine, wake: now, hooks: BTreeMap::new() };
+                let side = Side { machine, wake: now, hooks: SortedMap::new() };
                 self.sides.insert(plane.clone(), side);
             }
             if let Some(side) = self.sides.get_mut(&plane) {
@@ -234,7 +235,7 @@ impl GatewayLeases {
     }
 
     /// Where it takes seats.
-    fn seats(&self) -> BTreeSet<Place> {
+    fn seats(&self) -> SortedSet<Place> {
         let sides = self.sides.iter();
         let of = |(plane, side): (&PlaneName, &Side)| {
             side.machine.groups().map(|group| (plane.clone(), group.clone())).collect::<Vec<_>>()

@@ -1,6 +1,5 @@
 //! What a holder of leases says to the controllers, and what it hears: an agent, or a gateway.
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
@@ -10,7 +9,7 @@ use super::limits::AGENT_ANSWER;
 use crate::edge::api::client::{ApiClient, ApiError};
 use crate::edge::api::{LeasesBody, RegisterBody, RenewBody, ReturnBody, StartedBody};
 use crate::edge::kernel_gate::KernelGate;
-use crate::kernel::domain::{Epoch, GroupName, HostName, PlaneName};
+use crate::kernel::domain::{Epoch, GroupName, HostName, PlaneName, SortedMap, SortedSet};
 use crate::kernel::lease::{AgentInput, AgentOutput, Answer, Holder, LeaseEntry, Run, Unwell};
 
 /// The holder's process, as the controllers know it.
@@ -20,7 +19,7 @@ pub(super) struct Speaker {
     pub(super) holder: Holder,
     pub(super) host: HostName,
     /// Those of its name that ran before it on its disk.
-    pub(super) after: BTreeSet<Run>,
+    pub(super) after: SortedSet<Run>,
     pub(super) gateway: bool,
     /// Whether packets pass is the kernel's to say, too.
     pub(super) gate: Option<KernelGate>,
@@ -42,10 +41,10 @@ pub(super) fn credential(file: &Path, toml: &str, name: &str) -> String {
 /// Why nobody took what a holder said last, for those who ask it.
 pub(super) type Unheard = Arc<Mutex<Option<String>>>;
 
-type Acts = BTreeMap<GroupName, (PlaneName, Epoch)>;
+type Acts = SortedMap<GroupName, (PlaneName, Epoch)>;
 
 /// The shortest of what the groups of a table say, or what holds where none says anything.
-fn patience(leases: &BTreeMap<GroupName, LeaseEntry>) -> u64 {
+fn patience(leases: &SortedMap<GroupName, LeaseEntry>) -> u64 {
     let said = leases.values().map(|entry| entry.timeout).filter(|timeout| !timeout.is_zero());
     let patience = said.min().unwrap_or(AGENT_ANSWER);
     u64::try_from(patience.as_millis()).unwrap_or(u64::MAX)
@@ -54,11 +53,11 @@ fn patience(leases: &BTreeMap<GroupName, LeaseEntry>) -> u64 {
 impl Speaker {
     /// Before it has followed a table.
     pub(super) fn unhurried() -> AtomicU64 {
-        AtomicU64::new(patience(&BTreeMap::new()))
+        AtomicU64::new(patience(&SortedMap::new()))
     }
 
     /// The terms that hold from now on.
-    pub(super) fn follow(&self, leases: &BTreeMap<GroupName, LeaseEntry>) {
+    pub(super) fn follow(&self, leases: &SortedMap<GroupName, LeaseEntry>) {
         self.patience.store(patience(leases), Ordering::Relaxed);
     }
 
@@ -126,7 +125,7 @@ impl Speaker {
     async fn close(
         &self,
         plane: &PlaneName,
-        groups: BTreeSet<GroupName>,
+        groups: SortedSet<GroupName>,
         mut is_open: impl FnMut(&GroupName),
     ) {
         let Some(gate) = &self.gate else { return };
@@ -168,7 +167,7 @@ impl Speaker {
             AgentOutput::Started(acts) => self.started(acts).await?,
             AgentOutput::Unwell(unwell) => self.unwell(unwell).await?,
             AgentOutput::Return(fences) => {
-                let resigns = BTreeSet::new();
+                let resigns = SortedSet::new();
                 self.give_back(fences.clone(), resigns).await?;
                 AgentInput::Returned(fences)
             }
@@ -187,14 +186,14 @@ impl Speaker {
     }
 
     /// It has stopped for good, on whatever plane.
-    pub(super) async fn resign(&self, groups: BTreeSet<GroupName>) -> Result<(), ApiError> {
-        self.give_back(BTreeMap::new(), groups).await.map(|_| ())
+    pub(super) async fn resign(&self, groups: SortedSet<GroupName>) -> Result<(), ApiError> {
+        self.give_back(SortedMap::new(), groups).await.map(|_| ())
     }
 
     async fn register(
         &self,
         plane: &PlaneName,
-        groups: BTreeSet<GroupName>,
+        groups: SortedSet<GroupName>,
     ) -> Result<AgentInput, ApiError> {
         let asked = groups.clone();
         let body = RegisterBody {
@@ -211,21 +210,21 @@ impl Speaker {
 
     async fn started(&self, acts: Acts) -> Result<AgentInput, ApiError> {
         let told = acts.iter().map(|(group, (_, at))| (group.clone(), *at)).collect();
-        let (holder, unwell) = (self.holder.clone(), BTreeMap::new());
+        let (holder, unwell) = (self.holder.clone(), SortedMap::new());
         let leases = self.leases("started", &StartedBody { holder, acts, unwell }).await?;
         Ok(AgentInput::StartedTold { told, unseated: leases.unseated })
     }
 
-    async fn unwell(&self, unwell: BTreeMap<GroupName, Unwell>) -> Result<AgentInput, ApiError> {
-        let (holder, acts, told) = (self.holder.clone(), BTreeMap::new(), unwell.clone());
+    async fn unwell(&self, unwell: SortedMap<GroupName, Unwell>) -> Result<AgentInput, ApiError> {
+        let (holder, acts, told) = (self.holder.clone(), SortedMap::new(), unwell.clone());
         let leases = self.leases("started", &StartedBody { holder, acts, unwell }).await?;
         Ok(AgentInput::UnwellTold { told, unseated: leases.unseated })
     }
 
     async fn give_back(
         &self,
-        fences: BTreeMap<GroupName, u64>,
-        resigns: BTreeSet<GroupName>,
+        fences: SortedMap<GroupName, u64>,
+        resigns: SortedSet<GroupName>,
     ) -> Result<LeasesBody, ApiError> {
         let (holder, after) = (self.holder.clone(), self.after.clone());
         self.leases("return", &ReturnBody { holder, fences, after, resigns }).await

@@ -1,6 +1,6 @@
 //! What waits for the kernel: one lane a kind, each bounded, taken in turn.
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::VecDeque;
 use std::net::IpAddr;
 use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
@@ -15,7 +15,7 @@ use crate::edge::telemetry::names::{QUEUE_DEPTH, QUEUE_DROPPED};
 use crate::kernel::controller::{
     ClientRequest, CredentialReport, DataPlaneHint, GatewayReport, Input, Receipt, UpkeepReport,
 };
-use crate::kernel::domain::{GatewayName, ProbeResult, WallTime};
+use crate::kernel::domain::{GatewayName, ProbeResult, SortedMap, WallTime};
 use crate::kernel::ledger::Cluster;
 
 /// The lanes that are taken in turn.
@@ -80,7 +80,7 @@ struct Waiting {
     receipts: VecDeque<Receipt>,
     requests: VecDeque<ClientRequest>,
     hints: VecDeque<DataPlaneHint>,
-    gateways: BTreeMap<GatewayName, GatewayReport>,
+    gateways: SortedMap<GatewayName, GatewayReport>,
     turn: usize,
     /// Whether a source waits for room.
     crowded: bool,

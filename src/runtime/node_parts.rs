@@ -1,6 +1,5 @@
 //! What a node is made of: its settings, with every file read.
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::net::{Ipv4Addr, SocketAddr};
 use std::path::PathBuf;
@@ -26,7 +25,7 @@ use crate::edge::probe::ProbeSettings;
 use crate::edge::telemetry::Metrics;
 use crate::edge::transport::Identify;
 use crate::kernel::controller::{Raise, View};
-use crate::kernel::domain::{AccessRole, Address, Principal, PrincipalName};
+use crate::kernel::domain::{AccessRole, Address, Principal, PrincipalName, SortedMap, SortedSet};
 use crate::kernel::ledger::{Cluster, Member};
 
 /// All that [`super::node::Node::start`] needs.
@@ -179,7 +178,7 @@ fn listens_at(address: &Address) -> SocketAddr {
 
 /// Reads what this node alone knows of those who are to be told of alarms.
 pub fn notifier(settings: &NodeSettings) -> Result<Notifier, NodeError> {
-    let mut all = BTreeMap::new();
+    let mut all = SortedMap::new();
     for (name, local) in &settings.notify {
         let secret = local.secret.as_deref().map(read_secret).transpose()?;
         let token = local.token.as_deref().map(read_token).transpose()?;
@@ -218,7 +217,7 @@ fn check_certificate(cluster: &Arc<Cluster>) -> CheckCertificate {
             let members = cluster.members.values().map(|member| (member.id, &member.name));
             let name = cluster.name_of(peer_member(shown, members, of)?)?;
             let name = PrincipalName::new(&format!("member-{name}")).ok()?;
-            Some(Principal { name, role: AccessRole::Viewer, groups: BTreeSet::new() })
+            Some(Principal { name, role: AccessRole::Viewer, groups: SortedSet::new() })
         };
         Some((peer_client(shown, of).or_else(member)?, until))
     })

@@ -3,7 +3,6 @@
 //! After a start, a suspension or a time outside the quorum, a linearizable read must confirm the node's own state. Until
 //! then it reads the routes from the other controllers.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Instant;
 
@@ -23,10 +22,12 @@ use crate::edge::identity::Current;
 use crate::edge::pull::{Contact, Lease, Placement, Snapshot, Standing, Table};
 use crate::edge::telemetry::names::PULL_CURRENT;
 use crate::kernel::controller::{Action, GroupStatus, Response, RouteTable, View};
-use crate::kernel::domain::{Address, Epoch, GroupName, Route, ServiceName, is_before_restore};
+use crate::kernel::domain::{
+    Address, Epoch, GroupName, Route, ServiceName, SortedMap, is_before_restore,
+};
 use crate::kernel::ledger::{Cluster, GatewayRoute, OnSwitch, lease_entries};
 
-type Groups = BTreeMap<GroupName, Placement>;
+type Groups = SortedMap<GroupName, Placement>;
 type Tls = Arc<rustls::ClientConfig>;
 
 /// The groups as another controller has them, at this revision or a later one.
@@ -196,7 +197,7 @@ async fn fetch(client: &ApiClient, last: Option<&Arc<Learned>>) -> Result<Arc<Le
         return Ok(Arc::clone(last));
     }
     let groups: Vec<GroupStatus> = client.get_json("/v1/groups").await?;
-    let entries: BTreeMap<(&GroupName, Epoch), _> =
+    let entries: SortedMap<(&GroupName, Epoch), _> =
         table.routes.values().map(|entry| ((&entry.group, entry.epoch), entry)).collect();
     let place = |GroupStatus { name, plane, epoch, lease, .. }| {
         let entry = entries.get(&(&name, epoch)).copied();
@@ -218,7 +219,7 @@ struct Tables {
     own: Option<Arc<View>>,
     learned: Arc<Learned>,
     /// The number of the configuration, and its routes.
-    routes: Option<(u64, Arc<BTreeMap<ServiceName, GatewayRoute>>)>,
+    routes: Option<(u64, Arc<SortedMap<ServiceName, GatewayRoute>>)>,
     /// The last table, with the revisions of `own` and `learned` that it was made from.
     made: Option<((u64, u64), Arc<Table>)>,
 }

@@ -1,6 +1,5 @@
 //! What this controller knows about the certificates and tokens of all parties, itself included.
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -14,7 +13,7 @@ use crate::edge::identity::{Tokens, certificate_ends};
 use crate::edge::transport::Guests;
 use crate::kernel::controller::limits::CERTIFICATE_DAYS;
 use crate::kernel::controller::{Login, View};
-use crate::kernel::domain::{MemberId, WallTime};
+use crate::kernel::domain::{MemberId, SortedMap, SortedSet, WallTime};
 use crate::kernel::lease::Standing;
 use crate::kernel::ledger::Ledger;
 
@@ -43,7 +42,7 @@ impl Parties {
 
     /// Every party that the cluster knows or this controller has heard lately.
     pub(super) fn list(&self, view: &View) -> Vec<Party> {
-        let mut all = BTreeMap::new();
+        let mut all = SortedMap::new();
         for party in registered(view) {
             all.insert((party.kind, party.name.clone()), party);
         }
@@ -86,7 +85,7 @@ impl Parties {
     fn visits(&self, view: &View) -> Vec<(Duration, Visit)> {
         let current = view.cluster.iter().flat_map(|cluster| cluster.members.values());
         let retired = view.ledger.members().retired.values().map(|retired| retired.name.as_str());
-        let members: BTreeSet<&str> =
+        let members: SortedSet<&str> =
             current.map(|member| member.name.as_str()).chain(retired).collect();
         let mut visits = self.visitors.recent(Clock.now());
         visits.retain(|(_, Visit { login, .. })| {

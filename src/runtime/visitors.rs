@@ -1,15 +1,14 @@
 //! Who has used this controller's API lately, and with which certificate or token.
 
-use std::collections::BTreeMap;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use super::limits::VISITOR_LIFE;
 use crate::edge::api::{PartyKind, Visit};
 use crate::kernel::controller::limits::LOGINS_REPORTED;
-use crate::kernel::domain::Moment;
+use crate::kernel::domain::{Moment, SortedMap};
 
-type Last = BTreeMap<(PartyKind, String), (Moment, Visit)>;
+type Last = SortedMap<(PartyKind, String), (Moment, Visit)>;
 
 /// The last visit of each party. It is kept in memory only.
 #[derive(Debug, Default)]

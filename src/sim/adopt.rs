@@ -1,12 +1,11 @@
 //! Somebody's own cluster, taken into the world. Its timers, policies and checks stay as they are; addresses become
 //! those of the world, and what the world does not have is left out and said.
 
-use std::collections::BTreeMap;
 use std::net::IpAddr;
 use std::sync::Arc;
 
 use super::cluster::FIRST_OBSERVER;
-use crate::kernel::domain::{Endpoint, MemberId};
+use crate::kernel::domain::{Endpoint, MemberId, SortedMap};
 use crate::kernel::ledger::{Cluster, Observer, Role};
 use crate::kernel::zone::{Fixed, NameServer, ZoneName};
 
@@ -72,7 +71,7 @@ fn give_names(cluster: &mut Cluster) {
                 .cloned()
                 .zip([1, 2].map(|last| vec![IpAddr::from([192, 0, 2, last])]))
                 .collect(),
-            aliases: BTreeMap::new(),
+            aliases: SortedMap::new(),
         };
         zone.fixed = Fixed::default();
         zone.names = groups.into_iter().map(name).collect();

@@ -1,8 +1,7 @@
 //! Certificates without cryptography: an authority is a number, and a certificate names its signer and its end.
 
-use std::collections::BTreeSet;
-
 use super::queue::Micros;
+use crate::kernel::domain::SortedSet;
 
 /// What a person does with certificates.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -80,7 +79,7 @@ pub struct Certificate {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Files {
     /// The authorities in `ca.crt`.
-    pub bundle: BTreeSet<u32>,
+    pub bundle: SortedSet<u32>,
     /// Gateways and agents have a token instead.
     pub certificate: Option<Certificate>,
 }

@@ -1,6 +1,5 @@
 //! Admin clients: what they asked, where and when, and what they heard. A silence is *unknown*, never "failed".
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use super::cluster::another;
@@ -9,7 +8,9 @@ use super::queue::Micros;
 use crate::kernel::controller::{
     Action, ConfigRequest, DrillRequest, Response, ShiftRequest, SwitchKind, SwitchRequest,
 };
-use crate::kernel::domain::{AskId, DrillId, Epoch, GroupName, PlaneName, ShiftId, SwitchoverId};
+use crate::kernel::domain::{
+    AskId, DrillId, Epoch, GroupName, PlaneName, ShiftId, SortedMap, SortedSet, SwitchoverId,
+};
 use crate::kernel::drill::DrillKind;
 use crate::kernel::ledger::{Cluster, MemberWish, RULESET, Steer};
 use crate::kernel::switchover::{AcceptedLoss, Intervention};
@@ -125,7 +126,7 @@ pub enum Heard {
         /// Applied index.
         applied: u64,
         /// Each group, as it was shown.
-        groups: Arc<BTreeMap<GroupName, GroupHeard>>,
+        groups: Arc<SortedMap<GroupName, GroupHeard>>,
     },
     /// The switchover stands.
     Accepted {
@@ -324,7 +325,7 @@ impl Op {
 }
 
 const fn drill(group: GroupName, kind: DrillKind, stay_ms: u64, reason: String) -> Action {
-    let overrides = std::collections::BTreeSet::new();
+    let overrides = SortedSet::new();
     Action::Drill(DrillRequest { group, kind, goal_ms: None, stay_ms, overrides, reason })
 }
 

@@ -2,7 +2,6 @@
 
 mod others;
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -13,6 +12,7 @@ use super::holders::{gateway_at, host_name};
 use crate::kernel::domain::{
     Address, CheckName, DeviceName, Endpoint, FreezeName, GroupName, HttpProbe, MemberId,
     MemberName, NotifyName, PlaneName, ProbeKind, ProbeTarget, RuleName, ServiceName, SiteName,
+    SortedMap, SortedSet,
 };
 use crate::kernel::drill::{AbortRule, DrillKind, RegularDrill};
 use crate::kernel::health::{Check, Require, Service};
@@ -153,7 +153,7 @@ pub fn cluster(shape: &Shape) -> Cluster {
         wanted.iter().map(|name| service_name(name)).collect()
     };
     let mut groups =
-        BTreeMap::from([(group("shop"), group_settings(shape, all(&["log", "pay", "web"])))]);
+        SortedMap::from([(group("shop"), group_settings(shape, all(&["log", "pay", "web"])))]);
     if shape.two_groups {
         groups.insert(group("mail"), group_settings(shape, all(&["web-mail"])));
     }
@@ -179,15 +179,15 @@ pub fn cluster(shape: &Shape) -> Cluster {
         members: members.map(|member| (member.id, member)).collect(),
         observers: (FIRST_OBSERVER..).zip(OBSERVERS).map(observer).take(shape.observers).collect(),
         services,
-        zones: BTreeMap::from([("biplane.test".to_owned(), zone(groups.keys()))]),
+        zones: SortedMap::from([("biplane.test".to_owned(), zone(groups.keys()))]),
         groups,
         routes,
-        references: if shape.references { references() } else { BTreeMap::new() },
-        notify: BTreeMap::from([told()]),
+        references: if shape.references { references() } else { SortedMap::new() },
+        notify: SortedMap::from([told()]),
         devices: if shape.devices && shape.exclusive.is_some() {
-            BTreeMap::from([device(shape.carriers)])
+            SortedMap::from([device(shape.carriers)])
         } else {
-            BTreeMap::new()
+            SortedMap::new()
         },
         freezes: shape.arranged.freezes.map(frozen_for).into_iter().collect(),
         goals: crate::kernel::ledger::Goals::default(),
@@ -238,11 +238,11 @@ fn observer((id, (name, at)): (u64, (&str, &str))) -> (MemberId, Observer) {
 }
 
 /// `web` answers HTTP and TCP, the others TCP; `log` is a supporting one.
-fn services(shape: &Shape) -> BTreeMap<ServiceName, Service> {
+fn services(shape: &Shape) -> SortedMap<ServiceName, Service> {
     let names: &[&str] =
         if shape.two_groups { &["log", "pay", "web", "web-mail"] } else { &["log", "pay", "web"] };
     let service = |(place, name): (usize, &&str)| {
-        let mut checks = BTreeMap::new();
+        let mut checks = SortedMap::new();
         checks.insert(CheckName::new("tcp").expect(PROOF), check(shape, place, 80, ProbeKind::Tcp));
         if *name == "web" {
             let http = HttpProbe {
@@ -284,7 +284,7 @@ fn device(carriers: bool) -> (DeviceName, Device) {
     let ms = Duration::from_millis;
     let gateways = if carriers { gateway::NAMES.len() } else { 0 };
     let hosts = (0..gateway_at(gateways)).map(host_name).collect();
-    (name, Device { hosts, groups: BTreeSet::new(), timeout: ms(1_000), after: ms(200) })
+    (name, Device { hosts, groups: SortedSet::new(), timeout: ms(1_000), after: ms(200) })
 }
 
 /// Clocks of a simulation run wrong by less than this bound on their drift.
@@ -365,17 +365,17 @@ fn each_minute() -> RegularDrill {
         stay: Duration::from_secs(2),
         goal: None,
         late: Duration::from_secs(30),
-        overrides: BTreeSet::new(),
+        overrides: SortedSet::new(),
     }
 }
 
 fn frozen_for(lasts: Duration) -> (FreezeName, FreezeWindow) {
     let name = FreezeName::new("calm").expect(PROOF);
-    (name, FreezeWindow { when: minutes(), lasts, groups: BTreeSet::new() })
+    (name, FreezeWindow { when: minutes(), lasts, groups: SortedSet::new() })
 }
 
 /// One at each site where somebody probes.
-fn references() -> BTreeMap<SiteName, Vec<Endpoint>> {
+fn references() -> SortedMap<SiteName, Vec<Endpoint>> {
     let sites = SITES.into_iter().chain([OBSERVERS[0].1]);
     let at = |(nth, name): (usize, &str)| {
         (site(name), vec![Endpoint { host: format!("10.9.{nth}.1"), port: 443 }])
@@ -415,7 +415,7 @@ fn zone<'a>(groups: impl Iterator<Item = &'a GroupName>) -> ZoneSettings {
                     (plane(at), vec![std::net::IpAddr::from([192, 0, 2, number + 1])])
                 })
                 .collect(),
-            aliases: BTreeMap::new(),
+            aliases: SortedMap::new(),
         })
         .collect();
     ZoneSettings {

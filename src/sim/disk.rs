@@ -344,6 +344,7 @@ impl Real {
 mod tests {
     use super::*;
     use crate::kernel::consensus::{HardState, LogEntry};
+    use crate::kernel::domain::SortedSet;
     use crate::sim::rng::Stream;
 
     fn batch(number: u64, index: u64, term: u64) -> PersistBatch {
@@ -382,8 +383,8 @@ mod tests {
     }
 
     /// The same crash test for both stores.
-    fn crashes(storage: impl Fn(u64) -> Storage) -> std::collections::BTreeSet<usize> {
-        let mut held = std::collections::BTreeSet::new();
+    fn crashes(storage: impl Fn(u64) -> Storage) -> SortedSet<usize> {
+        let mut held = SortedSet::new();
         for seed in 0..60 {
             let mut rng = Rng::stream(seed, Stream::Disk);
             let mut disk = disk(storage(seed));

@@ -268,11 +268,11 @@ fields!(SerializeStruct, SerializeStructVariant);
 
 #[cfg(test)]
 mod tests {
-    use std::collections::BTreeMap;
 
     use serde::Serialize;
 
     use super::Digest;
+    use crate::kernel::domain::SortedMap;
 
     fn of(value: &impl Serialize) -> u64 {
         let mut digest = Digest::default();
@@ -313,7 +313,7 @@ mod tests {
         all_differ(&[vec![vec![1_u8, 2], vec![3]], vec![vec![1], vec![2, 3]], vec![vec![1, 2, 3]]]);
         all_differ::<Vec<Vec<Vec<u8>>>>(&[vec![vec![vec![]]], vec![vec![], vec![]]]);
         all_differ(&[(1_u8, 2_u8), (2, 1)]);
-        all_differ(&[BTreeMap::from([(1_u8, 2_u8)]), BTreeMap::from([(2, 1)]), BTreeMap::new()]);
+        all_differ(&[SortedMap::from([(1_u8, 2_u8)]), SortedMap::from([(2, 1)]), SortedMap::new()]);
         all_differ(&[
             Both { left: Some(1), right: None },
             Both { left: None, right: Some(1) },

@@ -1,7 +1,6 @@
 //! The two planes as probes see them: every service on each plane is up, or sick in one of the ways of the
 //! world, and every observer's way to each plane can be cut by itself.
 
-use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
@@ -10,7 +9,7 @@ use super::cuts::Cuts;
 use super::gateway::Served;
 use super::queue::{MS, Micros};
 use crate::kernel::domain::{
-    Endpoint, GroupName, ProbeFault, ProbeKind, ProbeOrder, ProbeTarget, ServiceName,
+    Endpoint, GroupName, ProbeFault, ProbeKind, ProbeOrder, ProbeTarget, ServiceName, SortedMap,
 };
 use crate::kernel::health::Service;
 use crate::kernel::ledger::Cluster;
@@ -52,8 +51,8 @@ pub enum Target {
 #[derive(Clone, Debug)]
 pub struct Planes {
     /// What speaks for a service, as a whole: services may share an endpoint, as those of one Prometheus do.
-    probes: BTreeMap<Arc<ProbeTarget>, Target>,
-    endpoints: BTreeMap<Endpoint, Target>,
+    probes: SortedMap<Arc<ProbeTarget>, Target>,
+    endpoints: SortedMap<Endpoint, Target>,
     names: Vec<ServiceName>,
     groups: Vec<Option<GroupName>>,
     critical: Vec<bool>,
@@ -82,8 +81,8 @@ pub enum Met {
 impl Planes {
     /// Everything up, every way open.
     pub fn new(cluster: &Cluster) -> Self {
-        let mut probes = BTreeMap::new();
-        let mut endpoints = BTreeMap::new();
+        let mut probes = SortedMap::new();
+        let mut endpoints = SortedMap::new();
         for (service, settings) in cluster.services.values().enumerate() {
             for check in settings.checks.values() {
                 for (name, target) in &check.targets {

@@ -1,10 +1,8 @@
 //! What comes of the programs that switchovers run: of each kind the same on every host.
 
-use std::collections::{BTreeMap, BTreeSet};
-
 use super::queue::{MS, Micros};
 use crate::kernel::controller::{HookOrder, ReceiptOutcome};
-use crate::kernel::domain::SwitchoverId;
+use crate::kernel::domain::{SortedMap, SortedSet, SwitchoverId};
 use crate::kernel::switchover::{Hook, lag_in_words};
 
 /// What a program does.
@@ -27,8 +25,8 @@ const TAKES: Micros = 20 * MS;
 /// All of them.
 #[derive(Debug, Default)]
 pub struct Programs {
-    does: BTreeMap<Hook, Does>,
-    ran: BTreeSet<(Hook, SwitchoverId)>,
+    does: SortedMap<Hook, Does>,
+    ran: SortedSet<(Hook, SwitchoverId)>,
 }
 
 impl Programs {

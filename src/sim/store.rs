@@ -1,10 +1,8 @@
 //! A store that refuses what comes at an older epoch than the newest that it took: with it a fence is strong, whatever stands
 //! still, goes on or comes late.
 
-use std::collections::BTreeMap;
-
 use super::writers::Writers;
-use crate::kernel::domain::{Epoch, GroupName};
+use crate::kernel::domain::{Epoch, GroupName, SortedMap};
 
 /// What a world has of writes for exclusive groups.
 #[derive(Debug, Default)]
@@ -38,7 +36,7 @@ struct Newest {
 
 /// The store of all groups.
 #[derive(Debug, Default)]
-pub struct Store(BTreeMap<GroupName, Newest>);
+pub struct Store(SortedMap<GroupName, Newest>);
 
 impl Store {
     /// A write arrives.

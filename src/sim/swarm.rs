@@ -16,7 +16,6 @@ mod requests;
 mod strike;
 mod theme;
 
-use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -33,6 +32,7 @@ use super::rng::{Rng, Stream};
 use super::scenario::sense::keep_what_makes_sense;
 use super::scenario::{Scenario, Trigger};
 use super::world::Params;
+use crate::kernel::domain::SortedSet;
 use crate::kernel::ledger::{Budget, Cluster, FlapLimit, Mode, WhenBothDown};
 use crate::kernel::policy::{Demand, Rule};
 use theme::Theme;
@@ -55,7 +55,7 @@ pub struct Plan {
     /// The cluster under test.
     pub cluster: Arc<Cluster>,
     /// Which faults exist.
-    pub faults: BTreeSet<Fault>,
+    pub faults: SortedSet<Fault>,
     /// How many faults: blows, and kinds of weather that last.
     pub struck: u64,
     /// What is done when.
@@ -326,8 +326,8 @@ fn arranged(rng: &mut Rng) -> Arranged {
 /// A safety rule, in some runs.
 fn rule(rng: &mut Rng) -> Option<Rule> {
     let names = [["mail", "shop"], ["shop", "mail"]];
-    let [one, other] = rng.pick(&names).map(|name| BTreeSet::from([group(name)]));
-    let both = one.union(&other).cloned().collect();
+    let [one, other] = rng.pick(&names).map(|name| SortedSet::from([group(name)]));
+    let both = one.iter().chain(&other).cloned().collect();
     let (demand, of) = match rng.below(6) {
         0 => (Demand::AtLeast { count: 1 }, both),
         1 => (Demand::AtMost { count: 1, yields: one }, both),

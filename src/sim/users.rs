@@ -1,11 +1,9 @@
 //! Users, as far as DNS leads them: resolvers that ask the nodes' servers and keep an answer for its time to live, and
 //! users who go where the kept answer says.
 
-use std::collections::BTreeMap;
-
 use super::queue::{Micros, SECOND};
 use crate::kernel::controller::Served;
-use crate::kernel::domain::{Epoch, GroupName};
+use crate::kernel::domain::{Epoch, GroupName, SortedMap};
 use crate::kernel::zone::{EPOCH_LABEL, EpochRecord};
 
 /// How many resolvers there are.
@@ -23,7 +21,7 @@ struct Kept {
 pub struct Resolver {
     /// The node whose server answered last.
     pub server: usize,
-    kept: BTreeMap<GroupName, Kept>,
+    kept: SortedMap<GroupName, Kept>,
 }
 
 /// What a server says.
@@ -42,7 +40,7 @@ pub enum Answer {
 impl Resolver {
     /// A resolver that knows nothing yet.
     pub const fn new(server: usize) -> Self {
-        Self { server, kept: BTreeMap::new() }
+        Self { server, kept: SortedMap::new() }
     }
 
     /// Where it sends users of a group now, if its answer is still good.

@@ -1,16 +1,14 @@
 //! On which planes something acts for an exclusive group, as one sees it who looks at what is written.
 
-use std::collections::BTreeMap;
-
 use super::queue::{MS, Micros};
-use crate::kernel::domain::GroupName;
+use crate::kernel::domain::{GroupName, SortedMap};
 
 /// A plane rests when nothing was written there for so long.
 const PAUSE: Micros = 200 * MS;
 
 /// When something was last written for a group on a plane that acts.
 #[derive(Debug, Default)]
-pub struct Writers(BTreeMap<(GroupName, usize), Micros>);
+pub struct Writers(SortedMap<(GroupName, usize), Micros>);
 
 impl Writers {
     /// Something was written. Whether the plane had rested before.

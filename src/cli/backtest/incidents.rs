@@ -1,13 +1,11 @@
 //! Likely culprits of past incidents, from a JSON file of services, their calls and their figures.
 
-use std::collections::BTreeMap;
-
 use serde::{Deserialize, Serialize};
 
 use super::scale::Scale;
 use super::words::{count, detail, number, paragraph, quoted};
 use crate::cli::exit::Failure;
-use crate::kernel::domain::read_json;
+use crate::kernel::domain::{SortedMap, read_json};
 use crate::kernel::insight::{Calls, culprits};
 
 const FORMAT: &str = "docs/guides/backtest.md describes the file";
@@ -15,15 +13,15 @@ const FORMAT: &str = "docs/guides/backtest.md describes the file";
 const USUAL_VALUES: usize = 3;
 
 /// By service and signal. `null` is a missing value, or a missing signal.
-type Figures = BTreeMap<String, BTreeMap<String, Option<Vec<Option<f64>>>>>;
+type Figures = SortedMap<String, SortedMap<String, Option<Vec<Option<f64>>>>>;
 
 /// One system with its incidents. A file is one, or has several in `sets`.
 #[derive(Deserialize)]
 struct System {
     #[serde(default)]
-    sets: BTreeMap<String, Self>,
+    sets: SortedMap<String, Self>,
     #[serde(default)]
-    calls_whom: BTreeMap<String, Vec<String>>,
+    calls_whom: SortedMap<String, Vec<String>>,
     /// While all is well.
     #[serde(default)]
     well: Figures,
@@ -69,7 +67,7 @@ struct Score {
 pub(super) struct Report {
     incidents: Vec<Ranked>,
     /// By signal, over the incidents with a known cause.
-    score: BTreeMap<String, Score>,
+    score: SortedMap<String, Score>,
 }
 
 fn values(figures: &Figures, service: &str, signal: &str) -> Vec<f64> {
@@ -85,7 +83,7 @@ fn median(mut values: Vec<f64>) -> Option<f64> {
 /// Ranks the culprits of every incident in a file.
 pub(super) fn rank(text: &str) -> Result<Report, Failure> {
     let file: System = read_json(text.as_bytes()).map_err(|why| Failure::failed(why, FORMAT))?;
-    let mut report = Report { incidents: Vec::new(), score: BTreeMap::new() };
+    let mut report = Report { incidents: Vec::new(), score: SortedMap::new() };
     for (set, system) in
         file.sets.iter().map(|(name, set)| (name.as_str(), set)).chain([("", &file)])
     {
@@ -141,9 +139,9 @@ pub(super) fn rank(text: &str) -> Result<Report, Failure> {
 struct Baseline<'a> {
     system: &'a System,
     /// The median by service and signal, once it was needed.
-    medians: BTreeMap<(&'a str, &'a str), Option<f64>>,
+    medians: SortedMap<(&'a str, &'a str), Option<f64>>,
     /// How often each service is called. Empty if the file does not say.
-    rates: BTreeMap<&'a str, u64>,
+    rates: SortedMap<&'a str, u64>,
 }
 
 impl<'a> Baseline<'a> {
@@ -158,7 +156,7 @@ impl<'a> Baseline<'a> {
             .into_iter()
             .map(|(name, rate)| (name, scale.whole(rate).unsigned_abs()))
             .collect();
-        Self { system, medians: BTreeMap::new(), rates }
+        Self { system, medians: SortedMap::new(), rates }
     }
 
     /// The highest value during the incident, minus the median while all is well.

@@ -1,6 +1,5 @@
 //! A history from a Prometheus: its options, paging, and which series is which service on which plane.
 
-use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::time::{SystemTime, UNIX_EPOCH};
 
@@ -13,6 +12,7 @@ use crate::cli::block_on;
 use crate::cli::exit::Failure;
 use crate::edge::identity::{read_token, webhook_tls};
 use crate::edge::probe::History as Server;
+use crate::kernel::domain::SortedMap;
 
 /// Maximum number of steps in a backtest over a Prometheus.
 const MAX_STEPS: u64 = 1_000_000;
@@ -114,7 +114,7 @@ fn plane_and_query(text: &str) -> (Option<&str>, &str) {
     }
 }
 
-type LabelSet = BTreeMap<String, String>;
+type LabelSet = SortedMap<String, String>;
 
 /// A server and the time to ask it for.
 struct Session {
@@ -130,8 +130,8 @@ impl Session {
         &self,
         query: &str,
         may_be_empty: bool,
-    ) -> Result<BTreeMap<LabelSet, Points>, Failure> {
-        let mut all: BTreeMap<LabelSet, Points> = BTreeMap::new();
+    ) -> Result<SortedMap<LabelSet, Points>, Failure> {
+        let mut all: SortedMap<LabelSet, Points> = SortedMap::new();
         let (mut start, mut steps, mut values) = (self.from, FIRST_PAGE, 0);
         while start <= self.to {
             let end = self.to.min(start + (steps - 1) * self.step);
@@ -195,7 +195,7 @@ impl Source {
                 notes.push(format!("{} has no values in that time.", quoted(query)));
             }
         }
-        let mut rates: BTreeMap<u64, f64> = BTreeMap::new();
+        let mut rates: SortedMap<u64, f64> = SortedMap::new();
         if let Some(query) = &self.rate {
             for (second, rate) in session.series(query, false)?.into_values().flatten() {
                 *rates.entry(second as u64).or_default() += rate.max(0.0);

@@ -1,6 +1,5 @@
 //! The effect of a switchover on its users, from its record.
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use serde::Serialize;
@@ -10,7 +9,7 @@ use crate::cli::render::{duration, millis};
 use crate::cli::show::not_updated;
 use crate::cli::trouble::Trouble;
 use crate::kernel::controller::{StepRecord, SwitchoverRecord};
-use crate::kernel::domain::{HealthState, WallTime};
+use crate::kernel::domain::{HealthState, SortedMap, SortedSet, WallTime};
 use crate::kernel::ledger::{self, Months};
 
 /// An incident report.
@@ -96,7 +95,7 @@ impl Incident {
             said.push(format!("This was a drill, {drill}: no plane had failed."));
         }
         if self.outage {
-            let what: BTreeSet<&str> = self.located.iter().map(|it| it.service.as_str()).collect();
+            let what: SortedSet<&str> = self.located.iter().map(|it| it.service.as_str()).collect();
             let what: Vec<&str> = what.into_iter().collect();
             let what = if what.is_empty() { group.to_string() } else { what.join(", ") };
             said.push(format!(
@@ -183,7 +182,7 @@ fn connections_lost(lost: u64) -> String {
 
 /// The services on the old plane that were down according to the health votes.
 fn located(record: &SwitchoverRecord) -> Vec<Located> {
-    let mut found: BTreeMap<String, Vec<String>> = BTreeMap::new();
+    let mut found: SortedMap<String, Vec<String>> = SortedMap::new();
     for (observer, services) in &record.ballots {
         for (service, planes) in services {
             let state = planes.get(&record.from);
@@ -283,7 +282,7 @@ impl Month {
 
     /// Counts of the stored switchovers by other goals; the newest month first.
     pub(super) fn of(all: &[SwitchoverRecord], goals: &Goals) -> Vec<Self> {
-        let mut months: BTreeMap<String, Self> = BTreeMap::new();
+        let mut months: SortedMap<String, Self> = SortedMap::new();
         for record in all {
             let incident = Incident::of(record, goals);
             let Some(first) = record.steps.first().filter(|_| incident.outage) else { continue };

@@ -1,6 +1,5 @@
 //! Where the users of each group are. They may have moved since the backup, so a person confirms every route.
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
 use serde::Deserialize;
@@ -10,14 +9,14 @@ use crate::cli::render::Table;
 use crate::cli::{Context, block_on, print};
 use crate::edge::api::client::ApiClient;
 use crate::edge::storage::{STORE_FILE, Survivor};
-use crate::kernel::domain::{Address, Epoch, GroupName, PlaneName};
+use crate::kernel::domain::{Address, Epoch, GroupName, PlaneName, SortedMap, SortedSet};
 use crate::kernel::ledger::{Ledger, replay_store};
 
 /// A warning names at most this many groups.
 const NAMED: usize = 5;
 
 /// The plane and the epoch of each group, as one source knows them.
-type Routes = BTreeMap<GroupName, (PlaneName, Epoch)>;
+type Routes = SortedMap<GroupName, (PlaneName, Epoch)>;
 
 /// Arguments that confirm the routes.
 #[derive(Debug, clap::Args)]
@@ -68,7 +67,7 @@ impl RouteArgs {
 
     /// A warning about the groups whose route only the backup knows. They may have moved in the part of the log that is lost.
     pub(super) fn unchecked(&self, backup: &Ledger, Looked(looked): &Looked) -> Option<String> {
-        let named: BTreeSet<_> = self.route.iter().map(|(group, _)| group).collect();
+        let named: SortedSet<_> = self.route.iter().map(|(group, _)| group).collect();
         let mut groups: Vec<_> = (backup.routes().keys())
             .filter(|group| !named.contains(group))
             .filter(|group| looked.iter().all(|routes| !routes.contains_key(*group)))
@@ -94,8 +93,8 @@ impl RouteArgs {
         backup: &Ledger,
         found @ Looked(looked): &Looked,
         context: &Context,
-    ) -> Result<BTreeMap<GroupName, PlaneName>, Failure> {
-        let mut chosen: BTreeMap<_, _> = self.route.iter().cloned().collect();
+    ) -> Result<SortedMap<GroupName, PlaneName>, Failure> {
+        let mut chosen: SortedMap<_, _> = self.route.iter().cloned().collect();
         if let Some((group, _)) = self.route.iter().find(|(group, plane)| chosen[group] != *plane) {
             return Err(Failure::usage(
                 format!("--route names two planes for {group}"),
@@ -155,7 +154,7 @@ fn routes_of(ledger: &Ledger) -> Routes {
 /// The page `/routes` of a gateway, or the table in its `routes.json`.
 #[derive(Deserialize)]
 struct GatewayRoutes {
-    routes: BTreeMap<String, GatewayRoute>,
+    routes: SortedMap<String, GatewayRoute>,
 }
 
 #[derive(Deserialize)]

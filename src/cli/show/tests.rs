@@ -1,9 +1,7 @@
 //! The text output.
 
-use std::collections::BTreeMap;
-
 use super::*;
-use crate::kernel::domain::MemberName;
+use crate::kernel::domain::{MemberName, SortedMap};
 
 fn status_of_a_cluster() -> Status {
     serde_json::from_value(serde_json::json!({
@@ -144,9 +142,9 @@ fn an_explanation_shows_guards_conditions_and_the_last_switchover() {
         would_switch_if: vec!["east is down".to_owned()],
         last: Some(record()),
         question: None,
-        sums: BTreeMap::new(),
-        observers: BTreeMap::new(),
-        probes: BTreeMap::new(),
+        sums: SortedMap::new(),
+        observers: SortedMap::new(),
+        probes: SortedMap::new(),
     };
     let text = explanation(&explained, false);
     for part in ["dwell      no   20 s left", "  - east is down", "switchover s9-0"] {

@@ -1,13 +1,12 @@
 //! `biplane simulate --compare`: tests the plane comparison on a model of services, with faults and without.
 
-use std::collections::BTreeMap;
-
 use serde::Serialize;
 
 use super::SimulateArgs;
 use crate::cli::exit::{Exit, Failure};
 use crate::cli::render::{Table, wrapped};
 use crate::cli::{print, print_json};
+use crate::kernel::domain::SortedMap;
 use crate::sim::campaign::spread;
 use crate::sim::comparison::{Kind, Mistake, Outcome, calm_day, with_faults};
 
@@ -28,7 +27,7 @@ const MISTAKES_SHOWN: usize = 10;
 struct Report {
     seeds: u64,
     simulated_seconds: u64,
-    faults: BTreeMap<Kind, Found>,
+    faults: SortedMap<Kind, Found>,
     wrong_plane: Vec<Mistake>,
     calm_days: u64,
     false_alarms: Vec<Mistake>,

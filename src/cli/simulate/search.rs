@@ -1,6 +1,5 @@
 //! `biplane simulate --search`, `--seeds`, `--time`: a run drawn from each seed.
 
-use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use serde::Serialize;
@@ -10,6 +9,7 @@ use super::progress::{Done, Goal, Progress};
 use super::{SEEDS_MAX, SimulateArgs, build};
 use crate::cli::exit::{Exit, Failure};
 use crate::cli::{print, print_json, say};
+use crate::kernel::domain::SortedMap;
 use crate::sim::campaign::{self, Options, Outcome, Summary};
 use crate::sim::queue::SECOND;
 use crate::sim::world::Violation;
@@ -23,7 +23,7 @@ struct CampaignJson<'a> {
     seeds: u64,
     simulated_seconds: u64,
     digest: String,
-    classes: BTreeMap<&'a str, ClassJson>,
+    classes: SortedMap<&'a str, ClassJson>,
     fewest_faults: u64,
     missed: &'a [String],
     violations: Vec<ViolationJson<'a>>,

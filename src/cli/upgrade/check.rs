@@ -1,6 +1,5 @@
 //! `biplane upgrade check`. It relies only on what every released version answers.
 
-use std::collections::BTreeMap;
 use std::path::PathBuf;
 
 use futures_util::future::join_all;
@@ -14,7 +13,7 @@ use crate::config::parse_cluster;
 use crate::edge::api::ConfigBody;
 use crate::edge::api::client::ApiClient;
 use crate::kernel::controller::{MemberStatus, Status, UpgradeStatus};
-use crate::kernel::domain::{MemberName, Quorum};
+use crate::kernel::domain::{MemberName, Quorum, SortedMap};
 use crate::kernel::ledger::RULESET;
 
 /// The version of this program.
@@ -50,7 +49,7 @@ async fn ask(client: ApiClient) -> Option<(MemberName, Option<String>, Option<Up
 
 async fn controllers(reach: &Reach, status: &Status) -> Vec<Controller> {
     let answers: Vec<_> = join_all(reach.each().map(ask)).await.into_iter().flatten().collect();
-    let mut rulesets = BTreeMap::new();
+    let mut rulesets = SortedMap::new();
     for known in answers.iter().filter_map(|(_, _, upgrade)| Some(&upgrade.as_ref()?.known)) {
         rulesets.extend(known.iter().filter_map(|(name, ruleset)| Some((name, (*ruleset)?))));
     }

@@ -1,11 +1,9 @@
 //! What can only be seen of the whole: probe load, size, sites, quorum, front doors.
 
-use std::collections::{BTreeMap, BTreeSet};
-
 use super::super::limits;
 use super::super::reader::Section;
 use crate::kernel::consensus::limits::PROPOSAL_BYTES;
-use crate::kernel::domain::{Endpoint, GroupName, HostName};
+use crate::kernel::domain::{Endpoint, GroupName, HostName, SortedMap, SortedSet};
 use crate::kernel::health::probe_rate;
 use crate::kernel::lease::{Enforcement, Exclusive};
 use crate::kernel::ledger::{Cluster, Mode};
@@ -86,7 +84,7 @@ pub(super) fn warnings(cluster: &Cluster) -> Vec<String> {
                 .to_owned(),
         );
     }
-    let mut doors = BTreeMap::new();
+    let mut doors = SortedMap::new();
     for (name, route) in &cluster.routes {
         let Some(door) = &route.front_door else { continue };
         if let Some(other) = doors.insert(door, name) {
@@ -120,7 +118,7 @@ pub(super) fn warnings(cluster: &Cluster) -> Vec<String> {
 
 /// What both planes use and stands on a host of one of them: it is gone with that plane, and nothing moves by itself then.
 fn one_sided(cluster: &Cluster) -> Vec<String> {
-    let shared: BTreeSet<_> = cluster.groups.values().flat_map(|group| &group.shared).collect();
+    let shared: SortedSet<_> = cluster.groups.values().flat_map(|group| &group.shared).collect();
     let targets = |name| {
         let checks = cluster.services.get(name).into_iter().flat_map(|it| it.checks.values());
         checks
@@ -128,9 +126,9 @@ fn one_sided(cluster: &Cluster) -> Vec<String> {
             .map(|(plane, target)| (plane, &target.endpoint.host))
     };
     let own = cluster.services.keys().filter(|name| !shared.contains(name));
-    let hosts: BTreeMap<_, BTreeSet<_>> =
-        own.flat_map(targets).fold(BTreeMap::new(), |mut all, (plane, host)| {
-            all.entry(host).or_insert_with(BTreeSet::new).insert(plane);
+    let hosts: SortedMap<_, SortedSet<_>> =
+        own.flat_map(targets).fold(SortedMap::new(), |mut all, (plane, host)| {
+            all.entry(host).or_insert_with(SortedSet::new).insert(plane);
             all
         });
     let mut warnings = Vec::new();

@@ -1,16 +1,14 @@
 //! Fencing devices: what cuts off which hosts, and for which exclusive groups.
 
-use std::collections::{BTreeMap, BTreeSet};
-
 use super::super::limits;
 use super::super::reader::Section;
 use super::groups::Groups;
 use super::named_sections;
-use crate::kernel::domain::{DeviceName, GroupName, HostName};
+use crate::kernel::domain::{DeviceName, GroupName, HostName, SortedMap, SortedSet};
 use crate::kernel::ledger::Device;
 
-pub(super) fn read(top: &Section<'_>, groups: &Groups) -> BTreeMap<DeviceName, Device> {
-    let mut all: BTreeMap<DeviceName, Device> = BTreeMap::new();
+pub(super) fn read(top: &Section<'_>, groups: &Groups) -> SortedMap<DeviceName, Device> {
+    let mut all: SortedMap<DeviceName, Device> = SortedMap::new();
     for (name, section) in named_sections(top, "devices", DeviceName::new) {
         let hosts = hosts(&section, &all);
         let groups = served(&section, groups);
@@ -34,7 +32,7 @@ pub(super) fn read(top: &Section<'_>, groups: &Groups) -> BTreeMap<DeviceName, D
 }
 
 /// The hosts of a device. Each has one that cuts it off: two that answer for it would have to agree.
-fn hosts(section: &Section<'_>, before: &BTreeMap<DeviceName, Device>) -> BTreeSet<HostName> {
+fn hosts(section: &Section<'_>, before: &SortedMap<DeviceName, Device>) -> SortedSet<HostName> {
     let list =
         section.list("hosts", "a list of the hosts that it cuts off, for example [\"db-1\"]");
     if section.is_empty("hosts") {
@@ -43,7 +41,7 @@ fn hosts(section: &Section<'_>, before: &BTreeMap<DeviceName, Device>) -> BTreeS
             "write the hosts of the agents and gateways, with the names from `host` in their files";
         section.fault(&place, "hosts", "has no hosts".to_owned(), write);
     }
-    let mut hosts = BTreeSet::new();
+    let mut hosts = SortedSet::new();
     for item in list {
         let host = match HostName::new(&item.value) {
             Ok(host) => host,
@@ -69,8 +67,8 @@ fn hosts(section: &Section<'_>, before: &BTreeMap<DeviceName, Device>) -> BTreeS
 }
 
 /// The groups for which a device is asked: exclusive ones.
-fn served(section: &Section<'_>, groups: &Groups) -> BTreeSet<GroupName> {
-    let mut served = BTreeSet::new();
+fn served(section: &Section<'_>, groups: &Groups) -> SortedSet<GroupName> {
+    let mut served = SortedSet::new();
     for item in section.list("groups", "a list of exclusive groups, for example [\"ledger\"]") {
         let named = GroupName::new(&item.value).ok();
         let known = named.as_ref().and_then(|name| groups.sound.get(name));

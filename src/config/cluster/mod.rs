@@ -22,7 +22,6 @@ mod zone_rules;
 mod zones;
 
 use std::borrow::Borrow;
-use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;
 
 pub(super) use self::zones::{domain_name, name_inside};
@@ -31,10 +30,10 @@ use super::host::endpoint;
 use super::limits;
 use super::reader::{Placed, Reader, Section};
 use super::taken::Taken;
-use crate::kernel::domain::nearest;
 use crate::kernel::domain::{
     Address, Endpoint, MemberId, MemberName, NameError, PlaneName, ServiceName, SiteName,
 };
+use crate::kernel::domain::{SortedMap, SortedSet, nearest};
 use crate::kernel::ledger::{Cluster, GatewayRoute, Member, Plane, ProxyProtocol, Role, Timing};
 
 /// A checked cluster file, and what an operator should know of it.
@@ -61,13 +60,13 @@ pub fn parse_cluster(file: &str, text: &str) -> Result<Checked, Faults> {
 /// What stands in a file under names of one kind. The faulty ones are remembered: whoever names one of them makes no
 /// fault of his own.
 struct Named<N, T> {
-    sound: BTreeMap<N, Placed<T>>,
-    faulty: BTreeSet<String>,
+    sound: SortedMap<N, Placed<T>>,
+    faulty: SortedSet<String>,
 }
 
 impl<N: Ord + Borrow<str>, T> Named<N, T> {
     const fn new() -> Self {
-        Self { sound: BTreeMap::new(), faulty: BTreeSet::new() }
+        Self { sound: SortedMap::new(), faulty: SortedSet::new() }
     }
 
     fn note(&mut self, name: Placed<N>, value: Option<T>) {
@@ -93,7 +92,7 @@ impl<N: Ord + Borrow<str>, T> Named<N, T> {
         }
     }
 
-    fn into_values(self) -> BTreeMap<N, T> {
+    fn into_values(self) -> SortedMap<N, T> {
         self.sound.into_iter().map(|(name, placed)| (name, placed.value)).collect()
     }
 }
@@ -195,7 +194,7 @@ fn read_planes(top: &Section<'_>) -> Option<[Plane; 2]> {
 
 /// The ids that were given away so far: whose each is, in words, and in which line.
 #[derive(Default)]
-struct Ids(BTreeMap<MemberId, (String, usize)>);
+struct Ids(SortedMap<MemberId, (String, usize)>);
 
 impl Ids {
     /// Notes whose id this is; false, with a fault, when it is somebody's already.
@@ -212,8 +211,8 @@ impl Ids {
     }
 }
 
-fn read_members(top: &Section<'_>, ids: &mut Ids) -> BTreeMap<MemberId, Member> {
-    let mut members: BTreeMap<MemberId, Member> = BTreeMap::new();
+fn read_members(top: &Section<'_>, ids: &mut Ids) -> SortedMap<MemberId, Member> {
+    let mut members: SortedMap<MemberId, Member> = SortedMap::new();
     let sections = named_sections(top, "members", MemberName::new);
     let count = u64::try_from(sections.len()).unwrap_or(u64::MAX);
     let mut taken = Taken::default();
@@ -308,9 +307,9 @@ fn both_endpoints(
     section: &Section<'_>,
     planes: Option<&[PlaneName; 2]>,
     found: &[(Placed<String>, Option<Endpoint>)],
-) -> Option<BTreeMap<PlaneName, Endpoint>> {
+) -> Option<SortedMap<PlaneName, Endpoint>> {
     let planes = planes?;
-    let mut endpoints = BTreeMap::new();
+    let mut endpoints = SortedMap::new();
     for plane in planes {
         match found.iter().find(|(name, _)| name.value == plane.as_str()) {
             Some((_, Some(endpoint))) => {
@@ -332,7 +331,7 @@ fn both_endpoints(
 fn endpoints(
     mut section: Section<'_>,
     planes: Option<&[PlaneName; 2]>,
-) -> Option<BTreeMap<PlaneName, Endpoint>> {
+) -> Option<SortedMap<PlaneName, Endpoint>> {
     let keys = section.keys();
     let mut found = Vec::new();
     for key in keys {
@@ -365,9 +364,9 @@ fn read_routes(
     planes: Option<&[PlaneName; 2]>,
     groups: &groups::Groups,
     timing: Option<&Timing>,
-) -> BTreeMap<ServiceName, GatewayRoute> {
+) -> SortedMap<ServiceName, GatewayRoute> {
     let in_time = timing.map(|timing| timing.verify_timeout);
-    let mut routes = BTreeMap::new();
+    let mut routes = SortedMap::new();
     for (name, section) in named_sections(top, "routes", ServiceName::new) {
         let group = groups::known(&section, "group", groups);
         let upstream = section.section("upstream").map(|s| endpoints(s, planes));
@@ -391,8 +390,8 @@ fn read_routes(
     routes
 }
 
-fn read_references(top: &Section<'_>) -> BTreeMap<SiteName, Vec<Endpoint>> {
-    let mut references = BTreeMap::new();
+fn read_references(top: &Section<'_>) -> SortedMap<SiteName, Vec<Endpoint>> {
+    let mut references = SortedMap::new();
     let Some(mut section) = top.section("references") else { return references };
     for key in section.keys() {
         let list = section.named_list(&key, "a list of \"HOST:PORT\"");

@@ -1,19 +1,17 @@
 //! Observers beside the members.
 
-use std::collections::BTreeMap;
-
 use super::super::limits;
 use super::super::reader::Section;
 use super::{Ids, named_sections};
-use crate::kernel::domain::{MemberId, MemberName, SiteName};
+use crate::kernel::domain::{MemberId, MemberName, SiteName, SortedMap};
 use crate::kernel::ledger::{Member, Observer};
 
 pub(super) fn read(
     top: &Section<'_>,
-    members: &BTreeMap<MemberId, Member>,
+    members: &SortedMap<MemberId, Member>,
     ids: &mut Ids,
-) -> BTreeMap<MemberId, Observer> {
-    let mut observers: BTreeMap<MemberId, Observer> = BTreeMap::new();
+) -> SortedMap<MemberId, Observer> {
+    let mut observers: SortedMap<MemberId, Observer> = SortedMap::new();
     let sections = named_sections(top, "observers", MemberName::new);
     let count = u64::try_from(sections.len()).unwrap_or(u64::MAX);
     for (name, section) in sections {

@@ -1,6 +1,5 @@
 //! `[zones.Z.records]`: names whose records follow no group.
 
-use std::collections::BTreeMap;
 use std::net::{Ipv4Addr, Ipv6Addr};
 
 use super::super::limits;
@@ -8,7 +7,7 @@ use super::super::reader::{Placed, Section};
 use super::record_text::{caa, mx, srv, target, txt};
 use super::zone_rules::{Entry, Has};
 use super::zones::{entry, name_inside};
-use crate::kernel::domain::nearest;
+use crate::kernel::domain::{SortedMap, nearest};
 use crate::kernel::zone::{DomainName, FixedData, FixedSet, RECORD_TYPES};
 
 /// Octets of a record in an answer beside its data, and of its strings' lengths.
@@ -19,8 +18,8 @@ pub(super) fn read(
     zone: &Section<'_>,
     origin: &str,
     entries: &mut Vec<Entry>,
-) -> BTreeMap<DomainName, Vec<FixedSet>> {
-    let mut records: BTreeMap<DomainName, Vec<FixedSet>> = BTreeMap::new();
+) -> SortedMap<DomainName, Vec<FixedSet>> {
+    let mut records: SortedMap<DomainName, Vec<FixedSet>> = SortedMap::new();
     let Some(mut all) = zone.section("records") else { return records };
     for key in all.keys() {
         let Some(section) = all.named(&key) else { continue };

@@ -1,7 +1,5 @@
 //! What a check sends beside its question, whom it trusts, and which statuses pass.
 
-use std::collections::BTreeMap;
-
 use rustls::RootCertStore;
 use rustls::pki_types::CertificateDer;
 use rustls::pki_types::pem::PemObject as _;
@@ -9,7 +7,7 @@ use rustls::pki_types::pem::PemObject as _;
 use super::super::limits;
 use super::super::reader::{Placed, Section};
 use super::checks::{absolute, one_line};
-use crate::kernel::domain::{BasicAuth, FieldValue, RequestFields};
+use crate::kernel::domain::{BasicAuth, FieldValue, RequestFields, SortedMap};
 
 /// Where a secret stands, to be copied.
 const SECRET: &str = "{ file = \"/etc/biplane/secrets/NAME\" }";
@@ -39,8 +37,8 @@ pub(super) fn read(section: &Section<'_>) -> Option<Box<RequestFields>> {
     (fields != RequestFields::default()).then(|| Box::new(fields))
 }
 
-fn read_headers(section: &Section<'_>) -> BTreeMap<String, FieldValue> {
-    let mut headers = BTreeMap::new();
+fn read_headers(section: &Section<'_>) -> SortedMap<String, FieldValue> {
+    let mut headers = SortedMap::new();
     let Some(mut table) = section.section("headers") else { return headers };
     let keys = table.keys();
     let most = limits::HEADERS.max;

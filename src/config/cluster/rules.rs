@@ -1,12 +1,10 @@
 //! Safety rules over groups: each says one thing, and all together trap nobody.
 
-use std::collections::{BTreeMap, BTreeSet};
-
 use super::super::limits;
 use super::super::reader::Section;
 use super::groups::{Groups, listed};
 use super::named_sections;
-use crate::kernel::domain::{GroupName, PlaneName, RuleName};
+use crate::kernel::domain::{GroupName, PlaneName, RuleName, SortedMap, SortedSet};
 use crate::kernel::drill::DrillKind;
 use crate::kernel::policy::{Demand, Rule, traps};
 
@@ -17,9 +15,9 @@ pub(super) fn read(
     top: &Section<'_>,
     planes: Option<&[PlaneName; 2]>,
     groups: &Groups,
-) -> BTreeMap<RuleName, Rule> {
-    let mut all = BTreeMap::new();
-    let mut places = BTreeMap::new();
+) -> SortedMap<RuleName, Rule> {
+    let mut all = SortedMap::new();
+    let mut places = SortedMap::new();
     for (name, section) in named_sections(top, "rules", RuleName::new) {
         let rule = read_rule(&section, planes, groups);
         section.finish();
@@ -83,7 +81,11 @@ fn read_rule(
     Some(Rule { demand: demand?, of, on })
 }
 
-fn read_demand(section: &Section<'_>, groups: &Groups, of: &BTreeSet<GroupName>) -> Option<Demand> {
+fn read_demand(
+    section: &Section<'_>,
+    groups: &Groups,
+    of: &SortedSet<GroupName>,
+) -> Option<Demand> {
     let [at_least, at_most, after, gate] = DEMANDS.map(|key| section.has(key));
     if [at_least, at_most, after, gate].into_iter().filter(|there| *there).count() != 1 {
         let what = "a rule needs exactly one of at_least, at_most, after and gate".to_owned();
@@ -127,8 +129,8 @@ fn read_demand(section: &Section<'_>, groups: &Groups, of: &BTreeSet<GroupName>)
 fn within(
     section: &Section<'_>,
     key: &'static str,
-    named: &BTreeSet<GroupName>,
-    of: &BTreeSet<GroupName>,
+    named: &SortedSet<GroupName>,
+    of: &SortedSet<GroupName>,
 ) {
     if let Some(other) = named.difference(of).next() {
         let what = format!("`{other}` is not one of the rule's groups");

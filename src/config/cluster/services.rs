@@ -1,13 +1,14 @@
 //! Services and their checks.
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
 use super::super::limits;
 use super::super::reader::Section;
 use super::{Named, checks, endpoints, named_sections, named_sections_or};
-use crate::kernel::domain::{CheckName, Endpoint, PlaneName, ProbeKind, ProbeTarget, ServiceName};
+use crate::kernel::domain::{
+    CheckName, Endpoint, PlaneName, ProbeKind, ProbeTarget, ServiceName, SortedMap, SortedSet,
+};
 use crate::kernel::health::{Check, Require, Service};
 
 /// Services by name.
@@ -33,7 +34,7 @@ pub(super) fn read(top: &Section<'_>, planes: Option<&[PlaneName; 2]>) -> Servic
 }
 
 fn read_calls(section: &Section<'_>, own: &ServiceName, services: &Services) -> Vec<ServiceName> {
-    let mut calls = BTreeSet::new();
+    let mut calls = SortedSet::new();
     for item in section.list("calls", "a list of services, for example [\"cart\"]") {
         match ServiceName::new(&item.value).ok().filter(|it| services.sound.contains_key(it)) {
             Some(name) if name == *own => {
@@ -67,7 +68,7 @@ fn read_service(section: &Section<'_>, planes: Option<&[PlaneName; 2]>) -> Optio
         section.fault(&section.place, "endpoints", what, write);
     }
     let at = at.flatten();
-    let mut checks = BTreeMap::new();
+    let mut checks = SortedMap::new();
     let sections = named_sections(section, "checks", CheckName::new);
     let written = sections.len();
     for (name, check) in sections {
@@ -96,7 +97,7 @@ fn read_service(section: &Section<'_>, planes: Option<&[PlaneName; 2]>) -> Optio
 fn read_check(
     section: &Section<'_>,
     planes: Option<&[PlaneName; 2]>,
-    service: Option<&BTreeMap<PlaneName, Endpoint>>,
+    service: Option<&SortedMap<PlaneName, Endpoint>>,
 ) -> Option<Check> {
     let probe = checks::read(section);
     let own = section.section("endpoints").map(|s| endpoints(s, planes));
@@ -133,10 +134,10 @@ fn read_check(
 }
 
 fn targets(
-    at: BTreeMap<PlaneName, Endpoint>,
+    at: SortedMap<PlaneName, Endpoint>,
     kind: &ProbeKind,
     timeout: Duration,
-) -> BTreeMap<PlaneName, Arc<ProbeTarget>> {
+) -> SortedMap<PlaneName, Arc<ProbeTarget>> {
     at.into_iter()
         .map(|(plane, endpoint)| {
             (plane, Arc::new(ProbeTarget { endpoint, kind: kind.clone(), timeout }))

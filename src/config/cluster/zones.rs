@@ -1,6 +1,5 @@
 //! Zones.
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 
 use super::super::limits::{self, NumberLimit};
@@ -9,7 +8,7 @@ use super::groups::{self, Groups};
 use super::record_text::{is_meant_as_name, target};
 use super::records;
 use super::zone_rules::{self, Entry, Has};
-use crate::kernel::domain::PlaneName;
+use crate::kernel::domain::{PlaneName, SortedMap, SortedSet};
 use crate::kernel::zone::{
     CutOff, DomainName, EPOCH_LABEL, Fixed, NameServer, Soa, ZoneName, ZoneSettings, is_under,
 };
@@ -18,9 +17,9 @@ pub(super) fn read(
     top: &Section<'_>,
     planes: Option<&[PlaneName; 2]>,
     groups: &Groups,
-) -> BTreeMap<String, ZoneSettings> {
-    let mut zones = BTreeMap::new();
-    let mut entries = BTreeMap::new();
+) -> SortedMap<String, ZoneSettings> {
+    let mut zones = SortedMap::new();
+    let mut entries = SortedMap::new();
     let Some(mut all) = top.section("zones") else { return zones };
     for key in all.keys() {
         let Some(section) = all.named(&key) else { continue };
@@ -175,7 +174,7 @@ fn read_names(
     entries: &mut Vec<Entry>,
 ) -> Vec<ZoneName> {
     let mut names: Vec<ZoneName> = Vec::new();
-    let mut seen = BTreeSet::new();
+    let mut seen = SortedSet::new();
     let Some(mut all) = section.section("names") else { return names };
     for key in all.keys() {
         let Some(entry) = all.named(&key) else { continue };
@@ -236,7 +235,7 @@ fn check_name(
     text: &str,
     origin: &str,
     servers: &[NameServer],
-    seen: &mut BTreeSet<String>,
+    seen: &mut SortedSet<String>,
 ) -> Result<DomainName, String> {
     let name = name_inside(text, origin)?;
     if servers.iter().any(|server| server.name == name) {
@@ -250,8 +249,8 @@ fn check_name(
 
 /// Where both planes serve a name.
 struct Targets {
-    addresses: BTreeMap<PlaneName, Vec<IpAddr>>,
-    aliases: BTreeMap<PlaneName, DomainName>,
+    addresses: SortedMap<PlaneName, Vec<IpAddr>>,
+    aliases: SortedMap<PlaneName, DomainName>,
 }
 
 /// The addresses of a name on both planes, or the name that it has there. A plane without either would be an empty
@@ -263,7 +262,7 @@ fn read_planes(
 ) -> Option<Targets> {
     let planes = planes?;
     let found = entry.lists_by_name(planes.iter().map(PlaneName::as_str), &["group"]);
-    let mut targets = Targets { addresses: BTreeMap::new(), aliases: BTreeMap::new() };
+    let mut targets = Targets { addresses: SortedMap::new(), aliases: SortedMap::new() };
     for (plane, (place, list)) in planes.iter().zip(found) {
         if list.iter().any(|item| is_meant_as_name(&item.value)) {
             let alias = read_alias(entry, plane, &list, origin);

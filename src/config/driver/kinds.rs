@@ -1,6 +1,5 @@
 //! The keys of each kind of target.
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 use std::path::{Path, PathBuf};
 
@@ -13,7 +12,7 @@ use crate::edge::actuate::{
     Rfc2136Settings, Route53Settings, Template, Transport,
 };
 use crate::edge::notify::Address as Url;
-use crate::kernel::domain::{Address, PlaneName};
+use crate::kernel::domain::{Address, PlaneName, SortedMap, SortedSet};
 
 type Read = fn(&Path, &Section<'_>) -> Option<Kind>;
 
@@ -183,12 +182,12 @@ fn kubernetes(
 }
 
 fn http_route(section: &Section<'_>) -> Option<KubernetesObject> {
-    let mut backends = BTreeMap::new();
+    let mut backends = SortedMap::new();
     per_plane(section, "backends", |table, key, plane| {
         let name = table.parsed_named(key, "the name of a backend", object_name);
         backends.extend(name.map(|name| (plane, name)));
     });
-    if backends.values().collect::<BTreeSet<_>>().len() < backends.len().max(2) {
+    if backends.values().collect::<SortedSet<_>>().len() < backends.len().max(2) {
         let what = "needs a different backend for each plane".to_owned();
         let write = "write backends = { PLANE = \"SERVICE\", … }";
         section.fault(&section.place_of("backends"), "backends", what, write);
@@ -213,9 +212,9 @@ fn records(
     Some(Addresses { name: name?, ttl: u32::try_from(ttl?).ok()?, planes })
 }
 
-fn addresses(section: &Section<'_>) -> BTreeMap<PlaneName, BTreeSet<IpAddr>> {
+fn addresses(section: &Section<'_>) -> SortedMap<PlaneName, SortedSet<IpAddr>> {
     const WRITE: &str = "a list of IP addresses";
-    let mut planes = BTreeMap::new();
+    let mut planes = SortedMap::new();
     per_plane(section, "addresses", |table, key, plane| {
         let fault = |place, what| table.fault(place, &key.value, what, &format!("write {WRITE}"));
         let (texts, most) = (table.named_texts(key, WRITE), limits::TARGET_ADDRESSES.max);
@@ -224,7 +223,7 @@ fn addresses(section: &Section<'_>) -> BTreeMap<PlaneName, BTreeSet<IpAddr>> {
         } else if texts.len() as u64 > most {
             fault(&key.place, format!("has {} addresses; the limit is {most}", texts.len()));
         }
-        let mut addresses = BTreeSet::new();
+        let mut addresses = SortedSet::new();
         for text in &texts {
             match text.value.parse::<IpAddr>() {
                 Ok(address) if !address.is_unspecified() => drop(addresses.insert(address)),

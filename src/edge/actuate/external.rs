@@ -1,6 +1,5 @@
 //! A program or a webhook. Both get the same JSON; exit codes and HTTP statuses name the same results.
 
-use std::collections::BTreeMap;
 use std::time::{Duration, SystemTime};
 
 use serde::Deserialize;
@@ -11,7 +10,7 @@ use super::interface::{Failure, Observed, Reply, Stamp, Target, Wanted, detail};
 use super::settings::Transport;
 use super::{command, disk};
 use crate::edge::notify::signature;
-use crate::kernel::domain::Epoch;
+use crate::kernel::domain::{Epoch, SortedMap};
 
 /// The shortest secret of a webhook.
 const SECRET_BYTES: usize = 16;
@@ -34,7 +33,7 @@ struct Shown {
     owner: Option<String>,
     group: Option<String>,
     plane: Option<String>,
-    routes: Option<BTreeMap<String, u64>>,
+    routes: Option<SortedMap<String, u64>>,
 }
 
 impl External {

@@ -1,6 +1,5 @@
 //! The interface that every kind of target implements.
 
-use std::collections::BTreeMap;
 use std::fmt;
 use std::time::Duration;
 
@@ -8,7 +7,9 @@ use futures_util::future::BoxFuture;
 
 use super::limits;
 use crate::kernel::controller::RouteEntry;
-use crate::kernel::domain::{Endpoint, Epoch, GroupName, PlaneName, ServiceName, legible};
+use crate::kernel::domain::{
+    Endpoint, Epoch, GroupName, PlaneName, ServiceName, SortedMap, legible,
+};
 
 /// What a target should serve.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -24,9 +25,9 @@ pub struct Wanted {
     /// The active plane. A target without weights sends all traffic there.
     pub plane: PlaneName,
     /// The percentage of the traffic for each plane. The sum is 100.
-    pub weights: BTreeMap<PlaneName, u8>,
+    pub weights: SortedMap<PlaneName, u8>,
     /// The address of each plane of `weights`.
-    pub upstream: BTreeMap<PlaneName, Endpoint>,
+    pub upstream: SortedMap<PlaneName, Endpoint>,
     /// Whether only the active plane may get traffic, even as a backup.
     pub exclusive: bool,
 }
@@ -244,7 +245,7 @@ pub(super) mod tests {
     #[test]
     fn a_route_that_points_nowhere_is_never_wanted() {
         assert_eq!(of(&entry(1, "north", 0)), None);
-        assert_eq!(of(&RouteEntry { upstream: BTreeMap::new(), ..entry(1, "east", 0) }), None);
+        assert_eq!(of(&RouteEntry { upstream: SortedMap::new(), ..entry(1, "east", 0) }), None);
     }
 
     #[test]

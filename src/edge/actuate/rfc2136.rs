@@ -2,7 +2,6 @@
 //!
 //! The stamp is the TXT record `_biplane.NAME`. Each update has it as a prerequisite, and replaces it together with the addresses.
 
-use std::collections::BTreeSet;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 use std::sync::Arc;
 use std::time::Duration;
@@ -20,6 +19,7 @@ use super::interface::{Failure, Observed, Reply, Stamp, Target, Wanted};
 use super::settings::Rfc2136Settings;
 use crate::edge::identity::TsigKey;
 use crate::edge::names::{Names, Octets};
+use crate::kernel::domain::SortedSet;
 
 /// The driver.
 #[derive(Debug)]
@@ -71,9 +71,9 @@ impl Rfc2136 {
         };
         let mut found = session.query(&records.name, Rtype::A).await?;
         found.extend(session.query(&records.name, Rtype::AAAA).await?);
-        let expected: BTreeSet<_> =
+        let expected: SortedSet<_> =
             addresses.iter().map(|ip| (records.ttl, data_of(*ip).1)).collect();
-        let matches = found.into_iter().collect::<BTreeSet<_>>() == expected;
+        let matches = found.into_iter().collect::<SortedSet<_>>() == expected;
         Ok(Observed { stamp, matches, version: version.unwrap_or_default() })
     }
 

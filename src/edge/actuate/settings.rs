@@ -1,6 +1,5 @@
 //! The settings of targets, and the driver for each kind.
 
-use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
 use super::addresses::Addresses;
@@ -18,7 +17,7 @@ use super::template::Template;
 use crate::edge::identity::TsigKey;
 use crate::edge::names::Names;
 use crate::edge::notify::Address as Url;
-use crate::kernel::domain::{Address, GatewayName, PlaneName, ServiceName};
+use crate::kernel::domain::{Address, GatewayName, PlaneName, ServiceName, SortedMap};
 
 /// One table `[targets.NAME]`.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -135,7 +134,7 @@ pub struct KubernetesSettings {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum KubernetesObject {
     /// Weights of the backends; the value is the name of each plane's backend.
-    HttpRoute(BTreeMap<PlaneName, String>),
+    HttpRoute(SortedMap<PlaneName, String>),
     /// The endpoints of a Service without a selector.
     EndpointSlice(Addresses),
     /// Records for external-dns.

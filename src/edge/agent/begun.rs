@@ -1,7 +1,6 @@
 //! Hooks that have begun and not ended: on the disk before they do anything. When the agent is killed they go on, and an `activate`
 //! among them could start the service after the next agent has fenced: so that one kills them before it does anything else.
 
-use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
 use serde::{Deserialize, Serialize};
@@ -11,7 +10,7 @@ use super::cgroup;
 use super::kept::{KeptError, put, read};
 use super::limits::{LEFT_LOOK, LEFT_PATIENCE};
 use super::process;
-use crate::kernel::domain::GroupName;
+use crate::kernel::domain::{GroupName, SortedMap};
 use crate::kernel::lease::HookKind;
 
 /// Its name in the agent's directory.
@@ -72,7 +71,7 @@ pub struct LeftHook {
 #[derive(Debug)]
 pub struct Begun {
     dir: PathBuf,
-    held: BTreeMap<GroupName, HookProcess>,
+    held: SortedMap<GroupName, HookProcess>,
 }
 
 impl Begun {

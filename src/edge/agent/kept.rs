@@ -1,7 +1,6 @@
 //! What was fenced, by group: on the disk before anybody hears that it has stopped. And the processes that ran on this disk: the
 //! directory is locked, so that whoever runs knows that those before it have ended.
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::fs::{File, OpenOptions};
 use std::io::{Read as _, Write as _};
 use std::os::unix::fs::OpenOptionsExt as _;
@@ -12,7 +11,7 @@ use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
 use super::limits::{KEPT_BYTES, RUNS_KEPT};
-use crate::kernel::domain::{Epoch, GroupName};
+use crate::kernel::domain::{Epoch, GroupName, SortedMap, SortedSet};
 use crate::kernel::lease::Run;
 
 /// Its name in the agent's directory.
@@ -51,7 +50,7 @@ pub enum KeptError {
 struct Held {
     /// Up to which epoch each group was fenced.
     #[serde(default)]
-    fenced: BTreeMap<GroupName, Epoch>,
+    fenced: SortedMap<GroupName, Epoch>,
     /// The processes that ran here and for which nobody has answered yet; the newest is the one that runs.
     #[serde(default)]
     runs: Vec<Run>,
@@ -101,8 +100,8 @@ impl Kept {
     ///
     /// # Errors
     /// When the disk does not have it.
-    pub fn begin(&mut self, run: Run) -> Result<BTreeSet<Run>, KeptError> {
-        let before: BTreeSet<Run> = self.held.runs.iter().copied().collect();
+    pub fn begin(&mut self, run: Run) -> Result<SortedSet<Run>, KeptError> {
+        let before: SortedSet<Run> = self.held.runs.iter().copied().collect();
         self.change(|held| {
             // Of too many the oldest stay: one of them may have held something, and the others only tried to start.
             held.runs.truncate(RUNS_KEPT - 1);
@@ -115,7 +114,7 @@ impl Kept {
     ///
     /// # Errors
     /// When the disk does not have it: they are told once more by the next process, which does no harm.
-    pub fn answered(&mut self, runs: &BTreeSet<Run>) -> Result<(), KeptError> {
+    pub fn answered(&mut self, runs: &SortedSet<Run>) -> Result<(), KeptError> {
         self.change(|held| held.runs.retain(|run| !runs.contains(run)))
     }
 

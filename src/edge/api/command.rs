@@ -1,6 +1,5 @@
 //! Writes: an operator's commands, a gateway's reports and hints.
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use axum::body::Body;
@@ -24,7 +23,8 @@ use crate::kernel::controller::{
     Action, DataPlaneHint, GatewayReport, Response as Reply, SwitchKind, SwitchRequest,
 };
 use crate::kernel::domain::{
-    AccessRole, AskId, Epoch, GatewayName, GroupName, Incarnation, PlaneName, RuleName, ServiceName,
+    AccessRole, AskId, Epoch, GatewayName, GroupName, Incarnation, PlaneName, RuleName,
+    ServiceName, SortedMap, SortedSet,
 };
 use crate::kernel::ledger::{Cluster, Ledger};
 use crate::kernel::shift::Traffic;
@@ -51,8 +51,8 @@ pub struct SwitchBody {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub accept_loss: Option<String>,
     /// Safety rules that are not to stand in the way, by their names. The record says which were broken.
-    #[serde(default, rename = "override", skip_serializing_if = "BTreeSet::is_empty")]
-    pub overrides: BTreeSet<RuleName>,
+    #[serde(default, rename = "override", skip_serializing_if = "SortedSet::is_empty")]
+    pub overrides: SortedSet<RuleName>,
     /// Why.
     #[serde(default)]
     pub reason: String,
@@ -130,14 +130,14 @@ pub struct AskedBody {
 pub(super) struct ReportBody {
     gateway: GatewayName,
     incarnation: Incarnation,
-    groups: BTreeMap<GroupName, Epoch>,
+    groups: SortedMap<GroupName, Epoch>,
     connections_failed: u64,
     /// The same by group; groups that lost none are left out.
     #[serde(default)]
-    lost: BTreeMap<GroupName, u64>,
+    lost: SortedMap<GroupName, u64>,
     /// What became of the connections of each group since its route changed.
     #[serde(default)]
-    traffic: BTreeMap<GroupName, Traffic>,
+    traffic: SortedMap<GroupName, Traffic>,
 }
 
 #[derive(Debug, Deserialize, JsonSchema)]

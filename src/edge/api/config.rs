@@ -1,6 +1,5 @@
 //! `/v1/config`: the configuration in force, earlier ones, and another in its place.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use axum::body::Body;
@@ -21,7 +20,7 @@ use super::problem::{Problem, ProblemKind};
 use super::read::{Seen, internal, no_such};
 use super::response_memory::Shared;
 use crate::kernel::controller::{Action, ConfigPlan, ConfigRequest, Response as Reply};
-use crate::kernel::domain::WallTime;
+use crate::kernel::domain::{SortedMap, WallTime};
 use crate::kernel::ledger::{Cluster, KeptConfig, Ledger};
 
 /// From the text of a cluster file to its settings and its warnings, or to its faults in words.
@@ -62,7 +61,7 @@ pub struct ConfigBody {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub origin: Option<ConfigOrigin>,
     /// The configurations that are kept, by number. Each is at `/v1/config/{version}`.
-    pub kept: BTreeMap<u64, ConfigOrigin>,
+    pub kept: SortedMap<u64, ConfigOrigin>,
 }
 
 /// Body of `PUT /v1/config`.
@@ -118,8 +117,8 @@ pub(super) async fn kept(
 #[derive(Debug, Default)]
 pub(super) struct Shown {
     in_force: u64,
-    kept: BTreeMap<u64, Arc<KeptConfig>>,
-    texts: BTreeMap<u64, Bytes>,
+    kept: SortedMap<u64, Arc<KeptConfig>>,
+    texts: SortedMap<u64, Bytes>,
 }
 
 impl Shown {
@@ -128,7 +127,7 @@ impl Shown {
         let (in_force, kept) = (ledger.config_version(), ledger.configs());
         // What is the same in memory is not compared sign by sign.
         if self.in_force != in_force || self.kept != *kept {
-            *self = Self { in_force, kept: kept.clone(), texts: BTreeMap::new() };
+            *self = Self { in_force, kept: kept.clone(), texts: SortedMap::new() };
         }
     }
 }

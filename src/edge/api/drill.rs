@@ -1,6 +1,5 @@
 //! `/v1/drills`: moves that are practised.
 
-use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use axum::body::Body;
@@ -20,7 +19,7 @@ use super::listing::{Listing, Newest};
 use super::problem::Problem;
 use super::read::{LAST, Seen, confirmed, no_such, no_such_group};
 use crate::kernel::controller::{Action, DrillRequest};
-use crate::kernel::domain::{DrillId, GroupName, RuleName};
+use crate::kernel::domain::{DrillId, GroupName, RuleName, SortedSet};
 use crate::kernel::drill::{DrillKind, limits};
 
 /// Body of `POST /v1/drills`.
@@ -41,8 +40,8 @@ pub struct DrillBody {
     #[schemars(range(max = 604_800_000_u64))]
     pub stay_ms: Option<u64>,
     /// Safety rules that are not to stand in its way, by their names. The record says which were broken.
-    #[serde(default, rename = "override", skip_serializing_if = "BTreeSet::is_empty")]
-    pub overrides: BTreeSet<RuleName>,
+    #[serde(default, rename = "override", skip_serializing_if = "SortedSet::is_empty")]
+    pub overrides: SortedSet<RuleName>,
     /// Only say what would happen.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub dry_run: bool,

@@ -1,6 +1,5 @@
 //! `/v1/evacuations`: a plane that is left by all.
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use axum::body::Body;
@@ -19,7 +18,7 @@ use super::limits::BODY_BYTES;
 use super::problem::Problem;
 use super::read::{LAST, Seen, confirmed, no_such, no_such_plane};
 use crate::kernel::controller::{Action, View};
-use crate::kernel::domain::{EvacuationId, GroupName, PlaneName};
+use crate::kernel::domain::{EvacuationId, GroupName, PlaneName, SortedMap, SortedSet};
 use crate::kernel::ledger::{self, RefusalReason};
 use crate::kernel::switchover::Kind;
 
@@ -50,9 +49,9 @@ pub struct EvacuationPlan {
     /// The plane that would be left, and drained.
     pub plane: PlaneName,
     /// Groups that would leave it.
-    pub leave: BTreeSet<GroupName>,
+    pub leave: SortedSet<GroupName>,
     /// Groups that would stay, each with the reason.
-    pub stay: BTreeMap<GroupName, String>,
+    pub stay: SortedMap<GroupName, String>,
     /// What would keep it from beginning now; absent when nothing would.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub obstacles: Vec<String>,
@@ -120,7 +119,7 @@ fn plan(view: &View, plane: PlaneName) -> Result<EvacuationPlan, Problem> {
         return Err(no_such_plane(plane.as_str(), view.cluster.as_deref()));
     }
     let ledger = &view.ledger;
-    let (mut leave, mut stay) = (BTreeSet::new(), BTreeMap::new());
+    let (mut leave, mut stay) = (SortedSet::new(), SortedMap::new());
     for (group, why) in ledger::evacuation_plan(ledger, &plane) {
         match why {
             Some(why) => drop(stay.insert(group, why)),

@@ -1,6 +1,5 @@
 //! What holders of exclusive groups say: agents and gateways.
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use axum::body::Body;
@@ -18,7 +17,9 @@ use super::extract::{Named, json_body, reason};
 use super::limits::{BODY_BYTES, REPORT_BYTES};
 use super::problem::{Problem, ProblemKind};
 use crate::kernel::controller::Action;
-use crate::kernel::domain::{Epoch, GroupName, HolderName, HostName, PlaneName};
+use crate::kernel::domain::{
+    Epoch, GroupName, HolderName, HostName, PlaneName, SortedMap, SortedSet,
+};
 use crate::kernel::lease::{Holder, Renewal, Run, Unwell};
 use crate::kernel::ledger::RefusalReason;
 
@@ -31,12 +32,12 @@ pub struct RegisterBody {
     /// On which host it runs: what a fencing device cuts off.
     pub host: HostName,
     /// On which planes.
-    pub planes: BTreeSet<PlaneName>,
+    pub planes: SortedSet<PlaneName>,
     /// Of which groups.
-    pub groups: BTreeSet<GroupName>,
+    pub groups: SortedSet<GroupName>,
     /// Processes of its name that ran before it on its disk, and have ended; what they left it has stopped.
-    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
-    pub after: BTreeSet<Run>,
+    #[serde(default, skip_serializing_if = "SortedSet::is_empty")]
+    pub after: SortedSet<Run>,
     /// Whether it is a gateway: of a plane with agents one of those says that the service acts.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub gateway: bool,
@@ -49,11 +50,11 @@ pub struct StartedBody {
     /// Who.
     pub holder: Holder,
     /// For which groups, on which plane, at which epoch.
-    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
-    pub acts: BTreeMap<GroupName, (PlaneName, Epoch)>,
+    #[serde(default, skip_serializing_if = "SortedMap::is_empty")]
+    pub acts: SortedMap<GroupName, (PlaneName, Epoch)>,
     /// For which groups what it started is not well.
-    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
-    pub unwell: BTreeMap<GroupName, Unwell>,
+    #[serde(default, skip_serializing_if = "SortedMap::is_empty")]
+    pub unwell: SortedMap<GroupName, Unwell>,
 }
 
 /// Body of `PUT /v1/holders/{name}/return`.
@@ -63,13 +64,13 @@ pub struct ReturnBody {
     /// Who.
     pub holder: Holder,
     /// The entries that fenced, by group.
-    pub fences: BTreeMap<GroupName, u64>,
+    pub fences: SortedMap<GroupName, u64>,
     /// Processes of its name that ran before it on its disk, and have ended.
-    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
-    pub after: BTreeSet<Run>,
+    #[serde(default, skip_serializing_if = "SortedSet::is_empty")]
+    pub after: SortedSet<Run>,
     /// Groups for which this process has stopped and asks for nothing any more, whatever fence stands: it ends.
-    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
-    pub resigns: BTreeSet<GroupName>,
+    #[serde(default, skip_serializing_if = "SortedSet::is_empty")]
+    pub resigns: SortedSet<GroupName>,
 }
 
 /// Body of `PUT /v1/holders/{name}/renew`.
@@ -84,15 +85,15 @@ pub struct RenewBody {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct LeasesBody {
     /// The groups for which it was not taken, each with the reason.
-    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
-    pub refused: BTreeMap<GroupName, String>,
+    #[serde(default, skip_serializing_if = "SortedMap::is_empty")]
+    pub refused: SortedMap<GroupName, String>,
     /// Those among them in which the holder has no seat: it registers again.
-    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
-    pub unseated: BTreeSet<GroupName>,
+    #[serde(default, skip_serializing_if = "SortedSet::is_empty")]
+    pub unseated: SortedSet<GroupName>,
 }
 
-impl From<BTreeMap<GroupName, RefusalReason>> for LeasesBody {
-    fn from(refused: BTreeMap<GroupName, RefusalReason>) -> Self {
+impl From<SortedMap<GroupName, RefusalReason>> for LeasesBody {
+    fn from(refused: SortedMap<GroupName, RefusalReason>) -> Self {
         let unseated = refused.iter().filter(|(_, why)| why.is_unseated());
         let unseated = unseated.map(|(group, _)| group.clone()).collect();
         let refused = refused.into_iter().map(|(group, why)| (group, why.to_string())).collect();

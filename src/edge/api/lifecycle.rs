@@ -1,6 +1,5 @@
 //! `/v1/backup` and `/v1/upgrade`.
 
-use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use axum::body::Body;
@@ -19,7 +18,7 @@ use super::operation::{Operation, get, of, put};
 use super::problem::{Problem, ProblemKind};
 use super::read::{Seen, internal};
 use crate::kernel::controller::{Action, UpgradeStatus};
-use crate::kernel::domain::MemberName;
+use crate::kernel::domain::{MemberName, SortedSet};
 use crate::kernel::ledger::{Backup, Ledger};
 
 /// Body of `POST /v1/upgrade/finish`.
@@ -30,7 +29,7 @@ pub struct FinishBody {
     pub ruleset: u32,
     /// Controllers that are lost, and cannot say which ruleset they know.
     #[serde(default)]
-    pub lost: BTreeSet<MemberName>,
+    pub lost: SortedSet<MemberName>,
 }
 
 /// These routes in the OpenAPI document.

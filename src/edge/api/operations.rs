@@ -21,7 +21,7 @@ use crate::kernel::controller::{
     AlarmStatus, AskStatus, DrillPlan, DrillReport, Explanation, GatewayStatus, GroupStatus,
     MemberStatus, Plan, PlaneStatus, RouteTable, ShiftPlan, ShiftReport, Status, SwitchoverRecord,
 };
-use crate::kernel::domain::PrincipalName;
+use crate::kernel::domain::{PrincipalName, SortedMap};
 use crate::kernel::drill::Drill;
 use crate::kernel::lease::Answer;
 use crate::kernel::ledger::{AuditHead, AuditPage, Evacuation, Months};
@@ -50,7 +50,7 @@ const ASKED: (u16, &str, Option<Shape>) = (
 /// A command may be refused by a guard, and its outcome may be unknown.
 const COMMAND: &[u16] = &[409, 504];
 
-type Tokens = std::collections::BTreeMap<PrincipalName, TokenShown>;
+type Tokens = SortedMap<PrincipalName, TokenShown>;
 
 pub(super) const OPERATIONS: &[Operation] = &[
     get("/healthz", "The process is running", TEXT),

@@ -1,6 +1,5 @@
 //! `/v1/tokens`: who may come in.
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use axum::body::Body;
@@ -18,7 +17,7 @@ use super::limits::BODY_BYTES;
 use super::problem::{Problem, ProblemKind};
 use super::read::{Seen, no_such};
 use crate::kernel::controller::Action;
-use crate::kernel::domain::{AccessRole, GroupName, PrincipalName, WallTime};
+use crate::kernel::domain::{AccessRole, GroupName, PrincipalName, SortedMap, SortedSet, WallTime};
 use crate::kernel::ledger::{Done, TokenChange, TokenState};
 
 /// One token, as `GET /v1/tokens` shows it.
@@ -27,7 +26,7 @@ pub struct TokenShown {
     /// What it may do.
     pub role: AccessRole,
     /// The groups that it may act on; all when empty.
-    pub groups: BTreeSet<GroupName>,
+    pub groups: SortedSet<GroupName>,
     /// It is good until then.
     pub expires: Option<WallTime>,
     /// Who made it.
@@ -45,8 +44,8 @@ pub struct NewToken {
     /// What it may do.
     pub role: AccessRole,
     /// The groups that it may act on; all when empty.
-    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
-    pub groups: BTreeSet<GroupName>,
+    #[serde(default, skip_serializing_if = "SortedSet::is_empty")]
+    pub groups: SortedSet<GroupName>,
     /// Hex of SHA-256 of the token.
     #[schemars(regex(pattern = r"^[0-9a-f]{64}$"))]
     pub hash: String,
@@ -59,7 +58,7 @@ pub struct NewToken {
 pub(super) async fn list(seen: Seen) -> Result<Response, Problem> {
     let tokens = Arc::clone(seen.view().ledger.tokens());
     seen.answer(move |_, _| {
-        let shown: BTreeMap<PrincipalName, TokenShown> =
+        let shown: SortedMap<PrincipalName, TokenShown> =
             tokens.iter().map(|(name, token)| (name.clone(), shown(token))).collect();
         Ok(shown)
     })

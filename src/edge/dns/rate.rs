@@ -86,6 +86,7 @@ const fn spread(number: u64) -> u64 {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::kernel::domain::SortedMap;
 
     fn ip(text: &str) -> IpAddr {
         text.parse().unwrap()
@@ -111,7 +112,7 @@ mod tests {
         let mut rates = Rates::new(7);
         let mut networks = (1_u32 << 8..126 << 16).map(|n| IpAddr::from((n << 8).to_be_bytes()));
         // One for each place.
-        let mut askers = std::collections::BTreeMap::new();
+        let mut askers = SortedMap::new();
         while askers.len() < RATE_BUCKETS {
             let asker = networks.next().expect("there are far more networks than places");
             askers.entry(rates.place_of(network(asker))).or_insert(asker);

@@ -1,12 +1,11 @@
 //! Zones and queries for this module's tests.
 
-use std::collections::BTreeMap;
 use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
 use super::Published;
-use crate::kernel::domain::{Epoch, GroupName, PlaneName, Route};
+use crate::kernel::domain::{Epoch, GroupName, PlaneName, Route, SortedMap};
 use crate::kernel::zone::{
     Caa, CutOff, Fixed, FixedData, FixedSet, Mx, NameServer, Soa, Srv, Zone, ZoneName,
     ZoneSettings, render,
@@ -34,7 +33,7 @@ pub(super) fn follows(name: &str, east: Vec<IpAddr>, west: Vec<IpAddr>) -> ZoneN
         name: name.into(),
         group: GroupName::new("shop").unwrap(),
         addresses,
-        aliases: BTreeMap::new(),
+        aliases: SortedMap::new(),
     }
 }
 
@@ -122,7 +121,7 @@ pub(super) fn published() -> Published {
         settings("stale.test", vec![in_stale], CutOff::ServeStale),
         with_records(),
     ];
-    let zones: BTreeMap<String, Arc<Zone>> = zones
+    let zones: SortedMap<String, Arc<Zone>> = zones
         .iter()
         .map(|zone| (zone.origin.clone(), Arc::new(render(zone, 42, |_| Some(&east)))))
         .collect();

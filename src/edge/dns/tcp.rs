@@ -1,6 +1,5 @@
 //! DNS over TCP (RFC 7766): all connections on one thread, a bounded number of them, each to be quick.
 
-use std::collections::BTreeMap;
 use std::net::{IpAddr, TcpListener};
 use std::sync::Arc;
 use std::time::Duration;
@@ -17,6 +16,7 @@ use super::limits::{
 };
 use super::server::Shared;
 use super::transfer::answer_tcp;
+use crate::kernel::domain::SortedMap;
 
 /// One for each connection, and one in [`Seats`].
 type Seat = Arc<()>;
@@ -24,7 +24,7 @@ type Seat = Arc<()>;
 /// Who is connected, and how often.
 #[derive(Default)]
 struct Seats {
-    by_address: BTreeMap<IpAddr, Seat>,
+    by_address: SortedMap<IpAddr, Seat>,
     all: Seat,
 }
 

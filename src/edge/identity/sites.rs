@@ -1,6 +1,5 @@
 //! The certificates of a gateway's `http` listener. The name that a client asks for (SNI) selects one.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use rustls::ServerConfig;
@@ -12,12 +11,12 @@ use super::IdentityError;
 use super::company::CompanyFiles;
 use super::pem::{certificate_ends, certificates, key};
 use super::tls::provider;
-use crate::kernel::domain::WallTime;
+use crate::kernel::domain::{SortedMap, WallTime};
 
 #[derive(Debug, Default)]
 struct ByName {
     /// By each of their names, in lower case. A wildcard keeps its `*`.
-    named: BTreeMap<String, Arc<CertifiedKey>>,
+    named: SortedMap<String, Arc<CertifiedKey>>,
     /// For all other names.
     first: Option<Arc<CertifiedKey>>,
 }

@@ -12,7 +12,7 @@ use rustls::{ClientConfig, RootCertStore, ServerConfig};
 use super::authority::{member_server_name, observer_name};
 use super::pem::{certificates, key};
 use super::{IdentityError, OwnCertificate, Trust};
-use crate::kernel::domain::{MemberId, MemberName, Principal, PrincipalName};
+use crate::kernel::domain::{MemberId, MemberName, Principal, PrincipalName, SortedSet};
 
 /// Minimum size of a secret that signs, in bytes.
 const SECRET_BYTES_MIN: usize = 16;
@@ -203,7 +203,7 @@ pub fn peer_client(certificates: &[CertificateDer<'_>], cluster: &str) -> Option
     leaf.valid_dns_names().find_map(|name| {
         let (name, role) = name.strip_suffix(&suffix)?.split_once('.')?;
         let (name, role) = (PrincipalName::new(name).ok()?, role.parse().ok()?);
-        Some(Principal { name, role, groups: std::collections::BTreeSet::new() })
+        Some(Principal { name, role, groups: SortedSet::new() })
     })
 }
 

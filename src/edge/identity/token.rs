@@ -1,13 +1,12 @@
 //! Tokens of clients: shown once, kept as hashes.
 
-use std::collections::BTreeSet;
 use std::path::Path;
 
 use sha2::{Digest, Sha256};
 
 use super::IdentityError;
 use crate::kernel::domain::{
-    AccessRole, GroupName, NoSuchRole, Principal, PrincipalName, WallTime,
+    AccessRole, GroupName, NoSuchRole, Principal, PrincipalName, SortedSet, WallTime,
 };
 
 /// What a token starts with, so that people and scanners know one.
@@ -122,7 +121,7 @@ fn read_line(line: &str) -> Result<TokenEntry, String> {
         return Err("the hash is 64 hex digits, the SHA-256 of the token".to_owned());
     }
     let mut entry = TokenEntry {
-        principal: Principal { name, role, groups: BTreeSet::new() },
+        principal: Principal { name, role, groups: SortedSet::new() },
         hash: hash.to_ascii_lowercase(),
         expires: None,
     };

@@ -1,6 +1,5 @@
 //! One thing after the other: nothing is told to the kernel before what was told it before has ended.
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
@@ -11,7 +10,7 @@ use super::pass::{GateSettings, Pass, Protocol, Way};
 use super::program::Nft;
 use super::slots::Slots;
 use super::text::{self, Number};
-use crate::kernel::domain::{Epoch, Moment};
+use crate::kernel::domain::{Epoch, Moment, SortedMap, SortedSet};
 use crate::kernel::lease::{Holder, Renewal};
 
 /// Reads the clock that leases go by.
@@ -71,7 +70,7 @@ impl std::fmt::Debug for KernelGate {
 /// All ways, and whether the kernel took what it was told last.
 #[derive(Debug, Default)]
 struct Ways {
-    all: BTreeMap<Way, Known>,
+    all: SortedMap<Way, Known>,
     failed: bool,
     failures: u64,
 }
@@ -336,7 +335,7 @@ impl Worker {
 
     fn ungated(&self, renewals: Vec<Renewal>) -> Vec<Renewal> {
         let ways = locked(&self.ways);
-        let gated: BTreeSet<&Way> = ways.all.keys().collect();
+        let gated: SortedSet<&Way> = ways.all.keys().collect();
         let free =
             |renewal: &Renewal| !gated.contains(&(renewal.group.clone(), renewal.plane.clone()));
         renewals.into_iter().filter(free).collect()

@@ -1,6 +1,5 @@
 //! The name servers of this host, and which of them answer.
 
-use std::collections::BTreeMap;
 use std::net::{IpAddr, SocketAddr};
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
@@ -18,6 +17,7 @@ use tokio::time::{Instant, sleep_until, timeout};
 use super::exchange::{self, Octets, exchange};
 use super::limits;
 use super::resolv::ResolvConf;
+use crate::kernel::domain::SortedMap;
 
 /// Asked in the order of the file; one that was silent comes last, until it answers again.
 #[derive(Debug)]
@@ -140,8 +140,8 @@ struct Round {
     servers: Vec<(Arc<Server>, bool)>,
     /// Silent ones above a "no" are asked too. For IPv6 addresses, which most names do not have, that would only cost time.
     thorough: bool,
-    asked: BTreeMap<usize, Instant>,
-    said: BTreeMap<usize, Said>,
+    asked: SortedMap<usize, Instant>,
+    said: SortedMap<usize, Said>,
 }
 
 impl Round {
@@ -150,7 +150,7 @@ impl Round {
             let away = server.away().is_some();
             (server, away)
         });
-        let (asked, said) = (BTreeMap::new(), BTreeMap::new());
+        let (asked, said) = (SortedMap::new(), SortedMap::new());
         Self { servers: servers.collect(), thorough, asked, said }
     }
 

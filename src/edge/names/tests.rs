@@ -5,7 +5,6 @@ mod changes;
 mod connecting;
 mod files;
 
-use std::collections::BTreeMap;
 use std::net::{IpAddr, SocketAddr};
 use std::path::PathBuf;
 use std::sync::{Arc, Mutex};
@@ -19,7 +18,7 @@ use tokio::net::UdpSocket;
 use tokio::time::Instant;
 
 use super::{NameFault, Names};
-use crate::kernel::domain::Endpoint;
+use crate::kernel::domain::{Endpoint, SortedMap};
 
 /// Nothing here takes this long unless it is broken.
 const PATIENCE: Duration = Duration::from_secs(20);

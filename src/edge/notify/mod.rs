@@ -19,14 +19,13 @@ pub use format::{TemplateError, check_template};
 pub use sign::signature;
 pub use webhook::{Address, AddressError};
 
-use std::collections::BTreeMap;
 use std::fmt;
 use std::sync::Arc;
 
 use rustls::ClientConfig;
 
 use crate::edge::names::Names;
-use crate::kernel::domain::{EventId, NotifyName};
+use crate::kernel::domain::{EventId, NotifyName, SortedMap};
 use crate::kernel::ledger::{Format, Notify, NotifyKind};
 
 /// Bounds of telling.
@@ -96,7 +95,7 @@ pub struct Told {
 /// Tells.
 #[derive(Clone, Debug, Default)]
 pub struct Notifier {
-    local: Arc<BTreeMap<NotifyName, Local>>,
+    local: Arc<SortedMap<NotifyName, Local>>,
     /// For those of whom this node knows nothing: a format of others needs no secret.
     others: Arc<Local>,
     names: Names,
@@ -104,7 +103,7 @@ pub struct Notifier {
 
 impl Notifier {
     /// With what this node knows of each.
-    pub fn new(local: BTreeMap<NotifyName, Local>) -> Self {
+    pub fn new(local: SortedMap<NotifyName, Local>) -> Self {
         Self { local: Arc::new(local), others: Arc::default(), names: Names::of_system() }
     }
 

@@ -1,6 +1,5 @@
 //! Files of this node that checks name: secrets and authorities. One that changes is read again.
 
-use std::collections::BTreeMap;
 use std::fs::{self, File};
 use std::io::{self, Read as _};
 use std::os::unix::fs::MetadataExt as _;
@@ -11,7 +10,7 @@ use tokio::time::Instant;
 
 use super::fault::short;
 use super::limits;
-use crate::kernel::domain::ProbeFault;
+use crate::kernel::domain::{ProbeFault, SortedMap};
 
 /// What a file is read for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -46,7 +45,7 @@ struct Known {
     content: Option<Result<Arc<[u8]>, String>>,
 }
 
-type Shelf = BTreeMap<(Use, String), Arc<tokio::sync::Mutex<Known>>>;
+type Shelf = SortedMap<(Use, String), Arc<tokio::sync::Mutex<Known>>>;
 
 /// The files that were read so far.
 #[derive(Debug)]

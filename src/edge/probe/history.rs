@@ -1,6 +1,5 @@
 //! Range queries of a Prometheus (`/api/v1/query_range`), for `biplane backtest`.
 
-use std::collections::BTreeMap;
 use std::ops::RangeInclusive;
 use std::sync::Arc;
 use std::time::Duration;
@@ -21,7 +20,7 @@ use tokio_rustls::TlsConnector;
 use super::http::authority;
 use super::prometheus::escaped;
 use crate::edge::names::Names;
-use crate::kernel::domain::{Endpoint, read_json};
+use crate::kernel::domain::{Endpoint, SortedMap, read_json};
 
 /// Maximum size of Prometheus' answer to one page of a backtest, in bytes.
 const PAGE_BYTES: usize = 64 << 20;
@@ -35,7 +34,7 @@ const AGENT: &str = concat!("biplane-backtest/", env!("CARGO_PKG_VERSION"));
 pub struct RangeSeries {
     /// Its labels.
     #[serde(default)]
-    pub metric: BTreeMap<String, String>,
+    pub metric: SortedMap<String, String>,
     /// Seconds since 1970, each with its value as text. Empty for a native histogram.
     #[serde(default)]
     pub values: Vec<(f64, String)>,

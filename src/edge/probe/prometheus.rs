@@ -1,6 +1,5 @@
 //! One instant query of a Prometheus: each sample is held against the bounds.
 
-use std::collections::BTreeMap;
 use std::fmt::Write as _;
 
 use hyper::header::HeaderMap;
@@ -12,7 +11,7 @@ use super::fault::short;
 use super::http;
 use super::http::{Head, Question};
 use super::progress::Progress;
-use crate::kernel::domain::{Endpoint, MetricSample, ProbeFault, PrometheusProbe};
+use crate::kernel::domain::{Endpoint, MetricSample, ProbeFault, PrometheusProbe, SortedMap};
 
 /// What it answers, as far as it is of use.
 #[derive(Deserialize)]
@@ -37,7 +36,7 @@ struct Data {
 #[derive(Deserialize)]
 struct Sample {
     #[serde(default)]
-    metric: BTreeMap<String, String>,
+    metric: SortedMap<String, String>,
     /// When, and what as a text. One of a native histogram has none.
     value: Option<(Value, String)>,
 }
@@ -136,7 +135,7 @@ fn samples(data: Data) -> Result<Vec<Sample>, ProbeFault> {
     match data.result_type.as_str() {
         "scalar" => {
             let value = Some(serde_json::from_value(data.result).map_err(unread)?);
-            Ok(vec![Sample { metric: BTreeMap::new(), value }])
+            Ok(vec![Sample { metric: SortedMap::new(), value }])
         }
         "vector" => serde_json::from_value(data.result).map_err(unread),
         other => {
@@ -145,7 +144,7 @@ fn samples(data: Data) -> Result<Vec<Sample>, ProbeFault> {
     }
 }
 
-fn name_of(metric: &BTreeMap<String, String>) -> String {
+fn name_of(metric: &SortedMap<String, String>) -> String {
     let name = metric.get("__name__").map_or("", String::as_str);
     let labels: Vec<String> = metric
         .iter()

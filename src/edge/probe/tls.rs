@@ -1,6 +1,5 @@
 //! TLS for probes: with a certificate that must be good, or with any.
 
-use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, PoisonError};
 
 use rustls::client::danger::ServerCertVerifier;
@@ -15,7 +14,7 @@ use super::fault::{self, short};
 use super::files::{Files, Use};
 use super::limits;
 use super::verify::{Anybody, Authorities};
-use crate::kernel::domain::{Endpoint, ProbeFault};
+use crate::kernel::domain::{Endpoint, ProbeFault, SortedMap};
 
 /// Where systems keep the certificates they trust, in one file.
 const SYSTEM_ROOTS: [&str; 4] = [
@@ -66,7 +65,7 @@ struct Made {
 #[derive(Default)]
 pub(super) struct Tls {
     given: Option<Arc<RootCertStore>>,
-    made: Mutex<BTreeMap<(Whose, Protocol), Made>>,
+    made: Mutex<SortedMap<(Whose, Protocol), Made>>,
 }
 
 impl Tls {

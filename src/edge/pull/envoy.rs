@@ -3,7 +3,6 @@
 //! Envoy accepts any version, and repeats the last accepted one in each request. So the version names the epoch of each route,
 //! and a controller that has an older one refuses to answer.
 
-use std::collections::BTreeSet;
 use std::net::SocketAddr;
 
 use futures_util::future::try_join_all;
@@ -15,7 +14,7 @@ use super::http::Refusal;
 use super::limits::{MAX_RESOURCES, RESOLVE_WAIT};
 use super::table::{Placement, Table};
 use crate::edge::names::Names;
-use crate::kernel::domain::Epoch;
+use crate::kernel::domain::{Epoch, SortedSet};
 use crate::kernel::ledger::GatewayRoute;
 
 const ASSIGNMENT: &str = "type.googleapis.com/envoy.config.endpoint.v3.ClusterLoadAssignment";
@@ -26,7 +25,7 @@ pub(super) struct Request {
     #[serde(default, alias = "versionInfo")]
     version_info: String,
     #[serde(default, alias = "resourceNames")]
-    resource_names: BTreeSet<String>,
+    resource_names: SortedSet<String>,
 }
 
 impl Request {

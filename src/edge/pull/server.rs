@@ -1,6 +1,5 @@
 //! The listeners, and the state that their answers come from.
 
-use std::collections::BTreeMap;
 use std::fmt;
 use std::io;
 use std::net::{IpAddr, SocketAddr};
@@ -21,6 +20,7 @@ use super::standing::Standing;
 use super::table::Table;
 use super::{agent, http};
 use crate::edge::names::Names;
+use crate::kernel::domain::SortedMap;
 
 /// Whether a client with this address may connect.
 pub type Allows = Box<dyn Fn(IpAddr) -> bool + Send + Sync>;
@@ -96,7 +96,7 @@ impl Interfaces {
         F: Future<Output = ()> + Send + 'static,
     {
         // Each connection holds a clone of the entry for its address.
-        let mut clients: BTreeMap<IpAddr, Arc<()>> = BTreeMap::new();
+        let mut clients: SortedMap<IpAddr, Arc<()>> = SortedMap::new();
         let mut connections = JoinSet::new();
         let mut refusals = Refusals::new();
         loop {

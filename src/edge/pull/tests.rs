@@ -1,6 +1,5 @@
 //! The four forms, for each state of a group and each standing of the controller.
 
-use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -15,7 +14,7 @@ use super::limits::{MAX_PER_ADDRESS, STOOD_STILL};
 use super::server::{Known, Outcome};
 use super::*;
 use crate::edge::names::Names;
-use crate::kernel::domain::{Endpoint, Epoch, GroupName, PlaneName, Route, ServiceName};
+use crate::kernel::domain::{Endpoint, Epoch, GroupName, PlaneName, Route, ServiceName, SortedMap};
 use crate::kernel::ledger::GatewayRoute;
 
 const OVERLAP: Duration = Duration::from_secs(3);
@@ -47,7 +46,7 @@ fn table_with(group: Placement, west: &str) -> Table {
         proxy_protocol: None,
         door_check: None,
     };
-    let routes = Arc::new(BTreeMap::from([(ServiceName::new("web").unwrap(), route)]));
+    let routes = Arc::new(SortedMap::from([(ServiceName::new("web").unwrap(), route)]));
     Table::new([plane("east"), plane("west")], (4, routes), [(shop, group)].into())
 }
 

@@ -1,14 +1,12 @@
 //! The state of the cluster as gauges.
 
-use std::collections::BTreeMap;
-
 use super::names::{
     ACTIVE_PLANE, ALARMS, APPLIED_INDEX, CERTIFICATE_DAYS, CLOCK_DIFFERENCE, DRILL_COVERAGE,
     DRILL_OVERDUE, DRILLED, LAG, LEADER, OPEN_QUESTIONS, QUORUM, REPLICATION_LAG, REPORT,
     ROUTE_EPOCH, TERM, TRIED, VERDICT,
 };
 use crate::kernel::controller::{GroupStatus, MemberStatus, Status};
-use crate::kernel::domain::HealthState;
+use crate::kernel::domain::{HealthState, SortedMap};
 use crate::kernel::ledger::AlarmKind;
 
 /// Groups that have their own gauges; further ones are visible only through the API. Each series costs a scraper resources for as
@@ -38,7 +36,7 @@ pub fn record_status(status: &Status) {
 }
 
 /// Of every kind, so that one that is over goes to nothing.
-pub fn record_alarms(open: &BTreeMap<String, usize>) {
+pub fn record_alarms(open: &SortedMap<String, usize>) {
     for kind in AlarmKind::ALL {
         let count = open.get(kind.as_str()).copied().unwrap_or_default();
         metrics::gauge!(ALARMS, "kind" => kind.as_str()).set(number(count as u64));

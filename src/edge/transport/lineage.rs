@@ -2,7 +2,6 @@
 //! answer end with the speaker's lineage. One that has none is of a cluster that was never restored.
 //! A member that learns of a later generation from another member stops.
 
-use std::collections::BTreeMap;
 use std::net::IpAddr;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Instant;
@@ -11,7 +10,7 @@ use super::hello::{Answer, Hello, Lane, Mismatch, Postscript, decode};
 use super::limits::OLD_CONTROLLER_HEARD;
 use super::{Shared, TransportSettings};
 use crate::kernel::controller::limits::OLD_CONTROLLERS;
-use crate::kernel::domain::{Kinship, Lineage};
+use crate::kernel::domain::{Kinship, Lineage, SortedMap};
 
 /// The lineages that a transport has met. Clones share them.
 #[derive(Clone, Debug, Default)]
@@ -22,7 +21,7 @@ struct Met {
     /// Of an observer, which has none of its own: the greatest one so far.
     newest: Lineage,
     /// When a member of an older one last connected from each address.
-    old: BTreeMap<IpAddr, Instant>,
+    old: SortedMap<IpAddr, Instant>,
 }
 
 fn compare(theirs: Lineage, ours: Lineage) -> Result<(), Mismatch> {

@@ -27,7 +27,6 @@ mod refusal;
 mod renewal;
 mod roster;
 
-use std::collections::BTreeMap;
 use std::fmt;
 use std::io;
 use std::net::SocketAddr;
@@ -48,7 +47,7 @@ pub use roster::{Gone, Roster, Rosters};
 use crate::edge::identity::{Current, MemberTls};
 use crate::edge::names::Names;
 use crate::kernel::controller::Traffic;
-use crate::kernel::domain::{Address, Lineage, MemberId};
+use crate::kernel::domain::{Address, Lineage, MemberId, SortedMap};
 use hello::Lane;
 use outlet::Outlets;
 use refusal::RefusalLog;
@@ -76,7 +75,7 @@ pub struct TransportSettings {
     /// Where to listen for members.
     pub listen: SocketAddr,
     /// The members at the start, with or without this one. [`Rosters`] changes them.
-    pub peers: BTreeMap<MemberId, Peer>,
+    pub peers: SortedMap<MemberId, Peer>,
     /// This member's certificate, and the authorities that it trusts. When they change, every link connects again.
     pub tls: Current<MemberTls>,
     /// Certificate → member at the start. It names whoever is refused.
@@ -279,7 +278,7 @@ impl Transport {
     }
 
     /// The state of the link to each peer, for metrics and status.
-    pub fn peers(&self) -> BTreeMap<MemberId, PeerState> {
+    pub fn peers(&self) -> SortedMap<MemberId, PeerState> {
         self.shared.links.all().iter().map(|(id, link)| (*id, link.state())).collect()
     }
 

@@ -1,6 +1,5 @@
 //! Observers beside the members: they connect, and both sides speak on their connection.
 
-use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use bytes::{Bytes, BytesMut};
@@ -15,7 +14,7 @@ use super::hello::Mismatch;
 use super::limits::MAX_OBSERVER_FRAME;
 use super::queue::FrameQueue;
 use super::{Incoming, Shared};
-use crate::kernel::domain::MemberId;
+use crate::kernel::domain::{MemberId, SortedMap};
 
 /// What waits for one observer.
 #[derive(Debug, Default)]
@@ -46,10 +45,10 @@ impl Outlet {
 
 /// The observers that are connected.
 #[derive(Debug, Default)]
-pub(super) struct Outlets(Mutex<BTreeMap<MemberId, Arc<Outlet>>>);
+pub(super) struct Outlets(Mutex<SortedMap<MemberId, Arc<Outlet>>>);
 
 impl Outlets {
-    fn all(&self) -> MutexGuard<'_, BTreeMap<MemberId, Arc<Outlet>>> {
+    fn all(&self) -> MutexGuard<'_, SortedMap<MemberId, Arc<Outlet>>> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 

@@ -1,6 +1,5 @@
 //! A running `http` listener: its rules, and a backend for each of its routes.
 
-use std::collections::BTreeMap;
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
@@ -16,6 +15,7 @@ use crate::gateway::client::Told;
 use crate::gateway::route::CarriedRoute;
 use crate::gateway::settings::Listen;
 use crate::gateway::shared::Shared;
+use crate::kernel::domain::SortedMap;
 
 /// One route of a listener.
 pub(super) struct Backend {
@@ -60,7 +60,7 @@ impl Front {
             };
             (name, Arc::new(backend))
         };
-        let backends: BTreeMap<_, _> = listen.routes().map(backend).collect();
+        let backends: SortedMap<_, _> = listen.routes().map(backend).collect();
         let rule = |rule: &Rule| (rule.clone(), Arc::clone(&backends[&rule.route]));
         let mut rules: Vec<_> = mode.rules.iter().map(rule).collect();
         rules.sort_by_key(|(rule, _)| rule.rank());

@@ -1,6 +1,5 @@
 //! Connections to planes that further requests may use.
 
-use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
@@ -18,7 +17,7 @@ use super::body::RequestBody;
 use crate::gateway::limits;
 use crate::gateway::when_woken::WhenWoken;
 use crate::kernel::controller::RouteEntry;
-use crate::kernel::domain::PlaneName;
+use crate::kernel::domain::{PlaneName, SortedMap};
 
 /// Connections that are looked at for one request. An HTTP/1 connection that has just come back may not be ready yet.
 const LOOKED_AT: usize = 8;
@@ -101,10 +100,10 @@ struct Kept {
 
 /// The connections of one route. The gateway's `connections` limits their number.
 #[derive(Default)]
-pub(super) struct Pool(Mutex<BTreeMap<PlaneName, Kept>>);
+pub(super) struct Pool(Mutex<SortedMap<PlaneName, Kept>>);
 
 impl Pool {
-    fn planes(&self) -> MutexGuard<'_, BTreeMap<PlaneName, Kept>> {
+    fn planes(&self) -> MutexGuard<'_, SortedMap<PlaneName, Kept>> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 

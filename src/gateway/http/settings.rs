@@ -1,13 +1,12 @@
 //! The settings of an `http` listener.
 
-use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use super::rules::Rule;
 use crate::edge::identity::CompanyFiles;
 use crate::gateway::limits;
-use crate::kernel::domain::ServiceName;
+use crate::kernel::domain::{ServiceName, SortedMap};
 
 /// What an `http` listener has beyond a `tcp` one.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -19,7 +18,7 @@ pub struct HttpMode {
     /// A client's connection is closed after this long without a request.
     pub idle_timeout: Duration,
     /// For those of its routes that differ from the default.
-    pub upstreams: BTreeMap<ServiceName, UpstreamSettings>,
+    pub upstreams: SortedMap<ServiceName, UpstreamSettings>,
 }
 
 impl HttpMode {

@@ -10,7 +10,7 @@ mod members;
 mod saved;
 mod shown;
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::VecDeque;
 use std::fmt;
 
 use bytes::Bytes;
@@ -23,7 +23,7 @@ use super::{
     ConsensusError, ConsensusOutput, ConsensusSettings, NotProposed, ReadContext, WireError, admit,
     codec, election, limits,
 };
-use crate::kernel::domain::{Incarnation, MemberId};
+use crate::kernel::domain::{Incarnation, MemberId, SortedMap};
 use crate::kernel::mutants::{self, Mutant};
 
 /// The second half of a ready: what waits for the disk.
@@ -51,7 +51,7 @@ pub struct Consensus {
     role: (u64, u64, bool),
     ticks: u64,
     /// When, in ticks, each peer was last heard.
-    heard: BTreeMap<u64, u64>,
+    heard: SortedMap<u64, u64>,
     outputs: VecDeque<ConsensusOutput>,
     /// Nothing was done since [`Self::poll`] found that nothing is wanted: to ask raft costs more than to remember it.
     settled: bool,
@@ -108,7 +108,7 @@ impl Consensus {
             unjudged: VecDeque::new(),
             role,
             ticks: 0,
-            heard: BTreeMap::new(),
+            heard: SortedMap::new(),
             outputs: VecDeque::new(),
             settled: false,
         })

@@ -20,10 +20,11 @@ pub(super) fn timeout(
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::kernel::domain::SortedSet;
 
     #[test]
     fn a_timeout_stays_in_its_range_and_differs_between_members_and_terms() {
-        let mut seen = std::collections::BTreeSet::new();
+        let mut seen = SortedSet::new();
         for id in 1..=3 {
             for term in 0..20 {
                 let ticks = timeout(7, id, term, 1, (10, 20));
@@ -31,7 +32,7 @@ mod tests {
                 seen.insert((id, term, ticks));
             }
         }
-        let distinct: std::collections::BTreeSet<_> = seen.iter().map(|(_, _, t)| *t).collect();
+        let distinct: SortedSet<_> = seen.iter().map(|(_, _, t)| *t).collect();
         assert!(distinct.len() > 5, "{distinct:?}");
         assert_eq!(timeout(7, 1, 1, 1, (10, 10)), 10);
     }

@@ -1,12 +1,11 @@
 //! What consensus asks of a disk: own records, with no protobuf in them.
 
-use std::collections::BTreeSet;
 use std::fmt;
 
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
-use crate::kernel::domain::Incarnation;
+use crate::kernel::domain::{Incarnation, SortedSet};
 
 /// Raft's term, vote and commit index (Raft paper, figure 2: persistent state).
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -59,7 +58,7 @@ impl Membership {
     pub fn same_as(&self, other: &Self) -> bool {
         let Self { voters, learners, voters_outgoing, learners_next, auto_leave } = other;
         let same = |mine: &[u64], theirs: &[u64]| {
-            mine.iter().collect::<BTreeSet<_>>() == theirs.iter().collect::<BTreeSet<_>>()
+            mine.iter().collect::<SortedSet<_>>() == theirs.iter().collect::<SortedSet<_>>()
         };
         same(&self.voters, voters)
             && same(&self.learners, learners)
@@ -81,7 +80,7 @@ impl Membership {
     /// Whether a correct leader could have made it. Raft panics at others.
     pub(super) fn is_sound(&self) -> bool {
         let distinct = |ids: &[u64]| {
-            !ids.contains(&0) && ids.iter().collect::<BTreeSet<_>>().len() == ids.len()
+            !ids.contains(&0) && ids.iter().collect::<SortedSet<_>>().len() == ids.len()
         };
         [&self.voters, &self.learners, &self.voters_outgoing].into_iter().all(|ids| distinct(ids))
             && !self.voters.is_empty()
@@ -99,7 +98,7 @@ impl fmt::Display for Membership {
             (" and learners", &self.learners),
         ];
         for (name, ids) in parts.into_iter().filter(|(_, ids)| !ids.is_empty()) {
-            write!(f, "{name} {:?}", ids.iter().collect::<BTreeSet<_>>())?;
+            write!(f, "{name} {:?}", ids.iter().collect::<SortedSet<_>>())?;
         }
         Ok(())
     }

@@ -1,6 +1,5 @@
 //! What can happen to a controller.
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use bytes::Bytes;
@@ -13,7 +12,7 @@ use super::upkeep_report::UpkeepReport;
 use crate::kernel::domain::{
     AlarmId, AskId, DrillId, Epoch, GatewayName, GroupName, HolderName, HostName, Incarnation,
     MemberId, MemberName, MetricSample, PlaneName, PrincipalName, ProbeResult, RuleName,
-    ServiceName, ShiftId, SwitchoverId, WallTime, as_text,
+    ServiceName, ShiftId, SortedMap, SortedSet, SwitchoverId, WallTime, as_text,
 };
 use crate::kernel::drill::DrillKind;
 use crate::kernel::lease::{Holder, Renewal, Run, Unwell};
@@ -208,11 +207,11 @@ pub enum Action {
         /// On which host it runs.
         host: HostName,
         /// On which planes.
-        planes: BTreeSet<PlaneName>,
+        planes: SortedSet<PlaneName>,
         /// Of which groups.
-        groups: BTreeSet<GroupName>,
+        groups: SortedSet<GroupName>,
         /// Processes of its name that ran before it on its disk, and have ended.
-        after: BTreeSet<Run>,
+        after: SortedSet<Run>,
         /// Whether it is a gateway.
         gateway: bool,
     },
@@ -257,20 +256,20 @@ pub enum Action {
         /// Who.
         holder: Holder,
         /// For which groups, on which plane, at which epoch.
-        acts: BTreeMap<GroupName, (PlaneName, Epoch)>,
+        acts: SortedMap<GroupName, (PlaneName, Epoch)>,
         /// For which groups what it started is not well.
-        unwell: BTreeMap<GroupName, Unwell>,
+        unwell: SortedMap<GroupName, Unwell>,
     },
     /// A holder has stopped, for these fences.
     Return {
         /// Who.
         holder: Holder,
         /// The entries that fenced, by group.
-        fences: BTreeMap<GroupName, u64>,
+        fences: SortedMap<GroupName, u64>,
         /// Processes of its name that ran before it on its disk, and have ended.
-        after: BTreeSet<Run>,
+        after: SortedSet<Run>,
         /// For these groups whatever fence stands or comes: it ends.
-        resigns: BTreeSet<GroupName>,
+        resigns: SortedSet<GroupName>,
     },
     /// A person says that nobody acts any more on any host of a plane that is fenced. Another one has to approve.
     Certify {
@@ -302,7 +301,7 @@ pub enum Action {
         /// Which.
         ruleset: u32,
         /// The members that cannot say whether they know it.
-        lost: BTreeSet<MemberName>,
+        lost: SortedSet<MemberName>,
     },
     /// Whoever is called so is granted nothing any more.
     RemoveHolder {
@@ -362,7 +361,7 @@ pub struct SwitchRequest {
     pub accept_loss: Option<AcceptedLoss>,
     /// Safety rules that are not to stand in the way.
     #[serde(default)]
-    pub overrides: Arc<BTreeSet<RuleName>>,
+    pub overrides: Arc<SortedSet<RuleName>>,
     /// It begins when another person has approved.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub proposed: bool,
@@ -383,8 +382,8 @@ pub struct DrillRequest {
     /// For so many milliseconds the group stays there.
     pub stay_ms: u64,
     /// Safety rules that are not to stand in its way.
-    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
-    pub overrides: BTreeSet<RuleName>,
+    #[serde(default, skip_serializing_if = "SortedSet::is_empty")]
+    pub overrides: SortedSet<RuleName>,
     /// Why.
     pub reason: String,
 }
@@ -429,15 +428,15 @@ pub struct GatewayReport {
     /// Of its process.
     pub incarnation: Incarnation,
     /// Which epoch of each group it has carried out.
-    pub groups: BTreeMap<GroupName, Epoch>,
+    pub groups: SortedMap<GroupName, Epoch>,
     /// Connections lost since the process started: neither plane took them, or they broke before an answer, or were cut.
     pub connections_failed: u64,
     /// The same by group; groups that lost none are left out.
     #[serde(default)]
-    pub lost: BTreeMap<GroupName, u64>,
+    pub lost: SortedMap<GroupName, u64>,
     /// What became of the connections of each group since its route changed.
     #[serde(default)]
-    pub traffic: BTreeMap<GroupName, Traffic>,
+    pub traffic: SortedMap<GroupName, Traffic>,
 }
 
 /// What came of an effect.

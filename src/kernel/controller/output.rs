@@ -1,7 +1,6 @@
 //! What a controller wants done. The shell makes no choices: it does what an output says and returns a
 //! receipt as an input.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -16,7 +15,7 @@ use crate::kernel::consensus::PersistBatch;
 use crate::kernel::domain::{
     Address, AskId, DeviceName, DrillId, Endpoint, Epoch, EvacuationId, EventId, GroupName,
     HostName, MemberId, Moment, NotifyName, PlaneName, ProbeOrder, ProbeTarget, Reason, ShiftId,
-    SwitchoverId, Timer,
+    SortedMap, SwitchoverId, Timer,
 };
 use crate::kernel::lease::Answer;
 use crate::kernel::ledger::{AuditRecord, Change, Notify, RefusalReason};
@@ -245,7 +244,7 @@ pub enum Response {
     /// Committed for a holder's groups, but for those that are named, each with the reason.
     Leases {
         /// Those.
-        refused: BTreeMap<GroupName, RefusalReason>,
+        refused: SortedMap<GroupName, RefusalReason>,
     },
     /// What a holder's renewals come to, each with the renewal itself.
     Renewed(Vec<Answer>),

@@ -1,8 +1,6 @@
 //! What members tell each other, as bytes: postcard behind a format number. Commands inside are JSON, so that
 //! an older leader logs what a newer member says without understanding it all.
 
-use std::collections::BTreeMap;
-
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
@@ -10,7 +8,7 @@ use super::credential_report::CredentialReport;
 use super::input::{DataPlaneHint, GatewayReport};
 use super::upkeep_report::UpkeepReport;
 use crate::kernel::domain::{
-    Epoch, GatewayName, GroupName, Incarnation, QuestionId, ServiceName, SwitchoverId,
+    Epoch, GatewayName, GroupName, Incarnation, QuestionId, ServiceName, SortedMap, SwitchoverId,
 };
 use crate::kernel::lease::Holder;
 use crate::kernel::ledger::{Ballot, Command, ObserverState};
@@ -56,15 +54,15 @@ pub(super) enum PeerMessage {
     /// The agents and gateways whose renewals this member was asked for since it said so last: to everybody who knows ruleset 5.
     Holders(Vec<Holder>),
     /// How many connections of each group a gateway's process has lost so far: to everybody who knows ruleset 5.
-    Losses(GatewayName, Incarnation, BTreeMap<GroupName, u64>),
+    Losses(GatewayName, Incarnation, SortedMap<GroupName, u64>),
     /// What a gateway counted of the groups that it carries: to everybody who knows ruleset 5.
-    Traffic(GatewayName, BTreeMap<GroupName, Traffic>),
+    Traffic(GatewayName, SortedMap<GroupName, Traffic>),
     /// What this member knows about certificates and tokens: to everybody who knows ruleset 9.
     Credentials(CredentialReport),
     /// What this member knows about its backups and about old controllers: to everybody who knows ruleset 9.
     Upkeep(UpkeepReport),
     /// From the leader: whom verifications wait for. Since ruleset 10.
-    Awaited(BTreeMap<SwitchoverId, Vec<String>>),
+    Awaited(SortedMap<SwitchoverId, Vec<String>>),
 }
 
 /// What members pass on of a [`GatewayReport`]: what it counted travels by itself, for older members.
@@ -72,7 +70,7 @@ pub(super) enum PeerMessage {
 pub(super) struct GatewayWord {
     gateway: GatewayName,
     incarnation: Incarnation,
-    groups: BTreeMap<GroupName, Epoch>,
+    groups: SortedMap<GroupName, Epoch>,
     connections_failed: u64,
 }
 
@@ -92,8 +90,8 @@ impl From<GatewayWord> for GatewayReport {
             incarnation,
             groups,
             connections_failed,
-            lost: BTreeMap::new(),
-            traffic: BTreeMap::new(),
+            lost: SortedMap::new(),
+            traffic: SortedMap::new(),
         }
     }
 }
@@ -195,20 +193,21 @@ impl PeerMessage {
 
 #[cfg(test)]
 mod tests {
-    use std::collections::BTreeSet;
     use std::sync::Arc;
 
     use proptest::prelude::*;
 
     use super::*;
-    use crate::kernel::domain::{HealthState, HolderName, MemberId, PlaneName, StatePair};
+    use crate::kernel::domain::{
+        HealthState, HolderName, MemberId, PlaneName, SortedSet, StatePair,
+    };
     use crate::kernel::lease::Run;
     use crate::kernel::ledger::RequestKey;
 
     fn brief() -> Brief {
         let web = ServiceName::new("web").expect("a good name");
         let pair = StatePair([HealthState::Up, HealthState::Down]);
-        let states = BTreeMap::from([(web.clone(), pair)]);
+        let states = SortedMap::from([(web.clone(), pair)]);
         let incarnation = Incarnation(2);
         let (seq, isolated, lost) = (5, false, true);
         let ballot = Ballot { incarnation, seq, isolated, states: states.clone() };
@@ -232,12 +231,12 @@ mod tests {
         let report = GatewayReport {
             gateway: gateway.clone(),
             incarnation: Incarnation(4),
-            groups: BTreeMap::from([(group.clone(), Epoch { generation: 1, counter: 300 })]),
+            groups: SortedMap::from([(group.clone(), Epoch { generation: 1, counter: 300 })]),
             connections_failed: 2,
-            lost: BTreeMap::new(),
-            traffic: BTreeMap::new(),
+            lost: SortedMap::new(),
+            traffic: SortedMap::new(),
         };
-        let lost = BTreeMap::from([(group.clone(), 300)]);
+        let lost = SortedMap::from([(group.clone(), 300)]);
         let losses = PeerMessage::Losses(gateway.clone(), Incarnation(4), lost);
         let heartbeat = PeerMessage::Heartbeat {
             incarnation: Incarnation(3),
@@ -301,7 +300,7 @@ mod tests {
         let freeze = |reason: usize| Command::Freeze {
             request: RequestKey::new(MemberId(1), Incarnation(1), 1),
             by: String::new(),
-            groups: BTreeSet::new(),
+            groups: SortedSet::new(),
             on: true,
             reason: "r".repeat(reason),
             for_ms: None,

@@ -1,11 +1,10 @@
 //! Publishing: what DNS, gateways and people are shown. Everything in it is committed and durable.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use super::member::participation::{BEHIND, SLOW_DISK};
 use super::{Controller, Output, ReadDetails, View, limits};
-use crate::kernel::domain::SwitchoverId;
+use crate::kernel::domain::{SortedMap, SwitchoverId};
 
 impl Controller {
     pub(super) fn publish(&mut self) {
@@ -75,7 +74,7 @@ impl Controller {
             gateways: self.soft.gateways.shown(),
             holders: Arc::clone(self.soft.holders.heard()),
             details,
-            seen: BTreeMap::new(),
+            seen: SortedMap::new(),
             apart: self
                 .soft
                 .peers

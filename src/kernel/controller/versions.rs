@@ -1,11 +1,10 @@
 //! The versions of the members, and the setting that says when their newest ruleset comes into force.
 
-use std::collections::BTreeMap;
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
-use crate::kernel::domain::{MemberId, Moment};
+use crate::kernel::domain::{MemberId, Moment, SortedMap};
 
 /// When a leader raises the ruleset that every member knows.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -23,7 +22,7 @@ pub enum Raise {
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct UpgradeShown {
     /// The newest ruleset of each member that has said it.
-    pub known: BTreeMap<MemberId, u32>,
+    pub known: SortedMap<MemberId, u32>,
     /// This node's setting.
     pub raise: Raise,
     /// A ruleset above the one in force that every member knows, and since when.

@@ -1,6 +1,5 @@
 //! Who may do what: roles of clients, and how far a role reaches.
 
-use std::collections::BTreeSet;
 use std::fmt;
 use std::str::FromStr;
 
@@ -8,6 +7,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::{GroupName, PrincipalName};
+use crate::kernel::domain::sorted::SortedSet;
 
 /// What a client may do.
 #[derive(
@@ -72,8 +72,8 @@ pub struct Principal {
     /// What it may do.
     pub role: AccessRole,
     /// The groups that it may act on; all when empty.
-    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
-    pub groups: BTreeSet<GroupName>,
+    #[serde(default, skip_serializing_if = "SortedSet::is_empty")]
+    pub groups: SortedSet<GroupName>,
 }
 
 impl Principal {

@@ -1,6 +1,5 @@
 //! What is known of a drill: kept in the ledger, and shown as it is kept.
 
-use std::collections::BTreeSet;
 use std::fmt;
 
 use schemars::JsonSchema;
@@ -8,8 +7,8 @@ use serde::{Deserialize, Serialize};
 
 use super::table::State;
 use crate::kernel::domain::{
-    DrillId, GroupName, LedgerTime, PlaneName, Reason, Reasons, RuleName, Stamp, SwitchoverId,
-    Verdict, WallTime, reasons,
+    DrillId, GroupName, LedgerTime, PlaneName, Reason, Reasons, RuleName, SortedSet, Stamp,
+    SwitchoverId, Verdict, WallTime, reasons,
 };
 
 /// What is practised.
@@ -75,8 +74,8 @@ pub struct Drill {
     /// For so many milliseconds the group stays there.
     pub stay_ms: u64,
     /// Safety rules that are not to stand in the way of the switchover there, by their names.
-    #[serde(default, rename = "override", skip_serializing_if = "BTreeSet::is_empty")]
-    pub overrides: BTreeSet<RuleName>,
+    #[serde(default, rename = "override", skip_serializing_if = "SortedSet::is_empty")]
+    pub overrides: SortedSet<RuleName>,
     /// Of `controllers`: the term whose leader is to hand over.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub term: Option<u64>,
@@ -176,7 +175,7 @@ mod tests {
             scheduled: None,
             goal_ms,
             stay_ms: 0,
-            overrides: BTreeSet::new(),
+            overrides: SortedSet::new(),
             term: None,
             state: State::Returning,
             began: stamp,

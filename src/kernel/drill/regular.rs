@@ -1,12 +1,11 @@
 //! Drills that begin by themselves.
 
-use std::collections::BTreeSet;
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
 use super::record::DrillKind;
-use crate::kernel::domain::RuleName;
+use crate::kernel::domain::{RuleName, SortedSet};
 use crate::kernel::schedule::Written;
 
 /// What a group's table `drill` says.
@@ -24,6 +23,6 @@ pub struct RegularDrill {
     /// One that could not be begun within this is not made up for.
     pub late: Duration,
     /// Safety rules that are not to stand in its way.
-    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
-    pub overrides: BTreeSet<RuleName>,
+    #[serde(default, skip_serializing_if = "SortedSet::is_empty")]
+    pub overrides: SortedSet<RuleName>,
 }

@@ -1,13 +1,14 @@
 //! What is probed and for whom: equal checks of one endpoint are probed once.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
 use super::{Require, Service, limits};
-use crate::kernel::domain::{CheckName, Endpoint, PlaneName, ProbeKind, ProbeTarget, ServiceName};
+use crate::kernel::domain::{
+    CheckName, Endpoint, PlaneName, ProbeKind, ProbeTarget, ServiceName, SortedMap,
+};
 
 /// One target with everything that decides how and how often it is probed and how it is judged.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
@@ -52,11 +53,11 @@ pub(super) struct Layout {
 impl Layout {
     pub(super) fn new(
         planes: &[PlaneName; 2],
-        services: &BTreeMap<ServiceName, Service>,
+        services: &SortedMap<ServiceName, Service>,
         references: &[Endpoint],
         reference_interval: Duration,
     ) -> Self {
-        let mut numbers: BTreeMap<ProbeSpec, usize> = BTreeMap::new();
+        let mut numbers: SortedMap<ProbeSpec, usize> = SortedMap::new();
         for check in services.values().flat_map(|service| service.checks.values()) {
             for target in planes.iter().filter_map(|plane| check.targets.get(plane)) {
                 numbers.insert(spec_of(check, target), 0);
@@ -127,7 +128,7 @@ impl Layout {
 /// thresholds are not equal. Intervals are jittered, so it may be up to a ninth more for a while.
 pub fn probe_rate(
     planes: &[PlaneName; 2],
-    services: &BTreeMap<ServiceName, Service>,
+    services: &SortedMap<ServiceName, Service>,
     references: &[Endpoint],
     reference_interval: Duration,
 ) -> u64 {

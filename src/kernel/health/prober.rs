@@ -1,6 +1,6 @@
 //! Everything that one observer probes, and what it makes of the results.
 
-use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::collections::VecDeque;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -12,7 +12,7 @@ use super::target::Target;
 use super::{CheckState, Service, evaluate};
 use crate::kernel::domain::{
     CheckName, Endpoint, HealthState, Moment, PlaneName, ProbeFault, ProbeId, ProbeOrder,
-    ProbeResult, ServiceName, StatePair,
+    ProbeResult, ServiceName, SortedMap, SortedSet, StatePair,
 };
 
 /// What a result changed. Lists are in the order of the services' names and name nothing twice.
@@ -53,14 +53,14 @@ pub struct Prober {
     /// By the target's number.
     targets: Vec<Target>,
     /// Each target once, by its `due`.
-    queue: BTreeSet<(Moment, usize)>,
-    in_flight: BTreeMap<ProbeId, usize>,
+    queue: SortedSet<(Moment, usize)>,
+    in_flight: SortedMap<ProbeId, usize>,
     /// By the service's place, then plane.
     known: Vec<[Known; 2]>,
-    reports: BTreeMap<ServiceName, StatePair>,
-    suspects: BTreeMap<ServiceName, [bool; 2]>,
+    reports: SortedMap<ServiceName, StatePair>,
+    suspects: SortedMap<ServiceName, [bool; 2]>,
     /// Targets whose checks are unknown because they cannot be made.
-    unmade: BTreeSet<usize>,
+    unmade: SortedSet<usize>,
     /// What probes that were given up have changed since it was last asked for: targets, and what was known of them.
     #[serde(skip)]
     given_up: Vec<(usize, (CheckState, bool))>,
@@ -74,12 +74,12 @@ impl Prober {
             last_id: 0,
             layout: Arc::default(),
             targets: Vec::new(),
-            queue: BTreeSet::new(),
-            in_flight: BTreeMap::new(),
+            queue: SortedSet::new(),
+            in_flight: SortedMap::new(),
             known: Vec::new(),
-            reports: BTreeMap::new(),
-            suspects: BTreeMap::new(),
-            unmade: BTreeSet::new(),
+            reports: SortedMap::new(),
+            suspects: SortedMap::new(),
+            unmade: SortedSet::new(),
             given_up: Vec::new(),
         }
     }
@@ -90,12 +90,12 @@ impl Prober {
         &mut self,
         now: Moment,
         planes: &[PlaneName; 2],
-        services: &BTreeMap<ServiceName, Service>,
+        services: &SortedMap<ServiceName, Service>,
         references: &[Endpoint],
         reference_interval: Duration,
     ) {
         let layout = Layout::new(planes, services, references, reference_interval);
-        let mut kept: BTreeMap<Judged, VecDeque<Target>> = BTreeMap::new();
+        let mut kept: SortedMap<Judged, VecDeque<Target>> = SortedMap::new();
         for (spec, target) in self.layout.specs.iter().zip(std::mem::take(&mut self.targets)) {
             kept.entry(spec.judged.clone()).or_default().push_back(target);
         }
@@ -303,13 +303,13 @@ impl Prober {
 
     /// Probes the targets of these services at once, because a hint speaks against them; a target in flight is probed
     /// again after it. No target is probed more often than its `fast_interval`.
-    pub fn hasten(&mut self, now: Moment, services: &BTreeSet<ServiceName>) {
+    pub fn hasten(&mut self, now: Moment, services: &SortedSet<ServiceName>) {
         self.hasten_services(now, services, false);
     }
 
     /// The same for a question that is seen now, and for the reference targets: what is in flight began before it and does
     /// not answer it, so a fresh probe starts beside it.
-    pub fn question(&mut self, now: Moment, services: &BTreeSet<ServiceName>) {
+    pub fn question(&mut self, now: Moment, services: &SortedSet<ServiceName>) {
         self.hasten_services(now, services, true);
         let layout = Arc::clone(&self.layout);
         for number in &layout.references {
@@ -317,7 +317,7 @@ impl Prober {
         }
     }
 
-    fn hasten_services(&mut self, now: Moment, services: &BTreeSet<ServiceName>, beside: bool) {
+    fn hasten_services(&mut self, now: Moment, services: &SortedSet<ServiceName>, beside: bool) {
         let layout = Arc::clone(&self.layout);
         for place in services.iter().filter_map(|name| layout.service(name)) {
             for number in layout.targets_of(place) {
@@ -355,13 +355,13 @@ impl Prober {
     }
 
     /// The debounced view of every configured service.
-    pub fn reports(&self) -> &BTreeMap<ServiceName, StatePair> {
+    pub fn reports(&self) -> &SortedMap<ServiceName, StatePair> {
         &self.reports
     }
 
     /// The services against which something speaks, by plane: a check whose newest probe failed, or a report
     /// of down or degraded. Services without suspicion are not listed.
-    pub fn suspects(&self) -> &BTreeMap<ServiceName, [bool; 2]> {
+    pub fn suspects(&self) -> &SortedMap<ServiceName, [bool; 2]> {
         &self.suspects
     }
 
@@ -400,7 +400,7 @@ impl Prober {
         &self,
         service: &ServiceName,
         now: Moment,
-    ) -> Option<[BTreeMap<CheckName, CheckSeen>; 2]> {
+    ) -> Option<[SortedMap<CheckName, CheckSeen>; 2]> {
         let service = &self.layout.services[self.layout.service(service)?];
         Some([0, 1].map(|plane| {
             let seen = service.checks.iter().filter_map(|(name, numbers)| {
@@ -413,7 +413,7 @@ impl Prober {
     }
 
     /// What is known of each check of a service, in words, by plane; nothing for an unknown service.
-    pub fn describe(&self, service: &ServiceName) -> Option<[BTreeMap<CheckName, String>; 2]> {
+    pub fn describe(&self, service: &ServiceName) -> Option<[SortedMap<CheckName, String>; 2]> {
         let service = &self.layout.services[self.layout.service(service)?];
         Some([0, 1].map(|plane| {
             let words = service.checks.iter().map(|(name, numbers)| {

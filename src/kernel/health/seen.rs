@@ -1,13 +1,15 @@
 //! What one observer has seen of each check: thresholds, state, and the last samples, for people.
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::VecDeque;
 use std::time::Duration;
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::limits;
-use crate::kernel::domain::{CheckName, Moment, PlaneName, ProbeFault, ProbeResult, ServiceName};
+use crate::kernel::domain::{
+    CheckName, Moment, PlaneName, ProbeFault, ProbeResult, ServiceName, SortedMap,
+};
 
 /// One probe that ended.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -78,7 +80,7 @@ pub struct CheckSeen {
 }
 
 /// Of one observer: service → plane → check.
-pub type Seen = BTreeMap<ServiceName, BTreeMap<PlaneName, BTreeMap<CheckName, CheckSeen>>>;
+pub type Seen = SortedMap<ServiceName, SortedMap<PlaneName, SortedMap<CheckName, CheckSeen>>>;
 
 pub(super) fn millis(span: Duration) -> u64 {
     u64::try_from(span.as_millis()).unwrap_or(u64::MAX)

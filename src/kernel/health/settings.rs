@@ -1,12 +1,11 @@
 //! What the cluster file says of a service and its checks.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
-use crate::kernel::domain::{CheckName, PlaneName, ProbeKind, ProbeTarget, ServiceName};
+use crate::kernel::domain::{CheckName, PlaneName, ProbeKind, ProbeTarget, ServiceName, SortedMap};
 
 /// How many of a service's checks must pass for its expression to hold.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -25,7 +24,7 @@ pub enum Require {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Check {
     /// What is probed on each plane; both planes are there.
-    pub targets: BTreeMap<PlaneName, Arc<ProbeTarget>>,
+    pub targets: SortedMap<PlaneName, Arc<ProbeTarget>>,
     /// Between the starts of two probes while report and results agree.
     pub interval: Duration,
     /// The same while they disagree.
@@ -45,7 +44,7 @@ pub struct Service {
     /// Whether its outage takes the group out; a supporting service is only shown.
     pub critical: bool,
     /// Its checks; never empty.
-    pub checks: BTreeMap<CheckName, Check>,
+    pub checks: SortedMap<CheckName, Check>,
     /// How many of them must pass.
     #[serde(default)]
     pub require: Require,

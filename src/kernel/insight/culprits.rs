@@ -1,9 +1,10 @@
 //! Likely culprits: the services whose rise is not explained by the services that they call.
 
 use std::cmp::Reverse;
-use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
+
+use crate::kernel::domain::{SortedMap, SortedSet};
 
 /// Likely culprits that are named.
 pub const MAX_CULPRITS: usize = 3;
@@ -12,9 +13,9 @@ pub const MAX_CULPRITS: usize = 3;
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Calls {
     /// Caller and callee.
-    edges: BTreeSet<(usize, usize)>,
-    rates: BTreeMap<usize, u64>,
-    exempt: BTreeSet<usize>,
+    edges: SortedSet<(usize, usize)>,
+    rates: SortedMap<usize, u64>,
+    exempt: SortedSet<usize>,
 }
 
 impl Calls {

@@ -1,7 +1,6 @@
 //! The holder's side: when it may act, and when it must stop by itself. It rests on its own clock alone, read at the point of use;
 //! timers are hints (rule 1).
 
-use std::collections::BTreeMap;
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
@@ -9,7 +8,7 @@ use serde::{Deserialize, Serialize};
 use super::limits::RENEWALS_SENT;
 use super::renewal::{Holder, Renewal};
 use super::terms::Terms;
-use crate::kernel::domain::{Epoch, GroupName, Moment, PlaneName};
+use crate::kernel::domain::{Epoch, GroupName, Moment, PlaneName, SortedMap};
 use crate::kernel::mutants::{self, Mutant};
 
 /// Where a holder stands with one group.
@@ -107,7 +106,7 @@ pub struct Hold {
     plane: PlaneName,
     terms: Terms,
     seq: u64,
-    sent: BTreeMap<u64, Sent>,
+    sent: SortedMap<u64, Sent>,
     lease: Option<Lease>,
     /// Nothing at this epoch or an older one is ever held again: it was fenced here, or before this process.
     fenced: Option<Epoch>,
@@ -133,7 +132,7 @@ impl Hold {
             plane,
             terms,
             seq: 0,
-            sent: BTreeMap::new(),
+            sent: SortedMap::new(),
             lease: None,
             fenced,
             owed: None,

@@ -1,12 +1,11 @@
 //! When a controller's own process applied what is waited for, on its own clock: rule 4 of the wait.
 
-use std::collections::BTreeMap;
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
 use super::tenure::{Proof, Tenure};
-use crate::kernel::domain::{GroupName, Moment, pairs};
+use crate::kernel::domain::{GroupName, Moment, SortedMap, pairs};
 use crate::kernel::mutants::{self, Mutant};
 
 /// Under M41 alone: where the append of a fence is noted, whose index is not known yet.
@@ -14,7 +13,7 @@ const APPENDED: u64 = u64::MAX;
 
 /// Notes of one process. A process that is started again notes anew when it applies again, which is later and never too early.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
-pub struct Notes(#[serde(with = "pairs")] BTreeMap<(GroupName, u64), Moment>);
+pub struct Notes(#[serde(with = "pairs")] SortedMap<(GroupName, u64), Moment>);
 
 impl Notes {
     /// This process has just applied the entry at an index, which fences the group or ends a registration.

@@ -1,7 +1,6 @@
 //! What the log says of an exclusive group's lease: who may act, who might still, and what is accounted for. Part of the ledger's
 //! state: a fold of commands, each total, each refused with a reason that changes nothing.
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
@@ -11,7 +10,7 @@ use super::limits::{REGISTERED, RUNS_FOLLOWED};
 use super::renewal::{Holder, Run, Unwell};
 use super::tenure_error::{Outcome, TenureError};
 use super::terms::Terms;
-use crate::kernel::domain::{Epoch, HolderName, HostName, PlaneName, pairs};
+use crate::kernel::domain::{Epoch, HolderName, HostName, PlaneName, SortedMap, SortedSet, pairs};
 use crate::kernel::mutants::{self, Mutant};
 
 mod fenced;
@@ -61,8 +60,8 @@ pub struct Registration {
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub gateway: bool,
     /// Those of its name that ran before it: what they said is late, and takes its seat from nobody.
-    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
-    pub after: BTreeSet<Run>,
+    #[serde(default, skip_serializing_if = "SortedSet::is_empty")]
+    pub after: SortedSet<Run>,
 }
 
 impl Registration {
@@ -110,10 +109,10 @@ pub struct Tenure {
     last: Epoch,
     fence: Option<Fence>,
     #[serde(with = "pairs")]
-    seats: BTreeMap<Seat, Registration>,
+    seats: SortedMap<Seat, Registration>,
     /// What was asked last to cut off each host whose holders are waited for.
-    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
-    asked: BTreeMap<HostName, Asked>,
+    #[serde(default, skip_serializing_if = "SortedMap::is_empty")]
+    asked: SortedMap<HostName, Asked>,
     /// Whether somebody has resigned from the plane that may act, since it may.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     resigned: bool,
@@ -134,8 +133,8 @@ impl Tenure {
     /// A group begins: this plane may act, at this epoch.
     pub const fn new(plane: PlaneName, epoch: Epoch, terms: Terms) -> Self {
         let active = Some((plane, epoch));
-        let seats = BTreeMap::new();
-        let asked = BTreeMap::new();
+        let seats = SortedMap::new();
+        let asked = SortedMap::new();
         let (fence, resigned) = (None, false);
         let (last, longest, began) = (epoch, terms, 0);
         Self { active, last, fence, seats, asked, resigned, terms, longest, began }
@@ -190,7 +189,7 @@ impl Tenure {
     }
 
     /// Everybody who is registered, or was and is waited for.
-    pub const fn seats(&self) -> &BTreeMap<Seat, Registration> {
+    pub const fn seats(&self) -> &SortedMap<Seat, Registration> {
         &self.seats
     }
 
@@ -228,7 +227,7 @@ impl Tenure {
     pub fn register(
         &mut self,
         seat: Seat,
-        (host, after): (HostName, &BTreeSet<Run>),
+        (host, after): (HostName, &SortedSet<Run>),
         index: u64,
     ) -> Outcome {
         if let Some(fence) = self.fence.as_ref().filter(|fence| fence.plane == seat.plane) {
@@ -259,7 +258,7 @@ impl Tenure {
         let theirs = self.seats.iter().filter(|(other, known)| followed(other, known));
         let theirs = theirs.flat_map(|(_, known)| known.after.iter());
         let all = after.iter().chain(theirs).copied().filter(|run| *run != seat.holder.run);
-        let mut before = BTreeSet::new();
+        let mut before = SortedSet::new();
         for run in all {
             if before.len() < RUNS_FOLLOWED {
                 before.insert(run);
@@ -401,7 +400,7 @@ impl Tenure {
     ///
     /// # Errors
     /// When that fence does not stand, or the process is not waited for.
-    pub fn returned(&mut self, holder: &Holder, after: &BTreeSet<Run>, fence: u64) -> Outcome {
+    pub fn returned(&mut self, holder: &Holder, after: &SortedSet<Run>, fence: u64) -> Outcome {
         let fence = match &self.fence {
             Some(stands) if mutants::active(Mutant::M43AnyReturnCounts) => stands.index,
             _ => fence,

@@ -1,8 +1,6 @@
 //! What can be logged. Commands are self-describing JSON: unknown fields are kept in the bytes and ignored,
 //! an unknown command is refused with a reason.
 
-use std::collections::{BTreeMap, BTreeSet};
-
 use serde::{Deserialize, Serialize};
 
 use super::access::token::TokenChange;
@@ -14,7 +12,7 @@ use super::switchover::command::{HookReceipt, InterveneCommand};
 use crate::kernel::domain::{
     AlarmId, AskId, DeviceName, DrillId, Epoch, EventId, FreezeName, GatewayName, GroupName,
     HolderName, HostName, Incarnation, MemberId, NotifyName, PlaneName, PrincipalName, QuestionId,
-    Reason, ServiceName, ShiftId, StatePair, SwitchoverId, WallTime,
+    Reason, ServiceName, ShiftId, SortedMap, SortedSet, StatePair, SwitchoverId, WallTime,
 };
 use crate::kernel::lease::{Holder, Run, Seat, Unwell};
 use crate::kernel::ledger::alarm::state::Condition;
@@ -73,7 +71,7 @@ pub enum Command {
         /// Whether it cannot reach other sites.
         isolated: bool,
         /// Services whose states changed since the ledger last heard.
-        states: BTreeMap<ServiceName, StatePair>,
+        states: SortedMap<ServiceName, StatePair>,
     },
     /// The leader has not heard an observer for too long. Takes votes away, gives none.
     ObserverLost {
@@ -85,7 +83,7 @@ pub enum Command {
     /// Every observer is asked about these groups.
     Question {
         /// Which groups.
-        groups: BTreeSet<GroupName>,
+        groups: SortedSet<GroupName>,
         /// The configuration that the question is about.
         config: u64,
         /// What made the leader ask, for people.
@@ -104,7 +102,7 @@ pub enum Command {
         /// Whether it cannot reach other sites, by probes begun after the question.
         isolated: bool,
         /// States by probes begun after the question.
-        states: BTreeMap<ServiceName, StatePair>,
+        states: SortedMap<ServiceName, StatePair>,
     },
     /// The quorum's ballots are enough: move these groups. Ratified by every node at apply.
     Decide {
@@ -141,7 +139,7 @@ pub enum Command {
         /// Who.
         by: String,
         /// Which groups.
-        groups: BTreeSet<GroupName>,
+        groups: SortedSet<GroupName>,
         /// On or off.
         on: bool,
         /// Why.
@@ -242,12 +240,12 @@ pub enum Command {
         /// On which host it runs: what a fencing device cuts off.
         host: HostName,
         /// On which planes.
-        planes: BTreeSet<PlaneName>,
+        planes: SortedSet<PlaneName>,
         /// Of which groups.
-        groups: BTreeSet<GroupName>,
+        groups: SortedSet<GroupName>,
         /// Processes of its name that ran before it on its disk, and have ended; what they left it has stopped.
-        #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
-        after: BTreeSet<Run>,
+        #[serde(default, skip_serializing_if = "SortedSet::is_empty")]
+        after: SortedSet<Run>,
         /// Whether it is a gateway.
         #[serde(default, skip_serializing_if = "std::ops::Not::not")]
         gateway: bool,
@@ -259,10 +257,10 @@ pub enum Command {
         /// Who.
         holder: Holder,
         /// For which groups, on which plane, at which epoch.
-        acts: BTreeMap<GroupName, (PlaneName, Epoch)>,
+        acts: SortedMap<GroupName, (PlaneName, Epoch)>,
         /// For which groups what it started is not well. Since ruleset 5.
-        #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
-        unwell: BTreeMap<GroupName, Unwell>,
+        #[serde(default, skip_serializing_if = "SortedMap::is_empty")]
+        unwell: SortedMap<GroupName, Unwell>,
     },
     /// A process has stopped for good, for these fences. Since ruleset 4.
     Return {
@@ -271,13 +269,13 @@ pub enum Command {
         /// Who.
         holder: Holder,
         /// The entries that fenced, by group.
-        fences: BTreeMap<GroupName, u64>,
+        fences: SortedMap<GroupName, u64>,
         /// Processes of its name that ran before it on its disk, and have ended.
-        #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
-        after: BTreeSet<Run>,
+        #[serde(default, skip_serializing_if = "SortedSet::is_empty")]
+        after: SortedSet<Run>,
         /// For these groups whatever fence stands or comes: the process ends.
-        #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
-        resigns: BTreeSet<GroupName>,
+        #[serde(default, skip_serializing_if = "SortedSet::is_empty")]
+        resigns: SortedSet<GroupName>,
     },
     /// Whoever is called so is granted nothing from now on. Since ruleset 4.
     RemoveHolder {
@@ -415,7 +413,7 @@ pub enum Command {
         /// Which host.
         host: HostName,
         /// The entries that fenced, by group.
-        fences: BTreeMap<GroupName, u64>,
+        fences: SortedMap<GroupName, u64>,
     },
     /// It has cut off the host. Since ruleset 4.
     Confirm {
@@ -426,7 +424,7 @@ pub enum Command {
         /// The entry that said that it is asked.
         asked: u64,
         /// The entries that fenced, by group.
-        fences: BTreeMap<GroupName, u64>,
+        fences: SortedMap<GroupName, u64>,
         /// The newest of what it wrote.
         #[serde(default, skip_serializing_if = "String::is_empty")]
         said: String,
@@ -440,7 +438,7 @@ pub enum Command {
         /// The entry that said that it is asked.
         asked: u64,
         /// The entries that fenced, by group.
-        fences: BTreeMap<GroupName, u64>,
+        fences: SortedMap<GroupName, u64>,
         /// In words, with the newest of what it wrote.
         why: Reason,
     },

@@ -1,6 +1,5 @@
 //! The state of each group. It is stored as one record, but each capability can change only its own fields.
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
@@ -15,7 +14,8 @@ use super::shift::state::ShiftKey;
 use super::store::store;
 use super::switchover::kept::{HomeWell, KeptBack, SwitchoverKey};
 use crate::kernel::domain::{
-    AskId, GroupName, LedgerTime, QuestionId, Reason, Stamp, SwitchoverId, WallTime,
+    AskId, GroupName, LedgerTime, QuestionId, Reason, SortedMap, SortedSet, Stamp, SwitchoverId,
+    WallTime,
 };
 use crate::kernel::shift::Tried;
 use crate::kernel::switchover::KnownLag;
@@ -76,7 +76,7 @@ pub struct GroupState {
 store! {
     /// The state of all groups, by name.
     GroupStore {
-        all: Arc<BTreeMap<GroupName, GroupState>>,
+        all: Arc<SortedMap<GroupName, GroupState>>,
     }
 }
 
@@ -100,7 +100,7 @@ impl GroupStore {
     }
 
     /// The names of the groups that meet a condition.
-    pub(crate) fn select(&self, which: impl Fn(&GroupState) -> bool) -> BTreeSet<GroupName> {
+    pub(crate) fn select(&self, which: impl Fn(&GroupState) -> bool) -> SortedSet<GroupName> {
         self.all.iter().filter(|(_, state)| which(state)).map(|(name, _)| name.clone()).collect()
     }
 }

@@ -1,6 +1,5 @@
 //! What came of a command: apply is total, a committed command never fails; it is refused with a reason.
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::sync::Arc;
 
@@ -10,7 +9,7 @@ use super::{Phase, RequestKey, limits};
 use crate::kernel::domain::{
     AlarmId, AskId, DeviceName, DrillId, Epoch, EvacuationId, Field, Form, GatewayName, GroupName,
     HostName, MemberId, PlaneName, PrincipalName, QuestionId, Reason, RuleName, ServiceName,
-    ShiftId, SwitchoverId, reasons,
+    ShiftId, SortedMap, SortedSet, SwitchoverId, reasons,
 };
 use crate::kernel::lease::TenureError;
 use crate::kernel::mutants::{self, Mutant};
@@ -31,8 +30,8 @@ pub enum Outcome {
     /// Done for these groups of a holder, but for those that are named.
     Leases {
         /// Each with the reason.
-        #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
-        refused: BTreeMap<GroupName, RefusalReason>,
+        #[serde(default, skip_serializing_if = "SortedMap::is_empty")]
+        refused: SortedMap<GroupName, RefusalReason>,
     },
     /// People are asked, by this ask.
     Asked(AskId),
@@ -263,7 +262,7 @@ pub enum Applied {
     /// A question was asked.
     Asked(QuestionId),
     /// A question about these groups was closed. It may be forgotten already.
-    Closed(QuestionId, Arc<BTreeSet<GroupName>>),
+    Closed(QuestionId, Arc<SortedSet<GroupName>>),
     /// Ballots for a question changed for these services.
     Voted(QuestionId, Vec<ServiceName>),
     /// Reports changed for these services.
@@ -283,7 +282,7 @@ pub enum Applied {
     /// Whoever has applied this entry waits from now on for those who could act for the group before.
     Waits(GroupName, u64),
     /// The leader's request to a device stands in the log: for this host, and these fences.
-    DeviceAsked(DeviceName, HostName, BTreeMap<GroupName, u64>),
+    DeviceAsked(DeviceName, HostName, SortedMap<GroupName, u64>),
     /// A person was asked, or an ask took a step.
     Ask(AskId),
     /// Something happened to an alarm.

@@ -1,6 +1,5 @@
 //! What others may see of the state.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use super::{
@@ -10,7 +9,7 @@ use super::{
 };
 use crate::kernel::domain::{
     AskId, EvacuationId, GroupName, LedgerTime, MemberId, PlaneName, PrincipalName, QuestionId,
-    Reason, Route, ServiceName, Stamp, SwitchoverId, WallTime,
+    Reason, Route, ServiceName, SortedMap, Stamp, SwitchoverId, WallTime,
 };
 use crate::kernel::lease::Tenure;
 use crate::kernel::switchover::Switchover;
@@ -52,17 +51,17 @@ impl Ledger {
     }
 
     /// Texts of the newest configurations, by number; the one in force may lack.
-    pub fn configs(&self) -> &BTreeMap<u64, Arc<KeptConfig>> {
+    pub fn configs(&self) -> &SortedMap<u64, Arc<KeptConfig>> {
         self.settings.configs()
     }
 
     /// Tokens by name, revoked ones among them.
-    pub const fn tokens(&self) -> &Arc<BTreeMap<PrincipalName, Arc<TokenState>>> {
+    pub const fn tokens(&self) -> &Arc<SortedMap<PrincipalName, Arc<TokenState>>> {
         self.access.tokens()
     }
 
     /// Questions to people, by id.
-    pub const fn asks(&self) -> &Arc<BTreeMap<AskId, Arc<Ask>>> {
+    pub const fn asks(&self) -> &Arc<SortedMap<AskId, Arc<Ask>>> {
         self.approvals.asks()
     }
 
@@ -87,7 +86,7 @@ impl Ledger {
     }
 
     /// Who drained the planes, and until when.
-    pub const fn drains(&self) -> &BTreeMap<PlaneName, Placed> {
+    pub const fn drains(&self) -> &SortedMap<PlaneName, Placed> {
         self.freezes.drains()
     }
 
@@ -102,22 +101,22 @@ impl Ledger {
     }
 
     /// Routes by group.
-    pub const fn routes(&self) -> &Arc<BTreeMap<GroupName, Route>> {
+    pub const fn routes(&self) -> &Arc<SortedMap<GroupName, Route>> {
         self.routing.routes()
     }
 
     /// Groups by name.
-    pub fn groups(&self) -> &BTreeMap<GroupName, GroupState> {
+    pub fn groups(&self) -> &SortedMap<GroupName, GroupState> {
         self.groups.all()
     }
 
     /// Observers by member.
-    pub const fn observers(&self) -> &BTreeMap<MemberId, ObserverState> {
+    pub const fn observers(&self) -> &SortedMap<MemberId, ObserverState> {
         self.votes.observers()
     }
 
     /// Questions, open and recently closed.
-    pub fn questions(&self) -> &BTreeMap<QuestionId, Arc<Question>> {
+    pub fn questions(&self) -> &SortedMap<QuestionId, Arc<Question>> {
         self.votes.questions()
     }
 
@@ -127,17 +126,17 @@ impl Ledger {
     }
 
     /// Switchovers by id.
-    pub fn switchovers(&self) -> &BTreeMap<SwitchoverId, Arc<Switchover>> {
+    pub fn switchovers(&self) -> &SortedMap<SwitchoverId, Arc<Switchover>> {
         self.switchovers.switchovers()
     }
 
     /// Drained planes, each with the reason.
-    pub const fn drained(&self) -> &BTreeMap<PlaneName, Reason> {
+    pub const fn drained(&self) -> &SortedMap<PlaneName, Reason> {
         self.freezes.drained()
     }
 
     /// Serials by zone.
-    pub const fn serials(&self) -> &BTreeMap<String, u32> {
+    pub const fn serials(&self) -> &SortedMap<String, u32> {
         self.routing.serials()
     }
 
@@ -182,7 +181,7 @@ impl Ledger {
     }
 
     /// Leases by group.
-    pub fn tenures(&self) -> &BTreeMap<GroupName, Arc<Tenure>> {
+    pub fn tenures(&self) -> &SortedMap<GroupName, Arc<Tenure>> {
         self.leases.tenures()
     }
 

@@ -1,11 +1,11 @@
 //! Requests that were settled, so that a repetition is not done twice; bounded in number and in time.
 
-use std::collections::{BTreeMap, BTreeSet};
-
 use serde::{Deserialize, Serialize};
 
 use super::{ClientKey, Outcome, RefusalReason, RequestKey, limits};
-use crate::kernel::domain::{Incarnation, LedgerTime, MemberId, SwitchoverId, pairs};
+use crate::kernel::domain::{
+    Incarnation, LedgerTime, MemberId, SortedMap, SortedSet, SwitchoverId, pairs,
+};
 use crate::kernel::mutants::{self, Mutant};
 
 /// A principal and the idempotency key that it gave.
@@ -16,24 +16,24 @@ type GivenKey = (String, String);
 #[serde(from = "Written")]
 pub(super) struct Settled {
     #[serde(with = "pairs")]
-    requests: BTreeMap<RequestKey, (LedgerTime, Outcome)>,
+    requests: SortedMap<RequestKey, (LedgerTime, Outcome)>,
     /// When, hash of the body, what it made.
     #[serde(with = "pairs")]
-    keys: BTreeMap<GivenKey, (LedgerTime, String, SwitchoverId)>,
+    keys: SortedMap<GivenKey, (LedgerTime, String, SwitchoverId)>,
     /// The same by age, the oldest first: every entry asks for it, and they are many.
     #[serde(skip)]
-    requests_by_age: BTreeSet<(LedgerTime, RequestKey)>,
+    requests_by_age: SortedSet<(LedgerTime, RequestKey)>,
     #[serde(skip)]
-    keys_by_age: BTreeSet<(LedgerTime, GivenKey)>,
+    keys_by_age: SortedSet<(LedgerTime, GivenKey)>,
 }
 
 /// As it stands in a snapshot.
 #[derive(Deserialize)]
 struct Written {
     #[serde(with = "pairs")]
-    requests: BTreeMap<RequestKey, (LedgerTime, Outcome)>,
+    requests: SortedMap<RequestKey, (LedgerTime, Outcome)>,
     #[serde(with = "pairs")]
-    keys: BTreeMap<GivenKey, (LedgerTime, String, SwitchoverId)>,
+    keys: SortedMap<GivenKey, (LedgerTime, String, SwitchoverId)>,
 }
 
 impl From<Written> for Settled {

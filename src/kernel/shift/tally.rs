@@ -1,12 +1,11 @@
 //! What gateways count of a group's connections to one plane.
 
-use std::collections::BTreeMap;
 use std::time::Duration;
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use crate::kernel::domain::{Epoch, PlaneName};
+use crate::kernel::domain::{Epoch, PlaneName, SortedMap};
 
 /// The finest wait that is told from others.
 const FIRST: u128 = 64;
@@ -18,7 +17,7 @@ pub const BUCKETS: u8 = 200;
 /// How long a plane took to answer: connections by bucket. Each bucket begins 9 % later than the one before it.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(transparent)]
-pub struct Waits(BTreeMap<u8, u64>);
+pub struct Waits(SortedMap<u8, u64>);
 
 impl Waits {
     /// Counts one.
@@ -116,7 +115,7 @@ pub struct Traffic {
     /// Which epoch.
     pub epoch: Epoch,
     /// By plane.
-    pub planes: BTreeMap<PlaneName, Tally>,
+    pub planes: SortedMap<PlaneName, Tally>,
 }
 
 #[cfg(test)]

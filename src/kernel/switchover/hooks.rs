@@ -1,6 +1,5 @@
 //! Programs that a switchover runs on the host of the leader, what came of them, and what an operator may do to it.
 
-use std::collections::BTreeMap;
 use std::fmt;
 use std::str::FromStr;
 use std::time::Duration;
@@ -8,7 +7,7 @@ use std::time::Duration;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use crate::kernel::domain::{LedgerTime, PlaneName, WallTime, millis};
+use crate::kernel::domain::{LedgerTime, PlaneName, SortedMap, WallTime, millis};
 use crate::kernel::domain::{Reason, lag_in_words};
 
 /// Which.
@@ -133,7 +132,7 @@ pub struct KnownLag {
 }
 
 /// The hooks of a record.
-pub type HookNotes = BTreeMap<Hook, HookNote>;
+pub type HookNotes = SortedMap<Hook, HookNote>;
 
 /// How much of what the source wrote a person is ready to lose.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]

@@ -1,6 +1,5 @@
 //! A switchover and its record: they are one thing, kept in the ledger.
 
-use std::collections::BTreeMap;
 use std::fmt;
 use std::sync::Arc;
 
@@ -12,7 +11,8 @@ use super::hooks::{AcceptedLoss, HookNotes, KnownLag};
 use super::table::{Event, IllegalEvent, State};
 use crate::kernel::domain::{
     DrillId, Epoch, EvacuationId, Form, GroupName, HostName, LedgerTime, MemberId, PlaneName,
-    QuestionId, Reason, Reasons, ServiceName, ShiftId, StatePair, SwitchoverId, WallTime,
+    QuestionId, Reason, Reasons, ServiceName, ShiftId, SortedMap, StatePair, SwitchoverId,
+    WallTime,
 };
 use crate::kernel::lease::{Enforcement, FencedBy};
 
@@ -124,7 +124,7 @@ pub struct Switchover {
     /// The question whose ballots decided it.
     pub question: Option<QuestionId>,
     /// Those ballots, for the group's services: two letters a service, one a plane.
-    pub ballots: BTreeMap<MemberId, BTreeMap<ServiceName, StatePair>>,
+    pub ballots: SortedMap<MemberId, SortedMap<ServiceName, StatePair>>,
     /// What each guard said when it was decided; records of earlier rules do not say it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub guards: Option<Arc<Guards>>,
@@ -169,7 +169,7 @@ pub struct Handover {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub enforcement: Option<Enforcement>,
     /// What came of the programs that it ran.
-    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    #[serde(default, skip_serializing_if = "SortedMap::is_empty")]
     pub hooks: HookNotes,
     /// How far the target was behind when it was last asked before the source was fenced.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -298,7 +298,7 @@ mod tests {
             by: Reason::default(),
             cause: Reason::default(),
             question: None,
-            ballots: BTreeMap::new(),
+            ballots: SortedMap::new(),
             guards: None,
             handover: Handover::default(),
             impact: Impact::default(),

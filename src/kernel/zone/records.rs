@@ -1,9 +1,10 @@
 //! Records that follow no group, as the cluster file has them.
 
-use std::collections::BTreeMap;
 use std::net::{Ipv4Addr, Ipv6Addr};
 
 use serde::{Deserialize, Serialize};
+
+use crate::kernel::domain::SortedMap;
 
 /// Lower-case domain name without a trailing dot, every label 1–63 octets, 253 octets at most.
 /// `config` checks it; below it is taken as given.
@@ -19,13 +20,13 @@ pub struct Fixed {
     #[serde(default = "usual_ttl", skip_serializing_if = "is_usual_ttl")]
     pub ttl: u32,
     /// Records by full name; one set of each type.
-    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
-    pub records: BTreeMap<DomainName, Vec<FixedSet>>,
+    #[serde(default, skip_serializing_if = "SortedMap::is_empty")]
+    pub records: SortedMap<DomainName, Vec<FixedSet>>,
 }
 
 impl Default for Fixed {
     fn default() -> Self {
-        Self { ttl: FIXED_TTL, records: BTreeMap::new() }
+        Self { ttl: FIXED_TTL, records: SortedMap::new() }
     }
 }
 

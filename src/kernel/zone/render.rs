@@ -1,6 +1,5 @@
 //! Settings and routes → the records of a zone.
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 use std::sync::Arc;
 
@@ -9,7 +8,7 @@ use serde::{Deserialize, Serialize};
 use super::EPOCH_LABEL;
 use super::records::{DomainName, FIXED_TTL, FixedData, FixedSet};
 use super::settings::{CutOff, NameServer, Soa, ZoneName, ZoneSettings};
-use crate::kernel::domain::{Epoch, GroupName, PlaneName, Route};
+use crate::kernel::domain::{Epoch, GroupName, PlaneName, Route, SortedMap, SortedSet};
 use crate::kernel::mutants::{self, Mutant};
 
 /// The records of one name.
@@ -89,13 +88,13 @@ pub struct Zone {
     #[serde(default = "usual_ttl")]
     pub fixed_ttl: u32,
     /// Records by full lower-case name; empty non-terminals are there with an empty set.
-    pub names: BTreeMap<DomainName, Arc<RecordSet>>,
+    pub names: SortedMap<DomainName, Arc<RecordSet>>,
     /// The names from which on other servers answer.
-    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
-    pub delegations: BTreeSet<DomainName>,
+    #[serde(default, skip_serializing_if = "SortedSet::is_empty")]
+    pub delegations: SortedSet<DomainName>,
     /// By name, of groups that are shifted.
     #[serde(default)]
-    pub shares: BTreeMap<DomainName, Share>,
+    pub shares: SortedMap<DomainName, Share>,
     /// When cut off from the quorum.
     pub cut_off: CutOff,
 }
@@ -120,9 +119,9 @@ pub fn render<'a>(
         soa: settings.soa.clone(),
         ttl: settings.ttl,
         fixed_ttl: settings.fixed.ttl,
-        names: BTreeMap::new(),
-        delegations: BTreeSet::new(),
-        shares: BTreeMap::new(),
+        names: SortedMap::new(),
+        delegations: SortedSet::new(),
+        shares: SortedMap::new(),
         cut_off: settings.cut_off,
     };
     zone.put_name_servers(settings);
@@ -143,7 +142,7 @@ pub fn render_changed<'a>(
     previous: &Zone,
     settings: &ZoneSettings,
     serial: u32,
-    changed: &BTreeSet<GroupName>,
+    changed: &SortedSet<GroupName>,
     route_of: impl Fn(&GroupName) -> Option<&'a Route>,
 ) -> Zone {
     let mut zone = Zone { serial, ..previous.clone() };
@@ -266,7 +265,7 @@ impl<'a> Target<'a> {
             Self::Addresses(all) => (all, None),
             Self::Alias(target) => (&[][..], Some(target.clone())),
         };
-        for address in addresses.iter().collect::<BTreeSet<_>>() {
+        for address in addresses.iter().collect::<SortedSet<_>>() {
             match address {
                 IpAddr::V4(v4) => a.push(*v4),
                 IpAddr::V6(v6) => aaaa.push(*v6),

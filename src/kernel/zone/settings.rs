@@ -1,13 +1,12 @@
 //! What the cluster file says of a zone.
 
-use std::collections::BTreeMap;
 use std::net::IpAddr;
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
 use super::records::{DomainName, Fixed};
-use crate::kernel::domain::{GroupName, PlaneName};
+use crate::kernel::domain::{GroupName, PlaneName, SortedMap};
 
 /// What a node answers for a zone after it has been cut off from the quorum for longer than a bound.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -53,10 +52,10 @@ pub struct ZoneName {
     /// The group whose route it follows.
     pub group: GroupName,
     /// Addresses by plane; never empty for a plane without an alias.
-    pub addresses: BTreeMap<PlaneName, Vec<IpAddr>>,
+    pub addresses: SortedMap<PlaneName, Vec<IpAddr>>,
     /// By plane, the name that is answered instead of addresses, as a CNAME.
-    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
-    pub aliases: BTreeMap<PlaneName, DomainName>,
+    #[serde(default, skip_serializing_if = "SortedMap::is_empty")]
+    pub aliases: SortedMap<PlaneName, DomainName>,
 }
 
 impl ZoneName {

@@ -1,21 +1,20 @@
 //! Groups of an agent's file that it will never hold: the cluster has no such exclusive group, or the disk knows newer epochs.
 
-use std::collections::BTreeMap;
 use std::path::Path;
 use std::sync::Mutex;
 use std::time::Duration;
 
 use super::locked;
 use crate::kernel::controller::RouteTable;
-use crate::kernel::domain::{Epoch, GroupName, Moment};
+use crate::kernel::domain::{Epoch, GroupName, Moment, SortedMap};
 use crate::kernel::lease::Agent;
 
 /// Those, each with the reason and what to do. Nobody else could say it: of a group that is not there no controller hears.
 #[derive(Debug, Default)]
 pub(super) struct Unheld {
-    missing: Mutex<BTreeMap<GroupName, String>>,
+    missing: Mutex<SortedMap<GroupName, String>>,
     /// Since when the disk keeps a group from acting, and what was said of it.
-    barred: Mutex<BTreeMap<GroupName, (Moment, Option<String>)>>,
+    barred: Mutex<SortedMap<GroupName, (Moment, Option<String>)>>,
 }
 
 /// A controller that is behind shows old epochs, too, and not for so long.
@@ -25,7 +24,7 @@ impl Unheld {
     /// Judges the groups of the file by what the controllers tell, and says what is new.
     pub(super) fn judge(&self, groups: &[GroupName], table: &RouteTable) {
         let unheld = groups.iter().filter(|group| !table.leases.contains_key(*group));
-        let unheld: BTreeMap<_, _> =
+        let unheld: SortedMap<_, _> =
             unheld.map(|group| (group.clone(), reason(group, table))).collect();
         let mut before = locked(&self.missing);
         for (group, why) in unheld.iter().filter(|(group, why)| before.get(*group) != Some(*why)) {

@@ -113,10 +113,10 @@ fn requests_hints_and_gateways_are_refused_when_there_are_too_many() {
     let report = |i: usize| GatewayReport {
         gateway: GatewayName::new(&format!("g{i}")).unwrap(),
         incarnation: Incarnation(1),
-        groups: BTreeMap::new(),
+        groups: SortedMap::new(),
         connections_failed: 0,
-        lost: BTreeMap::new(),
-        traffic: BTreeMap::new(),
+        lost: SortedMap::new(),
+        traffic: SortedMap::new(),
     };
     let reports = (0..2 * GATEWAY_INPUTS).filter(|i| inbox.gateway(report(*i))).count();
     assert_eq!(reports, GATEWAY_INPUTS);

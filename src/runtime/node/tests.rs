@@ -1,6 +1,5 @@
 //! Three whole nodes in one process: real disks, sockets, TLS, probes, DNS and API.
 
-use std::collections::BTreeMap;
 use std::net::{IpAddr, Ipv4Addr, TcpListener as StdListener, UdpSocket};
 use std::time::Duration;
 
@@ -21,7 +20,7 @@ use crate::edge::identity::{Authority, api_client_tls, token_hash};
 use crate::edge::storage::BIRTH_TOKEN_FILE;
 use crate::gateway::Listen;
 use crate::kernel::controller::{Status, SwitchoverRecord};
-use crate::kernel::domain::{Endpoint, GatewayName, GroupName, PlaneName, ServiceName};
+use crate::kernel::domain::{Endpoint, GatewayName, GroupName, PlaneName, ServiceName, SortedMap};
 use crate::kernel::ledger::GatewayRoute;
 
 const PATIENCE: Duration = Duration::from_secs(30);
@@ -188,14 +187,14 @@ impl World {
             secrets: Vec::new(),
             exec: Vec::new(),
             dns_threads: 1,
-            notify: BTreeMap::new(),
-            devices: BTreeMap::new(),
+            notify: SortedMap::new(),
+            devices: SortedMap::new(),
             audit_mib: 8,
             journal_mib: 1,
             backup: None,
             console: None,
             pull: None,
-            secondaries: BTreeMap::new(),
+            secondaries: SortedMap::new(),
             raise: crate::kernel::controller::Raise::AtOnce,
             log: log(),
         }

@@ -4,7 +4,6 @@
 #[path = "../../edge/transport/fixture.rs"]
 mod fixture;
 
-use std::collections::BTreeMap;
 use std::net::{Ipv4Addr, SocketAddr};
 use std::sync::Mutex;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -26,14 +25,14 @@ use crate::kernel::consensus::Recovered;
 use crate::kernel::controller::{Action, Output, Response, SwitchKind, SwitchRequest};
 use crate::kernel::domain::{
     Address, GroupName, Incarnation, MemberId, Moment, ProbeFault, ProbeOrder, ProbeResult,
-    ProbeTimings,
+    ProbeTimings, SortedMap,
 };
 use crate::kernel::ledger::Cluster;
 use crate::kernel::zone::EpochRecord;
 
 const PATIENCE: Duration = Duration::from_secs(30);
 
-type Views = Arc<Mutex<BTreeMap<SocketAddr, watch::Receiver<Option<Arc<View>>>>>>;
+type Views = Arc<Mutex<SortedMap<SocketAddr, watch::Receiver<Option<Arc<View>>>>>>;
 
 /// A disk that survives its shell.
 #[derive(Clone, Default)]

@@ -1,10 +1,9 @@
 //! Judges the comparison's results against the faults that were injected.
 
-use std::collections::BTreeMap;
-
 use serde::Serialize;
 
 use super::faults::{Episode, Kind};
+use crate::kernel::domain::SortedMap;
 use crate::kernel::insight::{Assessment, Signal, WINDOW_SECONDS};
 
 /// A plane that was named although it had no fault of its own.
@@ -28,7 +27,7 @@ pub struct Score {
     /// Episodes in which some service was at least twice as slow, or at least 60 probes failed.
     pub episodes: u64,
     /// Those that got the right result (their plane, or "shared"), counted by the seconds that it took.
-    pub delays: BTreeMap<u64, u64>,
+    pub delays: SortedMap<u64, u64>,
     /// Those found that have one service as their cause.
     pub with_culprit: u64,
     /// Those of them in which it was the first culprit at once.
@@ -59,7 +58,7 @@ pub struct Outcome {
     /// Each time that a plane without a fault was named.
     pub mistakes: Vec<Mistake>,
     /// By kind of episode.
-    pub scores: BTreeMap<Kind, Score>,
+    pub scores: SortedMap<Kind, Score>,
 }
 
 impl Outcome {

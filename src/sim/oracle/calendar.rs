@@ -1,11 +1,9 @@
 //! What is arranged for a time of the calendar is done at that time, once, whoever leads: each time begins one drill at most, and none
 //! is passed over.
 
-use std::collections::BTreeMap;
-
 use super::{Book, End, Finding, Oracle};
 use crate::kernel::controller::View;
-use crate::kernel::domain::{DrillId, GroupName, WallTime};
+use crate::kernel::domain::{DrillId, GroupName, SortedMap, WallTime};
 use crate::kernel::ledger::{self, Cluster, FreezeWindow};
 use crate::sim::queue::{Micros, SECOND};
 
@@ -20,7 +18,7 @@ const ELECTED: Micros = 4 * SECOND;
 /// What began by itself, by group and time.
 #[derive(Debug, Default)]
 pub(super) struct Calendar {
-    begun: BTreeMap<(GroupName, WallTime), DrillId>,
+    begun: SortedMap<(GroupName, WallTime), DrillId>,
     shown: u64,
 }
 

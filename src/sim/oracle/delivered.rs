@@ -1,21 +1,20 @@
 //! Whoever is to be told of alarms is told of each, or it waits for him: what the log calls told has been handed over, and what it does
 //! not waits in the queue.
 
-use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use super::{Book, Finding, Oracle};
 use crate::kernel::controller::View;
-use crate::kernel::domain::{EventId, NotifyName};
+use crate::kernel::domain::{EventId, NotifyName, SortedSet};
 use crate::kernel::ledger::Alarms;
 use crate::sim::queue::Micros;
 
 /// Notices that somebody is still to be told, and what was handed over.
 #[derive(Debug, Default)]
 pub(super) struct Delivered {
-    waiting: BTreeSet<EventId>,
+    waiting: SortedSet<EventId>,
     newest: EventId,
-    handed: BTreeSet<(NotifyName, EventId)>,
+    handed: SortedSet<(NotifyName, EventId)>,
     last: Option<Arc<Alarms>>,
     shown: u64,
 }

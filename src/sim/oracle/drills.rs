@@ -2,12 +2,10 @@
 //! group at home, and had it stay away for as long as was wanted; one that takes too long turns back; and one that is over has left
 //! nothing behind.
 
-use std::collections::{BTreeMap, BTreeSet};
-
 use super::fold::{Fold, Guarded};
 use super::{Book, Committed, Finding, Oracle};
 use crate::kernel::controller::View;
-use crate::kernel::domain::{DrillId, GroupName, SwitchoverId, Verdict};
+use crate::kernel::domain::{DrillId, GroupName, SortedMap, SortedSet, SwitchoverId, Verdict};
 use crate::kernel::drill::{Drill, DrillKind, State};
 use crate::kernel::ledger::{self, Command};
 use crate::kernel::switchover::Switchover;
@@ -18,11 +16,11 @@ use crate::sim::queue::Micros;
 pub(super) struct Drills {
     fold: Fold,
     /// The groups with which drills were wanted, by index, each with what was frozen then.
-    wanted: BTreeMap<u64, Vec<(GroupName, DrillKind, Guarded)>>,
+    wanted: SortedMap<u64, Vec<(GroupName, DrillKind, Guarded)>>,
     /// What was frozen after each entry, where it changed.
-    after: BTreeMap<u64, Guarded>,
-    judged: BTreeSet<SwitchoverId>,
-    ended: BTreeSet<DrillId>,
+    after: SortedMap<u64, Guarded>,
+    judged: SortedSet<SwitchoverId>,
+    ended: SortedSet<DrillId>,
     /// The highest index that any controller has published.
     shown: u64,
 }

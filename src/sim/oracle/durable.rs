@@ -1,11 +1,11 @@
 //! P5, durable: what is shown as applied lies on a majority of disks and on the disk of whoever shows it; what a
 //! client was told is in the log, for good; and the order of the log is one that every client can have seen.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use super::{Book, Committed, End, Finding, Oracle, majority};
 use crate::kernel::controller::View;
+use crate::kernel::domain::SortedMap;
 use crate::kernel::ledger::{
     AbortEvacuationCommand, Cluster, Command, DrillCommand, EvacuateCommand, InterveneCommand,
     MemberCommand, ShiftCommand, SteerCommand,
@@ -19,12 +19,12 @@ pub(super) struct Durable {
     members: usize,
     /// By the reason that the client gave, which names its request: every place, since one that was refused may
     /// be asked again.
-    logged: BTreeMap<String, Vec<u64>>,
+    logged: SortedMap<String, Vec<u64>>,
 }
 
 impl Durable {
     pub(super) fn new(cluster: &Arc<Cluster>) -> Self {
-        Self { members: cluster.members.len(), logged: BTreeMap::new() }
+        Self { members: cluster.members.len(), logged: SortedMap::new() }
     }
 
     /// The place of a request in the log's order; nothing for one whose effect no client was told.

@@ -1,13 +1,12 @@
 //! Raft, election safety: at most one leader in a term (Raft paper, figure 3).
 
-use std::collections::BTreeMap;
-
 use super::{Book, Finding, Oracle};
+use crate::kernel::domain::SortedMap;
 
 /// Who led each term.
 #[derive(Debug, Default)]
 pub(super) struct ElectionSafety {
-    leaders: BTreeMap<u64, usize>,
+    leaders: SortedMap<u64, usize>,
 }
 
 impl Oracle for ElectionSafety {

@@ -1,13 +1,11 @@
 //! P1, where the far side refuses older epochs: whatever writes there, watched or not, early or late, of each epoch one plane does.
 
-use std::collections::BTreeMap;
-
 use super::{Finding, Oracle};
-use crate::kernel::domain::{Epoch, GroupName};
+use crate::kernel::domain::{Epoch, GroupName, SortedMap};
 
 /// The newest epoch at which a store took a write of each group, and from which plane.
 #[derive(Debug, Default)]
-pub(super) struct EpochOwner(BTreeMap<GroupName, (Epoch, usize)>);
+pub(super) struct EpochOwner(SortedMap<GroupName, (Epoch, usize)>);
 
 impl Oracle for EpochOwner {
     fn name(&self) -> &'static str {

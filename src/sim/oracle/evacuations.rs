@@ -1,12 +1,11 @@
 //! The record of an evacuation says where its groups are: one that has left the plane is not there, unless somebody brought it back;
 //! one that it moved is not listed as staying; and none is forgotten.
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use super::{Book, Finding, Oracle};
 use crate::kernel::controller::View;
-use crate::kernel::domain::{EvacuationId, GroupName};
+use crate::kernel::domain::{EvacuationId, GroupName, SortedMap, SortedSet};
 use crate::kernel::ledger::Evacuation;
 use crate::kernel::switchover::{State, Switchover};
 use crate::sim::queue::Micros;
@@ -14,11 +13,11 @@ use crate::sim::queue::Micros;
 /// What was said of each.
 #[derive(Debug, Default)]
 pub(super) struct Evacuations {
-    listed: BTreeMap<EvacuationId, BTreeSet<GroupName>>,
+    listed: SortedMap<EvacuationId, SortedSet<GroupName>>,
     /// Groups that were looked at when they were first said to have left.
-    left: BTreeSet<(EvacuationId, GroupName)>,
+    left: SortedSet<(EvacuationId, GroupName)>,
     /// The same for groups that were said to stay.
-    stayed: BTreeSet<(EvacuationId, GroupName)>,
+    stayed: SortedSet<(EvacuationId, GroupName)>,
     shown: u64,
 }
 

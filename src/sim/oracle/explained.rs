@@ -1,11 +1,9 @@
 //! P8, explained: each decision stands in the records with who made it, why, by which configuration, and what each guard
 //! said; one that ended says how.
 
-use std::collections::BTreeSet;
-
 use super::{Book, Finding, Oracle};
 use crate::kernel::controller::View;
-use crate::kernel::domain::SwitchoverId;
+use crate::kernel::domain::{SortedSet, SwitchoverId};
 use crate::kernel::ledger::Mode;
 use crate::kernel::switchover::{Kind, Switchover};
 use crate::sim::queue::Micros;
@@ -16,9 +14,9 @@ const GUARDS_SINCE: u32 = 3;
 /// What was looked at.
 #[derive(Debug, Default)]
 pub(super) struct Explained {
-    seen: BTreeSet<SwitchoverId>,
+    seen: SortedSet<SwitchoverId>,
     /// Of them, those that have not ended.
-    live: BTreeSet<SwitchoverId>,
+    live: SortedSet<SwitchoverId>,
 }
 
 /// What is missing in the record of a decision, or does not fit the log.

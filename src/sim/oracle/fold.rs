@@ -1,13 +1,13 @@
 //! Freezes and drains as the log has them: a fold of the oracles' own, for all who judge by them.
 
-use std::collections::{BTreeMap, BTreeSet};
-
 use super::{Book, Committed};
-use crate::kernel::domain::{FreezeName, GroupName, LedgerTime, PlaneName, WallTime};
+use crate::kernel::domain::{
+    FreezeName, GroupName, LedgerTime, PlaneName, SortedMap, SortedSet, WallTime,
+};
 use crate::kernel::ledger::{Cluster, Command, FreezeWindow, RequestKey};
 
 /// What is frozen, and what is drained.
-pub(super) type Guarded = (BTreeSet<GroupName>, BTreeSet<PlaneName>);
+pub(super) type Guarded = (SortedSet<GroupName>, SortedSet<PlaneName>);
 
 /// A group's freeze.
 #[derive(Clone, Debug)]
@@ -23,15 +23,15 @@ struct Frozen {
 pub(super) struct Fold {
     /// As of the last command.
     pub(super) now: Guarded,
-    frozen: BTreeMap<GroupName, Frozen>,
+    frozen: SortedMap<GroupName, Frozen>,
     /// Until when.
-    drained: BTreeMap<PlaneName, Option<LedgerTime>>,
+    drained: SortedMap<PlaneName, Option<LedgerTime>>,
     /// The last beginning of each window that is done with.
-    begun: BTreeMap<FreezeName, WallTime>,
+    begun: SortedMap<FreezeName, WallTime>,
     time: LedgerTime,
     wall: WallTime,
     /// Requests that were carried out: the same one may be logged again, and then does nothing.
-    done: BTreeSet<RequestKey>,
+    done: SortedSet<RequestKey>,
 }
 
 impl Fold {

@@ -2,13 +2,12 @@
 //! nothing that was approved to a plane that has truly been bad for longer than any ballot may be old, nor while all has
 //! truly been well, nor while what both planes use is down. And nobody's plan leads to a drained plane.
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use super::fold::{Fold, Guarded};
 use super::{Book, Committed, Finding, Oracle};
 use crate::kernel::controller::View;
-use crate::kernel::domain::{PlaneName, SwitchoverId};
+use crate::kernel::domain::{PlaneName, SortedMap, SortedSet, SwitchoverId};
 use crate::kernel::ledger::{Cluster, Command};
 use crate::kernel::switchover::{Kind, Switchover};
 use crate::sim::queue::{Micros, SECOND};
@@ -20,10 +19,10 @@ pub(super) struct Hold {
     oldest: Micros,
     fold: Fold,
     /// As of each entry with a decision.
-    at_decision: BTreeMap<u64, Guarded>,
+    at_decision: SortedMap<u64, Guarded>,
     /// Planes that were drained before an entry, all through it and after it.
-    drained: BTreeMap<u64, BTreeSet<PlaneName>>,
-    judged: BTreeSet<SwitchoverId>,
+    drained: SortedMap<u64, SortedSet<PlaneName>>,
+    judged: SortedSet<SwitchoverId>,
 }
 
 impl Hold {
@@ -32,9 +31,9 @@ impl Hold {
         Self {
             oldest: Micros::try_from(window).unwrap_or(Micros::MAX) + SECOND,
             fold: Fold::default(),
-            at_decision: BTreeMap::new(),
-            drained: BTreeMap::new(),
-            judged: BTreeSet::new(),
+            at_decision: SortedMap::new(),
+            drained: SortedMap::new(),
+            judged: SortedSet::new(),
         }
     }
 

@@ -1,12 +1,11 @@
 //! Pace, and ways home: no more groups leave a plane at once than whoever wants it says; a group is sent home by nobody only when an outage had moved it, after the time that its policy wants, and only so many go
 //! at once.
 
-use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use super::{Book, Finding, Oracle};
 use crate::kernel::controller::View;
-use crate::kernel::domain::SwitchoverId;
+use crate::kernel::domain::{SortedSet, SwitchoverId};
 use crate::kernel::ledger::FAILBACK;
 use crate::kernel::ledger::limits::FAILBACK_SHARE;
 use crate::kernel::switchover::Switchover;
@@ -14,7 +13,7 @@ use crate::sim::queue::Micros;
 
 /// Those that were looked at.
 #[derive(Debug, Default)]
-pub(super) struct Homes(BTreeSet<SwitchoverId>);
+pub(super) struct Homes(SortedSet<SwitchoverId>);
 
 impl Oracle for Homes {
     fn name(&self) -> &'static str {

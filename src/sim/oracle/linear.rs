@@ -3,9 +3,7 @@
 //! 1993) and Lowe ("Testing for linearizability", 2017): what is under way is put in order only when an answer
 //! demands it, and no situation is looked at twice.
 
-use std::collections::BTreeSet;
-
-use crate::kernel::domain::SwitchoverId;
+use crate::kernel::domain::{SortedSet, SwitchoverId};
 use crate::sim::queue::Micros;
 
 /// What is known of a group: its epoch's counter (0 before it is there), the place of its plane, whether it is frozen.
@@ -93,7 +91,7 @@ pub(super) struct Span {
 }
 
 /// One order so far: the group after it, and which of the deeds under way are done.
-type Situation = (Model, BTreeSet<usize>);
+type Situation = (Model, SortedSet<usize>);
 
 /// Situations that one search may visit.
 const SITUATIONS: usize = 1_000_000;
@@ -123,8 +121,8 @@ fn search_within(spans: &[Span], exclusive: bool, most: usize) -> Verdict {
     }
     events.sort_unstable();
     let mut situations =
-        BTreeSet::from([(Model { exclusive, ..Model::default() }, BTreeSet::new())]);
-    let mut under_way: BTreeSet<usize> = BTreeSet::new();
+        SortedSet::from([(Model { exclusive, ..Model::default() }, SortedSet::new())]);
+    let mut under_way: SortedSet<usize> = SortedSet::new();
     let mut visited = 0;
     for (_, ends, place) in events {
         if !ends {
@@ -156,7 +154,7 @@ fn search_within(spans: &[Span], exclusive: bool, most: usize) -> Verdict {
 
 /// Everything under way that fits here and changes nothing for the others is done here: reads, and switchovers that free the group
 /// again at once.
-fn with_idle(spans: &[Span], under_way: &BTreeSet<usize>, situation: Situation) -> Situation {
+fn with_idle(spans: &[Span], under_way: &SortedSet<usize>, situation: Situation) -> Situation {
     let (model, mut done) = situation;
     for place in under_way {
         let deed = spans[*place].deed;
@@ -169,8 +167,8 @@ fn with_idle(spans: &[Span], under_way: &BTreeSet<usize>, situation: Situation) 
                 done.insert(*place);
             }
             Deed::Begin { id, .. } => {
-                let mut rest = under_way.difference(&done);
-                let end = rest.find(|end| spans[**end].deed == Deed::Free(id)).copied();
+                let frees = |end: &&usize| spans[**end].deed == Deed::Free(id);
+                let end = under_way.difference(&done).find(frees).copied();
                 if let Some(end) = end
                     && after.after(Deed::Free(id)) == Some(model)
                 {
@@ -186,13 +184,13 @@ fn with_idle(spans: &[Span], under_way: &BTreeSet<usize>, situation: Situation) 
 /// The situations in which a deed is done, by as few others before it as there may be; none when too many were visited.
 fn with(
     spans: &[Span],
-    under_way: &BTreeSet<usize>,
+    under_way: &SortedSet<usize>,
     wanted: usize,
-    from: BTreeSet<Situation>,
+    from: SortedSet<Situation>,
     (visited, most): (&mut usize, usize),
-) -> Option<BTreeSet<Situation>> {
-    let mut found = BTreeSet::new();
-    let mut seen: BTreeSet<Situation> = BTreeSet::new();
+) -> Option<SortedSet<Situation>> {
+    let mut found = SortedSet::new();
+    let mut seen: SortedSet<Situation> = SortedSet::new();
     let mut next: Vec<Situation> = from.into_iter().collect();
     while let Some(situation) = next.pop() {
         if situation.1.contains(&wanted) {

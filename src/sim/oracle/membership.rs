@@ -1,11 +1,10 @@
 //! Membership: at every index, each member's ledger, Raft and snapshots have the members that the log says. Each entry is on a majority
 //! of their disks. An id is used once, a new member votes only once it has the log, and an old one is let go only when all know.
 
-use std::collections::BTreeSet;
-
 use super::{Book, Committed, Finding, Oracle, majority};
 use crate::kernel::consensus::{Membership, PersistBatch};
 use crate::kernel::controller::View;
+use crate::kernel::domain::SortedSet;
 use crate::kernel::ledger::{Command, MemberCommand};
 use crate::sim::queue::Micros;
 
@@ -13,7 +12,7 @@ use crate::sim::queue::Micros;
 #[derive(Debug, Default)]
 pub(super) struct Members {
     /// Those that were admitted.
-    admitted: BTreeSet<u64>,
+    admitted: SortedSet<u64>,
     /// Snapshots at entries that nobody has shown yet: node, index, members.
     snapshots: Vec<(usize, u64, Membership)>,
 }

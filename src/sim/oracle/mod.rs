@@ -54,7 +54,6 @@ mod waits;
 mod way_back;
 mod weights;
 
-use std::collections::BTreeMap;
 use std::fmt::Debug;
 use std::sync::Arc;
 
@@ -71,7 +70,7 @@ use super::gateway::Gateway;
 use super::queue::Micros;
 use crate::kernel::consensus::{Membership, PersistBatch};
 use crate::kernel::controller::{Effect, Size, View};
-use crate::kernel::domain::{Endpoint, Epoch, EventId, GroupName, NotifyName};
+use crate::kernel::domain::{Endpoint, Epoch, EventId, GroupName, NotifyName, SortedMap};
 use crate::kernel::lease::Renewal;
 use crate::kernel::ledger::{AuditRecord, Cluster, Ledger};
 
@@ -188,7 +187,7 @@ pub trait Oracle: Debug {
         &mut self,
         _at: Micros,
         _node: usize,
-        _shown: &BTreeMap<GroupName, Epoch>,
+        _shown: &SortedMap<GroupName, Epoch>,
     ) -> Finding {
         Ok(())
     }

@@ -1,11 +1,9 @@
 //! P5, done once: what an operator asked for is done once, however often the client, or the node that took it, said
 //! it; and a refusal means that nothing was done.
 
-use std::collections::{BTreeMap, BTreeSet};
-
 use super::{Book, End, Finding, Oracle};
 use crate::kernel::controller::View;
-use crate::kernel::domain::SwitchoverId;
+use crate::kernel::domain::{SortedMap, SortedSet, SwitchoverId};
 use crate::kernel::ledger::FAILBACK;
 use crate::kernel::switchover::Kind;
 use crate::sim::client::{Heard, Wish};
@@ -14,8 +12,8 @@ use crate::sim::queue::Micros;
 /// Which switchover each request made. Requests are named by the reasons that clients give.
 #[derive(Debug, Default)]
 pub(super) struct Once {
-    made: BTreeMap<String, SwitchoverId>,
-    seen: BTreeSet<SwitchoverId>,
+    made: SortedMap<String, SwitchoverId>,
+    seen: SortedSet<SwitchoverId>,
 }
 
 impl Oracle for Once {

@@ -1,10 +1,8 @@
 //! A switchover that a person has paused takes no step until a person lets it go on, ends it, or wants another one.
 
-use std::collections::BTreeMap;
-
 use super::{Book, Committed, Finding, Oracle};
 use crate::kernel::controller::View;
-use crate::kernel::domain::SwitchoverId;
+use crate::kernel::domain::{SortedMap, SwitchoverId};
 use crate::kernel::ledger::Command;
 use crate::kernel::switchover::{Intervention, StepTime, Switchover};
 use crate::sim::queue::Micros;
@@ -15,7 +13,7 @@ const ENDS: [&str; 3] = ["resumed", "abandoned", "overtaken"];
 /// How often people let each of them go on.
 #[derive(Debug, Default)]
 pub(super) struct Paused {
-    resumed: BTreeMap<SwitchoverId, usize>,
+    resumed: SortedMap<SwitchoverId, usize>,
     shown: u64,
 }
 

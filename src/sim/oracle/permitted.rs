@@ -2,12 +2,11 @@
 //! switchover that a person approved stands that person's yes, to a question about this very move, in the log before it. Where the quorum
 //! needs a licence, a drill has succeeded as short a time ago as that lasts.
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use super::{Book, Committed, Finding, Oracle};
 use crate::kernel::controller::View;
-use crate::kernel::domain::{GroupName, PlaneName, SwitchoverId, Verdict};
+use crate::kernel::domain::{GroupName, PlaneName, SortedMap, SortedSet, SwitchoverId, Verdict};
 use crate::kernel::drill::{Drill, DrillKind};
 use crate::kernel::ledger::{Command, Mode};
 use crate::kernel::switchover::{Kind, Switchover};
@@ -17,10 +16,10 @@ use crate::sim::queue::Micros;
 #[derive(Debug, Default)]
 pub(super) struct Permitted {
     /// By the index of the entry that asks.
-    asked: BTreeMap<u64, Vec<(GroupName, PlaneName)>>,
+    asked: SortedMap<u64, Vec<(GroupName, PlaneName)>>,
     /// Where somebody said yes, and the index of what was asked.
     approved: Vec<(u64, u64)>,
-    judged: BTreeSet<SwitchoverId>,
+    judged: SortedSet<SwitchoverId>,
 }
 
 impl Permitted {

@@ -2,21 +2,19 @@
 //! target of an exclusive group is opened when its data is near enough, or when a person accepts the loss. The hook `after` of a
 //! completed switchover has been started, or is still queued.
 
-use std::collections::BTreeSet;
-
 use super::{Book, Finding, Oracle};
 use crate::kernel::controller::{Effect, View};
-use crate::kernel::domain::SwitchoverId;
+use crate::kernel::domain::{SortedSet, SwitchoverId};
 use crate::kernel::switchover::{Hook, Hooks, Kind, State, Switchover};
 use crate::sim::queue::Micros;
 
 /// Those that have changed something, and were looked at then.
 #[derive(Debug, Default)]
 pub(super) struct Programs {
-    left: BTreeSet<SwitchoverId>,
-    opened: BTreeSet<SwitchoverId>,
+    left: SortedSet<SwitchoverId>,
+    opened: SortedSet<SwitchoverId>,
     /// Switchovers whose hook `after` a controller has started.
-    ran_after: BTreeSet<SwitchoverId>,
+    ran_after: SortedSet<SwitchoverId>,
     shown: u64,
 }
 

@@ -1,10 +1,8 @@
 //! What observers report, as the log has it, and what a majority of them says of each group: the oracles' own count.
 
-use std::collections::{BTreeMap, BTreeSet};
-
 use super::{Committed, Settings, majority};
 use crate::kernel::domain::{
-    GroupName, HealthState, Incarnation, MemberId, ServiceName, StatePair,
+    GroupName, HealthState, Incarnation, MemberId, ServiceName, SortedMap, SortedSet, StatePair,
 };
 use crate::kernel::ledger::{Cluster, Command, MemberCommand};
 
@@ -14,24 +12,24 @@ struct Said {
     word: (Incarnation, u64),
     lost: bool,
     isolated: bool,
-    states: BTreeMap<ServiceName, StatePair>,
+    states: SortedMap<ServiceName, StatePair>,
 }
 
 /// What a majority says, as of an entry.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Judged {
     /// Groups all of whose critical services are up, each with the plane.
-    pub good: BTreeSet<(GroupName, usize)>,
+    pub good: SortedSet<(GroupName, usize)>,
     /// Groups that need a service which is down on both planes.
-    pub in_vain: BTreeSet<GroupName>,
+    pub in_vain: SortedSet<GroupName>,
 }
 
 /// All of them.
 #[derive(Debug, Default)]
 pub struct Reports {
-    observers: BTreeMap<MemberId, Said>,
+    observers: SortedMap<MemberId, Said>,
     /// As of each entry that changed something.
-    judged: BTreeMap<u64, Judged>,
+    judged: SortedMap<u64, Judged>,
 }
 
 impl Reports {
@@ -148,7 +146,7 @@ impl Reports {
 
     /// What held after an entry.
     pub(super) fn at(&self, index: u64) -> &Judged {
-        static NOTHING: Judged = Judged { good: BTreeSet::new(), in_vain: BTreeSet::new() };
+        static NOTHING: Judged = Judged { good: SortedSet::new(), in_vain: SortedSet::new() };
         self.judged.range(..=index).next_back().map_or(&NOTHING, |(_, judged)| judged)
     }
 

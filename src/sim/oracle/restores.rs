@@ -1,20 +1,18 @@
 //! A restore moves no traffic, freezes every group, and uses no epoch and no member id again. An exclusive group stays closed until
 //! one person has certified that the old controllers are off, and another one has approved.
 
-use std::collections::{BTreeMap, BTreeSet};
-
 use super::{Book, Committed, Finding, Oracle};
 use crate::kernel::controller::View;
-use crate::kernel::domain::GroupName;
+use crate::kernel::domain::{GroupName, SortedMap, SortedSet};
 use crate::kernel::ledger::{Command, Ledger};
 use crate::sim::queue::Micros;
 
 #[derive(Debug, Default)]
 pub(super) struct Restores {
     /// The exclusive groups that must stay closed.
-    closed: BTreeSet<GroupName>,
+    closed: SortedSet<GroupName>,
     /// Who certified for which group, by log index.
-    certified: BTreeMap<u64, Vec<(GroupName, String)>>,
+    certified: SortedMap<u64, Vec<(GroupName, String)>>,
 }
 
 impl Oracle for Restores {

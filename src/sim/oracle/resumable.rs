@@ -2,12 +2,11 @@
 //! group twice, and none is left lying when the cluster has come to rest. Its epoch leads where it was to go, and when it
 //! is undone the next one leads back.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use super::{Book, End, Finding, Oracle};
 use crate::kernel::controller::View;
-use crate::kernel::domain::{Epoch, GroupName, PlaneName, Route, SwitchoverId};
+use crate::kernel::domain::{Epoch, GroupName, PlaneName, Route, SortedMap, SwitchoverId};
 use crate::kernel::ledger::AlarmKind;
 use crate::kernel::switchover::{State, Switchover};
 use crate::sim::queue::Micros;
@@ -15,11 +14,11 @@ use crate::sim::queue::Micros;
 /// How far each switchover has come.
 #[derive(Debug, Default)]
 pub(super) struct Resumable {
-    seen: BTreeMap<SwitchoverId, (u64, State, Option<Epoch>)>,
+    seen: SortedMap<SwitchoverId, (u64, State, Option<Epoch>)>,
     /// Where each epoch of a group leads, as it was first shown.
-    leads: BTreeMap<(GroupName, Epoch), PlaneName>,
+    leads: SortedMap<(GroupName, Epoch), PlaneName>,
     /// The routes that each node showed last.
-    routes: BTreeMap<usize, Arc<BTreeMap<GroupName, Route>>>,
+    routes: SortedMap<usize, Arc<SortedMap<GroupName, Route>>>,
 }
 
 /// A switchover's life never goes to a lower number.

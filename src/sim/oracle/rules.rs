@@ -1,11 +1,9 @@
 //! Safety rules: while all has long been well nobody moves a group so that a rule is broken, unless its record names that rule; and in an
 //! outage those stay out that a rule names as giving way, where there is no room for them. What it knows of the other groups are their switchovers; where these do not say for certain where a group is, it says nothing.
 
-use std::collections::BTreeSet;
-
 use super::{Book, Finding, Oracle};
 use crate::kernel::controller::View;
-use crate::kernel::domain::{GroupName, LedgerTime, PlaneName, SwitchoverId};
+use crate::kernel::domain::{GroupName, LedgerTime, PlaneName, SortedSet, SwitchoverId};
 use crate::kernel::ledger::Cluster;
 use crate::kernel::policy::{Demand, Rule};
 use crate::kernel::switchover::{State, Switchover};
@@ -16,7 +14,7 @@ const LONG: Micros = 10 * SECOND;
 
 /// Those that were looked at.
 #[derive(Debug, Default)]
-pub(super) struct Rules(BTreeSet<SwitchoverId>);
+pub(super) struct Rules(SortedSet<SwitchoverId>);
 
 impl Oracle for Rules {
     fn name(&self) -> &'static str {

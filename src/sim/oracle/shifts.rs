@@ -2,11 +2,9 @@
 //! it may, but where a person says so; none goes on to a plane that serves users plainly worse; one that waits for a person has an alarm
 //! that says so; and one that is over has left nobody behind.
 
-use std::collections::{BTreeMap, BTreeSet};
-
 use super::{Book, Committed, Finding, Oracle};
 use crate::kernel::controller::View;
-use crate::kernel::domain::{GroupName, ShiftId};
+use crate::kernel::domain::{GroupName, ShiftId, SortedMap, SortedSet};
 use crate::kernel::ledger::{AlarmKind, Command, Steer};
 use crate::kernel::shift::{Compared, Found, Rung, Seen, Shift, State};
 use crate::sim::queue::{Micros, SECOND};
@@ -15,12 +13,12 @@ use crate::sim::queue::{Micros, SECOND};
 #[derive(Debug, Default)]
 pub(super) struct Shifts {
     /// Of which groups, by index.
-    wanted: BTreeMap<u64, Vec<GroupName>>,
+    wanted: SortedMap<u64, Vec<GroupName>>,
     /// How often a person let one take its next step.
-    skipped: BTreeMap<ShiftId, usize>,
-    ended: BTreeSet<ShiftId>,
+    skipped: SortedMap<ShiftId, usize>,
+    ended: SortedSet<ShiftId>,
     /// Since when each that waits for a person has been shown so.
-    waits: BTreeMap<ShiftId, Micros>,
+    waits: SortedMap<ShiftId, Micros>,
 }
 
 impl Shifts {

@@ -1,12 +1,11 @@
 //! Raft, state machine safety: no two nodes apply different entries at one index (Raft paper, figure 3), and
 //! what they show for an index is the same: routes always, the whole state now and then.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use super::{Book, Finding, Oracle};
 use crate::kernel::controller::View;
-use crate::kernel::domain::{GroupName, Route};
+use crate::kernel::domain::{GroupName, Route, SortedMap};
 use crate::sim::queue::Micros;
 use crate::sim::states::States;
 use crate::sim::trace::Digest;
@@ -16,21 +15,21 @@ use crate::sim::trace::Digest;
 pub(super) struct StateMachineSafety {
     /// The whole state is compared at every index that this divides.
     compared: u64,
-    applied: BTreeMap<usize, u64>,
-    routes: BTreeMap<u64, Arc<BTreeMap<GroupName, Route>>>,
-    digests: BTreeMap<u64, Digest>,
+    applied: SortedMap<usize, u64>,
+    routes: SortedMap<u64, Arc<SortedMap<GroupName, Route>>>,
+    digests: SortedMap<u64, Digest>,
     /// By node.
-    states: BTreeMap<usize, States>,
+    states: SortedMap<usize, States>,
 }
 
 impl StateMachineSafety {
     pub(super) const fn new(compared: u64) -> Self {
         Self {
             compared,
-            applied: BTreeMap::new(),
-            routes: BTreeMap::new(),
-            digests: BTreeMap::new(),
-            states: BTreeMap::new(),
+            applied: SortedMap::new(),
+            routes: SortedMap::new(),
+            digests: SortedMap::new(),
+            states: SortedMap::new(),
         }
     }
 }

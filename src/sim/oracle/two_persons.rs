@@ -1,10 +1,8 @@
 //! Where two persons have to want a switch, nobody moves a group that is well where it is by himself.
 
-use std::collections::{BTreeMap, BTreeSet};
-
 use super::{Book, Committed, Finding, Oracle};
 use crate::kernel::controller::View;
-use crate::kernel::domain::{GroupName, SwitchoverId};
+use crate::kernel::domain::{GroupName, SortedMap, SortedSet, SwitchoverId};
 use crate::kernel::ledger::{Command, FAILBACK};
 use crate::kernel::switchover::{Kind, Switchover};
 use crate::sim::queue::Micros;
@@ -13,10 +11,10 @@ use crate::sim::queue::Micros;
 #[derive(Debug, Default)]
 pub(super) struct TwoPersons {
     /// Of which group, and who, by the index of that.
-    proposed: BTreeMap<u64, Vec<(GroupName, String)>>,
+    proposed: SortedMap<u64, Vec<(GroupName, String)>>,
     /// The index of what was proposed, and who approved, by the index of that.
-    approved: BTreeMap<u64, Vec<(u64, String)>>,
-    judged: BTreeSet<SwitchoverId>,
+    approved: SortedMap<u64, Vec<(u64, String)>>,
+    judged: SortedSet<SwitchoverId>,
 }
 
 impl TwoPersons {

@@ -2,12 +2,13 @@
 //! DNS have shown its epoch, in their answers and, for a group without names, in their routes; each front door of the group was open since
 //! its route changed; and of the gateways that everybody hears one follows at least.
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use super::{Book, Committed, Finding, Oracle};
 use crate::kernel::controller::View;
-use crate::kernel::domain::{Endpoint, Epoch, GatewayName, GroupName, Route, SwitchoverId};
+use crate::kernel::domain::{
+    Endpoint, Epoch, GatewayName, GroupName, Route, SortedMap, SortedSet, SwitchoverId,
+};
 use crate::kernel::ledger::Command;
 use crate::kernel::switchover::{Event, Intervention, State, Switchover};
 use crate::sim::gateway::Gateway;
@@ -17,18 +18,18 @@ use crate::sim::queue::{Micros, SECOND};
 #[derive(Debug, Default)]
 pub(super) struct Verified {
     /// When each node first showed an epoch, or a newer one.
-    shown: BTreeMap<(GroupName, usize), Vec<(Epoch, Micros)>>,
+    shown: SortedMap<(GroupName, usize), Vec<(Epoch, Micros)>>,
     /// The routes that each node showed last.
-    routes: BTreeMap<usize, Arc<BTreeMap<GroupName, Route>>>,
+    routes: SortedMap<usize, Arc<SortedMap<GroupName, Route>>>,
     /// When a leader first wrote that a switchover is verified; those that nobody has shown to be done.
-    written: BTreeMap<SwitchoverId, Micros>,
-    seen: BTreeSet<SwitchoverId>,
+    written: SortedMap<SwitchoverId, Micros>,
+    seen: SortedSet<SwitchoverId>,
     /// When its route was to change first.
-    routed: BTreeMap<SwitchoverId, Micros>,
+    routed: SortedMap<SwitchoverId, Micros>,
     /// When nodes heard that a front door is open.
-    opened: BTreeMap<Endpoint, Vec<Micros>>,
+    opened: SortedMap<Endpoint, Vec<Micros>>,
     /// When each gateway first followed an epoch, or a newer one.
-    followed: BTreeMap<(GroupName, GatewayName), Vec<(Epoch, Micros)>>,
+    followed: SortedMap<(GroupName, GatewayName), Vec<(Epoch, Micros)>>,
 }
 
 /// A gateway whose words reach everybody has been heard by then, and so is what it follows.
@@ -135,7 +136,7 @@ impl Oracle for Verified {
         Ok(())
     }
 
-    fn served(&mut self, at: Micros, node: usize, shown: &BTreeMap<GroupName, Epoch>) -> Finding {
+    fn served(&mut self, at: Micros, node: usize, shown: &SortedMap<GroupName, Epoch>) -> Finding {
         shown.iter().for_each(|(group, epoch)| self.show(at, node, group, *epoch));
         Ok(())
     }

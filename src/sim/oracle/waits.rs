@@ -4,11 +4,9 @@
 //! `single_writer` sees a short wait only if the holder is unreachable, has a slow clock and stops at the last instant. This
 //! oracle assumes such a holder for every grant.
 
-use std::collections::BTreeMap;
-
 use super::{Book, Committed, Finding, Oracle};
 use crate::kernel::controller::View;
-use crate::kernel::domain::{Epoch, GroupName, SwitchoverId};
+use crate::kernel::domain::{Epoch, GroupName, SortedMap, SwitchoverId};
 use crate::kernel::lease::{Proof, Renewal};
 use crate::kernel::ledger::{Command, FenceProof};
 use crate::sim::queue::Micros;
@@ -20,13 +18,13 @@ pub(super) struct Waits {
     /// The highest index that any controller has published.
     shown: u64,
     /// The permitted clock drift of each exclusive group, in millionths.
-    drift_ppm: BTreeMap<GroupName, u64>,
+    drift_ppm: SortedMap<GroupName, u64>,
     /// The true time at which the last lease of an epoch ends on the slowest permitted clock.
-    ends: BTreeMap<(GroupName, Epoch), Micros>,
+    ends: SortedMap<(GroupName, Epoch), Micros>,
     /// What a switchover waits for, by the index of its fence.
-    fences: BTreeMap<(SwitchoverId, u64), (GroupName, Epoch)>,
+    fences: SortedMap<(SwitchoverId, u64), (GroupName, Epoch)>,
     /// The highest fenced epoch of each group.
-    fenced: BTreeMap<GroupName, Epoch>,
+    fenced: SortedMap<GroupName, Epoch>,
 }
 
 impl Waits {

@@ -1,17 +1,15 @@
 //! What is rolled back goes to a plane that is up: a majority of the observers said so when the route went back.
 
-use std::collections::BTreeSet;
-
 use super::{Book, Finding, Oracle};
 use crate::kernel::controller::View;
-use crate::kernel::domain::SwitchoverId;
+use crate::kernel::domain::{SortedSet, SwitchoverId};
 use crate::kernel::switchover::Switchover;
 use crate::sim::queue::Micros;
 
 /// Those that were looked at.
 #[derive(Debug, Default)]
 pub(super) struct WayBack {
-    judged: BTreeSet<SwitchoverId>,
+    judged: SortedSet<SwitchoverId>,
     /// Up to which entry the cluster's state was shown.
     shown: u64,
 }

@@ -10,7 +10,6 @@ mod verb;
 mod words;
 mod write;
 
-use std::collections::BTreeMap;
 use std::fmt;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 
@@ -25,6 +24,7 @@ use super::queue::{Micros, SECOND};
 use super::rest;
 use super::trace::panic_words;
 use super::world::{Mark, Params, Violation, World, watching};
+use crate::kernel::domain::SortedMap;
 use crate::kernel::ledger::ReplacementStep;
 
 /// A scenario.
@@ -217,7 +217,7 @@ impl Scenario {
             world.act_at(*at, action.clone());
         }
         let mut read = 0;
-        let mut fired: BTreeMap<usize, Micros> = BTreeMap::new();
+        let mut fired: SortedMap<usize, Micros> = SortedMap::new();
         let mut after = |world: &mut World| {
             while let Some((_, mark)) = world.watch().marks.get(read).cloned() {
                 read += 1;
@@ -246,7 +246,7 @@ impl Scenario {
         &self,
         world: &mut World,
         mut findings: Vec<Violation>,
-        fired: &BTreeMap<usize, Micros>,
+        fired: &SortedMap<usize, Micros>,
         trace: bool,
     ) -> Report {
         let unmet: Vec<Unmet> = self
@@ -302,7 +302,7 @@ impl Scenario {
         lines.into_iter().map(|(at, _, told)| watching::line(at, &told)).collect()
     }
 
-    fn fire(&self, world: &mut World, mark: &Mark, fired: &mut BTreeMap<usize, Micros>) {
+    fn fire(&self, world: &mut World, mark: &Mark, fired: &mut SortedMap<usize, Micros>) {
         for (number, (trigger, action)) in self.triggers.iter().enumerate() {
             if trigger.matches(mark) && !fired.contains_key(&number) {
                 fired.insert(number, world.now());

@@ -1,11 +1,11 @@
 //! Text → scenario. One verb a line.
 
-use std::collections::BTreeSet;
 use std::fmt;
 
 use super::expect::Expectation;
 use super::words::{member, micros, number, time};
 use super::{Scenario, Trigger, sense, settings, verb};
+use crate::kernel::domain::SortedSet;
 use crate::sim::action::Action;
 use crate::sim::queue::Micros;
 
@@ -30,7 +30,7 @@ pub(super) const LINES: usize = 10_000;
 pub(super) fn parse(text: &str) -> Result<Scenario, Vec<ScenarioError>> {
     let mut scenario = Scenario::default();
     let mut errors = Vec::new();
-    let mut said: BTreeSet<&str> = BTreeSet::new();
+    let mut said: SortedSet<&str> = SortedSet::new();
     let mut times: Vec<(usize, Micros)> = Vec::new();
     let (mut lines, mut on) = (Vec::new(), Vec::new());
     // Some editors put a mark of the order of bytes first.

@@ -1,9 +1,7 @@
 //! `cluster …` and `world …`: what a run is made of. Each setting has one line, left out where it is the usual one.
 
-use std::collections::BTreeSet;
-
 use super::words::{duration, micros, number, span, thousandths, time};
-use crate::kernel::domain::GroupName;
+use crate::kernel::domain::{GroupName, SortedSet};
 use crate::kernel::ledger::{Budget, FlapLimit, Mode, WhenBothDown};
 use crate::kernel::policy::{Demand, Rule};
 use crate::sim::cluster::{Arranged, Shape, group};
@@ -68,10 +66,10 @@ pub(super) fn cluster(shape: &mut Shape, words: &[&str]) -> Result<(), String> {
 /// A safety rule over `mail` and `shop`.
 fn read_rule(words: &[&str]) -> Result<Rule, String> {
     let known = |name: &str| match name {
-        "mail" | "shop" => Ok(BTreeSet::from([group(name)])),
+        "mail" | "shop" => Ok(SortedSet::from([group(name)])),
         _ => Err(format!("`{name}` is not a group: write mail, shop")),
     };
-    let both = BTreeSet::from([group("mail"), group("shop")]);
+    let both = SortedSet::from([group("mail"), group("shop")]);
     let (demand, of) = match words {
         ["at_least", "1"] => (Demand::AtLeast { count: 1 }, both),
         ["at_most", "1", "yields", name] => {
@@ -94,7 +92,7 @@ fn read_rule(words: &[&str]) -> Result<Rule, String> {
 }
 
 fn write_rule(rule: &Rule) -> String {
-    let names = |groups: &BTreeSet<GroupName>| {
+    let names = |groups: &SortedSet<GroupName>| {
         groups.iter().map(GroupName::as_str).collect::<Vec<_>>().join(" ")
     };
     match &rule.demand {

@@ -12,7 +12,6 @@ mod weather;
 #[cfg(test)]
 mod tests;
 
-use std::collections::BTreeSet;
 use std::sync::Arc;
 
 pub use complaint::Complaint;
@@ -22,6 +21,7 @@ pub use weather::ordinary;
 
 use super::queue::{Micros, SECOND};
 use super::world::{Params, Violation, World};
+use crate::kernel::domain::SortedSet;
 use crate::kernel::ledger::{Cluster, Mode};
 use run::{Run, struck};
 
@@ -44,7 +44,7 @@ pub enum Trial {
 #[derive(Clone, Debug)]
 pub struct Ran {
     /// What went wrong, each once.
-    pub complaints: BTreeSet<Complaint>,
+    pub complaints: SortedSet<Complaint>,
     /// What an oracle found, if one did.
     pub violation: Option<Violation>,
     /// What happened, in a few words and in order.
@@ -98,7 +98,7 @@ impl Trial {
 
     /// Whether a run has this complaint. It ends as soon as that is certain.
     fn has(self, complaint: &Complaint, cluster: &Arc<Cluster>, seed: u64) -> bool {
-        let certain = |now: &BTreeSet<Complaint>| complaint.stays() && now.contains(complaint);
+        let certain = |now: &SortedSet<Complaint>| complaint.stays() && now.contains(complaint);
         self.run_until(cluster, seed, certain).complaints.contains(complaint)
     }
 
@@ -106,7 +106,7 @@ impl Trial {
         self,
         cluster: &Arc<Cluster>,
         seed: u64,
-        enough: impl Fn(&BTreeSet<Complaint>) -> bool,
+        enough: impl Fn(&SortedSet<Complaint>) -> bool,
     ) -> Ran {
         let run = Run::new(self, cluster, seed);
         let mut world = World::new(Params {

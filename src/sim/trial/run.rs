@@ -1,10 +1,9 @@
 //! One run of a trial: what is done when, and what is looked at then.
 
-use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use super::{Complaint, Trial, weather};
-use crate::kernel::domain::{GroupName, PlaneName, ServiceName};
+use crate::kernel::domain::{GroupName, PlaneName, ServiceName, SortedSet};
 use crate::kernel::ledger::{Ask, AskState, Cluster, Mode};
 use crate::kernel::switchover::{Kind, State};
 use crate::sim::action::{Action, Who};
@@ -134,8 +133,8 @@ impl<'a> Run<'a> {
         groups.filter(move |(_, group)| group.policy.mode == mode).map(|(name, _)| name)
     }
 
-    pub(super) fn judge(&self, world: &World) -> BTreeSet<Complaint> {
-        let mut complaints = BTreeSet::new();
+    pub(super) fn judge(&self, world: &World) -> SortedSet<Complaint> {
+        let mut complaints = SortedSet::new();
         let marks = &world.watch().marks;
         match self.trial {
             Trial::Calm => {
@@ -177,7 +176,7 @@ impl<'a> Run<'a> {
         complaints
     }
 
-    fn judge_outages(&self, world: &World, complaints: &mut BTreeSet<Complaint>) {
+    fn judge_outages(&self, world: &World, complaints: &mut SortedSet<Complaint>) {
         let again = self.from + weather::SECOND_OUTAGE;
         for group in self.with_mode(Mode::Auto).filter(|group| self.home(group) == self.dies) {
             let within = |at: Micros| (at, at + weather::WAIT);

@@ -18,7 +18,7 @@ fn example(changes: &[(&str, &str)]) -> Arc<Cluster> {
     adopt(&checked.expect("it is sound").cluster).cluster
 }
 
-fn complaints(trial: Trial, cluster: &Arc<Cluster>) -> BTreeSet<Complaint> {
+fn complaints(trial: Trial, cluster: &Arc<Cluster>) -> SortedSet<Complaint> {
     (1..=2).flat_map(|seed| trial.run(cluster, seed).complaints).collect()
 }
 
@@ -27,7 +27,7 @@ fn the_example_gives_no_reason_to_complain_whoever_decides() {
     for mode in ["ask", "auto"] {
         let cluster = example(&[("mode = \"auto\"", &format!("mode = \"{mode}\""))]);
         for trial in Trial::ALL.into_iter().filter(|trial| trial.pointless(&cluster).is_none()) {
-            assert_eq!(complaints(trial, &cluster), BTreeSet::new(), "{mode}: {}", trial.name());
+            assert_eq!(complaints(trial, &cluster), SortedSet::new(), "{mode}: {}", trial.name());
         }
     }
 }
@@ -54,7 +54,7 @@ fn clusters_of_other_sizes_are_searched_and_tried() {
             let outcome = run_seed(seed, &options);
             assert_eq!(outcome.violation, None, "{size} members, seed {seed}");
         }
-        assert_eq!(complaints(Trial::Calm, &cluster), BTreeSet::new(), "{size} members");
+        assert_eq!(complaints(Trial::Calm, &cluster), SortedSet::new(), "{size} members");
     }
 }
 
@@ -89,12 +89,12 @@ fn names_that_resolvers_keep_for_minutes_are_found_and_a_shorter_time_to_live_is
     let cluster = example(&[("\nttl = 5 ", "\nttl = 300 ")]);
     let shop = GroupName::new("shop").unwrap();
     let remembered = Complaint::Remembered(shop.clone());
-    assert_eq!(complaints(Trial::Outage, &cluster), BTreeSet::from([remembered]));
+    assert_eq!(complaints(Trial::Outage, &cluster), SortedSet::from([remembered]));
     let shorter = Setting::Ttl(shop).with(&cluster, 20);
     let [Change { key, before, after }] = &changes(&cluster, &shorter)[..] else { panic!("one") };
     assert_eq!((key.as_str(), before.as_str()), ("zones.\"gslb.example.com\".ttl", "300"));
     assert_eq!(
         (after.as_str(), complaints(Trial::Outage, &Arc::new(shorter))),
-        ("20", BTreeSet::new())
+        ("20", SortedSet::new())
     );
 }

@@ -1,6 +1,5 @@
 //! Holders of exclusive groups, agents on the planes' hosts and gateways: their processes and hooks.
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::panic::{AssertUnwindSafe, catch_unwind};
 
 use super::agent_requests::Said;
@@ -12,7 +11,7 @@ use super::gateways::Gateways;
 use super::processes::Processes;
 use super::writing::WRITES;
 use crate::kernel::controller::RequestId;
-use crate::kernel::domain::{Epoch, GroupName, PlaneName, first_index_of};
+use crate::kernel::domain::{Epoch, GroupName, PlaneName, SortedMap, SortedSet, first_index_of};
 use crate::kernel::lease::{Agent, AgentInput, AgentOutput, CheckRule, Holder, HookKind, Run};
 use crate::sim::cluster::{EXTRA, group};
 use crate::sim::counts::Class;
@@ -38,10 +37,10 @@ pub(super) struct Holders {
     pub(super) hosts: Vec<Host>,
     pub(super) device_troubles: DeviceTroubles,
     /// Requests that no node has answered yet.
-    pub(super) said: BTreeMap<RequestId, Said>,
+    pub(super) said: SortedMap<RequestId, Said>,
     pub(super) written: Written,
     /// Who may act for a group, as their applications heard last.
-    pub(super) held: BTreeSet<(usize, GroupName)>,
+    pub(super) held: SortedSet<(usize, GroupName)>,
 }
 
 impl Holders {

@@ -2,8 +2,6 @@
 //!
 //! A link is cut while one end does not accept the certificate of the other. Real connections outlast an expiry; these do not.
 
-use std::collections::{BTreeMap, BTreeSet};
-
 use super::World;
 use super::census::{self, Visit};
 use super::cutting::lift;
@@ -11,6 +9,7 @@ use super::drawing::draw_truth;
 use super::event::Event;
 use super::watching::Mark;
 use crate::edge::api::client::Gate;
+use crate::kernel::domain::{SortedMap, SortedSet};
 use crate::sim::action::{Action, Outsider};
 use crate::sim::certificates::{Certificate, CertificateAction, Files, Hosts, Party, Step};
 use crate::sim::counts::Class;
@@ -33,9 +32,9 @@ pub(super) struct Certificates {
     /// Which of them is that of the gateways.
     pub(super) gateways: usize,
     /// The process of each controller and observer that has loaded its files.
-    lives: BTreeMap<usize, u32>,
+    lives: SortedMap<usize, u32>,
     /// What each controller last heard from the gateways and the agents: by place and party.
-    pub(super) visits: BTreeMap<(usize, usize), Visit>,
+    pub(super) visits: SortedMap<(usize, usize), Visit>,
     /// The authority's directory, with the certificates that were made last. The person's client uses it too.
     pub(super) authority: Option<Files>,
     /// How many steps of `rotate-ca` are done.
@@ -70,7 +69,7 @@ pub(super) const fn place_of(world: &World, party: usize) -> usize {
 }
 
 fn begin(world: &mut World) -> Files {
-    let files = |certificate| Files { bundle: BTreeSet::from([FIRST.signer]), certificate };
+    let files = |certificate| Files { bundle: SortedSet::from([FIRST.signer]), certificate };
     let cluster = &world.env.cluster;
     let members = cluster.members.values().map(|member| &member.name);
     let names = members.chain(cluster.observers.values().map(|observer| &observer.name));
@@ -134,7 +133,7 @@ fn rotate(world: &mut World, authority: &mut Files) -> Result<(), &'static str> 
         Step::Prepare => authority.bundle.extend([newest + 1]),
         Step::Issue => authority.certificate = Some(Certificate { signer: newest, ..FIRST }),
         Step::Finish => {
-            authority.bundle = BTreeSet::from([newest]);
+            authority.bundle = SortedSet::from([newest]);
             world.env.see(Class::AuthorityReplaced);
         }
     }

@@ -1,13 +1,12 @@
 //! API clients: they send requests, hear responses and retry.
 
-use std::collections::BTreeMap;
-
 use super::drawing::{draw_answer, draw_request};
 use super::env::Env;
 use super::event::Event;
 use super::goals::{Goals, Taken};
 use super::processes::Processes;
 use crate::kernel::controller::{ClientRequest, Input, RequestId, Response};
+use crate::kernel::domain::SortedMap;
 use crate::kernel::ledger::AskState;
 use crate::sim::action::Outsider;
 use crate::sim::client::{Heard, Known, Op, Wish};
@@ -23,7 +22,7 @@ const CLIENT_PATIENCE: Micros = 4 * SECOND;
 pub(super) struct Clients {
     pub(super) history: Vec<Op>,
     /// Requests that a node has received and not answered.
-    requests: BTreeMap<RequestId, Taken>,
+    requests: SortedMap<RequestId, Taken>,
 }
 
 impl Clients {

@@ -1,14 +1,12 @@
 //! DNS servers whose nodes may be behind: each follows the other controllers and the gateways that it reaches, and defers to a
 //! server that knows better. The shell of `Following`, in virtual time.
 
-use std::collections::BTreeMap;
-
 use super::env::Env;
 use super::event::{DnsQuery, Event};
 use super::gateways::Gateways;
 use super::processes::Processes;
 use crate::kernel::controller::{Following, Input, Offer, Receipt, ReceiptOutcome, Served, View};
-use crate::kernel::domain::{Epoch, GroupName, MemberId, Moment};
+use crate::kernel::domain::{Epoch, GroupName, MemberId, Moment, SortedMap};
 use crate::kernel::zone::EpochRecord;
 use crate::sim::action::Outsider;
 use crate::sim::counts::Class;
@@ -47,7 +45,7 @@ pub(super) struct DnsServers {
     /// By node; `None` while its process is dead.
     desks: Vec<Option<Desk>>,
     /// By server and group.
-    late: BTreeMap<(usize, GroupName), Missed>,
+    late: SortedMap<(usize, GroupName), Missed>,
     /// Which servers live and can be asked by resolvers, and since when that has been so.
     pub(super) asked: (Vec<Option<Asked>>, Micros),
 }
@@ -63,7 +61,7 @@ pub(super) struct Asked {
 
 /// The epochs that a server does not show yet, each with the time from which it could have known it.
 #[derive(Debug, Default)]
-struct Missed(BTreeMap<Epoch, Micros>);
+struct Missed(SortedMap<Epoch, Micros>);
 
 impl Missed {
     fn note(&mut self, now: Micros, newest: Epoch, shown: Epoch) {
@@ -85,7 +83,7 @@ impl DnsServers {
     pub(super) fn new(members: usize) -> Self {
         Self {
             desks: (0..members).map(|_| None).collect(),
-            late: BTreeMap::new(),
+            late: SortedMap::new(),
             asked: (Vec::new(), 0),
         }
     }
@@ -134,7 +132,7 @@ impl DnsServers {
         if follows {
             env.see(Class::FollowedAnswer);
         }
-        let shown: BTreeMap<GroupName, Epoch> = env
+        let shown: SortedMap<GroupName, Epoch> = env
             .in_force
             .1
             .groups

@@ -1,12 +1,10 @@
 //! What a campaign must reach now and then, or its oracles were never tried: told by what the world truly saw.
 
-use std::collections::{BTreeMap, BTreeSet};
-
 use super::env::Env;
 use super::processes::Processes;
 use crate::kernel::consensus::PersistBatch;
 use crate::kernel::controller::{Controller, Response, View};
-use crate::kernel::domain::{GroupName, SwitchoverId};
+use crate::kernel::domain::{GroupName, SortedMap, SortedSet, SwitchoverId};
 use crate::kernel::ledger::{Command, Envelope};
 use crate::kernel::switchover::Event;
 use crate::sim::client::Wish;
@@ -43,13 +41,13 @@ pub(super) struct Goals {
     /// Since when each node runs without reaching a quorum.
     alone_since: Vec<Option<Micros>>,
     /// By index.
-    tried: BTreeMap<u64, Vec<Tried>>,
+    tried: SortedMap<u64, Vec<Tried>>,
     /// Where each operator's switch stands in the log, by its reason, which names the request.
-    switches: BTreeMap<String, u64>,
+    switches: SortedMap<String, u64>,
     /// Switches that came again: the index of the first, and of this one.
-    again: BTreeSet<(u64, u64)>,
+    again: SortedSet<(u64, u64)>,
     /// The newest configuration that anybody showed, and exclusive groups that it does not have, and whose fences stood then.
-    gone: (u64, BTreeSet<GroupName>),
+    gone: (u64, SortedSet<GroupName>),
 }
 
 impl Goals {
@@ -57,10 +55,10 @@ impl Goals {
     pub(super) fn new(members: usize) -> Self {
         Self {
             alone_since: vec![None; members],
-            tried: BTreeMap::new(),
-            switches: BTreeMap::new(),
-            again: BTreeSet::new(),
-            gone: (0, BTreeSet::new()),
+            tried: SortedMap::new(),
+            switches: SortedMap::new(),
+            again: SortedSet::new(),
+            gone: (0, SortedSet::new()),
         }
     }
 
@@ -126,7 +124,7 @@ impl Goals {
             }
         }
         let made = |index| view.ledger.switchovers().contains_key(&SwitchoverId { index, nth: 0 });
-        let shown = self.again.extract_if(.., |(_, again)| *again <= view.applied);
+        let shown = self.again.take_if(|(_, again)| *again <= view.applied);
         for (first, again) in shown {
             if made(first) && !made(again) {
                 counts.see(Class::DuplicateSuppressed);

@@ -5,7 +5,6 @@
 //! that entry they serve every agent, and afterwards those that have met the restored cluster and must ignore them. If
 //! leases were made longer after the backup, they serve only the latter.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use super::World;
@@ -17,7 +16,7 @@ use crate::kernel::controller::{
     Action as Asked, Boot, ClientRequest, Controller, Input, Output, RequestId, Traffic,
     UpkeepReport, View,
 };
-use crate::kernel::domain::{Kinship, Lineage, MemberId, Moment, is_before_restore};
+use crate::kernel::domain::{Kinship, Lineage, MemberId, Moment, SortedMap, is_before_restore};
 use crate::kernel::lease::Tenure;
 use crate::kernel::ledger::lineage_of;
 use crate::sim::counts::Class;
@@ -62,7 +61,7 @@ pub(super) struct OldControllers {
     near: bool,
     until: Micros,
     /// When each restored controller last heard one of them.
-    heard: BTreeMap<usize, Micros>,
+    heard: SortedMap<usize, Micros>,
     /// Whether a turn is queued.
     turning: bool,
 }
@@ -133,7 +132,7 @@ pub(super) fn turn(world: &mut World) {
     world.old.running = running;
     let lapsed =
         |_: &usize, at: &mut Micros| u128::from(now - *at) > OLD_CONTROLLER_HEARD.as_micros();
-    for (place, _) in world.old.heard.extract_if(.., lapsed).collect::<Vec<_>>() {
+    for (place, _) in world.old.heard.take_if(lapsed) {
         world.feed(place, Input::Upkeep(UpkeepReport::default()));
     }
     world.old.turning = !world.old.running.is_empty() || !world.old.heard.is_empty();

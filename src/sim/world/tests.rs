@@ -5,7 +5,6 @@ mod in_force;
 mod processes;
 mod trails;
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -13,7 +12,7 @@ use bytes::Bytes;
 use super::*;
 use crate::kernel::consensus::{LogEntry, PersistBatch};
 use crate::kernel::controller::{Boot, Controller, Input, View};
-use crate::kernel::domain::{Epoch, MemberId, Moment};
+use crate::kernel::domain::{Epoch, MemberId, Moment, SortedMap, SortedSet};
 use crate::kernel::ledger::{Audit, AuditRecord, Budget, Command, RequestKey};
 use crate::sim::action::{Doom, Who};
 use crate::sim::client::Heard;
@@ -279,7 +278,7 @@ fn a_move_of_a_frozen_group_or_to_a_bad_plane_or_without_any_cause_is_found() {
     envelope.commands = vec![Command::Freeze {
         request,
         by: "operator".to_owned(),
-        groups: BTreeSet::new(),
+        groups: SortedSet::new(),
         on: true,
         for_ms: None,
         abort: false,

@@ -1,13 +1,12 @@
 //! What happened, in a few marks: for scenarios, and for the classes of a campaign.
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use crate::kernel::controller::View;
 use crate::kernel::domain;
 use crate::kernel::domain::{
     AskId, DrillId, GroupName, MemberId, MemberName, PlaneName, Route, ServiceName, ShiftId,
-    SwitchoverId,
+    SortedMap, SortedSet, SwitchoverId,
 };
 use crate::kernel::health::Verdict;
 use crate::kernel::ledger::{Cluster, Evidence, FAILBACK, Ledger, ObserverState, ReplacementStep};
@@ -135,17 +134,17 @@ pub struct Watch {
     applied: u64,
     configured: u64,
     ruleset: u32,
-    states: BTreeMap<SwitchoverId, (State, bool)>,
-    shown: BTreeMap<(usize, GroupName), PlaneName>,
-    gateways: BTreeMap<(usize, GroupName), PlaneName>,
-    down: BTreeSet<(ServiceName, usize)>,
+    states: SortedMap<SwitchoverId, (State, bool)>,
+    shown: SortedMap<(usize, GroupName), PlaneName>,
+    gateways: SortedMap<(usize, GroupName), PlaneName>,
+    down: SortedSet<(ServiceName, usize)>,
     leader: (u64, usize),
     newest_ask: Option<AskId>,
-    drilled: BTreeSet<DrillId>,
-    shifted: BTreeSet<ShiftId>,
-    routes: BTreeMap<usize, Arc<BTreeMap<GroupName, Route>>>,
+    drilled: SortedSet<DrillId>,
+    shifted: SortedSet<ShiftId>,
+    routes: SortedMap<usize, Arc<SortedMap<GroupName, Route>>>,
     /// The settings and the reports that were looked at last.
-    reported: Option<(u64, BTreeMap<MemberId, ObserverState>)>,
+    reported: Option<(u64, SortedMap<MemberId, ObserverState>)>,
 }
 
 /// Marks that are kept; a run has some hundreds.

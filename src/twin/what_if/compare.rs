@@ -1,6 +1,5 @@
 //! Puts the recording and its rerun side by side, and says what the result rests on.
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use super::history::Track;
@@ -10,7 +9,7 @@ use super::rerun::rerun;
 use super::sight::Sight;
 use super::spans::Spans;
 use super::{limits, millis};
-use crate::kernel::domain::{GroupName, PlaneName, WallTime, spoken_span};
+use crate::kernel::domain::{GroupName, PlaneName, SortedMap, SortedSet, WallTime, spoken_span};
 use crate::kernel::ledger::{Cluster, changes};
 
 /// Most differences between a policy and the recorded cluster that an error lists.
@@ -34,8 +33,8 @@ pub fn compare(
 ) -> Result<Comparison, Error> {
     let config = recording.cluster();
     check_fit(config, policy)?;
-    let mut groups: BTreeMap<&GroupName, GroupComparison> = BTreeMap::new();
-    let mut affected = BTreeSet::new();
+    let mut groups: SortedMap<&GroupName, GroupComparison> = SortedMap::new();
+    let mut affected = SortedSet::new();
     for stretch in &recording.stretches {
         let sight = Sight::of(recording, stretch);
         if [config, policy].iter().all(|it| sight.trouble(stretch, it).is_none()) {

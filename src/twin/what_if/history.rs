@@ -1,12 +1,10 @@
 //! Moves and holds of each group, read from one state of a ledger after the other. The same code follows the real cluster and the
 //! simulated one.
 
-use std::collections::BTreeMap;
-
 use super::report::{Held, Moved};
 use super::spans::Spans;
 use super::{limits, millis};
-use crate::kernel::domain::{Field, GroupName, PlaneName, Reason, WallTime};
+use crate::kernel::domain::{Field, GroupName, PlaneName, Reason, SortedMap, WallTime};
 use crate::kernel::ledger::{Evidence, FAILBACK, GroupState, Ledger};
 use crate::kernel::policy::{Decision, Hold};
 use crate::kernel::switchover::{Kind, State, Switchover};
@@ -83,7 +81,7 @@ impl Track {
 /// What happened to all groups.
 #[derive(Clone, Debug, Default)]
 pub(super) struct History {
-    pub(super) groups: BTreeMap<GroupName, Track>,
+    pub(super) groups: SortedMap<GroupName, Track>,
 }
 
 impl History {

@@ -1,10 +1,11 @@
 //! The results of the recording controller's own probes.
 
-use std::collections::BTreeMap;
 use std::time::Duration;
 
 use super::spans::Spans;
-use crate::kernel::domain::{CheckName, PlaneName, ProbeFault, ProbeResult, ServiceName};
+use crate::kernel::domain::{
+    CheckName, PlaneName, ProbeFault, ProbeResult, ServiceName, SortedMap,
+};
 use crate::sim::queue::{MS, Micros};
 use crate::sim::world::ProbeReply;
 
@@ -12,7 +13,7 @@ use crate::sim::world::ProbeReply;
 pub(super) type CheckKey = (ServiceName, CheckName, PlaneName);
 
 /// The results of each check.
-pub(super) type Probes = BTreeMap<CheckKey, Series>;
+pub(super) type Probes = SortedMap<CheckKey, Series>;
 
 /// A probe result. It stands for the check from halfway since the probe before it.
 #[derive(Clone, Copy, Debug)]

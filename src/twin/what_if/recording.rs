@@ -1,6 +1,5 @@
 //! Reads from a journal what a what-if replay needs, in one pass.
 
-use std::collections::BTreeMap;
 use std::io;
 use std::path::Path;
 use std::sync::Arc;
@@ -16,7 +15,7 @@ use crate::edge::journal::Header;
 use crate::kernel::controller::{Controller, Input, Output};
 use crate::kernel::domain::{
     GroupName, Incarnation, MemberId, MemberName, Moment, ProbeId, ProbeResult, ProbeTarget,
-    WallTime,
+    SortedMap, WallTime,
 };
 use crate::kernel::ledger::{Cluster, Ledger};
 use crate::twin::replay::replay_to;
@@ -48,7 +47,7 @@ pub(super) struct Settings {
     /// When it was read from the ledger.
     pub(super) at: u64,
     /// The last successful drill of each group at that time.
-    pub(super) drilled: BTreeMap<GroupName, WallTime>,
+    pub(super) drilled: SortedMap<GroupName, WallTime>,
 }
 
 impl Settings {
@@ -133,7 +132,7 @@ struct Process {
     /// The last entry that was looked at.
     index: u64,
     /// The checks that its running probes stand for.
-    in_flight: BTreeMap<ProbeId, Arc<[CheckKey]>>,
+    in_flight: SortedMap<ProbeId, Arc<[CheckKey]>>,
 }
 
 impl Process {
@@ -148,7 +147,7 @@ struct Recorder {
     now: u64,
     controller: Option<MemberName>,
     /// The active configuration's version, and the checks that each of its targets stands for.
-    checks: (u64, BTreeMap<Arc<ProbeTarget>, Arc<[CheckKey]>>),
+    checks: (u64, SortedMap<Arc<ProbeTarget>, Arc<[CheckKey]>>),
     settings: Option<Settings>,
     had_outage: bool,
     reconfigured: bool,
@@ -291,8 +290,8 @@ impl Listener for Recorder {
 }
 
 /// Equal checks of several services are probed once.
-fn checks_by_target(config: &Cluster) -> BTreeMap<Arc<ProbeTarget>, Arc<[CheckKey]>> {
-    let mut checks: BTreeMap<Arc<ProbeTarget>, Vec<CheckKey>> = BTreeMap::new();
+fn checks_by_target(config: &Cluster) -> SortedMap<Arc<ProbeTarget>, Arc<[CheckKey]>> {
+    let mut checks: SortedMap<Arc<ProbeTarget>, Vec<CheckKey>> = SortedMap::new();
     for (service, settings) in &config.services {
         for (name, check) in &settings.checks {
             for (plane, target) in &check.targets {

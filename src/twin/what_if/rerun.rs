@@ -1,6 +1,5 @@
 //! Runs a stretch of the recording in the simulator, under another policy.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use super::history::{History, Seen};
@@ -12,7 +11,9 @@ use super::sight::{Dissent, Sight, time_to_report};
 use super::spans::Spans;
 use super::{limits, millis};
 use crate::kernel::controller::Action;
-use crate::kernel::domain::{AskId, Endpoint, GroupName, PlaneName, ProbeTarget, WallTime};
+use crate::kernel::domain::{
+    AskId, Endpoint, GroupName, PlaneName, ProbeTarget, SortedMap, WallTime,
+};
 use crate::kernel::ledger::{AskState, Cluster, Evidence, Ledger};
 use crate::sim::adopt::adopt;
 use crate::sim::holders::{AGENTS, host_name};
@@ -55,8 +56,8 @@ fn sources<'a>(
     cluster: &Cluster,
     stretch: &'a Stretch,
     sight: &'a Sight,
-) -> BTreeMap<Endpoint, Source<'a>> {
-    let mut sources = BTreeMap::new();
+) -> SortedMap<Endpoint, Source<'a>> {
+    let mut sources = SortedMap::new();
     for (service, settings) in &cluster.services {
         for (name, check) in &settings.checks {
             for (plane, target) in &check.targets {
@@ -121,7 +122,7 @@ fn warm_up(cluster: &Arc<Cluster>, stretch: &Stretch, wall: u64) -> Result<Scrip
 /// Requests that operators are yet to send, in order of time.
 #[derive(Default)]
 struct Agenda {
-    due: BTreeMap<(Micros, usize), Action>,
+    due: SortedMap<(Micros, usize), Action>,
     added: usize,
     /// The newest approval request that operators have seen.
     asked: Option<AskId>,
@@ -135,14 +136,14 @@ impl Agenda {
 
     /// Sends what is due. Returns when to call again.
     fn send(&mut self, world: &mut Scripted) -> Micros {
-        while let Some(first) = self.due.first_entry() {
-            if first.key().0 > world.now() {
-                return first.key().0;
+        while let Some((&(at, _), _)) = self.due.first_key_value() {
+            if at > world.now() {
+                return at;
             }
             if !world.has_leader() {
                 return world.now() + RETRY;
             }
-            let mut action = first.remove();
+            let Some((_, mut action)) = self.due.pop_first() else { break };
             if let (Action::Switch(switch), Some(config)) = (&mut action, world.ledger().config()) {
                 Arc::make_mut(&mut switch.overrides).retain(|rule| config.rules.contains_key(rule));
             }

@@ -1,6 +1,5 @@
 //! Made-up recordings under other policies. `tests/it/cluster/what_if.rs` has a recording of real processes.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -11,7 +10,8 @@ use super::reports::Reported;
 use super::*;
 use crate::kernel::controller::Action;
 use crate::kernel::domain::{
-    MemberName, Moment, ProbeFault, ProbeId, ProbeResult, ProbeTimings, ServiceName, WallTime,
+    MemberName, Moment, ProbeFault, ProbeId, ProbeResult, ProbeTimings, ServiceName, SortedMap,
+    WallTime,
 };
 use crate::kernel::ledger::{Cluster, Mode};
 use crate::sim::cluster::{Arranged, Shape, cluster, group, plane};
@@ -57,7 +57,7 @@ fn recorded(config: &Cluster, result: impl Fn(&str, u64) -> Option<u64>) -> Reco
             }
         }
     }
-    let (cluster, drilled) = (Arc::new(config.clone()), BTreeMap::new());
+    let (cluster, drilled) = (Arc::new(config.clone()), SortedMap::new());
     Recording {
         controller: MemberName::new("east").ok(),
         settings: Settings { cluster, version: 1, text: None, at: START, drilled },

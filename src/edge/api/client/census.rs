@@ -1,13 +1,12 @@
 //! What all controllers together know of the parties.
 
-use std::collections::BTreeMap;
-
 use crate::edge::api::{Party, PartyKind};
+use crate::kernel::domain::SortedMap;
 
 /// The newest reports about each party. Several controllers can see a member at once, so it may have several.
 #[derive(Debug, Default)]
 pub struct Census {
-    newest: BTreeMap<(PartyKind, String), Vec<Party>>,
+    newest: SortedMap<(PartyKind, String), Vec<Party>>,
 }
 
 impl Census {

@@ -236,7 +236,6 @@ fn understand(event: &SseEvent) -> Result<Option<WatchEvent>, String> {
 
 #[cfg(test)]
 mod tests {
-    use std::collections::BTreeMap;
     use std::sync::atomic::AtomicU64;
     use std::time::Duration;
 
@@ -244,7 +243,7 @@ mod tests {
     use tokio::net::TcpSocket;
 
     use super::*;
-    use crate::kernel::domain::{Epoch, GroupName, PlaneName};
+    use crate::kernel::domain::{Epoch, GroupName, PlaneName, SortedMap};
     use crate::kernel::ledger::OnSwitch;
 
     /// Events beyond those that the queue holds: each has 64 KiB of comment, so no socket holds them all.
@@ -257,7 +256,7 @@ mod tests {
             plane: PlaneName::new("east").unwrap(),
             epoch: Epoch { generation: 1, counter: revision },
             on_switch: OnSwitch::Cut,
-            upstream: BTreeMap::new(),
+            upstream: SortedMap::new(),
             exclusive: false,
             share: 0,
             counted: false,

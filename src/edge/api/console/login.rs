@@ -1,6 +1,5 @@
 //! Login, logout and `whoami`.
 
-use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Instant;
 
@@ -20,7 +19,7 @@ use crate::edge::api::extract::json_body;
 use crate::edge::api::limits::LOGIN_BYTES;
 use crate::edge::api::problem::{Problem, ProblemKind};
 use crate::edge::api::site::refuse_foreign;
-use crate::kernel::domain::{AccessRole, GroupName, Principal, PrincipalName, WallTime};
+use crate::kernel::domain::{AccessRole, GroupName, Principal, PrincipalName, SortedSet, WallTime};
 
 /// Body of `POST /v1/login`.
 #[derive(Deserialize, JsonSchema)]
@@ -40,7 +39,7 @@ pub struct Whoami {
     /// What it may do.
     pub role: AccessRole,
     /// The groups that it may act on; all when empty.
-    pub groups: BTreeSet<GroupName>,
+    pub groups: SortedSet<GroupName>,
     /// When it expires. Null if never, and for tokens in a controller's own file.
     pub expires: Option<WallTime>,
     /// Whether a client certificate logged it in. There is no logout then.

@@ -130,7 +130,7 @@ fn view_with_tokens() -> Arc<View> {
     let name = |name: &str| PrincipalName::new(name).unwrap();
     let create = |hash: &str, expires| TokenChange::Create {
         role: AccessRole::Operator,
-        groups: std::collections::BTreeSet::new(),
+        groups: SortedSet::new(),
         hash: hash.to_owned(),
         expires,
     };

@@ -303,7 +303,7 @@ async fn gateways_report_for_themselves() {
         groups: [(shop(), Epoch { generation: 1, counter: 7 })].into(),
         connections_failed: 2,
         lost: [(shop(), 2)].into(),
-        traffic: std::collections::BTreeMap::new(),
+        traffic: SortedMap::new(),
     };
     assert_eq!(*node.reports.lock().unwrap(), [expected]);
     put("/v1/gateways/other", report).await.problem(422);

@@ -1,6 +1,5 @@
 //! A node to test with: real sockets in front, scripted answers behind.
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
@@ -18,6 +17,7 @@ use crate::edge::api::{ApiSettings, ApiState, Backend, Limits, Records, Shows};
 use crate::edge::identity::{ApiTls, Current, Trust};
 use crate::kernel::controller::*;
 use crate::kernel::domain::*;
+use crate::kernel::domain::{SortedMap, SortedSet};
 use crate::kernel::ledger::{AuditPage, Cluster, Mode, OnSwitch, Plane, Timing};
 
 pub(super) const TOKEN: &str = "let-me-in";
@@ -28,7 +28,7 @@ pub(super) const DEADLINE: Duration = Duration::from_secs(20);
 pub(in super::super) struct Node {
     published: watch::Sender<Option<Arc<View>>>,
     /// By revision: a view's `applied` says which one it shows.
-    tables: Mutex<BTreeMap<u64, RouteTable>>,
+    tables: Mutex<SortedMap<u64, RouteTable>>,
     /// What a linearizable read sees; the published view when absent.
     pub(super) confirmed: Mutex<Option<Arc<View>>>,
     /// The answers to come, last first; the last one stays. Nothing: never answered.
@@ -214,13 +214,13 @@ impl Shows for Shown {
                 lag: None,
                 certificate_days: Some(90),
             }],
-            alarms: BTreeMap::new(),
+            alarms: SortedMap::new(),
             open_questions: 0,
             groups: (0..self.groups).map(group_status).collect(),
             gateways: vec![GatewayStatus {
                 name: GatewayName::new("gw").unwrap(),
                 silent_ms: 12,
-                groups: BTreeMap::new(),
+                groups: SortedMap::new(),
             }],
         }
     }
@@ -234,9 +234,9 @@ impl Shows for Shown {
             would_switch_if: vec!["the sky falls".to_owned()],
             last: None,
             question: None,
-            sums: BTreeMap::new(),
-            observers: BTreeMap::new(),
-            probes: BTreeMap::new(),
+            sums: SortedMap::new(),
+            observers: SortedMap::new(),
+            probes: SortedMap::new(),
         })
     }
 
@@ -284,7 +284,7 @@ fn group_status(number: usize) -> GroupStatus {
         services: vec![ServiceStatus {
             name: ServiceName::new("web").unwrap(),
             critical: true,
-            planes: BTreeMap::new(),
+            planes: SortedMap::new(),
         }],
     }
 }
@@ -309,7 +309,7 @@ fn record(id: &str) -> SwitchoverRecord {
         epoch: Some(Epoch { generation: 1, counter: 7 }),
         by: "ann".to_owned(),
         cause: "a drill".to_owned(),
-        ballots: BTreeMap::new(),
+        ballots: SortedMap::new(),
         fencing: Vec::new(),
         passed_over: Vec::new(),
         skipped: Vec::new(),
@@ -355,19 +355,19 @@ pub(super) fn view(applied: u64, in_quorum: bool) -> Arc<View> {
     let cluster = Cluster {
         name: MemberName::new("test").unwrap(),
         planes: ["east", "west"].map(|name| Plane { name: plane(name), site: site() }),
-        members: BTreeMap::new(),
+        members: SortedMap::new(),
         observers: [].into(),
-        services: BTreeMap::new(),
-        groups: BTreeMap::new(),
-        zones: BTreeMap::new(),
-        routes: BTreeMap::new(),
-        references: BTreeMap::new(),
-        notify: BTreeMap::new(),
-        devices: BTreeMap::new(),
-        freezes: BTreeMap::new(),
+        services: SortedMap::new(),
+        groups: SortedMap::new(),
+        zones: SortedMap::new(),
+        routes: SortedMap::new(),
+        references: SortedMap::new(),
+        notify: SortedMap::new(),
+        devices: SortedMap::new(),
+        freezes: SortedMap::new(),
         goals: crate::kernel::ledger::Goals::default(),
         comparison: Default::default(),
-        rules: BTreeMap::new(),
+        rules: SortedMap::new(),
         timing: Timing {
             tick: unit,
             heartbeat: unit,
@@ -391,7 +391,7 @@ pub(super) fn view(applied: u64, in_quorum: bool) -> Arc<View> {
         leader: None,
         in_quorum,
         cut_off_since: Moment::ZERO,
-        heard: BTreeMap::new(),
+        heard: SortedMap::new(),
         started: Moment::ZERO,
         wall: WallTime(0),
         cards: Arc::default(),
@@ -402,9 +402,9 @@ pub(super) fn view(applied: u64, in_quorum: bool) -> Arc<View> {
         gateways: Arc::default(),
         holders: Arc::default(),
         details: None,
-        apart: BTreeSet::new(),
-        seen: BTreeMap::new(),
-        applied_by: BTreeMap::new(),
+        apart: SortedSet::new(),
+        seen: SortedMap::new(),
+        applied_by: SortedMap::new(),
         warnings: Vec::new(),
     })
 }

@@ -127,7 +127,7 @@ fn the_route_table_is_smaller_than_two_and_a_half_times_the_settings() {
     for (one, two, name) in [("e", "w", "a"), (long.as_str(), "w", long.as_str())] {
         let planes = [one, two].map(plane);
         let endpoint = Endpoint { host: "h".to_owned(), port: 1 };
-        let upstream: std::collections::BTreeMap<_, _> =
+        let upstream: SortedMap<_, _> =
             planes.iter().map(|plane| (plane.clone(), endpoint.clone())).collect();
         let name = ServiceName::new(name).unwrap();
         let group = GroupName::new("g").unwrap();

@@ -1,6 +1,5 @@
 //! Follows the published views and renders each change of the route table once.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
@@ -13,6 +12,7 @@ use super::super::backend::Backend;
 use super::super::limits::{Limits, ROUTE_EVENTS};
 use super::{Current, Frame, NAMES, ROUTE, RouteChange, TABLE};
 use crate::kernel::controller::{NameTable, RouteTable, View};
+use crate::kernel::domain::SortedMap;
 
 /// After a rendering the hub rests this many times as long: a table of 10,000 routes that changes all
 /// the time costs a quarter of a core at most. Tables that render in no time are told at once.
@@ -134,7 +134,7 @@ async fn until(moment: Option<Instant>) {
 
 /// One event for each changed route; nothing when the whole table says it better.
 fn changes(old: &RouteTable, new: &RouteTable) -> Option<Bytes> {
-    let gone = |routes: &BTreeMap<_, _>| old.routes.keys().any(|name| !routes.contains_key(name));
+    let gone = |routes: &SortedMap<_, _>| old.routes.keys().any(|name| !routes.contains_key(name));
     let changed: Vec<_> =
         new.routes.iter().filter(|(name, entry)| old.routes.get(*name) != Some(*entry)).collect();
     if old.leases != new.leases

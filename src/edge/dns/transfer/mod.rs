@@ -12,7 +12,6 @@ mod send;
 #[cfg(test)]
 mod tests;
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::net::{IpAddr, SocketAddr};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -29,10 +28,11 @@ pub(super) use send::{answer_tcp, answer_udp};
 use super::Published;
 use super::limits::MAX_TRANSFERS;
 use super::tally::Count;
+use crate::kernel::domain::{SortedMap, SortedSet};
 use crate::kernel::zone::{Zone, is_newer};
 use history::History;
 
-type Zones = Arc<BTreeMap<String, Arc<Zone>>>;
+type Zones = Arc<SortedMap<String, Arc<Zone>>>;
 
 /// Servers that may transfer zones. They must pass both `allows` and `key`.
 pub struct Secondary {
@@ -45,7 +45,7 @@ pub struct Secondary {
     /// The key that must sign requests, and that signs answers and NOTIFY messages.
     pub key: Option<TsigKey>,
     /// The origins of its zones; all zones if it is empty.
-    pub zones: BTreeSet<String>,
+    pub zones: SortedSet<String>,
 }
 
 impl Secondary {
@@ -65,11 +65,11 @@ impl fmt::Debug for Secondary {
 pub struct Transfers {
     secondaries: Vec<Secondary>,
     /// The zones of the controller's own ledger.
-    committed: ArcSwap<BTreeMap<String, Arc<Zone>>>,
+    committed: ArcSwap<SortedMap<String, Arc<Zone>>>,
     /// Wakes the task that sends NOTIFY messages.
     changed: Notify,
     /// By origin. Comparing two zones takes time: only threads that may block take this lock.
-    histories: Mutex<BTreeMap<String, History>>,
+    histories: Mutex<SortedMap<String, History>>,
     running: Semaphore,
     rejected: Count,
 }
@@ -80,7 +80,7 @@ impl Transfers {
     /// # Errors
     /// Two keys have the same name and differ. The message names their secondaries.
     pub fn new(secondaries: Vec<Secondary>) -> Result<Self, String> {
-        let mut keys = BTreeMap::new();
+        let mut keys = SortedMap::new();
         for secondary in &secondaries {
             let Some(key) = &secondary.key else { continue };
             let (first, known) = *keys.entry(key.name()).or_insert((&secondary.name, key));
@@ -122,7 +122,7 @@ impl Transfers {
         Some(if is_newer(served.serial, own.serial) { Arc::clone(served) } else { own })
     }
 
-    fn histories(&self) -> MutexGuard<'_, BTreeMap<String, History>> {
+    fn histories(&self) -> MutexGuard<'_, SortedMap<String, History>> {
         self.histories.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }

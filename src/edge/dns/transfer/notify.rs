@@ -1,6 +1,5 @@
 //! NOTIFY: tells each secondary about each new serial, until it confirms.
 
-use std::collections::BTreeMap;
 use std::io;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 use std::sync::Arc;
@@ -26,6 +25,7 @@ use super::super::records::wire;
 use super::history::History;
 use super::listing::soa;
 use super::{Secondary, Transfers, Zones};
+use crate::kernel::domain::SortedMap;
 use crate::kernel::zone::Zone;
 
 /// Follows the zones until it is dropped: notifies secondaries, and keeps the history. Messages leave from `source`, the
@@ -85,7 +85,7 @@ struct Target<'a> {
 
 impl Target<'_> {
     async fn follow(self, mut versions: watch::Receiver<Zones>) {
-        let mut confirmed = BTreeMap::new();
+        let mut confirmed = SortedMap::new();
         let (mut pause, mut failing) = (NOTIFY_PAUSE, false);
         loop {
             let zones = Arc::clone(&versions.borrow_and_update());
@@ -120,7 +120,7 @@ impl Target<'_> {
     async fn round(
         self,
         zones: &Zones,
-        confirmed: &mut BTreeMap<String, u32>,
+        confirmed: &mut SortedMap<String, u32>,
     ) -> Result<(), String> {
         let mut due = Vec::new();
         for zone in zones.values() {

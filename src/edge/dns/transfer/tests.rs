@@ -26,7 +26,7 @@ fn key(name: &str, secret: char) -> TsigKey {
 
 fn secondary(key: Option<TsigKey>) -> Secondary {
     let allows = Box::new(|_| true);
-    Secondary { name: "one".to_owned(), notify: Vec::new(), allows, key, zones: BTreeSet::new() }
+    Secondary { name: "one".to_owned(), notify: Vec::new(), allows, key, zones: SortedSet::new() }
 }
 
 /// `shop.test` with one name of `count` addresses, on east at odd serials and on west at even ones.

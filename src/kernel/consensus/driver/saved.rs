@@ -15,7 +15,7 @@
 //! | `records`, `max_number` | empty when quiet; numbers only tell the readies of one process apart |
 //! | what is in flight to a follower | the numbers that `free_to` lets go of one after the other |
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::VecDeque;
 
 use raft::eraftpb as pb;
 use raft::{Inflights, Progress, ProgressState, Raft, RawNode, StateRole};
@@ -28,7 +28,7 @@ use crate::kernel::consensus::ConsensusSettings;
 use crate::kernel::consensus::limits::INFLIGHT_MESSAGES;
 use crate::kernel::consensus::log::{MemoryLog, SavedLog, from_entry, to_entry};
 use crate::kernel::consensus::record::LogEntry;
-use crate::kernel::domain::{Incarnation, packed};
+use crate::kernel::domain::{Incarnation, SortedMap, packed};
 
 /// All of it.
 #[derive(Serialize, Deserialize)]
@@ -40,7 +40,7 @@ struct Saved {
     applied: u64,
     role: (u64, u64, bool),
     ticks: u64,
-    heard: BTreeMap<u64, u64>,
+    heard: SortedMap<u64, u64>,
     log: SavedLog,
     raft: SavedRaft,
 }
@@ -62,8 +62,8 @@ struct SavedRaft {
     pending_request_snapshot: u64,
     election_elapsed: usize,
     heartbeat_elapsed: usize,
-    votes: BTreeMap<u64, bool>,
-    progress: BTreeMap<u64, SavedProgress>,
+    votes: SortedMap<u64, bool>,
+    progress: SortedMap<u64, SavedProgress>,
     reads: Vec<SavedRead>,
 }
 
@@ -195,7 +195,7 @@ impl Consensus {
 fn save_raft(raw: &RawNode<MemoryLog>) -> Option<SavedRaft> {
     let raft = &raw.raft;
     let log = &raft.raft_log;
-    let mut progress = BTreeMap::new();
+    let mut progress = SortedMap::new();
     for (id, each) in raft.prs().iter() {
         progress.insert(*id, save_progress(each)?);
     }

@@ -11,14 +11,14 @@ mod strain;
 mod wild;
 mod wire;
 
-use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::collections::VecDeque;
 
 use bytes::Bytes;
 use raft::eraftpb::MessageType;
 
 use super::codec::decode;
 use super::*;
-use crate::kernel::domain::{Incarnation, MemberId};
+use crate::kernel::domain::{Incarnation, MemberId, SortedMap, SortedSet};
 
 /// One member and its disk.
 struct Node {
@@ -54,18 +54,18 @@ impl Node {
 type UnderWay = (u64, u64, Bytes, bool);
 
 struct Trio {
-    nodes: BTreeMap<u64, Node>,
+    nodes: SortedMap<u64, Node>,
     net: VecDeque<UnderWay>,
     /// Members that nobody reaches and that reach nobody.
-    cut: BTreeSet<u64>,
+    cut: SortedSet<u64>,
     seed: u64,
     /// Every message of common size that left a member, in order.
     trace: Vec<(u64, u64, Bytes)>,
     reads: u64,
     /// What was applied anywhere, by index: nobody may ever apply something else there.
-    chain: BTreeMap<u64, LogEntry>,
+    chain: SortedMap<u64, LogEntry>,
     /// Who led each term.
-    leaders: BTreeMap<u64, u64>,
+    leaders: SortedMap<u64, u64>,
     /// Snapshots of leaders that were taken over.
     restores: usize,
 }
@@ -73,14 +73,14 @@ struct Trio {
 impl Trio {
     fn new(seed: u64) -> Self {
         let mut trio = Self {
-            nodes: BTreeMap::new(),
+            nodes: SortedMap::new(),
             net: VecDeque::new(),
-            cut: BTreeSet::new(),
+            cut: SortedSet::new(),
             seed,
             trace: Vec::new(),
             reads: 0,
-            chain: BTreeMap::new(),
-            leaders: BTreeMap::new(),
+            chain: SortedMap::new(),
+            leaders: SortedMap::new(),
             restores: 0,
         };
         for id in 1..=3 {
@@ -250,7 +250,7 @@ impl Trio {
 
     /// The leader whom all members that are not cut off follow.
     fn leader(&self) -> Option<u64> {
-        let mut leaders: BTreeSet<Option<MemberId>> = BTreeSet::new();
+        let mut leaders: SortedSet<Option<MemberId>> = SortedSet::new();
         for (_, node) in self.nodes.iter().filter(|(id, _)| !self.cut.contains(id)) {
             leaders.insert(node.consensus.leader());
         }

@@ -1,8 +1,6 @@
 //! The conditions that one look of the leader finds.
 
-use std::collections::BTreeMap;
-
-use crate::kernel::domain::{GroupName, Reason};
+use crate::kernel::domain::{GroupName, Reason, SortedMap};
 use crate::kernel::ledger::{AlarmKind, Condition};
 
 /// What an alarm is about: its kind and its subject.
@@ -10,7 +8,7 @@ pub(crate) type About = (AlarmKind, String);
 
 /// Conditions by what they are about.
 #[derive(Default)]
-pub(crate) struct Conditions(pub(crate) BTreeMap<About, Condition>);
+pub(crate) struct Conditions(pub(crate) SortedMap<About, Condition>);
 
 impl Conditions {
     pub(crate) fn add(&mut self, kind: AlarmKind, subject: &str, text: Reason) -> &mut Condition {

@@ -2,7 +2,6 @@
 //!
 //! Each kind of alarm has its own quota, so that none crowds out another. One alarm of the kind `more` counts what exceeds it.
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -10,11 +9,11 @@ use serde::{Deserialize, Serialize};
 
 use super::conditions::{About, Conditions};
 use crate::kernel::controller::{Context, limits};
-use crate::kernel::domain::{AlarmId, MemberId, Moment, pairs, reasons};
+use crate::kernel::domain::{AlarmId, MemberId, Moment, SortedMap, SortedSet, pairs, reasons};
 use crate::kernel::ledger::{Alarm, AlarmKind, Condition, Ledger, limits as ledger_limits};
 
 /// How many of each kind stand and find no place.
-type LeftOut = BTreeMap<AlarmKind, usize>;
+type LeftOut = SortedMap<AlarmKind, usize>;
 
 /// Since when the leader has seen what.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
@@ -25,13 +24,13 @@ pub(crate) struct Alarming {
     reword_at: Moment,
     /// Conditions that are not alarms yet.
     #[serde(with = "pairs")]
-    seen: BTreeMap<About, Moment>,
+    seen: SortedMap<About, Moment>,
     /// Alarms whose condition is not seen any more.
-    gone: BTreeMap<AlarmId, Moment>,
+    gone: SortedMap<AlarmId, Moment>,
     /// How many more of a kind than are kept this leader said that there are.
-    more: BTreeMap<AlarmKind, usize>,
+    more: SortedMap<AlarmKind, usize>,
     /// When a member last said that it turned logins away.
-    logins: BTreeMap<MemberId, Moment>,
+    logins: SortedMap<MemberId, Moment>,
 }
 
 impl Alarming {
@@ -70,7 +69,7 @@ impl Alarming {
     ) -> (Vec<Condition>, LeftOut) {
         let ripe = self.ripe(cx, conditions);
         let kept = cx.ledger.alarms_kept();
-        let mut rooms: BTreeMap<AlarmKind, usize> = BTreeMap::new();
+        let mut rooms: SortedMap<AlarmKind, usize> = SortedMap::new();
         let (mut raised, mut left_out) = (Vec::new(), LeftOut::new());
         for (_, condition) in ripe {
             let kind = condition.kind;
@@ -112,7 +111,7 @@ impl Alarming {
         conditions: &'a Conditions,
     ) -> Vec<(Moment, &'a Condition)> {
         let open = Arc::clone(cx.ledger.alarms_kept());
-        let open: BTreeSet<(AlarmKind, &str)> = open
+        let open: SortedSet<(AlarmKind, &str)> = open
             .open
             .values()
             .map(|alarm| (alarm.condition.kind, alarm.condition.subject.as_str()))
@@ -165,7 +164,7 @@ impl Alarming {
         left_out: &LeftOut,
     ) -> Vec<AlarmId> {
         let kept = Arc::clone(cx.ledger.alarms_kept());
-        let more: BTreeSet<&str> = left_out.keys().map(|kind| kind.as_str()).collect();
+        let more: SortedSet<&str> = left_out.keys().map(|kind| kind.as_str()).collect();
         let stands = |alarm: &Alarm| {
             let condition = &alarm.condition;
             let about = (condition.kind, condition.subject.clone());

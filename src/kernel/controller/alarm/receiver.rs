@@ -1,6 +1,5 @@
 //! How it goes with one of those who are told of alarms: what is on its way, what failed, and when to try again.
 
-use std::collections::BTreeMap;
 use std::ops::Bound;
 use std::sync::Arc;
 use std::time::Duration;
@@ -11,7 +10,7 @@ use super::bodies::{alive, bundle, message, still_open};
 use crate::kernel::controller::retry::backoff;
 use crate::kernel::controller::{Context, Sink, limits};
 use crate::kernel::controller::{Effect, EffectId, Level, Receipt, ReceiptOutcome};
-use crate::kernel::domain::{AlarmId, EventId, Moment, NotifyName, Reason, reasons};
+use crate::kernel::domain::{AlarmId, EventId, Moment, NotifyName, Reason, SortedMap, reasons};
 use crate::kernel::ledger::{Alarm, AlarmKind, Cluster, Command, Format, Ledger, Notice, Notify};
 use crate::kernel::mutants::{self, Mutant};
 
@@ -272,7 +271,7 @@ impl Receiver {
     }
 
     /// The open alarms that are said again this time: after those of the last time, and from the first one on when all were.
-    fn repeats(&mut self, open: &BTreeMap<AlarmId, Arc<Alarm>>) -> Vec<Arc<Alarm>> {
+    fn repeats(&mut self, open: &SortedMap<AlarmId, Arc<Alarm>>) -> Vec<Arc<Alarm>> {
         let after = self.repeated.map_or(Bound::Unbounded, Bound::Excluded);
         let rest = open.range((after, Bound::Unbounded)).map(|(_, alarm)| Arc::clone(alarm));
         let alarms: Vec<Arc<Alarm>> = rest.take(limits::REPEATED).collect();
@@ -391,7 +390,7 @@ mod tests {
             (id, Arc::new(Alarm { id, condition, at: WallTime(0), acknowledged: None }))
         };
         let count = u32::try_from(limits::REPEATED).expect("not that many") + 1;
-        let open: BTreeMap<AlarmId, Arc<Alarm>> = (0..count).map(alarm).collect();
+        let open: SortedMap<AlarmId, Arc<Alarm>> = (0..count).map(alarm).collect();
         let mut receiver = Receiver::default();
         let sizes = [(); 3].map(|()| receiver.repeats(&open).len());
         assert_eq!(sizes, [limits::REPEATED, 1, limits::REPEATED]);

@@ -2,18 +2,16 @@
 //! receipt, and logs that. A new leader goes on where the log stands, so a notice may come twice; its id says so. What a
 //! receiver refuses for good is passed over, so that it keeps nobody from hearing the next.
 
-use std::collections::BTreeMap;
-
 use serde::{Deserialize, Serialize};
 
 use super::receiver::Receiver;
 use crate::kernel::controller::{Context, Receipt, Sink};
-use crate::kernel::domain::{Moment, NotifyName, Reason};
+use crate::kernel::domain::{Moment, NotifyName, Reason, SortedMap};
 
 /// Delivers notices to every configured receiver.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub(crate) struct Notifying {
-    by_name: BTreeMap<NotifyName, Receiver>,
+    by_name: SortedMap<NotifyName, Receiver>,
     /// The entry with which all of them were looked at last.
     looked_at: u64,
 }

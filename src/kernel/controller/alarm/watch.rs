@@ -1,7 +1,5 @@
 //! The conditions of alarms. The leader collects them once a second.
 
-use std::collections::BTreeSet;
-
 use super::conditions::Conditions;
 use super::raise::Alarming;
 use super::send::Notifying;
@@ -26,7 +24,7 @@ use crate::kernel::controller::switchover::followers::behind_in_words;
 use crate::kernel::controller::switchover::hooks::RunningHooks;
 use crate::kernel::controller::view::show::denied;
 use crate::kernel::controller::{Context, limits};
-use crate::kernel::domain::{GroupName, PlaneName, Reason, reasons};
+use crate::kernel::domain::{GroupName, PlaneName, Reason, SortedSet, reasons};
 use crate::kernel::ledger::{
     self, AlarmKind, AskState, DRILLS_SINCE, Evidence, KINDS_SINCE, Ledger,
 };
@@ -306,7 +304,7 @@ pub(crate) fn held_groups<'a>(
     ledger: &'a Ledger,
     questions: &'a Questions,
     decisions: &'a Decisions,
-) -> BTreeSet<&'a GroupName> {
+) -> SortedSet<&'a GroupName> {
     let (held, backoff) = (decisions.held(), questions.paused());
     let open = ledger.alarms_kept().open.values();
     let open = open.filter_map(|alarm| {

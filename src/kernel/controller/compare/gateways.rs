@@ -1,13 +1,12 @@
 //! Turns the running counts that gateways report into the traffic of each window.
 
-use std::collections::BTreeMap;
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
 use super::group::Traffic;
 use crate::kernel::controller::{Context, limits};
-use crate::kernel::domain::{Epoch, GatewayName, GroupName, Moment};
+use crate::kernel::domain::{Epoch, GatewayName, GroupName, Moment, SortedMap};
 use crate::kernel::insight::Reading;
 use crate::kernel::shift::{self, Tally};
 
@@ -36,14 +35,14 @@ struct Feed {
 
 /// The feeds of all groups.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
-pub(super) struct GatewayFeeds(BTreeMap<GroupName, BTreeMap<GatewayName, Feed>>);
+pub(super) struct GatewayFeeds(SortedMap<GroupName, SortedMap<GatewayName, Feed>>);
 
 impl GatewayFeeds {
     pub(super) fn on_traffic(
         &mut self,
         cx: &Context,
         gateway: &GatewayName,
-        traffic: &BTreeMap<GroupName, shift::Traffic>,
+        traffic: &SortedMap<GroupName, shift::Traffic>,
     ) {
         let Some(config) = cx.ledger.config() else { return };
         for (group, traffic) in
@@ -66,8 +65,8 @@ impl GatewayFeeds {
     }
 
     /// Ends the window, and forgets gateways that have fallen silent.
-    pub(super) fn close(&mut self, now: Moment, window: Duration) -> BTreeMap<GroupName, Traffic> {
-        let mut all = BTreeMap::new();
+    pub(super) fn close(&mut self, now: Moment, window: Duration) -> SortedMap<GroupName, Traffic> {
+        let mut all = SortedMap::new();
         self.0.retain(|group, feeds| {
             feeds.retain(|_, feed| now.since(feed.last.at) <= limits::GATEWAY_LOST);
             all.extend(sum(feeds, window).map(|traffic| (group.clone(), traffic)));
@@ -78,7 +77,7 @@ impl GatewayFeeds {
 }
 
 /// Each gateway's rate is taken between its own reports, so that it does not depend on how many fall into the window.
-fn sum(feeds: &mut BTreeMap<GatewayName, Feed>, window: Duration) -> Option<Traffic> {
+fn sum(feeds: &mut SortedMap<GatewayName, Feed>, window: Duration) -> Option<Traffic> {
     let mut sum: Option<([Tally; 2], [u64; 2])> = None;
     for feed in feeds.values_mut() {
         let span = feed.last.at.since(feed.first.at);

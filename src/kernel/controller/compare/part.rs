@@ -1,6 +1,5 @@
 //! Collects the measurements of a window, and hands them to the groups when it ends.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
@@ -12,7 +11,7 @@ use super::load::Unit;
 use super::queries::{Queries, Results};
 use crate::kernel::controller::{Context, Receipt, Sink, limits};
 use crate::kernel::domain::{
-    GatewayName, GroupName, HealthState, Moment, ProbeFault, ProbeResult, ServiceName,
+    GatewayName, GroupName, HealthState, Moment, ProbeFault, ProbeResult, ServiceName, SortedMap,
 };
 use crate::kernel::health::{Prober, Verdict};
 use crate::kernel::insight::{Calls, Reading, Window};
@@ -22,9 +21,9 @@ use crate::kernel::shift;
 /// A window that has ended, and whose groups are judged a few at a time.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 struct Closed {
-    checks: BTreeMap<ServiceName, [Reading; 2]>,
+    checks: SortedMap<ServiceName, [Reading; 2]>,
     queries: Results,
-    gateways: BTreeMap<GroupName, Traffic>,
+    gateways: SortedMap<GroupName, Traffic>,
     /// The place of the next group.
     next: usize,
 }
@@ -83,7 +82,7 @@ impl Comparing {
         &mut self,
         cx: &Context,
         gateway: &GatewayName,
-        traffic: &BTreeMap<GroupName, shift::Traffic>,
+        traffic: &SortedMap<GroupName, shift::Traffic>,
     ) {
         self.gateways.on_traffic(cx, gateway, traffic);
     }
@@ -182,7 +181,7 @@ impl Closed {
 
 /// Who calls whom within a group, by the configuration and by the query.
 fn calls(config: &Cluster, group: &Group, queries: &Queries) -> Calls {
-    let places: BTreeMap<&ServiceName, usize> = compared_services(group).zip(0..).collect();
+    let places: SortedMap<&ServiceName, usize> = compared_services(group).zip(0..).collect();
     let mut calls = Calls::default();
     for (name, caller) in &places {
         let configured = config.services.get(*name).into_iter().flat_map(|it| &it.calls);

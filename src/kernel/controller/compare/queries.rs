@@ -1,13 +1,12 @@
 //! Runs the queries of `[comparison.prometheus]` once in each window, and sorts their samples by service and plane.
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
 use super::group::Traffic;
 use crate::kernel::controller::{Effect, EffectId, Receipt, ReceiptOutcome, Sink};
-use crate::kernel::domain::{MetricSample, ServiceName};
+use crate::kernel::domain::{MetricSample, ServiceName, SortedMap, SortedSet};
 use crate::kernel::insight::Reading;
 use crate::kernel::ledger::{Cluster, Metric, MetricSource};
 
@@ -31,7 +30,7 @@ struct Values {
 /// The results of one window.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub(super) struct Results {
-    values: BTreeMap<ServiceName, [Values; 2]>,
+    values: SortedMap<ServiceName, [Values; 2]>,
     /// By plane: whether the query for failures was answered. A service without a sample then has none.
     failures_known: [bool; 2],
     /// For people.
@@ -74,7 +73,7 @@ pub(super) struct Queries {
     asked: Option<Vec<Asked>>,
     results: Results,
     /// Caller and callees, as the server of each plane said last. They outlast a query that fails.
-    calls: [BTreeMap<ServiceName, BTreeSet<ServiceName>>; 2],
+    calls: [SortedMap<ServiceName, SortedSet<ServiceName>>; 2],
 }
 
 impl Queries {

@@ -1,11 +1,9 @@
 //! The comparison of the planes as the API serves it.
 
-use std::collections::BTreeMap;
-
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use crate::kernel::domain::{GroupName, PlaneName, Reasons, ServiceName, WallTime};
+use crate::kernel::domain::{GroupName, PlaneName, Reasons, ServiceName, SortedMap, WallTime};
 
 /// What the comparison says about a group.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
@@ -131,7 +129,7 @@ pub struct ServiceMeasured {
     /// Who measured.
     pub source: MeasuredBy,
     /// Planes without a measurement are left out.
-    pub planes: BTreeMap<PlaneName, Measurement>,
+    pub planes: SortedMap<PlaneName, Measurement>,
 }
 
 /// Whether the standby plane can carry a group for the next hour.
@@ -142,7 +140,7 @@ pub struct Capacity {
     /// The load that the next hour is unlikely to exceed.
     pub expected_milli: u64,
     /// The highest load that each plane has served well. A plane that has served none is left out.
-    pub proven_milli: BTreeMap<PlaneName, u64>,
+    pub proven_milli: SortedMap<PlaneName, u64>,
     /// Whether the standby plane has served the expected load well before.
     pub enough: bool,
     /// The same in words.

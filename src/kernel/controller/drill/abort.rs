@@ -1,6 +1,6 @@
 //! The leader watches the groups that drills have moved, and ends a drill whose conditions say so: the log holds that, and why.
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::VecDeque;
 
 use serde::{Deserialize, Serialize};
 
@@ -8,7 +8,7 @@ use crate::kernel::controller::retry::Retry;
 use crate::kernel::controller::shift::compare::Shifting;
 use crate::kernel::controller::switchover::losses::Losses;
 use crate::kernel::controller::{Context, Effect, Receipt, Sink, limits};
-use crate::kernel::domain::{DrillId, GroupName, Moment, Reason, reasons};
+use crate::kernel::domain::{DrillId, GroupName, Moment, Reason, SortedMap, reasons};
 use crate::kernel::drill::{AbortRule, State};
 use crate::kernel::ledger::Command;
 
@@ -46,7 +46,7 @@ impl Watched {
 
 /// The drills that are away and have abort conditions.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
-pub(crate) struct Watching(BTreeMap<DrillId, Watched>);
+pub(crate) struct Watching(SortedMap<DrillId, Watched>);
 
 impl Watching {
     /// How many drills are watched.
@@ -69,7 +69,7 @@ impl Watching {
         let live = drills.live.values().filter_map(|id| drills.kept.get(id));
         let away = live.filter(|drill| drill.state == State::Away);
         let away = away.filter(|drill| abort_rule(cx, &drill.group).is_some());
-        let away: BTreeMap<_, _> = away.map(|drill| (drill.id, &drill.group)).collect();
+        let away: SortedMap<_, _> = away.map(|drill| (drill.id, &drill.group)).collect();
         self.0.retain(|id, _| away.contains_key(id));
         for (id, group) in away {
             self.watch_drill(cx, out, losses, shifting, id, group);

@@ -1,6 +1,5 @@
 //! Drills, as people see them: what one would do, what came of it. The ledger carries them on by itself.
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use schemars::JsonSchema;
@@ -8,7 +7,8 @@ use serde::{Deserialize, Serialize};
 
 use crate::kernel::controller::{Context, SwitchoverRecord, View};
 use crate::kernel::domain::{
-    DrillId, GroupName, PlaneName, Reason, RuleName, SwitchoverId, Verdict, reasons,
+    DrillId, GroupName, PlaneName, Reason, RuleName, SortedMap, SortedSet, SwitchoverId, Verdict,
+    reasons,
 };
 use crate::kernel::drill::{Drill, DrillKind, State};
 use crate::kernel::ledger::{self, Group, Ledger, Mode};
@@ -88,8 +88,8 @@ pub(crate) fn overdue_drills(cx: &Context) -> Vec<(GroupName, Reason)> {
 }
 
 /// The last drill by the calendar of each group, where it did not succeed and none has since.
-fn failed_by_schedule(ledger: &Ledger) -> BTreeMap<&GroupName, &Arc<Drill>> {
-    let mut last = BTreeMap::new();
+fn failed_by_schedule(ledger: &Ledger) -> SortedMap<&GroupName, &Arc<Drill>> {
+    let mut last = SortedMap::new();
     for drill in ledger.drills().kept.values() {
         match drill.verdict {
             Some(Verdict::Failed | Verdict::Refused) if drill.scheduled.is_some() => {
@@ -106,7 +106,7 @@ fn failed_by_schedule(ledger: &Ledger) -> BTreeMap<&GroupName, &Arc<Drill>> {
 
 /// Groups that a drill took away and did not bring home, in words, until they are moved again.
 pub(crate) fn left_away(ledger: &Ledger) -> Vec<(GroupName, Reason)> {
-    let mut newest = BTreeMap::new();
+    let mut newest = SortedMap::new();
     for drill in ledger.drills().kept.values().filter(|drill| drill.away.is_some()) {
         newest.insert(&drill.group, drill);
     }
@@ -135,7 +135,7 @@ impl View {
         &self,
         group: &GroupName,
         kind: DrillKind,
-        overrides: &BTreeSet<RuleName>,
+        overrides: &SortedSet<RuleName>,
         stay_ms: u64,
     ) -> Option<DrillPlan> {
         let home = self.ledger.routes().get(group)?.plane.clone();

@@ -1,14 +1,15 @@
 //! Drills that begin by themselves: the leader says when it is time, and the log holds what was begun, so that no other leader
 //! begins it again.
 
-use std::collections::BTreeMap;
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
 use crate::kernel::controller::member::health::Cards;
 use crate::kernel::controller::{Context, Sink, limits};
-use crate::kernel::domain::{FreezeName, GroupName, MemberId, Moment, WallTime, reasons};
+use crate::kernel::domain::{
+    FreezeName, GroupName, MemberId, Moment, SortedMap, WallTime, reasons,
+};
 use crate::kernel::drill::RegularDrill;
 use crate::kernel::ledger::{self, Cluster, Command, DRILLS_SINCE, FreezeWindow, KINDS_SINCE};
 use crate::kernel::schedule::Schedule;
@@ -29,8 +30,8 @@ struct Due {
 /// What a leader remembers of schedules: to read a calendar every second would cost more than it tells.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub(crate) struct Schedules {
-    groups: BTreeMap<GroupName, Due>,
-    freezes: BTreeMap<FreezeName, Due>,
+    groups: SortedMap<GroupName, Due>,
+    freezes: SortedMap<FreezeName, Due>,
 }
 
 impl Schedules {

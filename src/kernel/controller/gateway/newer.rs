@@ -1,12 +1,10 @@
 //! Gateways that follow a newer route than the cluster's own: data directories were put back from copies, and the log has forgotten what
 //! was told. A gateway refuses what is older, so its users go elsewhere than everybody else's.
 
-use std::collections::{BTreeMap, BTreeSet};
-
 use super::registry::{Gateways, Newer};
 use crate::kernel::controller::alarm::conditions::Conditions;
 use crate::kernel::controller::{Sink, limits};
-use crate::kernel::domain::{Epoch, GatewayName, GroupName, reasons};
+use crate::kernel::domain::{Epoch, GatewayName, GroupName, SortedMap, SortedSet, reasons};
 use crate::kernel::ledger::{self, AlarmKind, Command, Ledger, WATCHED_SINCE};
 
 /// Gateways that are ahead still, by name.
@@ -39,7 +37,7 @@ pub(crate) fn outrank_newer(
     ledger: &Ledger,
     out: &mut Sink,
     gateways: &Gateways,
-    raised: &BTreeSet<String>,
+    raised: &SortedSet<String>,
 ) {
     if ledger.ruleset() < WATCHED_SINCE {
         return;
@@ -50,7 +48,7 @@ pub(crate) fn outrank_newer(
     };
     let told = gateways.heard().iter().filter(|(name, heard)| heard.newer.is_some() && told(name));
     let routes = ledger.routes();
-    let mut highest = BTreeMap::<&GroupName, Epoch>::new();
+    let mut highest = SortedMap::<&GroupName, Epoch>::new();
     for (group, follows) in told.flat_map(|(_, heard)| &heard.report.groups) {
         if routes.get(group).is_some_and(|route| *follows > route.epoch) {
             let known = highest.entry(group).or_insert(*follows);

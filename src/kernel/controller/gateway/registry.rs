@@ -1,12 +1,11 @@
 //! The last report of each gateway.
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 
 use crate::kernel::controller::{Context, GatewayReport, GatewaysShown, Level, Sink, limits};
-use crate::kernel::domain::{Epoch, GatewayName, GroupName, Moment};
+use crate::kernel::domain::{Epoch, GatewayName, GroupName, Moment, SortedMap, SortedSet};
 use crate::kernel::ledger::{AlarmKind, Ledger};
 
 /// That a gateway follows older routes than those in force.
@@ -46,16 +45,16 @@ pub(crate) struct Newer {
 /// The gateways that this member has heard, directly or through another member.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub(crate) struct Gateways {
-    heard: BTreeMap<GatewayName, GatewayHeard>,
+    heard: SortedMap<GatewayName, GatewayHeard>,
     /// Gateways that an alarm names, and that have signed off since.
-    farewells: BTreeSet<GatewayName>,
+    farewells: SortedSet<GatewayName>,
     /// What views show, cached until a gateway reports.
     #[serde(skip)]
     shown: Option<Arc<GatewaysShown>>,
 }
 
 impl Gateways {
-    pub(crate) const fn heard(&self) -> &BTreeMap<GatewayName, GatewayHeard> {
+    pub(crate) const fn heard(&self) -> &SortedMap<GatewayName, GatewayHeard> {
         &self.heard
     }
 

@@ -1,7 +1,6 @@
 //! Fencing devices: the leader asks them to cut off the hosts of holders that have not returned. A request stands in the log
 //! before it is made, and its answer after it; what comes late, or is about an earlier request, counts for nothing.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
@@ -12,7 +11,7 @@ use crate::kernel::controller::retry::backoff;
 use crate::kernel::controller::{Context, Sink, limits};
 use crate::kernel::controller::{Effect, EffectId, FenceOrder, Receipt, ReceiptOutcome};
 use crate::kernel::domain::{
-    DeviceName, GroupName, HostName, Moment, PlaneName, Reason, pairs, reasons,
+    DeviceName, GroupName, HostName, Moment, PlaneName, Reason, SortedMap, pairs, reasons,
 };
 use crate::kernel::lease::{Standing, Tenure};
 use crate::kernel::ledger::{Command, Device, Ledger};
@@ -20,7 +19,7 @@ use crate::kernel::mutants::{self, Mutant};
 use crate::kernel::switchover::{Kind, State, Switchover};
 
 /// The entries that fenced, by group.
-type Fences = BTreeMap<GroupName, u64>;
+type Fences = SortedMap<GroupName, u64>;
 
 /// Which device is to cut off which host.
 type Key = (DeviceName, HostName);
@@ -57,14 +56,14 @@ struct Request {
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(crate) struct Devices {
     #[serde(with = "pairs")]
-    by_host: BTreeMap<Key, Request>,
+    by_host: SortedMap<Key, Request>,
     /// When the leader looks again.
     due: Moment,
 }
 
 impl Default for Devices {
     fn default() -> Self {
-        Self { by_host: BTreeMap::new(), due: Moment::NEVER }
+        Self { by_host: SortedMap::new(), due: Moment::NEVER }
     }
 }
 
@@ -250,8 +249,8 @@ impl Devices {
 }
 
 /// Whom to ask now, for which fences, and when the next of those comes that are not due yet.
-fn devices_wanted(cx: &Context, waits: &LeaseWaits) -> (BTreeMap<Key, Fences>, Moment) {
-    let (mut wanted, mut due) = (BTreeMap::<Key, Fences>::new(), Moment::NEVER);
+fn devices_wanted(cx: &Context, waits: &LeaseWaits) -> (SortedMap<Key, Fences>, Moment) {
+    let (mut wanted, mut due) = (SortedMap::<Key, Fences>::new(), Moment::NEVER);
     let Some(config) = cx.ledger.config().filter(|config| !config.devices.is_empty()) else {
         return (wanted, due);
     };

@@ -1,13 +1,11 @@
 //! The leader's timers for exclusive groups: switchovers that wait for holders, and seats that wait to be freed.
 
-use std::collections::{BTreeMap, BTreeSet};
-
 use serde::{Deserialize, Serialize};
 
 use super::waits::LeaseWaits;
 use crate::kernel::controller::switchover::steps::Steps;
 use crate::kernel::controller::{Context, Sink, limits};
-use crate::kernel::domain::{GroupName, Moment, Reason, SwitchoverId};
+use crate::kernel::domain::{GroupName, Moment, Reason, SortedMap, SortedSet, SwitchoverId};
 use crate::kernel::lease::Seat;
 use crate::kernel::ledger::Command;
 use crate::kernel::mutants::{self, Mutant};
@@ -18,13 +16,13 @@ use crate::kernel::switchover::State;
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub(crate) struct Fencing {
     /// Switchovers of this leader that wait for a time to come, and which.
-    waiting: BTreeMap<SwitchoverId, Moment>,
+    waiting: SortedMap<SwitchoverId, Moment>,
     /// Since when a plane that this leader opened has been waited for.
-    opened: BTreeMap<SwitchoverId, Moment>,
+    opened: SortedMap<SwitchoverId, Moment>,
     /// Switchovers whose target this leader asked about since it is sure that nobody acts on the source.
-    asked: BTreeSet<SwitchoverId>,
+    asked: SortedSet<SwitchoverId>,
     /// Since when nobody acts though the source is waited for no more, and why.
-    nobody: BTreeMap<SwitchoverId, (Moment, Reason)>,
+    nobody: SortedMap<SwitchoverId, (Moment, Reason)>,
 }
 
 impl Fencing {
@@ -93,13 +91,13 @@ impl Fencing {
 pub(crate) struct SeatRelease {
     look_at: Moment,
     /// Groups with a command that was proposed and is not applied.
-    proposed: BTreeSet<GroupName>,
+    proposed: SortedSet<GroupName>,
 }
 
 impl SeatRelease {
     /// Forgets the proposals of a leader that steps down.
     pub(crate) fn vacated(self) -> Self {
-        Self { proposed: BTreeSet::new(), ..self }
+        Self { proposed: SortedSet::new(), ..self }
     }
 
     /// A command about this group's lease was applied or refused.

@@ -1,18 +1,17 @@
 //! When agents were last heard, and whether that makes one silent. Published views carry this.
 
-use std::collections::BTreeMap;
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
 use crate::kernel::controller::limits;
-use crate::kernel::domain::{Moment, pairs};
+use crate::kernel::domain::{Moment, SortedMap, pairs};
 use crate::kernel::lease::limits::STANDS_BY;
 use crate::kernel::lease::{Holder, Seat, Tenure};
 
 /// When holders were heard last: what this process heard, and what others told it.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
-pub struct HoldersHeard(#[serde(with = "pairs")] pub(crate) BTreeMap<Holder, Moment>);
+pub struct HoldersHeard(#[serde(with = "pairs")] pub(crate) SortedMap<Holder, Moment>);
 
 /// Who judges by that whether an agent is silent, and when.
 #[derive(Clone, Copy, Debug)]

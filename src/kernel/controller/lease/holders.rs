@@ -1,7 +1,6 @@
 //! When agents were heard last, by any member: for people, and so that nobody takes a name that lives.
 //! Also the answers to their requests.
 
-use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
@@ -11,7 +10,7 @@ use crate::kernel::controller::member::peers::Peers;
 use crate::kernel::controller::peer::PeerMessage;
 use crate::kernel::controller::{Action, HoldersHeard, Refusal, RefusalKind};
 use crate::kernel::controller::{Context, Sink, limits};
-use crate::kernel::domain::{GroupName, Moment};
+use crate::kernel::domain::{GroupName, Moment, SortedSet};
 use crate::kernel::lease::limits::{GROUPS_TOGETHER, RUNS_TOGETHER};
 use crate::kernel::lease::{
     Answer, Holder, Registration, Renewal, Run, Seat, Standing, Tenure, answer,
@@ -22,7 +21,7 @@ use crate::kernel::ledger::{DRILLS_SINCE, Ledger};
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub(crate) struct Holders {
     heard: Arc<HoldersHeard>,
-    untold: BTreeSet<Holder>,
+    untold: SortedSet<Holder>,
 }
 
 impl Holders {
@@ -62,7 +61,7 @@ impl Holders {
             return;
         }
         let seats = cx.ledger.tenures().values().flat_map(|tenure| tenure.seats().keys());
-        let seated: BTreeSet<&Holder> = seats.map(|seat| &seat.holder).collect();
+        let seated: SortedSet<&Holder> = seats.map(|seat| &seat.holder).collect();
         if self.heard.0.keys().any(|holder| !seated.contains(holder)) {
             let heard = Arc::make_mut(&mut self.heard);
             heard.0.retain(|holder, _| seated.contains(holder));
@@ -121,7 +120,7 @@ impl Holders {
         seat: &Seat,
         known: &Registration,
         holder: &Holder,
-        after: &BTreeSet<Run>,
+        after: &SortedSet<Run>,
     ) -> bool {
         let acts = tenure.active().filter(|(plane, _)| **plane == seat.plane);
         // Who stands by loses nothing, and the seat of one that is gone has to be taken before its plane is opened.

@@ -1,14 +1,12 @@
 //! How far the other plane of an exclusive group is behind, asked while no switchover is under way: when the source has died
 //! nobody may be able to say it any more, and what was said last is all that a person has to go by.
 
-use std::collections::{BTreeMap, BTreeSet};
-
 use serde::{Deserialize, Serialize};
 
 use crate::kernel::controller::retry::Retry;
 use crate::kernel::controller::switchover::hooks::receipt_of;
 use crate::kernel::controller::{Context, Effect, HookOrder, Receipt, Sink, limits};
-use crate::kernel::domain::{GroupName, Moment, PlaneName, Reason, reasons};
+use crate::kernel::domain::{GroupName, Moment, PlaneName, Reason, SortedMap, SortedSet, reasons};
 use crate::kernel::ledger::{self, Command, Ledger};
 use crate::kernel::switchover::{Hook, Replication};
 
@@ -25,7 +23,7 @@ struct Asked {
 /// Polls the replication lag of each group that has a program for it.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub(crate) struct Lags {
-    by_group: BTreeMap<GroupName, Asked>,
+    by_group: SortedMap<GroupName, Asked>,
     look_at: Moment,
 }
 
@@ -51,7 +49,7 @@ impl Lags {
             return;
         }
         let groups = groups_with_replication(&cx.ledger);
-        let asked: BTreeSet<&GroupName> = groups.iter().map(|(name, ..)| name).collect();
+        let asked: SortedSet<&GroupName> = groups.iter().map(|(name, ..)| name).collect();
         self.by_group.retain(|group, _| asked.contains(group));
         self.look_at = cx.now + limits::LAG_LOOK;
         let mut room = limits::LAGS_AT_ONCE.saturating_sub(self.under_way());

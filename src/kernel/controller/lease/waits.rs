@@ -1,12 +1,11 @@
 //! When this process applied each fence. Leases are waited out from then, on its own clock.
 
-use std::collections::BTreeSet;
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
 use crate::kernel::controller::{Context, limits};
-use crate::kernel::domain::{GroupName, Moment, Reason, reasons};
+use crate::kernel::domain::{GroupName, Moment, Reason, SortedSet, reasons};
 use crate::kernel::lease::Notes;
 use crate::kernel::ledger::{Command, FenceProof, Ledger};
 use crate::kernel::mutants::{self, Mutant};
@@ -44,7 +43,7 @@ impl LeaseWaits {
             let buried = tenure.buried().map(|(_, since)| since);
             buried.chain(fence).map(|index| (group.clone(), index)).collect::<Vec<_>>()
         });
-        let waits: BTreeSet<(GroupName, u64)> = waits.collect();
+        let waits: SortedSet<(GroupName, u64)> = waits.collect();
         self.0.keep_only(|group, index| waits.contains(&(group.clone(), index)));
         for (group, index) in waits {
             if mutants::active(Mutant::M61SnapshotCountsAsWaited) {

@@ -4,21 +4,19 @@
 //! digest of it now and then; one that stands alone against a majority has a fault (of memory, of disk, of its build) and
 //! leaves consensus before it can lead. A log that this version cannot apply as others do makes it leave too.
 
-use std::collections::BTreeMap;
-
 use serde::{Deserialize, Serialize};
 
 use super::peers::Peers;
 use crate::kernel::controller::peer::PeerMessage;
 use crate::kernel::controller::{Context, Level, Sink, limits};
-use crate::kernel::domain::{MemberId, Moment};
+use crate::kernel::domain::{MemberId, Moment, SortedMap};
 use crate::kernel::ledger::{Command, Envelope, FORMAT, Ledger};
 
 /// Compares digests and rulesets. An error from any method says why this member must leave consensus.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(crate) struct Agreement {
     /// By log index and member: hex of the state's digest there.
-    digests: BTreeMap<u64, BTreeMap<MemberId, String>>,
+    digests: SortedMap<u64, SortedMap<MemberId, String>>,
     /// The newest ruleset that this version knows. A constant, but for tests.
     ruleset: u32,
     /// When the leader may ask for a newer ruleset again.
@@ -29,7 +27,7 @@ pub(crate) struct Agreement {
 
 impl Agreement {
     pub(crate) const fn knowing(ruleset: u32) -> Self {
-        Self { digests: BTreeMap::new(), ruleset, raise_at: Moment::ZERO, halted: false }
+        Self { digests: SortedMap::new(), ruleset, raise_at: Moment::ZERO, halted: false }
     }
 
     pub(crate) const fn ruleset(&self) -> u32 {
@@ -126,7 +124,7 @@ impl Agreement {
         let Some(told) = self.digests.get(&index) else { return Ok(()) };
         let Some(own) = told.get(&cx.me) else { return Ok(()) };
         let majority = cx.roster().config().voting().majority();
-        let mut counts: BTreeMap<&String, usize> = BTreeMap::new();
+        let mut counts: SortedMap<&String, usize> = SortedMap::new();
         for digest in told.values() {
             *counts.entry(digest).or_default() += 1;
         }

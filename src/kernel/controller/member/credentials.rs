@@ -1,8 +1,6 @@
 //! Alarms about the certificates and tokens that controllers see. Only the leader raises alarms, and a client may use any
 //! controller, so each controller sends what it sees to the others.
 
-use std::collections::BTreeMap;
-
 use serde::{Deserialize, Serialize};
 
 use super::peers::Peers;
@@ -10,7 +8,7 @@ use crate::kernel::controller::alarm::conditions::Conditions;
 use crate::kernel::controller::credential_report::{CredentialReport, Login};
 use crate::kernel::controller::peer::PeerMessage;
 use crate::kernel::controller::{Context, Sink, limits};
-use crate::kernel::domain::{MemberId, Moment, reasons};
+use crate::kernel::domain::{MemberId, Moment, SortedMap, reasons};
 use crate::kernel::ledger::AlarmKind;
 
 /// The ruleset from which on members understand [`CredentialReport`].
@@ -22,7 +20,7 @@ const DAY_MS: u64 = 86_400_000;
 pub(crate) struct Credentials {
     own: CredentialReport,
     /// The report of each other controller, and when it arrived.
-    others: BTreeMap<MemberId, (Moment, CredentialReport)>,
+    others: SortedMap<MemberId, (Moment, CredentialReport)>,
 }
 
 impl Credentials {
@@ -63,7 +61,7 @@ impl Credentials {
         let reports = others.map(|(id, (_, report))| (*id, report)).chain([(cx.me, &self.own)]);
         // After a renewal, some controllers still remember the old login. The one that lasts longest counts.
         let end = |login: &Login| login.expiry.map_or(u64::MAX, |(_, until)| until.0);
-        let mut newest: BTreeMap<&str, &Login> = BTreeMap::new();
+        let mut newest: SortedMap<&str, &Login> = SortedMap::new();
         for (id, report) in reports {
             if let (Some(why), Some(name)) = (&report.fault, cx.roster().config().name_of(id)) {
                 let text = reasons::certificate_files_rejected(&name, why);

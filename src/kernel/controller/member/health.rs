@@ -1,7 +1,7 @@
 //! What members tell each other of themselves now and then, for people: their clocks and their certificates. Nothing is
 //! decided by it.
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::VecDeque;
 use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 use super::peers::Peers;
 use crate::kernel::controller::peer::PeerMessage;
 use crate::kernel::controller::{Context, MemberCard, Sink, limits};
-use crate::kernel::domain::{MemberId, MemberName, Moment, Reason, WallTime, reasons};
+use crate::kernel::domain::{MemberId, MemberName, Moment, Reason, SortedMap, WallTime, reasons};
 
 /// The ruleset from which on members understand cards.
 const CARDS_SINCE: u32 = 2;
@@ -54,10 +54,10 @@ pub(crate) struct Cards {
     /// When this member's own certificate expires.
     certificate_until: Option<WallTime>,
     due: Moment,
-    told: BTreeMap<MemberId, Told>,
+    told: SortedMap<MemberId, Told>,
     /// As they are shown, until one changes.
     #[serde(skip)]
-    shown: Option<Arc<BTreeMap<MemberId, MemberCard>>>,
+    shown: Option<Arc<SortedMap<MemberId, MemberCard>>>,
 }
 
 impl Cards {
@@ -124,7 +124,7 @@ impl Cards {
     }
 
     /// Those of all members that were heard of, and this one's own.
-    pub(crate) fn shown(&self, cx: &Context) -> Arc<BTreeMap<MemberId, MemberCard>> {
+    pub(crate) fn shown(&self, cx: &Context) -> Arc<SortedMap<MemberId, MemberCard>> {
         if let Some(shown) = &self.shown {
             return Arc::clone(shown);
         }

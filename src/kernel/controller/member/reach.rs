@@ -1,13 +1,11 @@
 //! Members that are heard and take no part in consensus: nothing that the leader sends gets to them, or they stay behind the log.
 //! They look alive, and the loss of one more member may end the quorum.
 
-use std::collections::BTreeMap;
-
 use serde::{Deserialize, Serialize};
 
 use super::peers::Peers;
 use crate::kernel::controller::{Context, limits};
-use crate::kernel::domain::{MemberId, Moment, Reason, reasons};
+use crate::kernel::domain::{MemberId, Moment, Reason, SortedMap, reasons};
 
 /// What the leader remembers of a member that it hears.
 #[derive(Clone, Copy, Debug, Serialize, Deserialize)]
@@ -20,7 +18,7 @@ struct Reached {
 
 /// The progress of each member that the leader hears.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
-pub(crate) struct Reach(BTreeMap<MemberId, Reached>);
+pub(crate) struct Reach(SortedMap<MemberId, Reached>);
 
 impl Reach {
     /// A member answered this leader.

@@ -1,14 +1,12 @@
 //! The leader takes a replacement from step to step. Everything that matters is in the ledger, so any leader can go on.
 
-use std::collections::{BTreeMap, BTreeSet};
-
 use serde::{Deserialize, Serialize};
 
 use super::health::card_warnings;
 use super::peers::Peers;
 use crate::kernel::consensus::Membership;
 use crate::kernel::controller::{Context, MemberCard, Sink, limits};
-use crate::kernel::domain::{MemberId, Moment, Reason, WallTime, reasons};
+use crate::kernel::domain::{MemberId, Moment, Reason, SortedMap, SortedSet, WallTime, reasons};
 use crate::kernel::ledger::{
     Cluster, Command, Ledger, MemberCommand, Replacement, ReplacementStep as Step, Transition,
 };
@@ -19,17 +17,17 @@ pub(crate) struct Heard<'a> {
     pub(crate) me: MemberId,
     pub(crate) now: Moment,
     pub(crate) wall: WallTime,
-    pub(crate) at: &'a BTreeMap<MemberId, Moment>,
-    pub(crate) apart: &'a BTreeSet<MemberId>,
-    pub(crate) applied: &'a BTreeMap<MemberId, u64>,
-    pub(crate) cards: &'a BTreeMap<MemberId, MemberCard>,
+    pub(crate) at: &'a SortedMap<MemberId, Moment>,
+    pub(crate) apart: &'a SortedSet<MemberId>,
+    pub(crate) applied: &'a SortedMap<MemberId, u64>,
+    pub(crate) cards: &'a SortedMap<MemberId, MemberCard>,
 }
 
 impl<'a> Heard<'a> {
     pub(crate) fn by(
         cx: &Context,
         peers: &'a Peers,
-        cards: &'a BTreeMap<MemberId, MemberCard>,
+        cards: &'a SortedMap<MemberId, MemberCard>,
     ) -> Self {
         let (at, apart, applied) = (peers.heard(), peers.apart(), peers.applied());
         Self { me: cx.me, now: cx.now, wall: cx.wall_now(), at, apart, applied, cards }

@@ -2,6 +2,7 @@
 
 use crate::kernel::consensus::limits as consensus;
 use crate::kernel::controller::{Controller, limits};
+use crate::kernel::domain::SortedMap;
 use crate::kernel::ledger::{AlarmKind, limits as ledger};
 
 /// How many of one thing are kept.
@@ -70,7 +71,7 @@ impl Controller {
         let members = self.cx.everybody().max(self.cx.file.observing().configured());
         let switchovers = 2 * ledger::SWITCHOVERS_KEPT + groups;
         let alarms = state.alarms_kept();
-        let unreturned = state.unreturned().values().map(std::collections::BTreeMap::len).sum();
+        let unreturned = state.unreturned().values().map(SortedMap::len).sum();
         let ballots = state.questions().values().map(|question| question.ballots.len()).max();
         [
             size("shifts that go on", state.shifts().live.len(), ledger::SHIFTS_AT_ONCE),

@@ -1,7 +1,5 @@
 //! Alarms about backups and restores. Only the leader raises alarms, so each controller sends its report to the others.
 
-use std::collections::BTreeMap;
-
 use serde::{Deserialize, Serialize};
 
 use super::peers::Peers;
@@ -9,7 +7,7 @@ use crate::kernel::controller::alarm::conditions::Conditions;
 use crate::kernel::controller::peer::PeerMessage;
 use crate::kernel::controller::upkeep_report::{BackupTrouble, UpkeepReport};
 use crate::kernel::controller::{Context, Sink, limits};
-use crate::kernel::domain::{MemberId, Moment, Reason, reasons};
+use crate::kernel::domain::{MemberId, Moment, Reason, SortedMap, reasons};
 use crate::kernel::ledger::{AlarmKind, RESTORE_SINCE, TOKENS_RESTORED};
 
 /// The reports of all controllers.
@@ -17,7 +15,7 @@ use crate::kernel::ledger::{AlarmKind, RESTORE_SINCE, TOKENS_RESTORED};
 pub(crate) struct Upkeep {
     own: UpkeepReport,
     /// The report of each other controller, and when it arrived.
-    others: BTreeMap<MemberId, (Moment, UpkeepReport)>,
+    others: SortedMap<MemberId, (Moment, UpkeepReport)>,
 }
 
 impl Upkeep {

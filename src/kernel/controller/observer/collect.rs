@@ -1,7 +1,6 @@
 //! Explaining a group: what every observer has seen of its services. The others are asked; who does not answer in time is
 //! left out.
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
@@ -10,7 +9,7 @@ use super::turn::LocalObserver;
 use crate::kernel::controller::member::peers::Peers;
 use crate::kernel::controller::peer::PeerMessage;
 use crate::kernel::controller::{Context, RequestId, Sink, limits};
-use crate::kernel::domain::{GroupName, MemberId, Moment};
+use crate::kernel::domain::{GroupName, MemberId, Moment, SortedMap, SortedSet};
 use crate::kernel::health::Seen;
 use crate::kernel::ledger::{ALARMS_SINCE, votes_on_health};
 
@@ -18,9 +17,9 @@ use crate::kernel::ledger::{ALARMS_SINCE, votes_on_health};
 #[derive(Clone, Debug, Serialize, Deserialize)]
 struct Wanted {
     request: RequestId,
-    waiting: BTreeSet<MemberId>,
+    waiting: SortedSet<MemberId>,
     #[serde(with = "crate::kernel::domain::as_text")]
-    seen: BTreeMap<MemberId, Arc<Seen>>,
+    seen: SortedMap<MemberId, Arc<Seen>>,
     until: Moment,
 }
 
@@ -28,7 +27,7 @@ struct Wanted {
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub(crate) struct Explaining {
     counter: u64,
-    wanted: BTreeMap<u64, Wanted>,
+    wanted: SortedMap<u64, Wanted>,
 }
 
 impl Explaining {
@@ -46,7 +45,7 @@ impl Explaining {
         request: RequestId,
         group: &GroupName,
     ) {
-        let mut seen = BTreeMap::new();
+        let mut seen = SortedMap::new();
         seen.insert(cx.me, Arc::new(local.seen(cx, group)));
         self.counter += 1;
         let ask = self.counter;
@@ -54,7 +53,7 @@ impl Explaining {
             peers.known_by(*member) >= ALARMS_SINCE && votes_on_health(&cx.ledger, *member)
         });
         let observers = cx.ledger.config().map(|config| config.observers.keys().copied());
-        let waiting: BTreeSet<MemberId> = members
+        let waiting: SortedSet<MemberId> = members
             .chain(observers.into_iter().flatten())
             .filter(|observer| !peers.is_silent(cx, *observer))
             .collect();
@@ -82,7 +81,7 @@ impl Explaining {
     pub(crate) fn take_ready(
         &mut self,
         now: Moment,
-    ) -> Option<(RequestId, BTreeMap<MemberId, Arc<Seen>>)> {
+    ) -> Option<(RequestId, SortedMap<MemberId, Arc<Seen>>)> {
         let (&ask, _) =
             self.wanted.iter().find(|(_, it)| it.waiting.is_empty() || it.until <= now)?;
         self.wanted.remove(&ask).map(|wanted| (wanted.request, wanted.seen))

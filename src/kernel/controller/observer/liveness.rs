@@ -1,16 +1,14 @@
 //! The leader takes the votes from observers that fall silent.
 
-use std::collections::BTreeMap;
-
 use serde::{Deserialize, Serialize};
 
 use crate::kernel::controller::{Context, Sink};
-use crate::kernel::domain::{MemberId, Moment};
+use crate::kernel::domain::{MemberId, Moment, SortedMap};
 use crate::kernel::ledger::Command;
 
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub(crate) struct Liveness {
-    heard: BTreeMap<MemberId, Moment>,
+    heard: SortedMap<MemberId, Moment>,
     /// At this log index, no observer can fall silent before this time.
     none_silent: (u64, Moment),
 }

@@ -1,12 +1,12 @@
 //! What one observer has to say, and what of it the ledger lacks. The same for a controller, which compares with its own
 //! ledger, and for an observer beside the members, which compares with what they tell it.
 
-use std::collections::BTreeMap;
-
 use serde::{Deserialize, Serialize};
 
 use super::retransmit::Outgoing;
-use crate::kernel::domain::{Incarnation, MemberId, Moment, QuestionId, ServiceName, StatePair};
+use crate::kernel::domain::{
+    Incarnation, MemberId, Moment, QuestionId, ServiceName, SortedMap, StatePair,
+};
 use crate::kernel::health::{Changes, Prober};
 use crate::kernel::ledger::{Ballot, Command, ObserverState};
 use crate::kernel::mutants::{self, Mutant};
@@ -50,7 +50,7 @@ struct Asked {
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub(crate) struct OwnReports {
     seq: u64,
-    asked: BTreeMap<QuestionId, Asked>,
+    asked: SortedMap<QuestionId, Asked>,
     /// Its reports, as far as the ledger lacks them.
     reports: Outgoing,
     /// Whether the ledger must hear of this process even if nothing differs.

@@ -4,8 +4,6 @@
 //! the ledger holds of the observer's reports, which may be large and is left out while the observer knows it. Briefs
 //! that were lost are sent again: an observer says in every sign of life what it has taken.
 
-use std::collections::BTreeMap;
-
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
@@ -13,7 +11,7 @@ use super::turn::services_of;
 use crate::kernel::controller::member::peers::Peers;
 use crate::kernel::controller::peer::{Brief, PeerMessage, Present};
 use crate::kernel::controller::{Context, Level, Sink, limits};
-use crate::kernel::domain::{MemberId, Moment, read_json};
+use crate::kernel::domain::{MemberId, Moment, SortedMap, read_json};
 use crate::kernel::ledger::{Command, Ledger};
 
 /// One standalone observer.
@@ -46,7 +44,7 @@ impl RemoteObserver {
 /// Keeps the configured standalone observers up to date.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub(crate) struct Briefs {
-    visitors: BTreeMap<MemberId, RemoteObserver>,
+    visitors: SortedMap<MemberId, RemoteObserver>,
 }
 
 impl Briefs {

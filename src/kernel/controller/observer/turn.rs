@@ -1,7 +1,6 @@
 //! Observing: probes, reports and ballots. What the ledger holds of this observer is compared with what it
 //! sees; the difference is sent, and sent again until the ledger holds it.
 
-use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
@@ -11,7 +10,7 @@ use super::seen::seen_of;
 use crate::kernel::controller::{Context, Output, Sink};
 use crate::kernel::domain::{
     Endpoint, GroupName, MemberId, Moment, PlaneName, ProbeResult, QuestionId, ServiceName,
-    SiteName, Timer,
+    SiteName, SortedSet, Timer,
 };
 use crate::kernel::health::{Changes, Prober, Seen};
 use crate::kernel::ledger::{Cluster, Command, Ledger, Member};
@@ -42,7 +41,7 @@ impl LocalObserver {
         (self.prober.next_due(), Timer::Probe).min((self.reports.next_due(), Timer::Heartbeat))
     }
 
-    pub(crate) fn hasten(&mut self, now: Moment, services: &BTreeSet<ServiceName>) {
+    pub(crate) fn hasten(&mut self, now: Moment, services: &SortedSet<ServiceName>) {
         self.prober.hasten(now, services);
     }
 
@@ -179,8 +178,11 @@ pub(crate) fn references_of(
 }
 
 /// The services of these groups.
-pub(crate) fn services_of(ledger: &Ledger, groups: &BTreeSet<GroupName>) -> BTreeSet<ServiceName> {
-    let Some(config) = ledger.config() else { return BTreeSet::new() };
+pub(crate) fn services_of(
+    ledger: &Ledger,
+    groups: &SortedSet<GroupName>,
+) -> SortedSet<ServiceName> {
+    let Some(config) = ledger.config() else { return SortedSet::new() };
     let settings = groups.iter().filter_map(|group| config.groups.get(group));
     settings.flat_map(|group| group.services.iter().cloned()).collect()
 }

@@ -1,7 +1,6 @@
 //! Checks that cannot be made. Each observer tells the members which of its own they are, and why: the ledger holds only that it says
 //! nothing of a service. Nothing is decided by it.
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use bytes::Bytes;
@@ -13,7 +12,8 @@ use crate::kernel::controller::alarm::conditions::Conditions;
 use crate::kernel::controller::member::peers::Peers;
 use crate::kernel::controller::{Context, Sink, limits};
 use crate::kernel::domain::{
-    CheckName, MemberId, MemberName, Moment, PlaneName, Reason, ServiceName, reasons,
+    CheckName, MemberId, MemberName, Moment, PlaneName, Reason, ServiceName, SortedMap, SortedSet,
+    reasons,
 };
 use crate::kernel::health::{CheckSeen, Prober, Seen};
 use crate::kernel::ledger::{ALARMS_SINCE, AlarmKind, Cluster, Ledger};
@@ -54,7 +54,7 @@ type Which = (ServiceName, PlaneName, CheckName);
 #[derive(Default)]
 struct Gathered {
     /// By check: who, and why, as the first of them says.
-    checks: BTreeMap<Which, (Vec<MemberName>, Reason)>,
+    checks: SortedMap<Which, (Vec<MemberName>, Reason)>,
     /// Observers that can make hardly any, and why not the first.
     blind: Vec<(MemberName, Reason)>,
 }
@@ -63,7 +63,7 @@ struct Gathered {
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub(crate) struct Unmade {
     #[serde(with = "crate::kernel::domain::as_text")]
-    told: BTreeMap<MemberId, (Moment, Arc<Seen>)>,
+    told: SortedMap<MemberId, (Moment, Arc<Seen>)>,
     telling: Telling,
 }
 
@@ -98,7 +98,7 @@ impl Unmade {
         let Some(config) = cx.ledger.config() else { return all };
         let fresh = |at: Moment| cx.now.since(at) <= limits::CARD * limits::UNMADE_CARDS;
         let told = self.told.iter().filter(|(_, (at, _))| fresh(*at));
-        let mut told: BTreeMap<MemberId, Arc<Seen>> =
+        let mut told: SortedMap<MemberId, Arc<Seen>> =
             told.map(|(id, (_, seen))| (*id, Arc::clone(seen))).collect();
         told.insert(cx.me, Arc::new(unmade_of(local.prober(), config, cx.now)));
         for (id, name, _) in config.all_observers() {
@@ -167,7 +167,7 @@ impl Unmade {
 fn unmade_in_words(ledger: &Ledger, which: &Which, who: &[MemberName], why: &Reason) -> Reason {
     let (service, plane, check) = which;
     let config = ledger.config();
-    let observers: BTreeSet<&MemberName> =
+    let observers: SortedSet<&MemberName> =
         config.iter().flat_map(|config| config.all_observers()).map(|(_, name, _)| name).collect();
     let names = who;
     if who.len() == observers.len() {

@@ -1,6 +1,5 @@
 //! When the leader asks: while anything speaks against a route and no question is open for its group.
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
@@ -8,7 +7,7 @@ use serde::{Deserialize, Serialize};
 use super::times::AskTimes;
 use crate::kernel::controller::{Context, Sink, limits};
 use crate::kernel::domain::{
-    GroupName, HealthState, MemberId, Moment, Reason, ServiceName, reasons,
+    GroupName, HealthState, MemberId, Moment, Reason, ServiceName, SortedMap, SortedSet, reasons,
 };
 use crate::kernel::ledger::{self, Command, Evidence, Ledger};
 
@@ -25,11 +24,11 @@ pub(crate) struct Backoff {
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub(crate) struct Questions {
     ask_at: AskTimes,
-    backoff: BTreeMap<GroupName, Backoff>,
+    backoff: SortedMap<GroupName, Backoff>,
     /// The last failed probe or hint against each group's route. The ledger holds neither.
-    suspected: BTreeMap<GroupName, (Moment, Reason)>,
+    suspected: SortedMap<GroupName, (Moment, Reason)>,
     /// Groups in a question that was proposed and is not applied.
-    asking: BTreeSet<GroupName>,
+    asking: SortedSet<GroupName>,
 }
 
 impl Questions {
@@ -51,7 +50,7 @@ impl Questions {
     }
 
     /// Groups whose last question ended without a move.
-    pub(crate) const fn paused(&self) -> &BTreeMap<GroupName, Backoff> {
+    pub(crate) const fn paused(&self) -> &SortedMap<GroupName, Backoff> {
         &self.backoff
     }
 
@@ -77,8 +76,8 @@ impl Questions {
         cx: &Context,
         observer: MemberId,
         services: &[ServiceName],
-    ) -> BTreeSet<GroupName> {
-        let mut seen = BTreeSet::new();
+    ) -> SortedSet<GroupName> {
+        let mut seen = SortedSet::new();
         for service in services {
             let Some(group) = cx.ledger.group_of(service).cloned() else { continue };
             let says = |plane| cx.ledger.voice(observer, service, plane, Evidence::Reports);
@@ -125,7 +124,7 @@ impl Questions {
     /// Asks about every group that is due, in as few questions as the batch allows.
     pub(crate) fn ask_due(&mut self, cx: &Context, out: &mut Sink) {
         // The key orders the questions, so it is the legacy sentence and not the wording.
-        let mut by_reason: BTreeMap<String, (Reason, BTreeSet<GroupName>)> = BTreeMap::new();
+        let mut by_reason: SortedMap<String, (Reason, SortedSet<GroupName>)> = SortedMap::new();
         while let Some(group) = self.ask_at.take_due(cx.now) {
             let open = cx.ledger.groups().get(&group).is_none_or(|g| g.question.is_some());
             if open || self.asking.contains(&group) || cx.ledger.in_flight(&group) {
@@ -135,7 +134,7 @@ impl Questions {
                 Some(why) => {
                     by_reason
                         .entry(why.legacy())
-                        .or_insert_with(|| (why, BTreeSet::new()))
+                        .or_insert_with(|| (why, SortedSet::new()))
                         .1
                         .insert(group);
                 }
@@ -154,13 +153,13 @@ impl Questions {
         &mut self,
         ledger: &Ledger,
         out: &mut Sink,
-        groups: BTreeSet<GroupName>,
+        groups: SortedSet<GroupName>,
         why: &Reason,
     ) {
         let config = ledger.config_version();
         let groups: Vec<GroupName> = groups.into_iter().collect();
         for chunk in groups.chunks(limits::ENTRY_WEIGHT) {
-            let groups: BTreeSet<GroupName> = chunk.iter().cloned().collect();
+            let groups: SortedSet<GroupName> = chunk.iter().cloned().collect();
             self.asking.extend(groups.iter().cloned());
             out.propose(Command::Question { groups, config, why: why.clone() });
         }

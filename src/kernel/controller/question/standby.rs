@@ -1,17 +1,15 @@
 //! Groups that could not fail over now, because their other plane is down.
 
-use std::collections::BTreeSet;
-
 use serde::{Deserialize, Serialize};
 
-use crate::kernel::domain::{GroupName, PlaneName, Reason, reasons};
+use crate::kernel::domain::{GroupName, PlaneName, Reason, SortedSet, reasons};
 use crate::kernel::ledger::{Evidence, Ledger};
 
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
-pub(crate) struct Standby(BTreeSet<GroupName>);
+pub(crate) struct Standby(SortedSet<GroupName>);
 
 impl Standby {
-    pub(crate) const fn missing(&self) -> &BTreeSet<GroupName> {
+    pub(crate) const fn missing(&self) -> &SortedSet<GroupName> {
         &self.0
     }
 

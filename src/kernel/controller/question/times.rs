@@ -1,17 +1,15 @@
 //! Groups to be asked about, and when: looked up by name, and taken in the order of time. A leader looks for what is due in
 //! every turn, and ten thousand groups may wait.
 
-use std::collections::{BTreeMap, BTreeSet};
-
 use serde::{Deserialize, Serialize};
 
-use crate::kernel::domain::{GroupName, Moment};
+use crate::kernel::domain::{GroupName, Moment, SortedMap, SortedSet};
 
 /// Each group stands in both, with the same time.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub(crate) struct AskTimes {
-    of: BTreeMap<GroupName, Moment>,
-    order: BTreeSet<(Moment, GroupName)>,
+    of: SortedMap<GroupName, Moment>,
+    order: SortedSet<(Moment, GroupName)>,
 }
 
 impl AskTimes {

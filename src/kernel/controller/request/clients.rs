@@ -1,7 +1,6 @@
 //! Clients' requests: read, or become a command that is sent to the leader until it is settled. A request whose
 //! command may have been logged is never answered "failed": it is *unknown*, with the URL that settles it.
 
-use std::collections::BTreeMap;
 use std::ops::ControlFlow;
 
 use serde::{Deserialize, Serialize};
@@ -17,7 +16,7 @@ use crate::kernel::controller::switchover::plan::plan;
 use crate::kernel::controller::{Action, ClientRequest, ConfigRequest, SwitchKind, SwitchRequest};
 use crate::kernel::controller::{Context, RequestId, Sink};
 use crate::kernel::domain::bits::hex;
-use crate::kernel::domain::{Moment, pairs};
+use crate::kernel::domain::{Moment, SortedMap, pairs};
 use crate::kernel::ledger::{
     AbortEvacuationCommand, By, ClientKey, Command, EvacuateCommand, InterveneCommand, KEYS_SINCE,
     Ledger, MemberCommand, Move, Outcome, RefusalReason, RequestKey, SteerCommand, SwitchCommand,
@@ -43,9 +42,9 @@ struct Pending {
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub(crate) struct Requests {
     counter: u64,
-    pending: BTreeMap<RequestId, Pending>,
+    pending: SortedMap<RequestId, Pending>,
     #[serde(with = "pairs")]
-    by_key: BTreeMap<RequestKey, RequestId>,
+    by_key: SortedMap<RequestKey, RequestId>,
 }
 
 impl Requests {

@@ -3,14 +3,13 @@
 //! Gateways count anew for each epoch of a route, and say all that they counted: so every member knows as much, and a new leader goes on
 //! where the old one was.
 
-use std::collections::BTreeMap;
-
 use serde::{Deserialize, Serialize};
 
 use crate::kernel::controller::peer::PeerMessage;
 use crate::kernel::controller::{Context, GatewayReport, Sink, SoFar, limits};
 use crate::kernel::domain::{
-    Epoch, GatewayName, GroupName, LedgerTime, Moment, Reason, Reasons, Route, ShiftId, reasons,
+    Epoch, GatewayName, GroupName, LedgerTime, Moment, Reason, Reasons, Route, ShiftId, SortedMap,
+    reasons,
 };
 use crate::kernel::ledger::{Command, DRILLS_SINCE, Ledger};
 use crate::kernel::mutants::{self, Mutant};
@@ -20,7 +19,7 @@ use crate::kernel::shift::{
 };
 
 /// What each gateway said last of the groups that are shifted.
-type Heard = BTreeMap<GatewayName, BTreeMap<GroupName, Traffic>>;
+type Heard = SortedMap<GatewayName, SortedMap<GroupName, Traffic>>;
 
 /// The windows of one step.
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -58,9 +57,9 @@ impl Sampled {
 pub(crate) struct Shifting {
     heard: Heard,
     /// Of which step this leader has said how the planes compare, and when.
-    told: BTreeMap<ShiftId, (Epoch, Moment)>,
+    told: SortedMap<ShiftId, (Epoch, Moment)>,
     /// What was counted of each step, window by window.
-    sampled: BTreeMap<ShiftId, Sampled>,
+    sampled: SortedMap<ShiftId, Sampled>,
 }
 
 impl Shifting {
@@ -111,7 +110,7 @@ impl Shifting {
         &mut self,
         cx: &Context,
         gateway: GatewayName,
-        mut traffic: BTreeMap<GroupName, Traffic>,
+        mut traffic: SortedMap<GroupName, Traffic>,
     ) {
         let (shifts, drills) = (&cx.ledger.shifts().live, &cx.ledger.drills().live);
         traffic.retain(|group, _| shifts.contains_key(group) || drills.contains_key(group));
@@ -171,7 +170,7 @@ impl Shifting {
     }
 
     /// What was counted since each shift's last step.
-    pub(crate) fn counted_so_far(&self, ledger: &Ledger) -> BTreeMap<ShiftId, SoFar> {
+    pub(crate) fn counted_so_far(&self, ledger: &Ledger) -> SortedMap<ShiftId, SoFar> {
         let shifts = ledger.shifts();
         let live = shifts.live.values().filter_map(|id| shifts.kept.get(id));
         let so_far = live.filter_map(|shift| {

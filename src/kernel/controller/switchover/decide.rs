@@ -1,12 +1,12 @@
 //! When the leader decides: ballots changed, or time passed for a decision that is held.
 
-use std::collections::{BTreeMap, BTreeSet};
-
 use serde::{Deserialize, Serialize};
 
 use super::steps::Steps;
 use crate::kernel::controller::{Level, Sink, limits};
-use crate::kernel::domain::{GroupName, LedgerTime, QuestionId, ServiceName, reasons};
+use crate::kernel::domain::{
+    GroupName, LedgerTime, QuestionId, ServiceName, SortedMap, SortedSet, reasons,
+};
 use crate::kernel::ledger::{self, ALARMS_SINCE, Command, Evidence, Ledger, Move};
 use crate::kernel::policy::{Decision, Hold};
 
@@ -23,21 +23,21 @@ pub(crate) enum Held {
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub(crate) struct Decisions {
     /// Groups whose ballots changed.
-    dirty: BTreeSet<GroupName>,
+    dirty: SortedSet<GroupName>,
     /// Groups with an open question whose decision is held.
-    held: BTreeMap<GroupName, Held>,
+    held: SortedMap<GroupName, Held>,
     /// When they were last checked because the ledger's time moved.
     held_looked_at: LedgerTime,
     /// Groups in an approval request that was proposed and is not applied.
-    asking_people: BTreeSet<GroupName>,
+    asking_people: SortedSet<GroupName>,
     /// Moves that need an approval request in this turn.
-    to_ask: BTreeMap<QuestionId, Vec<Move>>,
+    to_ask: SortedMap<QuestionId, Vec<Move>>,
     /// Groups in a decision that was proposed and is not applied.
-    deciding: BTreeSet<GroupName>,
+    deciding: SortedSet<GroupName>,
 }
 
 impl Decisions {
-    pub(crate) const fn held(&self) -> &BTreeMap<GroupName, Held> {
+    pub(crate) const fn held(&self) -> &SortedMap<GroupName, Held> {
         &self.held
     }
 
@@ -95,7 +95,7 @@ impl Decisions {
 
     pub(crate) fn decide(&mut self, ledger: &Ledger, out: &mut Sink, steps: &mut Steps) {
         let dirty = std::mem::take(&mut self.dirty);
-        let mut moves: BTreeMap<QuestionId, Vec<Move>> = BTreeMap::new();
+        let mut moves: SortedMap<QuestionId, Vec<Move>> = SortedMap::new();
         for group in dirty {
             if let Some((question, moved)) = self.decide_group(ledger, out, steps, &group) {
                 self.deciding.insert(group);

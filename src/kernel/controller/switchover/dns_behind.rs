@@ -1,14 +1,12 @@
 //! DNS servers that had not followed a switch when it was done. The leader asks each of them until it shows the route, and
 //! people are told of it meanwhile. The record of the switchover names them, so the next leader goes on.
 
-use std::collections::BTreeMap;
-
 use serde::{Deserialize, Serialize};
 
 use crate::kernel::controller::retry::Retry;
 use crate::kernel::controller::{Context, Effect, Receipt, ReceiptOutcome, Sink, limits};
 use crate::kernel::domain::{
-    Epoch, GroupName, MemberId, Moment, PlaneName, Reason, SwitchoverId, reasons,
+    Epoch, GroupName, MemberId, Moment, PlaneName, Reason, SortedMap, SwitchoverId, reasons,
 };
 use crate::kernel::ledger::{Ledger, WATCHED_SINCE};
 
@@ -38,7 +36,7 @@ struct Late {
 /// The DNS servers that the leader keeps asking.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub(crate) struct DnsBehind {
-    late: BTreeMap<MemberId, Late>,
+    late: SortedMap<MemberId, Late>,
     /// Whether this leader has looked at the switchovers of those before it.
     taken_over: bool,
 }

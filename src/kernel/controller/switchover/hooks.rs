@@ -1,7 +1,6 @@
 //! Programs of switchovers: the leader has them run on its own host, and logs what came of them. A new leader runs what has no
 //! receipt again, so a program may be run twice for one switchover; its id says so.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
@@ -11,7 +10,7 @@ use crate::kernel::controller::lease::waits::LeaseWaits;
 use crate::kernel::controller::retry::Retry;
 use crate::kernel::controller::{Context, Sink, limits};
 use crate::kernel::controller::{Effect, HookOrder, Level, Receipt, ReceiptOutcome};
-use crate::kernel::domain::{Field, Moment, Reason, SwitchoverId, reasons};
+use crate::kernel::domain::{Field, Moment, Reason, SortedMap, SwitchoverId, reasons};
 use crate::kernel::ledger::{self, Command, HookReceipt, Ledger};
 use crate::kernel::switchover::{Hook, Replication, State, Switchover, parse_lag};
 
@@ -43,7 +42,7 @@ pub(crate) enum CatchUp {
 /// The current hook of each switchover.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub(crate) struct RunningHooks {
-    by_switchover: BTreeMap<SwitchoverId, Running>,
+    by_switchover: SortedMap<SwitchoverId, Running>,
 }
 
 impl RunningHooks {

@@ -3,14 +3,14 @@
 //! A gateway's word is an outsider's: it stands in the record, and decides nothing. Every member hears every gateway, so whoever leads
 //! when a switchover has ended can say it.
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::VecDeque;
 
 use serde::{Deserialize, Serialize};
 
 use crate::kernel::controller::gateway::registry::Gateways;
 use crate::kernel::controller::peer::PeerMessage;
 use crate::kernel::controller::{Context, GatewayReport, Sink, limits};
-use crate::kernel::domain::{GatewayName, GroupName, Incarnation, Moment, SwitchoverId};
+use crate::kernel::domain::{GatewayName, GroupName, Incarnation, Moment, SortedMap, SwitchoverId};
 use crate::kernel::ledger::{Command, DRILLS_SINCE, Ledger};
 
 /// Of one group: how many connections were lost until when, since this process began. The oldest is from before all that is asked about.
@@ -32,15 +32,15 @@ struct Open {
 #[derive(Clone, Debug, Serialize, Deserialize)]
 struct Said {
     incarnation: Incarnation,
-    lost: BTreeMap<GroupName, u64>,
+    lost: SortedMap<GroupName, u64>,
 }
 
 /// What gateways lost, and for whom it is counted.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub(crate) struct Losses {
-    said: BTreeMap<GatewayName, Said>,
-    counts: BTreeMap<GroupName, Counts>,
-    open: BTreeMap<SwitchoverId, Open>,
+    said: SortedMap<GatewayName, Said>,
+    counts: SortedMap<GroupName, Counts>,
+    open: SortedMap<SwitchoverId, Open>,
     /// When it is looked at next whom to forget.
     look_at: Moment,
 }
@@ -133,7 +133,7 @@ impl Losses {
         cx: &Context,
         gateway: GatewayName,
         incarnation: Incarnation,
-        mut lost: BTreeMap<GroupName, u64>,
+        mut lost: SortedMap<GroupName, u64>,
     ) {
         lost.retain(|group, _| cx.ledger.routes().contains_key(group));
         self.heard(cx.now, gateway, Said { incarnation, lost });

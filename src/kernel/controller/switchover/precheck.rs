@@ -1,12 +1,10 @@
 //! Prechecks: fresh ballots must confirm the target before a switchover moves users.
 
-use std::collections::BTreeSet;
-
 use serde::{Deserialize, Serialize};
 
 use crate::kernel::controller::Sink;
 use crate::kernel::controller::question::ask::Questions;
-use crate::kernel::domain::{GroupName, QuestionId, Reason, SwitchoverId, reasons};
+use crate::kernel::domain::{GroupName, QuestionId, Reason, SortedSet, SwitchoverId, reasons};
 use crate::kernel::health::Verdict;
 use crate::kernel::ledger::{Evidence, Ledger};
 use crate::kernel::switchover::{Kind, Switchover};
@@ -21,9 +19,9 @@ pub(crate) enum Precheck {
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub(crate) struct Prechecks {
     /// Switchovers for which this leader has asked.
-    asked: BTreeSet<SwitchoverId>,
+    asked: SortedSet<SwitchoverId>,
     /// Groups to ask about in this turn.
-    to_ask: BTreeSet<GroupName>,
+    to_ask: SortedSet<GroupName>,
 }
 
 impl Prechecks {

@@ -1,11 +1,9 @@
 //! The work queue of switchovers. Each step is proposed once, until it is applied or refused.
 
-use std::collections::{BTreeMap, BTreeSet};
-
 use serde::{Deserialize, Serialize};
 
 use crate::kernel::controller::Sink;
-use crate::kernel::domain::{GroupName, QuestionId, Reason, SwitchoverId};
+use crate::kernel::domain::{GroupName, QuestionId, Reason, SortedMap, SortedSet, SwitchoverId};
 use crate::kernel::ledger::{Command, FenceProof, Ledger};
 
 use crate::kernel::switchover::Event;
@@ -13,8 +11,8 @@ use crate::kernel::switchover::Event;
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub(crate) struct Steps {
     /// Switchovers to drive in the next turn.
-    due: BTreeSet<SwitchoverId>,
-    proposed: BTreeMap<SwitchoverId, BTreeSet<Event>>,
+    due: SortedSet<SwitchoverId>,
+    proposed: SortedMap<SwitchoverId, SortedSet<Event>>,
 }
 
 impl Steps {
@@ -31,7 +29,7 @@ impl Steps {
         self.due.extend(ledger.groups().get(group).and_then(|state| state.switchover));
     }
 
-    pub(crate) fn take_due(&mut self) -> BTreeSet<SwitchoverId> {
+    pub(crate) fn take_due(&mut self) -> SortedSet<SwitchoverId> {
         std::mem::take(&mut self.due)
     }
 

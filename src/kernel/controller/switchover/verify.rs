@@ -9,7 +9,6 @@
 //! Half is enough because two of them beside a witness are one at each of two sites: when a site is lost, there is no
 //! more to be had, and users are where the other says.
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -23,8 +22,8 @@ use crate::kernel::controller::member::peers::Peers;
 use crate::kernel::controller::question::standby::is_up_by_reports;
 use crate::kernel::controller::{Context, Effect, EffectId, Receipt, ReceiptOutcome, Sink, limits};
 use crate::kernel::domain::{
-    Endpoint, GroupName, MemberId, Moment, ProbeTarget, Quorum, Reason, SwitchoverId, pairs,
-    reasons,
+    Endpoint, GroupName, MemberId, Moment, ProbeTarget, Quorum, Reason, SortedMap, SortedSet,
+    SwitchoverId, pairs, reasons,
 };
 use crate::kernel::ledger::{Cluster, Ledger};
 use crate::kernel::mutants::{self, Mutant};
@@ -47,30 +46,30 @@ struct Verification {
     /// Everybody who is asked.
     vantages: Arc<[Vantage]>,
     /// Answered as hoped.
-    good: BTreeSet<Vantage>,
+    good: SortedSet<Vantage>,
     /// Why a front door was not open when it was asked last.
-    shut: BTreeMap<String, String>,
+    shut: SortedMap<String, String>,
     /// Being asked, or not to be asked again before.
     #[serde(with = "pairs")]
-    not_before: BTreeMap<Vantage, Moment>,
+    not_before: SortedMap<Vantage, Moment>,
     /// The effect by which each was asked last.
     #[serde(with = "pairs")]
-    asked_by: BTreeMap<Vantage, EffectId>,
+    asked_by: SortedMap<Vantage, EffectId>,
 }
 
 /// The switchovers that are being verified.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub(crate) struct Verifying {
-    running: BTreeMap<SwitchoverId, Verification>,
+    running: SortedMap<SwitchoverId, Verification>,
     /// Of them, those that something came for.
-    touched: BTreeSet<SwitchoverId>,
+    touched: SortedSet<SwitchoverId>,
     /// Of them, those that wait for a place among the effects.
-    starved: BTreeSet<SwitchoverId>,
+    starved: SortedSet<SwitchoverId>,
     /// When all of them are looked at.
     round: Option<Moment>,
     /// By group, of this configuration.
-    vantages: (u64, BTreeMap<GroupName, Arc<[Vantage]>>),
-    effects: BTreeMap<EffectId, (SwitchoverId, Vantage)>,
+    vantages: (u64, SortedMap<GroupName, Arc<[Vantage]>>),
+    effects: SortedMap<EffectId, (SwitchoverId, Vantage)>,
 }
 
 /// How far a verification has come.
@@ -126,10 +125,10 @@ impl Verifying {
             since: cx.ledger.index(),
             started: vantages.is_empty().then_some(cx.now),
             vantages,
-            good: BTreeSet::new(),
-            shut: BTreeMap::new(),
-            not_before: BTreeMap::new(),
-            asked_by: BTreeMap::new(),
+            good: SortedSet::new(),
+            shut: SortedMap::new(),
+            not_before: SortedMap::new(),
+            asked_by: SortedMap::new(),
         };
         self.running.insert(id, verification);
         self.touch(id);
@@ -405,15 +404,15 @@ fn enough(serving: usize) -> usize {
 }
 
 /// Everybody who is asked about each group: each member that serves DNS for its names, and the front doors of its routes.
-fn all_vantages(config: &Cluster) -> BTreeMap<GroupName, Arc<[Vantage]>> {
-    let mut names: BTreeMap<&GroupName, Vec<&String>> = BTreeMap::new();
+fn all_vantages(config: &Cluster) -> SortedMap<GroupName, Arc<[Vantage]>> {
+    let mut names: SortedMap<&GroupName, Vec<&String>> = SortedMap::new();
     for name in config.zones.values().flat_map(|zone| &zone.names) {
         let names = names.entry(&name.group).or_default();
         if names.len() < limits::VERIFY_NAMES {
             names.push(&name.name);
         }
     }
-    let mut vantages: BTreeMap<GroupName, Vec<Vantage>> = BTreeMap::new();
+    let mut vantages: SortedMap<GroupName, Vec<Vantage>> = SortedMap::new();
     for (group, names) in names {
         let of = |name: &String| {
             config.serving().map(|member| Vantage::Dns(member.id, name.clone())).collect()
@@ -463,7 +462,7 @@ mod tests {
 
     #[test]
     fn who_has_applied_the_decision_and_not_the_route_does_not_show_it() {
-        let (mut f, mut verifying) = begun(Cluster { zones: BTreeMap::new(), ..shared() });
+        let (mut f, mut verifying) = begun(Cluster { zones: SortedMap::new(), ..shared() });
         let (id, mut peers) = (f.switchover().id, Peers::default());
         for (applied, step) in [(id.index + 1, None), (f.cx.ledger.index(), Some(Event::Verified))]
         {

@@ -32,7 +32,7 @@ pub(super) fn alarm_of(trio: &Trio, kind: AlarmKind) -> Option<AlarmId> {
 
 /// Phases of one kind of alarm, as they were told, each id once.
 pub(super) fn told(trio: &Trio, kind: &str) -> Vec<String> {
-    let mut seen = BTreeSet::new();
+    let mut seen = SortedSet::new();
     let messages = trio.pager.told.borrow();
     let read = |body: &String| -> Option<String> {
         let message: serde_json::Value = serde_json::from_str(body).expect("JSON");

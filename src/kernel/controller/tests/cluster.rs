@@ -1,6 +1,6 @@
 //! Three controllers, their disks, a network and two planes, on one virtual clock.
 
-use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::collections::VecDeque;
 use std::time::Duration;
 
 use super::super::peer::PeerMessage;
@@ -9,6 +9,7 @@ use super::visitors::Visitors;
 use super::written::write;
 use crate::kernel::domain::{
     Endpoint, GroupName, HostName, PlaneName, ProbeFault, ProbeOrder, ProbeResult, ProbeTimings,
+    SortedMap, SortedSet,
 };
 use crate::kernel::policy::Mode;
 use crate::kernel::switchover::Hook;
@@ -43,7 +44,7 @@ pub(super) struct Network {
     pub(super) muffled: Option<MemberId>,
     muffled_frames: Vec<(MemberId, Input)>,
     /// Members whose commands for the leader are lost.
-    pub(super) mute: BTreeSet<MemberId>,
+    pub(super) mute: SortedSet<MemberId>,
     /// The path to this member loses whatever of consensus has more than a few bytes.
     pub(super) narrow: Option<MemberId>,
 }
@@ -60,15 +61,15 @@ pub(super) struct Pager {
 
 pub(super) struct Trio {
     pub(super) now: Moment,
-    pub(super) nodes: BTreeMap<MemberId, Node>,
-    pub(super) disks: BTreeMap<MemberId, Recovered>,
+    pub(super) nodes: SortedMap<MemberId, Node>,
+    pub(super) disks: SortedMap<MemberId, Recovered>,
     pub(super) cluster: Arc<Cluster>,
     pub(super) inputs: VecDeque<(MemberId, Input)>,
-    up: BTreeMap<String, bool>,
+    up: SortedMap<String, bool>,
     /// Observers that cannot see plane east.
-    pub(super) blind: BTreeSet<MemberId>,
+    pub(super) blind: SortedSet<MemberId>,
     /// Observers that cannot make a probe of plane east.
-    pub(super) unable: BTreeSet<MemberId>,
+    pub(super) unable: SortedSet<MemberId>,
     /// This member's disk gives no receipts; they wait here.
     pub(super) stalled: Option<MemberId>,
     stalled_receipts: Vec<(MemberId, Input)>,
@@ -82,7 +83,7 @@ pub(super) struct Trio {
     pub(super) ran: std::cell::RefCell<Vec<Hook>>,
     /// Groups whose lag was asked, in order.
     pub(super) lags_asked: Vec<String>,
-    pub(super) says: BTreeMap<Hook, Result<String, String>>,
+    pub(super) says: SortedMap<Hook, Result<String, String>>,
     /// What comes of the check of a group's table `abort`.
     pub(super) checked: Result<(), String>,
     /// Requests to fencing devices that are not answered: whose, for which fences, and which host.
@@ -90,7 +91,7 @@ pub(super) struct Trio {
     pub(super) network: Network,
     pub(super) pager: Pager,
     pub(super) visitors: Visitors,
-    pub(super) replies: BTreeMap<u64, Response>,
+    pub(super) replies: SortedMap<u64, Response>,
     next_request: u64,
     pub(super) turns: usize,
     pub(super) trace: Vec<String>,
@@ -104,13 +105,13 @@ impl Trio {
     pub(super) fn of(cluster: Cluster) -> Self {
         let mut trio = Self {
             now: Moment::from_micros(1_000_000),
-            nodes: BTreeMap::new(),
-            disks: BTreeMap::new(),
+            nodes: SortedMap::new(),
+            disks: SortedMap::new(),
             cluster: Arc::new(cluster),
             inputs: VecDeque::new(),
-            up: BTreeMap::from([("10.0.0.1".to_owned(), true), ("10.0.0.2".to_owned(), true)]),
-            blind: BTreeSet::new(),
-            unable: BTreeSet::new(),
+            up: SortedMap::from([("10.0.0.1".to_owned(), true), ("10.0.0.2".to_owned(), true)]),
+            blind: SortedSet::new(),
+            unable: SortedSet::new(),
             stalled: None,
             stalled_receipts: Vec::new(),
             lost_receipts: 0,
@@ -118,7 +119,7 @@ impl Trio {
             takes: |_| Duration::ZERO,
             ran: std::cell::RefCell::default(),
             lags_asked: Vec::new(),
-            says: BTreeMap::new(),
+            says: SortedMap::new(),
             checked: Ok(()),
             devices_asked: Vec::new(),
             network: Network::default(),
@@ -128,7 +129,7 @@ impl Trio {
                 told: std::cell::RefCell::default(),
             },
             visitors: Visitors::default(),
-            replies: BTreeMap::new(),
+            replies: SortedMap::new(),
             next_request: 0,
             turns: 0,
             trace: Vec::new(),

@@ -156,7 +156,7 @@ fn carry(trio: &mut Trio, good: u64, bad: u64) {
             incarnation: Incarnation(1),
             groups: [(group("shop"), epoch)].into(),
             connections_failed: 0,
-            lost: BTreeMap::new(),
+            lost: SortedMap::new(),
             traffic: [(group("shop"), shift::Traffic { epoch, planes: planes.into() })].into(),
         };
         trio.feed(MemberId(1), Input::Gateway(report));
@@ -173,7 +173,7 @@ fn dry_runs_drills_and_approval_requests_warn_of_a_load_that_the_target_has_neve
     assert_eq!(capacity.proven_milli, [(plane("east"), 200_000)].into());
     let warning = "west may not carry shop: no load has been measured there, and the next hour may need 300 connections a second";
     assert_eq!(dry_run(&mut trio).warnings, [warning]);
-    let drill = |kind| trio.view(1).drill_plan(&group("shop"), kind, &BTreeSet::new(), 0).unwrap();
+    let drill = |kind| trio.view(1).drill_plan(&group("shop"), kind, &SortedSet::new(), 0).unwrap();
     assert_eq!(drill(crate::kernel::drill::DrillKind::Switch).warnings, [warning]);
     assert_eq!(drill(crate::kernel::drill::DrillKind::Controllers).warnings, [""; 0]);
 

@@ -117,7 +117,7 @@ impl Fixture {
     pub(crate) fn report(&mut self, planes: [HealthState; 2]) {
         for observer in [1, 2, 3].map(MemberId) {
             let (incarnation, seq, isolated) = (Incarnation(1), self.cx.ledger.index(), false);
-            let states = BTreeMap::from([(web(), StatePair(planes))]);
+            let states = SortedMap::from([(web(), StatePair(planes))]);
             self.log(Command::Report {
                 observer,
                 incarnation,
@@ -153,7 +153,7 @@ impl Fixture {
             host: HostName::new("host-1").expect("a name"),
             planes: [plane("east")].into(),
             groups: [shop()].into(),
-            after: BTreeSet::new(),
+            after: SortedSet::new(),
             gateway: false,
         });
     }
@@ -173,7 +173,7 @@ impl Fixture {
             reason: "test".to_owned(),
             idempotency: None,
             accept_loss: None,
-            overrides: BTreeSet::new(),
+            overrides: SortedSet::new(),
             proposer: false,
         }));
         self.drive_to(state)

@@ -116,7 +116,7 @@ fn after_a_change_of_the_settings_another_server_goes_first_and_without_one_the_
     following.answered(trio.now, trio.now, []);
     let served = following.served();
     assert!(served.withheld.is_empty());
-    let names = |zones: &BTreeMap<String, Arc<Zone>>| {
+    let names = |zones: &SortedMap<String, Arc<Zone>>| {
         zones.values().map(|zone| zone.names.clone()).collect::<Vec<_>>()
     };
     assert_eq!(names(&served.zones), names(&new.zones));

@@ -81,7 +81,7 @@ impl Agent {
                 host,
                 planes: [self.plane.clone()].into(),
                 groups: [group("shop")].into(),
-                after: BTreeSet::new(),
+                after: SortedSet::new(),
                 gateway: false,
             },
         );
@@ -113,15 +113,15 @@ impl Agent {
                     self.hold.started();
                     let acts = [(group("shop"), (self.plane.clone(), epoch))].into();
                     let holder = self.holder.clone();
-                    let unwell = BTreeMap::new();
+                    let unwell = SortedMap::new();
                     trio.ask_action(member, Action::Started { holder, acts, unwell });
                 }
                 Order::Start { .. } => break,
                 Order::Stop { .. } => self.hold.stopped(),
                 Order::Return { fence } => {
                     let fences = [(group("shop"), fence)].into();
-                    let (holder, after) = (self.holder.clone(), BTreeSet::new());
-                    let resigns = BTreeSet::new();
+                    let (holder, after) = (self.holder.clone(), SortedSet::new());
+                    let resigns = SortedSet::new();
                     trio.ask_action(member, Action::Return { holder, fences, after, resigns });
                     self.hold.told(fence);
                 }
@@ -137,7 +137,7 @@ impl Agent {
         let tenure = view.ledger.tenure(&group("shop")).expect("it is exclusive");
         let (_, epoch) = tenure.active().expect("its plane may act");
         let acts = [(group("shop"), (self.plane.clone(), epoch))].into();
-        let (holder, unwell) = (self.holder.clone(), BTreeMap::new());
+        let (holder, unwell) = (self.holder.clone(), SortedMap::new());
         trio.ask_action(2, Action::Started { holder, acts, unwell });
     }
 
@@ -397,21 +397,21 @@ fn a_holder_speaks_of_so_many_groups_at_once_and_of_no_more() {
     for (count, taken) in [(most, true), (most + 1, false)] {
         let fences = (0..count).map(|n| (group(&format!("g{n}")), 1)).collect();
         let holder = east.holder.clone();
-        let (after, resigns) = (BTreeSet::new(), BTreeSet::new());
+        let (after, resigns) = (SortedSet::new(), SortedSet::new());
         let reply = trio.ask_action(2, Action::Return { holder, fences, after, resigns });
         assert_eq!(matches!(reply, Response::Leases { .. }), taken, "{count}");
         // Those that it resigns from count with the others.
         let (holder, fences) = (east.holder.clone(), [(group("shop"), 1)].into());
         let (after, resigns) =
-            (BTreeSet::new(), (1..count).map(|n| group(&format!("g{n}"))).collect());
+            (SortedSet::new(), (1..count).map(|n| group(&format!("g{n}"))).collect());
         let reply = trio.ask_action(2, Action::Return { holder, fences, after, resigns });
         assert_eq!(matches!(reply, Response::Leases { .. }), taken, "{count}");
     }
     let most = crate::kernel::lease::limits::RUNS_TOGETHER;
     for (count, taken) in [(most, true), (most + 1, false)] {
         let after = (0..count as u128).map(Run).collect();
-        let (holder, fences) = (east.holder.clone(), BTreeMap::new());
-        let resigns = BTreeSet::new();
+        let (holder, fences) = (east.holder.clone(), SortedMap::new());
+        let resigns = SortedSet::new();
         let reply = trio.ask_action(2, Action::Return { holder, fences, after, resigns });
         assert_eq!(matches!(reply, Response::Leases { .. }), taken, "{count}");
     }

@@ -30,13 +30,12 @@ mod visitors;
 mod watching;
 mod written;
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use cluster::{Trio, group, plane};
 
 use super::*;
-use crate::kernel::domain::{GatewayName, HealthState, Incarnation};
+use crate::kernel::domain::{GatewayName, HealthState, Incarnation, SortedMap, SortedSet};
 use crate::kernel::policy::Mode;
 
 #[test]

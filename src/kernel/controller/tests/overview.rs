@@ -98,7 +98,7 @@ fn a_drill_that_is_sent_again_with_its_key_starts_once() {
             kind: DrillKind::DryRun,
             goal_ms: None,
             stay_ms,
-            overrides: BTreeSet::new(),
+            overrides: SortedSet::new(),
             reason: String::new(),
         })
     };

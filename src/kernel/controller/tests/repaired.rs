@@ -290,8 +290,8 @@ fn so_many_gateways_are_remembered_and_one_more_is_not() {
                 .map(|name| (group(name), Epoch { generation: 1, counter: 1 }))
                 .into(),
             connections_failed: 0,
-            lost: BTreeMap::new(),
-            traffic: BTreeMap::new(),
+            lost: SortedMap::new(),
+            traffic: SortedMap::new(),
         };
         controller.handle(now, Input::Gateway(report));
     }

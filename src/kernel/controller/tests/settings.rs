@@ -1,11 +1,10 @@
 //! The cluster file of these tests.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use super::*;
 use crate::kernel::domain::{
-    CheckName, Endpoint, MemberName, ProbeKind, ProbeTarget, ServiceName, SiteName,
+    CheckName, Endpoint, MemberName, ProbeKind, ProbeTarget, ServiceName, SiteName, SortedMap,
 };
 use crate::kernel::health::{Check, Require, Service};
 use crate::kernel::ledger::{Group, Member, OnSwitch, Plane, Role, Timing};
@@ -39,7 +38,7 @@ pub(super) fn cluster(mode: Mode) -> Cluster {
         })
     };
     let check = Check {
-        targets: BTreeMap::from([
+        targets: SortedMap::from([
             (plane("east"), target("10.0.0.1")),
             (plane("west"), target("10.0.0.2")),
         ]),
@@ -52,7 +51,7 @@ pub(super) fn cluster(mode: Mode) -> Cluster {
     let service = Service {
         calls: Vec::new(),
         critical: true,
-        checks: BTreeMap::from([(CheckName::new("tcp").expect("a good name"), check)]),
+        checks: SortedMap::from([(CheckName::new("tcp").expect("a good name"), check)]),
         require: Require::All,
     };
     let web = ServiceName::new("web").expect("a good name");
@@ -63,18 +62,18 @@ pub(super) fn cluster(mode: Mode) -> Cluster {
             Plane { name: plane("west"), site: site("west") },
         ],
         members: members.into_iter().map(|m| (m.id, m)).collect(),
-        observers: BTreeMap::new(),
-        services: BTreeMap::from([(web.clone(), service)]),
-        groups: BTreeMap::from([(group("shop"), shop(mode, web))]),
-        zones: BTreeMap::from([("shop.test".to_owned(), zone())]),
-        routes: BTreeMap::new(),
-        references: BTreeMap::new(),
-        notify: BTreeMap::new(),
-        devices: BTreeMap::new(),
-        freezes: BTreeMap::new(),
+        observers: SortedMap::new(),
+        services: SortedMap::from([(web.clone(), service)]),
+        groups: SortedMap::from([(group("shop"), shop(mode, web))]),
+        zones: SortedMap::from([("shop.test".to_owned(), zone())]),
+        routes: SortedMap::new(),
+        references: SortedMap::new(),
+        notify: SortedMap::new(),
+        devices: SortedMap::new(),
+        freezes: SortedMap::new(),
         goals: crate::kernel::ledger::Goals::default(),
         comparison: Default::default(),
-        rules: BTreeMap::new(),
+        rules: SortedMap::new(),
         timing: Timing {
             tick: ms(50),
             heartbeat: ms(100),
@@ -132,11 +131,11 @@ fn zone() -> ZoneSettings {
         names: vec![ZoneName {
             name: "www.shop.test".to_owned(),
             group: group("shop"),
-            addresses: BTreeMap::from([
+            addresses: SortedMap::from([
                 (plane("east"), address("10.0.0.1")),
                 (plane("west"), address("10.0.0.2")),
             ]),
-            aliases: BTreeMap::new(),
+            aliases: SortedMap::new(),
         }],
         fixed: Fixed::default(),
         cut_off: CutOff::ServeStale,

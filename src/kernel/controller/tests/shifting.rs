@@ -66,7 +66,7 @@ impl Trio {
             incarnation: Incarnation(1),
             groups: [(group("shop"), epoch)].into(),
             connections_failed: 0,
-            lost: BTreeMap::new(),
+            lost: SortedMap::new(),
             traffic: [(group("shop"), traffic)].into(),
         });
     }

@@ -1,6 +1,6 @@
 //! Observers beside the members: three controllers and two of them, n = 5, m = 3.
 
-use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::collections::VecDeque;
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -9,7 +9,9 @@ use super::super::peer::PeerMessage;
 use super::super::*;
 use super::cluster::{Trio, group, plane};
 use super::settings::cluster;
-use crate::kernel::domain::{HealthState, Incarnation, MemberName, ServiceName, SiteName};
+use crate::kernel::domain::{
+    HealthState, Incarnation, MemberName, ServiceName, SiteName, SortedMap, SortedSet,
+};
 use crate::kernel::ledger::{
     Command, Evidence, Move, Observer as Configured, RequestKey, SwitchCommand,
 };
@@ -22,10 +24,10 @@ const TWO: MemberId = MemberId(102);
 /// The machines, and what is on its way to them.
 #[derive(Default)]
 pub(super) struct Visitors {
-    machines: BTreeMap<MemberId, (Observer, Moment)>,
+    machines: SortedMap<MemberId, (Observer, Moment)>,
     told: VecDeque<(MemberId, ObserverInput)>,
     /// They do nothing, and nothing reaches them.
-    asleep: BTreeSet<MemberId>,
+    asleep: SortedSet<MemberId>,
     /// Where set, frames to and from them are lost, doubled and overtaken by each other.
     chaos: Option<u64>,
     left: Vec<String>,
@@ -252,7 +254,7 @@ fn an_observer_that_speaks_as_a_member_or_for_another_is_turned_away() {
         kind: Kind::Forced,
         idempotency: None,
         accept_loss: None,
-        overrides: BTreeSet::new(),
+        overrides: SortedSet::new(),
         proposer: false,
         reason: String::new(),
     });
@@ -261,7 +263,7 @@ fn an_observer_that_speaks_as_a_member_or_for_another_is_turned_away() {
         incarnation: Incarnation(9),
         seq: 1,
         isolated: true,
-        states: BTreeMap::new(),
+        states: SortedMap::new(),
     };
     let raft = PeerMessage::Raft(vec![1, 2, 3]);
     let ahead = PeerMessage::Ahead { committed: 9_999, last: 1 };

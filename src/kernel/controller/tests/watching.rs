@@ -18,7 +18,7 @@ fn away(rule: AbortRule) -> Trio {
         kind: DrillKind::Switch,
         goal_ms: None,
         stay_ms: 600_000,
-        overrides: BTreeSet::new(),
+        overrides: SortedSet::new(),
         reason: String::new(),
     };
     let reply = trio.ask_action(1, Action::Drill(drill));

@@ -1,11 +1,9 @@
 //! What is the matter with agents of exclusive groups, for people: whose check fails, who is silent, and who never said that it had
 //! stopped.
 
-use std::collections::BTreeMap;
-
 use super::leases::{LeaseStatus, Trouble, UnreturnedStatus};
 use crate::kernel::controller::lease::heard::Listener;
-use crate::kernel::domain::{GroupName, PlaneName, Reason, reasons};
+use crate::kernel::domain::{GroupName, PlaneName, Reason, SortedMap, reasons};
 use crate::kernel::lease::{Registration, Seat, Standing, Tenure};
 use crate::kernel::ledger::{Cluster, Ledger};
 
@@ -95,8 +93,8 @@ impl Listener<'_> {
     pub(crate) fn agents_in_trouble(
         &self,
         ledger: &Ledger,
-    ) -> BTreeMap<String, (GroupName, Reason)> {
-        let mut all = BTreeMap::new();
+    ) -> SortedMap<String, (GroupName, Reason)> {
+        let mut all = SortedMap::new();
         for (group, tenure) in ledger.tenures() {
             for (seat, known) in tenure.seats() {
                 let Some(trouble) = self.trouble(tenure, seat, known) else { continue };

@@ -1,13 +1,13 @@
 //! The replacement of a controller, for people.
 
-use std::collections::BTreeMap;
-
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::published::View;
 use crate::kernel::controller::member::replacing::Heard;
-use crate::kernel::domain::{Address, Lineage, MemberId, MemberName, Moment, SiteName, WallTime};
+use crate::kernel::domain::{
+    Address, Lineage, MemberId, MemberName, Moment, SiteName, SortedMap, WallTime,
+};
 use crate::kernel::ledger::{ReplacementStep, Retired};
 
 /// `GET /v1/members/changes`.
@@ -19,12 +19,12 @@ pub struct MemberChanges {
     #[schemars(with = "String")]
     pub lineage: Lineage,
     /// The addresses of the controllers in the log, by id.
-    pub addresses: BTreeMap<MemberId, Address>,
+    pub addresses: SortedMap<MemberId, Address>,
     /// The replacement under way.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub replacement: Option<ReplacementStatus>,
     /// The last controllers that left, by id.
-    pub retired: BTreeMap<MemberId, Retired>,
+    pub retired: SortedMap<MemberId, Retired>,
 }
 
 /// A replacement under way.

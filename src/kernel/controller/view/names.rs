@@ -1,12 +1,10 @@
 //! What the names of all zones follow, as one controller tells another: enough to answer DNS as the teller does.
 
-use std::collections::{BTreeMap, BTreeSet};
-
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::published::View;
-use crate::kernel::domain::{GroupName, Route};
+use crate::kernel::domain::{GroupName, Route, SortedMap, SortedSet};
 
 /// The routes of all groups that have names, and the serials of the zones. The event `names` of `GET /v1/watch`.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
@@ -16,9 +14,9 @@ pub struct NameTable {
     /// The number of the configuration in force: what the zones hold beside the routes.
     pub config: u64,
     /// The serial of each zone, by its origin.
-    pub serials: BTreeMap<String, u32>,
+    pub serials: SortedMap<String, u32>,
     /// Routes by group.
-    pub groups: BTreeMap<GroupName, Route>,
+    pub groups: SortedMap<GroupName, Route>,
     /// Whether this is a change: groups that are not listed are as they were.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub change: bool,
@@ -66,7 +64,7 @@ impl View {
     /// What the names of all zones follow.
     pub fn names(&self) -> NameTable {
         let zones = self.cluster.iter().flat_map(|cluster| cluster.zones.values());
-        let named: BTreeSet<&GroupName> =
+        let named: SortedSet<&GroupName> =
             zones.flat_map(|zone| &zone.names).map(|name| &name.group).collect();
         let routed = |group: &GroupName| Some((group.clone(), self.routes.get(group)?.clone()));
         NameTable {

@@ -2,8 +2,6 @@
 //!
 //! Nothing in it counts time, so two overviews are equal unless something has happened.
 
-use std::collections::BTreeMap;
-
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
@@ -12,7 +10,8 @@ use super::waiting::{AlarmStatus, AskStatus};
 use crate::kernel::controller::compare::shown::ComparisonSummary;
 use crate::kernel::controller::drill::next::NextDrill;
 use crate::kernel::domain::{
-    DrillId, Epoch, GatewayName, GroupName, MemberName, PlaneName, ServiceName, ShiftId, WallTime,
+    DrillId, Epoch, GatewayName, GroupName, MemberName, PlaneName, ServiceName, ShiftId, SortedMap,
+    WallTime,
 };
 use crate::kernel::ledger::{LoggedEvent, Mode, PlacedBy};
 
@@ -148,7 +147,7 @@ pub struct GroupRow {
     /// The next scheduled drill.
     pub next_drill: Option<NextDrill>,
     /// Its health on each plane.
-    pub health: BTreeMap<PlaneName, PlaneHealth>,
+    pub health: SortedMap<PlaneName, PlaneHealth>,
     /// How its planes compare, if that is unusual.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub comparison: Option<ComparisonSummary>,

@@ -1,6 +1,5 @@
 //! What a controller shows of itself: cheap to clone, never changed after it was published.
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use schemars::JsonSchema;
@@ -12,7 +11,7 @@ use crate::kernel::controller::shift::shown::SoFar;
 use crate::kernel::controller::versions::UpgradeShown;
 use crate::kernel::domain::{
     Endpoint, Epoch, GatewayName, GroupName, MemberId, Moment, PlaneName, Route, ServiceName,
-    ShiftId, SwitchoverId, WallTime,
+    ShiftId, SortedMap, SortedSet, SwitchoverId, WallTime,
 };
 use crate::kernel::health::{Prober, Seen};
 use crate::kernel::lease::LeaseEntry;
@@ -20,7 +19,7 @@ use crate::kernel::ledger::{Cluster, Ledger, OnSwitch, ProxyProtocol};
 use crate::kernel::zone::Zone;
 
 /// Gateways: which epoch of each group each follows, and when it said so.
-pub type GatewaysShown = BTreeMap<GatewayName, (BTreeMap<GroupName, Epoch>, Moment)>;
+pub type GatewaysShown = SortedMap<GatewayName, (SortedMap<GroupName, Epoch>, Moment)>;
 
 /// The published state of one node.
 #[derive(Clone, Debug)]
@@ -39,7 +38,7 @@ pub struct View {
     /// Since when it was not, if it was not.
     pub cut_off_since: Moment,
     /// When each other member was last heard by this process.
-    pub heard: BTreeMap<MemberId, Moment>,
+    pub heard: SortedMap<MemberId, Moment>,
     /// When this process started.
     pub started: Moment,
     /// When the view was made.
@@ -47,13 +46,13 @@ pub struct View {
     /// This node's wall clock when the view was made.
     pub wall: WallTime,
     /// What the members told of themselves.
-    pub cards: Arc<BTreeMap<MemberId, MemberCard>>,
+    pub cards: Arc<SortedMap<MemberId, MemberCard>>,
     /// The settings in force; absent until the first leader has logged them.
     pub cluster: Option<Arc<Cluster>>,
     /// Routes by group.
-    pub routes: Arc<BTreeMap<GroupName, Route>>,
+    pub routes: Arc<SortedMap<GroupName, Route>>,
     /// Zones by origin, ready to be served.
-    pub zones: Arc<BTreeMap<String, Arc<Zone>>>,
+    pub zones: Arc<SortedMap<String, Arc<Zone>>>,
     /// What the cluster has agreed.
     pub ledger: Arc<Ledger>,
     /// The gateways heard of: which epoch of each group they follow, and when they said so.
@@ -63,17 +62,17 @@ pub struct View {
     /// Only in the answer to a read.
     pub details: Option<Arc<ReadDetails>>,
     /// What each observer has seen of a group's services; only in the answer to who wants it explained.
-    pub seen: BTreeMap<MemberId, Arc<Seen>>,
+    pub seen: SortedMap<MemberId, Arc<Seen>>,
     /// The members that take no part in consensus though they run, as far as this node knows; itself, too.
-    pub apart: BTreeSet<MemberId>,
+    pub apart: SortedSet<MemberId>,
     /// The last entry that each other member said it had applied.
-    pub applied_by: BTreeMap<MemberId, u64>,
+    pub applied_by: SortedMap<MemberId, u64>,
     /// What people should know of this node.
     pub warnings: Vec<String>,
     /// What it knows about the versions of the members.
     pub upgrade: UpgradeShown,
     /// Whom verifications wait for, as the leader said last.
-    pub awaited: Arc<BTreeMap<SwitchoverId, Vec<String>>>,
+    pub awaited: Arc<SortedMap<SwitchoverId, Vec<String>>>,
     /// What this node has learned by comparing the planes.
     pub learned: Arc<Learned>,
 }
@@ -84,7 +83,7 @@ pub struct ReadDetails {
     /// This node's probes.
     pub prober: Prober,
     /// What gateways have counted of each shift's last step.
-    pub so_far: BTreeMap<ShiftId, SoFar>,
+    pub so_far: SortedMap<ShiftId, SoFar>,
 }
 
 /// What a member told of itself.
@@ -107,10 +106,10 @@ pub struct RouteTable {
     /// Grows whenever the table changes; the same number means the same table on every node.
     pub revision: u64,
     /// By the route's name.
-    pub routes: BTreeMap<ServiceName, RouteEntry>,
+    pub routes: SortedMap<ServiceName, RouteEntry>,
     /// What holders of exclusive groups follow, by group.
-    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
-    pub leases: BTreeMap<GroupName, LeaseEntry>,
+    #[serde(default, skip_serializing_if = "SortedMap::is_empty")]
+    pub leases: SortedMap<GroupName, LeaseEntry>,
 }
 
 /// One route that gateways carry.
@@ -126,7 +125,7 @@ pub struct RouteEntry {
     /// automatic switchover always says `cut`.
     pub on_switch: OnSwitch,
     /// Upstream by plane.
-    pub upstream: BTreeMap<PlaneName, Endpoint>,
+    pub upstream: SortedMap<PlaneName, Endpoint>,
     /// While the group is shifted: of a hundred users so many go to the other plane.
     #[serde(default, skip_serializing_if = "is_none")]
     pub share: u8,

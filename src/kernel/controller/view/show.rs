@@ -3,7 +3,6 @@
 mod overview;
 mod records;
 
-use std::collections::BTreeMap;
 use std::time::Duration;
 
 use super::leases::who_is_missing;
@@ -18,7 +17,7 @@ use crate::kernel::controller::member::health::{CardWarnings, card_warnings, day
 use crate::kernel::controller::member::participation::{BEHIND, SLOW_DISK};
 use crate::kernel::domain::{
     GroupName, HealthState, MemberId, MemberName, Moment, PlaneName, QuestionId, Reason, Reasons,
-    ServiceName, reasons,
+    ServiceName, SortedMap, reasons,
 };
 use crate::kernel::lease::Tenure;
 use crate::kernel::ledger::{
@@ -372,7 +371,7 @@ impl View {
     pub fn route_table(&self) -> RouteTable {
         let leases = ledger::lease_entries(&self.ledger);
         let revision = self.ledger.revision();
-        let mut table = RouteTable { revision, routes: BTreeMap::new(), leases };
+        let mut table = RouteTable { revision, routes: SortedMap::new(), leases };
         let Some(config) = &self.cluster else { return table };
         for (name, settings) in &config.routes {
             let (Some(route), Some(group), Some(state)) = (

@@ -1,7 +1,5 @@
 //! `status` and `explain` as data: the API serves these as they are, the command line prints them.
 
-use std::collections::BTreeMap;
-
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
@@ -10,7 +8,8 @@ use crate::kernel::controller::compare::shown::{Advice, ComparisonSummary, Group
 use crate::kernel::controller::drill::next::NextDrill;
 use crate::kernel::domain::{
     AskId, CheckName, DrillId, Epoch, EvacuationId, GatewayName, GroupName, HealthState,
-    LedgerTime, MemberId, MemberName, PlaneName, Reasons, ServiceName, ShiftId, SiteName, WallTime,
+    LedgerTime, MemberId, MemberName, PlaneName, Reasons, ServiceName, ShiftId, SiteName,
+    SortedMap, WallTime,
 };
 use crate::kernel::health::Seen;
 use crate::kernel::ledger::{GoesHome, Mode, PlacedBy};
@@ -50,8 +49,8 @@ pub struct Status {
     /// The members, and the observers beside them.
     pub members: Vec<MemberStatus>,
     /// Open alarms by kind.
-    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
-    pub alarms: BTreeMap<String, usize>,
+    #[serde(default, skip_serializing_if = "SortedMap::is_empty")]
+    pub alarms: SortedMap<String, usize>,
     /// Questions to the observers that are open.
     #[serde(default)]
     pub open_questions: usize,
@@ -200,7 +199,7 @@ pub struct ServiceStatus {
     /// Whether its outage takes the group out.
     pub critical: bool,
     /// By plane.
-    pub planes: BTreeMap<PlaneName, ServiceOnPlane>,
+    pub planes: SortedMap<PlaneName, ServiceOnPlane>,
 }
 
 /// One service on one plane.
@@ -212,7 +211,7 @@ pub struct ServiceOnPlane {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub since: Option<WallTime>,
     /// What each observer says.
-    pub reports: BTreeMap<MemberName, HealthState>,
+    pub reports: SortedMap<MemberName, HealthState>,
 }
 
 /// One gateway.
@@ -223,7 +222,7 @@ pub struct GatewayStatus {
     /// Milliseconds since it was last heard.
     pub silent_ms: u64,
     /// Which epoch of each group it follows.
-    pub groups: BTreeMap<GroupName, Epoch>,
+    pub groups: SortedMap<GroupName, Epoch>,
 }
 
 /// One switchover, whole: `GET /v1/switchovers/{id}`.
@@ -251,7 +250,7 @@ pub struct SwitchoverRecord {
     /// Why, in words.
     pub cause: String,
     /// The ballots that decided it: observer → service → plane → state.
-    pub ballots: BTreeMap<MemberName, BTreeMap<ServiceName, BTreeMap<PlaneName, HealthState>>>,
+    pub ballots: SortedMap<MemberName, SortedMap<ServiceName, SortedMap<PlaneName, HealthState>>>,
     /// The rules and conditions under which a switchover was decided.
     #[serde(flatten)]
     pub decided: DecisionRecord,
@@ -396,12 +395,12 @@ pub struct Explanation {
     pub question: Option<QuestionStatus>,
     /// The critical services of the group on each plane, summed up from verdicts.
     #[serde(default)]
-    pub sums: BTreeMap<PlaneName, String>,
+    pub sums: SortedMap<PlaneName, String>,
     /// What each observer says and has seen.
     #[serde(default)]
-    pub observers: BTreeMap<MemberName, ObserverExplained>,
+    pub observers: SortedMap<MemberName, ObserverExplained>,
     /// This node's own last probes: service → plane → check → in words.
-    pub probes: BTreeMap<ServiceName, BTreeMap<PlaneName, BTreeMap<CheckName, String>>>,
+    pub probes: SortedMap<ServiceName, SortedMap<PlaneName, SortedMap<CheckName, String>>>,
     /// How its planes compare, with the measurements.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub comparison: Option<GroupComparison>,
@@ -446,10 +445,10 @@ pub struct ObserverExplained {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub why: Option<String>,
     /// What it reports: service → plane.
-    pub reports: BTreeMap<ServiceName, BTreeMap<PlaneName, HealthState>>,
+    pub reports: SortedMap<ServiceName, SortedMap<PlaneName, HealthState>>,
     /// Its ballot for the open question: service → plane; absent while it has not voted.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub ballot: Option<BTreeMap<ServiceName, BTreeMap<PlaneName, HealthState>>>,
+    pub ballot: Option<SortedMap<ServiceName, SortedMap<PlaneName, HealthState>>>,
     /// Its checks with their thresholds and last samples: service → plane → check, of fifty of the group's services, first those that are not well;
     /// absent when it did not answer in time, or was not asked: a stale read asks nobody.
     #[serde(default, skip_serializing_if = "Option::is_none")]

@@ -1,6 +1,5 @@
 //! Where an upgrade stands.
 
-use std::collections::BTreeMap;
 use std::time::Duration;
 
 use schemars::JsonSchema;
@@ -8,7 +7,7 @@ use serde::{Deserialize, Serialize};
 
 use super::published::View;
 use crate::kernel::controller::versions::{Raise, UpgradeShown};
-use crate::kernel::domain::{MemberName, Moment, spoken_span};
+use crate::kernel::domain::{MemberName, Moment, SortedMap, spoken_span};
 
 /// `GET /v1/upgrade`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
@@ -16,7 +15,7 @@ pub struct UpgradeStatus {
     /// The ruleset in force.
     pub ruleset: u32,
     /// The newest ruleset of each controller; null if the node that answered has not heard it.
-    pub known: BTreeMap<MemberName, Option<u32>>,
+    pub known: SortedMap<MemberName, Option<u32>>,
     /// A newer ruleset that every controller knows.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub ready: Option<u32>,

@@ -1,7 +1,5 @@
 //! The view as lists of what waits for a person.
 
-use std::collections::BTreeMap;
-
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
@@ -9,7 +7,8 @@ use super::published::View;
 use crate::kernel::controller::compare::advice;
 use crate::kernel::controller::compare::shown::Advice;
 use crate::kernel::domain::{
-    AlarmId, AskId, Epoch, GroupName, LedgerTime, PlaneName, Reasons, SwitchoverId, WallTime,
+    AlarmId, AskId, Epoch, GroupName, LedgerTime, PlaneName, Reasons, SortedMap, SwitchoverId,
+    WallTime,
 };
 use crate::kernel::ledger::{Alarm, AlarmKind, Ask, AskState, Certifies, Done, Proposal};
 
@@ -140,8 +139,8 @@ impl View {
     }
 
     /// How many alarms of each kind are open.
-    pub fn alarms_by_kind(&self) -> BTreeMap<String, usize> {
-        let mut counts = BTreeMap::new();
+    pub fn alarms_by_kind(&self) -> SortedMap<String, usize> {
+        let mut counts = SortedMap::new();
         for alarm in self.ledger.alarms_kept().open.values() {
             *counts.entry(alarm.condition.kind.as_str().to_owned()).or_default() += 1;
         }

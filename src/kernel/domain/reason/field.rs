@@ -1,9 +1,9 @@
 //! The types that a field of a reason can hold.
 
-use std::collections::BTreeSet;
 use std::time::Duration;
 
 use super::value::{Reason, Value};
+use crate::kernel::domain::sorted::SortedSet;
 use crate::kernel::domain::{
     AccessRole, Address, AlarmId, AskId, CheckName, DeviceName, DrillId, Endpoint, Epoch,
     EvacuationId, FreezeName, GatewayName, GroupName, HolderName, HostName, MemberId, MemberName,
@@ -88,7 +88,7 @@ impl<T: Field> Field for Vec<T> {
     }
 }
 
-impl<T: Field> Field for BTreeSet<T> {
+impl<T: Field> Field for SortedSet<T> {
     fn reason(&self) -> Reason {
         Reason(Value::List(self.iter().map(T::reason).collect()))
     }

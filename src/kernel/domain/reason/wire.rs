@@ -11,6 +11,7 @@ use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use smol_str::SmolStr;
 
 use super::value::{Node, Reason, Value};
+use crate::kernel::domain::sorted::SortedMap;
 
 impl Serialize for Reason {
     fn serialize<S: Serializer>(&self, to: S) -> Result<S::Ok, S::Error> {
@@ -68,7 +69,7 @@ impl<'de> Visitor<'de> for Reader {
     }
 
     fn visit_map<A: MapAccess<'de>>(self, mut map: A) -> Result<Reason, A::Error> {
-        let (mut kind, mut fields) = (None, std::collections::BTreeMap::<String, Reason>::new());
+        let (mut kind, mut fields) = (None, SortedMap::<String, Reason>::new());
         while let Some(key) = map.next_key::<String>()? {
             match key.as_str() {
                 "kind" => kind = Some(map.next_value::<String>()?),

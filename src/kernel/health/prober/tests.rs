@@ -63,7 +63,7 @@ struct World {
     prober: Prober,
     now: Moment,
     /// Hosts that fail, and how.
-    failing: BTreeMap<String, ProbeFault>,
+    failing: SortedMap<String, ProbeFault>,
     took: Duration,
     changes: Changes,
     /// (when, host) of each probe.
@@ -75,7 +75,7 @@ impl World {
         let mut world = Self {
             prober: Prober::new(1),
             now: Moment::ZERO,
-            failing: BTreeMap::new(),
+            failing: SortedMap::new(),
             took: Duration::from_millis(3),
             changes: Changes::default(),
             log: Vec::new(),
@@ -401,7 +401,7 @@ fn ten_thousand_targets_are_each_probed_soon_and_spread() {
         services.iter().map(|(text, s)| (text.as_str(), s.clone())).collect();
     let mut world = World::new(&services);
     world.run(ms(1000));
-    let firsts: BTreeMap<&str, Moment> =
+    let firsts: SortedMap<&str, Moment> =
         world.log.iter().rev().map(|(at, host)| (host.as_str(), *at)).collect();
     assert_eq!(firsts.len(), 10_000);
     let mut by_tenth = [0_usize; 10];

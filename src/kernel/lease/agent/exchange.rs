@@ -1,13 +1,12 @@
 //! What can happen to an agent, and what it wants done.
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
 use super::super::entry::LeaseEntry;
 use super::super::renewal::{Answer, Renewal};
-use crate::kernel::domain::{Epoch, GroupName, Moment, PlaneName};
+use crate::kernel::domain::{Epoch, GroupName, Moment, PlaneName, SortedMap, SortedSet};
 use crate::kernel::lease::renewal::Unwell;
 
 /// Until what was asked of the controllers, and not answered, is asked again; and until a hook that failed is tried again.
@@ -54,34 +53,34 @@ pub enum AgentInput {
     /// Time passed.
     TimePassed,
     /// What the controllers say of all exclusive groups.
-    Followed(BTreeMap<GroupName, LeaseEntry>),
+    Followed(SortedMap<GroupName, LeaseEntry>),
     /// A registration was answered.
     Registered {
         /// For these groups it was asked.
-        asked: BTreeSet<GroupName>,
+        asked: SortedSet<GroupName>,
         /// For these of them it was not taken.
-        refused: BTreeSet<GroupName>,
+        refused: SortedSet<GroupName>,
     },
     /// Renewals were answered.
     Renewed(Vec<Answer>),
     /// What it said of groups that it acts for was answered.
     StartedTold {
         /// At which epochs it had said so: it was taken, or is not true any more.
-        told: BTreeMap<GroupName, Epoch>,
+        told: SortedMap<GroupName, Epoch>,
         /// But for these of them, in which it has no seat.
-        unseated: BTreeSet<GroupName>,
+        unseated: SortedSet<GroupName>,
     },
     /// What it said of services that are not well was answered: it was taken, or is not true any more.
     UnwellTold {
         /// What it had said.
-        told: BTreeMap<GroupName, Unwell>,
+        told: SortedMap<GroupName, Unwell>,
         /// In these of them it has no seat.
-        unseated: BTreeSet<GroupName>,
+        unseated: SortedSet<GroupName>,
     },
     /// What it said of groups that it leaves for good was taken, or nobody knows it there.
-    Resigned(BTreeSet<GroupName>),
+    Resigned(SortedSet<GroupName>),
     /// What it said of groups that it has stopped for was taken, or nobody waits for it.
-    Returned(BTreeMap<GroupName, u64>),
+    Returned(SortedMap<GroupName, u64>),
     /// A hook has ended, and whether well.
     HookEnded {
         /// Whose.
@@ -106,17 +105,17 @@ pub enum AgentInput {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum AgentOutput {
     /// Ask for seats of these groups.
-    Register(BTreeSet<GroupName>),
+    Register(SortedSet<GroupName>),
     /// Ask to go on.
     Renew(Vec<Renewal>),
     /// Say that it acts.
-    Started(BTreeMap<GroupName, (PlaneName, Epoch)>),
+    Started(SortedMap<GroupName, (PlaneName, Epoch)>),
     /// Say that what it started is not well.
-    Unwell(BTreeMap<GroupName, Unwell>),
+    Unwell(SortedMap<GroupName, Unwell>),
     /// Say that it has stopped for these fences.
-    Return(BTreeMap<GroupName, u64>),
+    Return(SortedMap<GroupName, u64>),
     /// Say that it has stopped for good, whatever fence comes: the process ends.
-    Resign(BTreeSet<GroupName>),
+    Resign(SortedSet<GroupName>),
     /// Run a hook. At the deadline it is killed by a `Kill`.
     Run {
         /// Whose.

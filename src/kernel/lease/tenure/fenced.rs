@@ -1,18 +1,16 @@
 //! Hosts that are cut off: by a device that was asked after the fence, or as two people say. Whoever ran there acts no more.
 
-use std::collections::BTreeSet;
-
 use super::Tenure;
-use crate::kernel::domain::{HostName, PlaneName};
+use crate::kernel::domain::{HostName, PlaneName, SortedSet};
 use crate::kernel::lease::fenced_by::Asked;
 use crate::kernel::lease::tenure_error::{Outcome, TenureError};
 use crate::kernel::mutants::{self, Mutant};
 
 impl Tenure {
     /// The hosts on which somebody is waited for, while a fence is under way.
-    pub fn hosts_waited_for(&self) -> BTreeSet<&HostName> {
+    pub fn hosts_waited_for(&self) -> SortedSet<&HostName> {
         let Some(fence) = self.fence.as_ref().filter(|fence| fence.done.is_none()) else {
-            return BTreeSet::new();
+            return SortedSet::new();
         };
         let waited_for = self.seats.iter().filter(|(seat, _)| seat.plane == fence.plane);
         waited_for.map(|(_, known)| &known.host).collect()
@@ -62,7 +60,7 @@ impl Tenure {
         &mut self,
         plane: &PlaneName,
         fence: u64,
-    ) -> Result<BTreeSet<HostName>, TenureError> {
+    ) -> Result<SortedSet<HostName>, TenureError> {
         let hosts = self.may_be_certified(plane, Some(fence))?.1;
         self.seats.retain(|seat, _| seat.plane != *plane);
         self.asked.clear();
@@ -77,11 +75,11 @@ impl Tenure {
         &self,
         plane: &PlaneName,
         named: Option<u64>,
-    ) -> Result<(u64, BTreeSet<HostName>), TenureError> {
+    ) -> Result<(u64, SortedSet<HostName>), TenureError> {
         let stands = self.fence.as_ref().filter(|fence| fence.plane == *plane);
         let index = stands.ok_or(TenureError::NotFenced {})?.index;
         self.under_way(named.unwrap_or(index))?;
-        let hosts: BTreeSet<HostName> = self.hosts_waited_for().into_iter().cloned().collect();
+        let hosts: SortedSet<HostName> = self.hosts_waited_for().into_iter().cloned().collect();
         let nobody = hosts.is_empty() && !self.awaits_certificate();
         if nobody { Err(TenureError::NobodyWaitedFor {}) } else { Ok((index, hosts)) }
     }

@@ -1,12 +1,11 @@
 //! Tokens, as the log holds them.
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 
 use crate::kernel::domain::{
-    AccessRole, GroupName, Incarnation, MemberId, PrincipalName, WallTime,
+    AccessRole, GroupName, Incarnation, MemberId, PrincipalName, SortedMap, SortedSet, WallTime,
 };
 use crate::kernel::ledger::store::store;
 use crate::kernel::ledger::{Done, RefusalReason, limits};
@@ -17,8 +16,8 @@ pub struct TokenState {
     /// What it may do.
     pub role: AccessRole,
     /// The groups that it may act on; all when empty.
-    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
-    pub groups: BTreeSet<GroupName>,
+    #[serde(default, skip_serializing_if = "SortedSet::is_empty")]
+    pub groups: SortedSet<GroupName>,
     /// Hex of SHA-256 of the token; empty where only the name was revoked.
     pub hash: String,
     /// It is good until then.
@@ -40,8 +39,8 @@ pub enum TokenChange {
         /// What it may do.
         role: AccessRole,
         /// The groups that it may act on; all when empty.
-        #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
-        groups: BTreeSet<GroupName>,
+        #[serde(default, skip_serializing_if = "SortedSet::is_empty")]
+        groups: SortedSet<GroupName>,
         /// Hex of SHA-256 of the token.
         hash: String,
         /// It is good until then.
@@ -62,9 +61,9 @@ impl TokenChange {
 store! {
     /// Tokens and failed logins.
     AccessStore {
-        pub(super) tokens: Arc<BTreeMap<PrincipalName, Arc<TokenState>>>,
+        pub(super) tokens: Arc<SortedMap<PrincipalName, Arc<TokenState>>>,
         /// The last report of failed logins from each member.
-        pub(super) logins: BTreeMap<MemberId, (Incarnation, u64)>,
+        pub(super) logins: SortedMap<MemberId, (Incarnation, u64)>,
     }
 }
 
@@ -91,7 +90,7 @@ impl AccessStore {
         let token = tokens.entry(name).or_insert_with(|| {
             Arc::new(TokenState {
                 role: AccessRole::Viewer,
-                groups: BTreeSet::new(),
+                groups: SortedSet::new(),
                 hash: String::new(),
                 expires: None,
                 made: done.clone(),

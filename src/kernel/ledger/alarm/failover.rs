@@ -2,14 +2,14 @@
 //! come from the switchover's record, so none is too short for them. Of many at once one alarm tells: a plane that dies takes
 //! hundreds of groups with it, and people need to hear of it once.
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use super::apply::{clear_alarm, raise_alarm};
 use super::kind::AlarmKind;
 use super::state::{Alarm, Condition};
 use crate::kernel::domain::{
-    Field, GroupName, HealthState, PlaneName, Reason, ServiceName, SwitchoverId, reasons,
+    Field, GroupName, HealthState, PlaneName, Reason, ServiceName, SortedMap, SortedSet,
+    SwitchoverId, reasons,
 };
 use crate::kernel::ledger::outage::times::seen_within_ms;
 use crate::kernel::ledger::state::{Entry, Ledger};
@@ -51,7 +51,7 @@ pub(crate) fn tell_failovers(ledger: &mut Ledger, entry: &mut Entry) {
     }
     end_failovers(ledger, entry);
     let first = SwitchoverId { index: entry.index, nth: 0 };
-    let mut begun: BTreeMap<Way, Vec<Arc<Switchover>>> = BTreeMap::new();
+    let mut begun: SortedMap<Way, Vec<Arc<Switchover>>> = SortedMap::new();
     for (_, switchover) in ledger.switchovers().range(first..) {
         if unasked(switchover) && !switchover.state.ended() {
             begun.entry(way(switchover)).or_default().push(Arc::clone(switchover));
@@ -106,7 +106,7 @@ fn begins(ledger: &Ledger, switchover: &Switchover) -> Reason {
 fn seen_down(ledger: &Ledger, switchover: &Switchover) -> Option<Reason> {
     let config = ledger.config()?;
     let plane = config.plane_index(&switchover.from)?;
-    let mut down: BTreeMap<&ServiceName, usize> = BTreeMap::new();
+    let mut down: SortedMap<&ServiceName, usize> = SortedMap::new();
     for services in switchover.ballots.values() {
         for (service, states) in services {
             if matches!(states.0[plane], HealthState::Down | HealthState::Degraded) {
@@ -188,7 +188,7 @@ fn all_ended(ledger: &Ledger, alarm: &Alarm) -> Option<Reason> {
     {
         return None;
     }
-    let (mut moved, mut stuck, mut others) = (BTreeSet::new(), Vec::new(), Vec::new());
+    let (mut moved, mut stuck, mut others) = (SortedSet::new(), Vec::new(), Vec::new());
     let mut longest = None;
     for switchover in switchovers_since(ledger, alarm).filter(own) {
         let group = &switchover.group;

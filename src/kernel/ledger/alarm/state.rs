@@ -1,13 +1,15 @@
 //! Alarms that stand, and the notices that somebody still lacks.
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::VecDeque;
 use std::sync::Arc;
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::kind::AlarmKind;
-use crate::kernel::domain::{AlarmId, EventId, GroupName, NotifyName, PlaneName, Reason, WallTime};
+use crate::kernel::domain::{
+    AlarmId, EventId, GroupName, NotifyName, PlaneName, Reason, SortedMap, WallTime,
+};
 use crate::kernel::ledger::author::{Done, shortened};
 use crate::kernel::ledger::named::named;
 use crate::kernel::ledger::store::store;
@@ -76,11 +78,11 @@ pub struct Notice {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Alarms {
     /// By id.
-    pub open: BTreeMap<AlarmId, Arc<Alarm>>,
+    pub open: SortedMap<AlarmId, Arc<Alarm>>,
     /// Oldest first; those that everybody has are gone.
     pub notices: VecDeque<Arc<Notice>>,
     /// The last notice that each has.
-    pub told: BTreeMap<NotifyName, EventId>,
+    pub told: SortedMap<NotifyName, EventId>,
 }
 
 impl Alarms {
@@ -127,7 +129,7 @@ impl Alarms {
 
     /// One notice too many: the oldest of the kind that has the most goes, so that no kind pushes out another.
     pub(super) fn forget_a_notice(&mut self) {
-        let mut counts: BTreeMap<AlarmKind, usize> = BTreeMap::new();
+        let mut counts: SortedMap<AlarmKind, usize> = SortedMap::new();
         for notice in &self.notices {
             *counts.entry(notice.alarm.condition.kind).or_default() += 1;
         }

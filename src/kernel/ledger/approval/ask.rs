@@ -1,12 +1,12 @@
 //! What people are asked, and what came of it.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 
 use crate::kernel::domain::{
-    AskId, Epoch, GroupName, LedgerTime, PlaneName, Reason, SwitchoverId, WallTime, reasons,
+    AskId, Epoch, GroupName, LedgerTime, PlaneName, Reason, SortedMap, SwitchoverId, WallTime,
+    reasons,
 };
 use crate::kernel::ledger::store::store;
 use crate::kernel::ledger::{Done, Proposal, SwitchCommand, limits};
@@ -126,7 +126,7 @@ impl Ask {
 store! {
     /// Live requests for approval, and the newest closed ones.
     ApprovalStore {
-        pub(super) asks: Arc<BTreeMap<AskId, Arc<Ask>>>,
+        pub(super) asks: Arc<SortedMap<AskId, Arc<Ask>>>,
     }
 }
 

@@ -1,10 +1,8 @@
 //! Commands that begin drills.
 
-use std::collections::BTreeSet;
-
 use serde::{Deserialize, Serialize};
 
-use crate::kernel::domain::{GroupName, RuleName, WallTime};
+use crate::kernel::domain::{GroupName, RuleName, SortedSet, WallTime};
 use crate::kernel::drill::DrillKind;
 use crate::kernel::ledger::RequestKey;
 
@@ -16,7 +14,7 @@ pub(crate) struct Wanted {
     pub(crate) group: GroupName,
     pub(crate) goal_ms: Option<u64>,
     pub(crate) stay_ms: u64,
-    pub(crate) overrides: BTreeSet<RuleName>,
+    pub(crate) overrides: SortedSet<RuleName>,
     pub(crate) reason: String,
     pub(crate) scheduled: Option<WallTime>,
 }
@@ -38,8 +36,8 @@ pub struct DrillCommand {
     /// For so many milliseconds the group stays there.
     pub stay_ms: u64,
     /// Safety rules that are not to stand in its way. Since ruleset 7.
-    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
-    pub overrides: BTreeSet<RuleName>,
+    #[serde(default, skip_serializing_if = "SortedSet::is_empty")]
+    pub overrides: SortedSet<RuleName>,
     /// Why.
     #[serde(default)]
     pub reason: String,

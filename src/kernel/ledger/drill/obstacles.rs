@@ -1,9 +1,8 @@
 //! Whether a drill may begin. Read-only.
 
-use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use crate::kernel::domain::{Field, GroupName, Reason, RuleName, reasons};
+use crate::kernel::domain::{Field, GroupName, Reason, RuleName, SortedSet, reasons};
 use crate::kernel::drill::DrillKind;
 use crate::kernel::ledger::guard::rules::{depend, known_rules};
 use crate::kernel::ledger::switchover::admit::takes_two;
@@ -16,7 +15,7 @@ use crate::kernel::switchover::{self, Switchover};
 pub fn against_drill(
     ledger: &Ledger,
     (group, kind): (&GroupName, DrillKind),
-    overrides: &BTreeSet<RuleName>,
+    overrides: &SortedSet<RuleName>,
     stay_ms: u64,
 ) -> Vec<Reason> {
     if let Err(unknown) = known_rules(ledger, overrides) {
@@ -44,7 +43,7 @@ pub fn drill_obstacles(
     ledger: &Ledger,
     group: &GroupName,
     kind: DrillKind,
-    overrides: &BTreeSet<RuleName>,
+    overrides: &SortedSet<RuleName>,
 ) -> Vec<Reason> {
     let Some(facts) = ledger.facts(group, Evidence::Reports) else {
         return vec![RefusalReason::NoSuchGroup(group.clone()).reason()];

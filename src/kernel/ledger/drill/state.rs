@@ -1,11 +1,10 @@
 //! The drills that the ledger keeps.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 
-use crate::kernel::domain::{DrillId, GroupName, LedgerTime, SwitchoverId};
+use crate::kernel::domain::{DrillId, GroupName, LedgerTime, SortedMap, SwitchoverId};
 use crate::kernel::drill::{self, Drill, Event, State};
 use crate::kernel::ledger::limits;
 use crate::kernel::ledger::store::store;
@@ -14,9 +13,9 @@ use crate::kernel::ledger::store::store;
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Drills {
     /// Those that go on, and the newest of the others.
-    pub kept: BTreeMap<DrillId, Arc<Drill>>,
+    pub kept: SortedMap<DrillId, Arc<Drill>>,
     /// Those that go on.
-    pub live: BTreeMap<GroupName, DrillId>,
+    pub live: SortedMap<GroupName, DrillId>,
 }
 
 store! {

@@ -1,11 +1,12 @@
 //! A plane is left by all of its groups, at apply: so many at a time, each by a planned switchover of its own, whoever leads.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use super::command::{AbortEvacuationCommand, EvacuateCommand, Evacuation};
 use super::leaving::{Moved, against_evacuation, groups_of, has_guests, keeps_guests, leaves};
-use crate::kernel::domain::{EvacuationId, Form, GroupName, Reasons, SwitchoverId, reasons};
+use crate::kernel::domain::{
+    EvacuationId, Form, GroupName, Reasons, SortedMap, SortedSet, SwitchoverId, reasons,
+};
 use crate::kernel::ledger::author::{OperatorChange, shortened};
 use crate::kernel::ledger::facts::is_out;
 use crate::kernel::ledger::freeze::drain::place_drain;
@@ -44,9 +45,9 @@ pub(crate) fn begin_evacuation(
         ended: None,
         aborted: None,
         waiting: groups_of(ledger, &plane),
-        moving: BTreeMap::new(),
-        moved: std::collections::BTreeSet::new(),
-        left: BTreeMap::new(),
+        moving: SortedMap::new(),
+        moved: SortedSet::new(),
+        left: SortedMap::new(),
         reasons: Reasons::default(),
     };
     let kept = Arc::make_mut(&mut ledger.evacuations.evacuations);

@@ -1,13 +1,12 @@
 //! What is said in the log of a plane that is left by all, and what is kept of it.
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use crate::kernel::domain::{
-    EvacuationId, GroupName, PlaneName, Reason, Reasons, Stamp, SwitchoverId,
+    EvacuationId, GroupName, PlaneName, Reason, Reasons, SortedMap, SortedSet, Stamp, SwitchoverId,
 };
 use crate::kernel::ledger::RequestKey;
 use crate::kernel::ledger::store::store;
@@ -63,17 +62,17 @@ pub struct Evacuation {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub aborted: Option<Reason>,
     /// Groups whose turn has not come.
-    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
-    pub waiting: BTreeSet<GroupName>,
+    #[serde(default, skip_serializing_if = "SortedSet::is_empty")]
+    pub waiting: SortedSet<GroupName>,
     /// Groups that move now, each with its switchover.
-    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
-    pub moving: BTreeMap<GroupName, SwitchoverId>,
+    #[serde(default, skip_serializing_if = "SortedMap::is_empty")]
+    pub moving: SortedMap<GroupName, SwitchoverId>,
     /// Groups that are served by the other plane.
-    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
-    pub moved: BTreeSet<GroupName>,
+    #[serde(default, skip_serializing_if = "SortedSet::is_empty")]
+    pub moved: SortedSet<GroupName>,
     /// Groups that did not move, each with the reason.
-    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
-    pub left: BTreeMap<GroupName, Reason>,
+    #[serde(default, skip_serializing_if = "SortedMap::is_empty")]
+    pub left: SortedMap<GroupName, Reason>,
     /// The structured form of the text fields.
     #[serde(default, skip_serializing_if = "Reasons::is_empty")]
     pub reasons: Reasons,
@@ -94,7 +93,7 @@ impl Evacuation {
 }
 
 /// Those that are kept, the newest last; only that one may go on.
-pub type Evacuations = BTreeMap<EvacuationId, Arc<Evacuation>>;
+pub type Evacuations = SortedMap<EvacuationId, Arc<Evacuation>>;
 
 store! {
     /// The running evacuation and recent ones.

@@ -1,11 +1,10 @@
 //! Freezes by operators and by the calendar: no automatic switchover moves a frozen group.
 
-use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use super::placed::{CALENDAR, FreezeKey, Placed};
 use crate::kernel::domain::{
-    FreezeName, GroupName, LedgerTime, Reason, SwitchoverId, WallTime, reasons,
+    FreezeName, GroupName, LedgerTime, Reason, SortedSet, SwitchoverId, WallTime, reasons,
 };
 use crate::kernel::ledger::author::{OperatorChange, millis};
 use crate::kernel::ledger::question::apply::close_questions;
@@ -40,7 +39,7 @@ pub(crate) fn freeze_window(
     }
     let placed = placed_now(ledger, CALENDAR, Some(left));
     let all = window.groups.is_empty();
-    let touched: BTreeSet<GroupName> = ledger
+    let touched: SortedSet<GroupName> = ledger
         .groups()
         .iter()
         .filter(|(group, state)| {
@@ -51,7 +50,7 @@ pub(crate) fn freeze_window(
         .collect();
     let reason = frozen_for(name);
     let named =
-        if touched.len() == ledger.groups().len() { BTreeSet::new() } else { touched.clone() };
+        if touched.len() == ledger.groups().len() { SortedSet::new() } else { touched.clone() };
     if touched.is_empty() {
         return;
     }
@@ -120,7 +119,7 @@ pub(crate) fn freeze(
     ledger: &mut Ledger,
     entry: &mut Entry,
     by: String,
-    named: BTreeSet<GroupName>,
+    named: SortedSet<GroupName>,
     wish: OperatorChange,
     abort: bool,
 ) -> Outcome {
@@ -135,7 +134,7 @@ pub(crate) fn freeze(
     tell_frozen(ledger, entry, &named, on, &by, &reason);
     let known = ledger.ruleset() >= ALARMS_SINCE;
     let placed = (on && known).then(|| placed_now(ledger, &by, for_ms));
-    let touched: BTreeSet<GroupName> =
+    let touched: SortedSet<GroupName> =
         if named.is_empty() { ledger.groups().keys().cloned().collect() } else { named };
     let reason = on.then_some(reason);
     // Of two freezes the longer one stands; who wants it to end thaws.
@@ -162,7 +161,7 @@ pub(crate) fn freeze(
 fn turn_back(
     ledger: &mut Ledger,
     entry: &mut Entry,
-    groups: &BTreeSet<GroupName>,
+    groups: &SortedSet<GroupName>,
     by: &str,
     all: bool,
 ) {
@@ -191,7 +190,7 @@ fn turn_back(
 fn tell_frozen(
     ledger: &mut Ledger,
     entry: &mut Entry,
-    named: &BTreeSet<GroupName>,
+    named: &SortedSet<GroupName>,
     on: bool,
     by: &str,
     reason: &Reason,
@@ -235,11 +234,11 @@ pub(crate) fn thaw_the_expired(ledger: &mut Ledger, entry: &mut Entry) {
 }
 
 /// Nothing acts on ballots that were given while a group was frozen: it is asked about anew.
-fn forget_ballots_about(ledger: &mut Ledger, entry: &mut Entry, thawed: &BTreeSet<GroupName>) {
+fn forget_ballots_about(ledger: &mut Ledger, entry: &mut Entry, thawed: &SortedSet<GroupName>) {
     if ledger.ruleset() < ALARMS_SINCE {
         return;
     }
-    let asked: BTreeSet<_> = thawed
+    let asked: SortedSet<_> = thawed
         .iter()
         .filter_map(|group| ledger.groups().get(group).and_then(|state| state.question))
         .collect();

@@ -1,11 +1,9 @@
 //! A freeze or a drain that somebody placed.
 
-use std::collections::BTreeMap;
-
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use crate::kernel::domain::{FreezeName, LedgerTime, PlaneName, Reason, WallTime};
+use crate::kernel::domain::{FreezeName, LedgerTime, PlaneName, Reason, SortedMap, WallTime};
 use crate::kernel::ledger::store::store;
 
 /// Who freezes then, as `status` says.
@@ -48,11 +46,11 @@ store! {
     /// Freeze windows and drains. The freeze of a group is part of its `GroupState`.
     FreezeStore {
         /// The last start of each window that was handled.
-        pub(super) freeze_windows: BTreeMap<FreezeName, WallTime>,
+        pub(super) freeze_windows: SortedMap<FreezeName, WallTime>,
         /// Who drained each plane, and until when.
-        pub(super) drains: BTreeMap<PlaneName, Placed>,
+        pub(super) drains: SortedMap<PlaneName, Placed>,
         /// Why each plane is drained.
-        pub(super) drained: BTreeMap<PlaneName, Reason>,
+        pub(super) drained: SortedMap<PlaneName, Reason>,
     }
 }
 

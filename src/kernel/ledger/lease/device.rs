@@ -1,11 +1,9 @@
 //! Hosts that are cut off, at apply: by fencing devices, whose requests stand in the log before they are made, and as two
 //! people certify.
 
-use std::collections::BTreeMap;
-
 use super::fence::change_lease;
 use crate::kernel::domain::{
-    AskId, DeviceName, Field, GroupName, HostName, PlaneName, Reason, reasons,
+    AskId, DeviceName, Field, GroupName, HostName, PlaneName, Reason, SortedMap, SortedSet, reasons,
 };
 use crate::kernel::lease::{Asked, FencedBy, Tenure};
 use crate::kernel::ledger::approval::apply::{end_ask, forget_old_asks, insert_ask};
@@ -18,7 +16,7 @@ use crate::kernel::policy::ASK_EXPIRES;
 use crate::kernel::switchover::Fencing;
 
 /// The entries that fenced, by group.
-pub(crate) type Fences = BTreeMap<GroupName, u64>;
+pub(crate) type Fences = SortedMap<GroupName, u64>;
 
 /// What a device answered, or why it did not.
 #[derive(Debug)]
@@ -161,7 +159,7 @@ pub(crate) fn approve_certificate(
     if *by == done.by {
         return Outcome::Refused(RefusalReason::SamePerson(ask.id));
     }
-    let mut hosts = std::collections::BTreeSet::new();
+    let mut hosts = SortedSet::new();
     let index = entry.index;
     let restored = ledger.last_tenure(&ask.group).is_some_and(Tenure::awaits_certificate);
     let certified = |tenure: &mut Tenure| {

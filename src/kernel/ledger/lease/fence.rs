@@ -1,13 +1,14 @@
 //! Leases of exclusive groups, at apply: who may act, who is waited for, and the steps of a switchover that fence one plane
 //! and open the other.
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
 use super::proof::FenceProof;
 use super::unreturned::{note_replaced, note_silent, silent};
-use crate::kernel::domain::{Epoch, GroupName, HolderName, HostName, PlaneName, reasons};
+use crate::kernel::domain::{
+    Epoch, GroupName, HolderName, HostName, PlaneName, SortedMap, SortedSet, reasons,
+};
 use crate::kernel::lease::{Holder, LeaseEntry, Proof, Run, Seat, Tenure, TenureError, Unwell};
 use crate::kernel::ledger::approval::apply::void_certificates;
 use crate::kernel::ledger::author::shortened;
@@ -18,17 +19,17 @@ use crate::kernel::ledger::{
 use crate::kernel::mutants::{self, Mutant};
 use crate::kernel::switchover::Switchover;
 
-type Refusals = BTreeMap<GroupName, RefusalReason>;
+type Refusals = SortedMap<GroupName, RefusalReason>;
 
 /// The process that registers: see the same fields of `Command::Register`.
 pub(crate) struct Process {
     pub(crate) host: HostName,
-    pub(crate) after: BTreeSet<Run>,
+    pub(crate) after: SortedSet<Run>,
     pub(crate) gateway: bool,
 }
 
 /// What the holders of exclusive groups follow.
-pub fn lease_entries(ledger: &Ledger) -> BTreeMap<GroupName, LeaseEntry> {
+pub fn lease_entries(ledger: &Ledger) -> SortedMap<GroupName, LeaseEntry> {
     let entry = |(group, tenure): (&GroupName, &Arc<Tenure>)| {
         let exclusive = ledger.config().and_then(|config| config.groups.get(group)?.exclusive);
         let timeout = exclusive.map_or(Duration::ZERO, |exclusive| exclusive.timeout);
@@ -59,8 +60,8 @@ pub(crate) fn register(
     entry: &mut Entry,
     holder: &Holder,
     Process { ref host, ref after, gateway }: Process,
-    planes: &BTreeSet<PlaneName>,
-    groups: BTreeSet<GroupName>,
+    planes: &SortedSet<PlaneName>,
+    groups: SortedSet<GroupName>,
 ) -> Outcome {
     let unknown = |plane: &&PlaneName| {
         ledger.config().is_none_or(|config| config.plane_index(plane).is_none())
@@ -108,8 +109,8 @@ pub(crate) fn started(
     ledger: &mut Ledger,
     entry: &mut Entry,
     holder: &Holder,
-    acts: BTreeMap<GroupName, (PlaneName, Epoch)>,
-    unwell: BTreeMap<GroupName, Unwell>,
+    acts: SortedMap<GroupName, (PlaneName, Epoch)>,
+    unwell: SortedMap<GroupName, Unwell>,
 ) -> Outcome {
     let mut refused = Refusals::new();
     for (group, (plane, epoch)) in acts {
@@ -148,9 +149,9 @@ pub(crate) fn returned(
     ledger: &mut Ledger,
     entry: &mut Entry,
     holder: &Holder,
-    after: &BTreeSet<Run>,
-    resigns: &BTreeSet<GroupName>,
-    fences: BTreeMap<GroupName, u64>,
+    after: &SortedSet<Run>,
+    resigns: &SortedSet<GroupName>,
+    fences: SortedMap<GroupName, u64>,
 ) -> Outcome {
     let mut refused = Refusals::new();
     for (group, fence) in fences {

@@ -1,10 +1,8 @@
 //! What is known of a plane that was fenced, and of those who were waited for.
 
-use std::collections::{BTreeMap, BTreeSet};
-
 use serde::{Deserialize, Serialize};
 
-use crate::kernel::domain::{GroupName, HolderName, HostName, PlaneName};
+use crate::kernel::domain::{GroupName, HolderName, HostName, PlaneName, SortedMap, SortedSet};
 use crate::kernel::lease::Proof;
 
 /// One agent on one host.
@@ -13,11 +11,11 @@ pub struct Unreturned {
     /// Its plane.
     pub plane: PlaneName,
     /// The groups whose service may run on there.
-    pub groups: BTreeSet<GroupName>,
+    pub groups: SortedSet<GroupName>,
 }
 
 /// All of them, by host and name.
-pub type AllUnreturned = BTreeMap<HostName, BTreeMap<HolderName, Unreturned>>;
+pub type AllUnreturned = SortedMap<HostName, SortedMap<HolderName, Unreturned>>;
 
 /// Why nobody acts on a plane that was fenced: what a leader says, and every node ratifies as far as the log tells.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]

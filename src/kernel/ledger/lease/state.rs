@@ -1,10 +1,9 @@
 //! The leases that the ledger keeps.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use super::proof::AllUnreturned;
-use crate::kernel::domain::{GroupName, HolderName, HostName};
+use crate::kernel::domain::{GroupName, HolderName, HostName, SortedMap};
 use crate::kernel::lease::Tenure;
 use crate::kernel::ledger::store::store;
 
@@ -12,7 +11,7 @@ store! {
     /// Who may act for exclusive groups.
     LeaseStore {
         /// Includes removed groups for which a holder may still act.
-        pub(super) tenures: Arc<BTreeMap<GroupName, Arc<Tenure>>>,
+        pub(super) tenures: Arc<SortedMap<GroupName, Arc<Tenure>>>,
         /// Agents that never reported that they had stopped.
         pub(super) unreturned: Arc<AllUnreturned>,
     }

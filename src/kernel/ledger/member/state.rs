@@ -1,13 +1,14 @@
 //! The replacement of a controller that is under way, and the controllers that are gone.
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use crate::kernel::consensus::Membership;
-use crate::kernel::domain::{MemberId, MemberName, Reason, WallTime, reasons};
+use crate::kernel::domain::{
+    MemberId, MemberName, Reason, SortedMap, SortedSet, WallTime, reasons,
+};
 use crate::kernel::ledger::limits;
 use crate::kernel::ledger::named::named;
 use crate::kernel::ledger::settings::cluster::{Cluster, Member};
@@ -75,9 +76,9 @@ pub struct Members {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub change: Option<Replacement>,
     /// The last [`limits::RETIRED_KEPT`] controllers that left.
-    pub retired: BTreeMap<MemberId, Retired>,
+    pub retired: SortedMap<MemberId, Retired>,
     /// Controllers that were moved. The log says where they are, whatever a cluster file says.
-    pub moved: BTreeSet<MemberId>,
+    pub moved: SortedSet<MemberId>,
 }
 
 impl Members {

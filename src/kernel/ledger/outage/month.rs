@@ -1,12 +1,11 @@
 //! Outages of one month.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use crate::kernel::domain::{PlaneName, Stamp};
+use crate::kernel::domain::{PlaneName, SortedMap, Stamp};
 use crate::kernel::ledger::store::store;
 
 /// The outages of a month: `GET /v1/months`.
@@ -60,7 +59,7 @@ pub(super) struct FailedPlane {
 }
 
 /// By month, as `2026-12`.
-pub type Months = BTreeMap<String, Month>;
+pub type Months = SortedMap<String, Month>;
 
 store! {
     /// Outages by month.

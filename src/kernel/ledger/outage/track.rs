@@ -1,11 +1,9 @@
 //! What each change of what is known means for a group, at apply: since when its plane is out, and whether its home is well.
 
-use std::collections::BTreeSet;
-
 use super::downtime::look_at_failed_plane;
 use super::month::OutageKey;
 use super::months::{begin_outage, end_outage, first_seen};
-use crate::kernel::domain::{GroupName, HealthState, ServiceName, Stamp};
+use crate::kernel::domain::{GroupName, HealthState, ServiceName, SortedSet, Stamp};
 use crate::kernel::ledger::state::{Entry, Ledger};
 use crate::kernel::ledger::switchover::delay::begin_delays;
 use crate::kernel::ledger::switchover::failback::look_home;
@@ -17,7 +15,7 @@ pub(crate) fn look_at_planes(ledger: &mut Ledger, entry: &Entry) {
     if ledger.ruleset() < KINDS_SINCE {
         return;
     }
-    let (mut groups, mut all) = (BTreeSet::new(), false);
+    let (mut groups, mut all) = (SortedSet::new(), false);
     for applied in &entry.applied {
         match applied {
             Applied::Reported(_, services) => {

@@ -1,11 +1,10 @@
 //! Since when each verdict stands, and the events that tell of its changes.
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use super::state::Standing;
 use super::verdicts::verdicts;
-use crate::kernel::domain::{PlaneName, ServiceName, WallTime, reasons};
+use crate::kernel::domain::{PlaneName, ServiceName, SortedMap, SortedSet, WallTime, reasons};
 use crate::kernel::health::Verdict;
 use crate::kernel::ledger::author::millis;
 use crate::kernel::ledger::state::{Entry, Ledger};
@@ -35,7 +34,7 @@ pub(crate) fn note_verdicts(ledger: &mut Ledger, entry: &mut Entry, ruleset: u32
     let raised = ruleset < HEALTH_SINCE;
     let affects_all =
         |it| matches!(it, &(Applied::Lost(_) | Applied::Configured | Applied::Members));
-    let services: BTreeSet<&ServiceName> = if raised || entry.applied.iter().any(affects_all) {
+    let services: SortedSet<&ServiceName> = if raised || entry.applied.iter().any(affects_all) {
         if ledger.votes.standing.keys().any(|name| !config.services.contains_key(name)) {
             let standing = Arc::make_mut(&mut ledger.votes.standing);
             standing.retain(|name, _| config.services.contains_key(name));
@@ -99,7 +98,7 @@ fn tell_one(ledger: &mut Ledger, entry: &mut Entry, planes: [&PlaneName; 2], cha
 
 /// One event for each plane and verdict: a plane that fails must not push all other events out.
 fn tell_many(ledger: &mut Ledger, entry: &mut Entry, planes: [&PlaneName; 2], changes: &[Change]) {
-    let mut alike: BTreeMap<(usize, Verdict), Vec<&Change>> = BTreeMap::new();
+    let mut alike: SortedMap<(usize, Verdict), Vec<&Change>> = SortedMap::new();
     for change in changes {
         alike.entry((change.plane, change.now.is)).or_default().push(change);
     }

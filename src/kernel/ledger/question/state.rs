@@ -1,13 +1,12 @@
 //! Reports, questions and ballots, as the ledger keeps them.
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 
 use crate::kernel::domain::{
-    GroupName, Incarnation, LedgerTime, MemberId, QuestionId, Reason, ServiceName, StatePair,
-    WallTime,
+    GroupName, Incarnation, LedgerTime, MemberId, QuestionId, Reason, ServiceName, SortedMap,
+    SortedSet, StatePair, WallTime,
 };
 use crate::kernel::health::{Service, Verdict};
 use crate::kernel::ledger::store::store;
@@ -26,7 +25,7 @@ pub struct ObserverState {
     /// Whether it cannot reach other sites.
     pub isolated: bool,
     /// Its reports.
-    pub states: Arc<BTreeMap<ServiceName, StatePair>>,
+    pub states: Arc<SortedMap<ServiceName, StatePair>>,
 }
 
 /// One observer's answer to one question.
@@ -39,14 +38,14 @@ pub struct Ballot {
     /// Whether it cannot reach other sites.
     pub isolated: bool,
     /// Its states.
-    pub states: BTreeMap<ServiceName, StatePair>,
+    pub states: SortedMap<ServiceName, StatePair>,
 }
 
 /// A question and its ballots.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Question {
     /// About which groups.
-    pub groups: Arc<BTreeSet<GroupName>>,
+    pub groups: Arc<SortedSet<GroupName>>,
     /// Of which configuration.
     pub config: u64,
     /// When it was asked.
@@ -61,7 +60,7 @@ pub struct Question {
     /// Whether ballots still count.
     pub open: bool,
     /// By observer.
-    pub ballots: BTreeMap<MemberId, Arc<Ballot>>,
+    pub ballots: SortedMap<MemberId, Arc<Ballot>>,
 }
 
 /// The verdict on one service on one plane, as the last entry left it.
@@ -78,12 +77,12 @@ pub(crate) struct Standing {
 store! {
     /// What observers have reported and voted.
     VoteStore {
-        pub(super) observers: BTreeMap<MemberId, ObserverState>,
+        pub(super) observers: SortedMap<MemberId, ObserverState>,
         /// When each service went down, for each plane.
-        pub(super) flaps: Arc<BTreeMap<ServiceName, [Vec<LedgerTime>; 2]>>,
+        pub(super) flaps: Arc<SortedMap<ServiceName, [Vec<LedgerTime>; 2]>>,
         /// The verdicts of each service that has had one, for each plane. Since ruleset 10.
-        pub(super) standing: Arc<BTreeMap<ServiceName, [Standing; 2]>>,
-        pub(super) questions: Arc<BTreeMap<QuestionId, Arc<Question>>>,
+        pub(super) standing: Arc<SortedMap<ServiceName, [Standing; 2]>>,
+        pub(super) questions: Arc<SortedMap<QuestionId, Arc<Question>>>,
         /// The open questions, oldest first. Derived from `questions`.
         pub(super) open: Vec<QuestionId>,
     }
@@ -147,7 +146,7 @@ impl VoteStore {
             let both = old.services.get(name).zip(new.services.get(name));
             both.is_some_and(|(old, new)| seen(old) == seen(new))
         };
-        let others: BTreeSet<ServiceName> =
+        let others: SortedSet<ServiceName> =
             old.services.keys().filter(|name| !same(name)).cloned().collect();
         if others.is_empty() {
             return;

@@ -1,8 +1,8 @@
 //! Counts reports or ballots into verdicts. Read-only.
 
-use std::collections::BTreeMap;
-
-use crate::kernel::domain::{GroupName, HealthState, MemberId, QuestionId, ServiceName, StatePair};
+use crate::kernel::domain::{
+    GroupName, HealthState, MemberId, QuestionId, ServiceName, SortedMap, StatePair,
+};
 use crate::kernel::health::{Verdict, verdict};
 use crate::kernel::ledger::Ledger;
 use crate::kernel::mutants::{self, Mutant};
@@ -101,10 +101,10 @@ pub(crate) fn ballots_about(
     ledger: &Ledger,
     question: QuestionId,
     group: &GroupName,
-) -> BTreeMap<MemberId, BTreeMap<ServiceName, StatePair>> {
+) -> SortedMap<MemberId, SortedMap<ServiceName, StatePair>> {
     let services = ledger.settings.group(group).map_or(&[][..], |group| &group.services);
-    let Some(question) = ledger.questions().get(&question) else { return BTreeMap::new() };
-    let about = |states: &BTreeMap<ServiceName, StatePair>| {
+    let Some(question) = ledger.questions().get(&question) else { return SortedMap::new() };
+    let about = |states: &SortedMap<ServiceName, StatePair>| {
         let pair = |service: &ServiceName| states.get(service).map(|p| (service.clone(), *p));
         services.iter().filter_map(pair).collect()
     };

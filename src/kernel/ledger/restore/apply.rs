@@ -1,12 +1,11 @@
 //! The restore itself: the state of a backup becomes the first state of a new cluster.
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use super::record::{Restored, TOKENS_RESTORED};
 use crate::kernel::domain::{
     Epoch, GroupName, Incarnation, Lineage, MemberId, MemberName, PlaneName, RESTORE_GAP, Route,
-    Verdict, WallTime, reasons,
+    SortedMap, SortedSet, Verdict, WallTime, reasons,
 };
 use crate::kernel::ledger::access::token::AccessStore;
 use crate::kernel::ledger::alarm::apply::update_alarms;
@@ -43,11 +42,11 @@ pub struct Restore {
     /// The cluster's name. Only a rehearsal changes it.
     pub name: MemberName,
     /// The new members, with ids from [`first_member_id`] on.
-    pub members: BTreeMap<MemberId, Member>,
+    pub members: SortedMap<MemberId, Member>,
     /// The text of the cluster file with this name and these members.
     pub text: String,
     /// Where the users of these groups are. Other groups keep the plane of the backup.
-    pub routes: BTreeMap<GroupName, PlaneName>,
+    pub routes: SortedMap<GroupName, PlaneName>,
     /// Whether the backup's ruleset stays, even if it is one that cannot record a restore: for a downgrade.
     pub keep_ruleset: bool,
     /// The wall clock.
@@ -223,7 +222,7 @@ fn forget_members(ledger: &mut Ledger, entry: &mut Entry) {
     close_questions(ledger, entry, |_, _| true);
     ledger.votes = VoteStore::default();
     ledger.members = MemberStore::default();
-    ledger.access = AccessStore::restore(Arc::clone(ledger.tokens()), BTreeMap::new());
+    ledger.access = AccessStore::restore(Arc::clone(ledger.tokens()), SortedMap::new());
     if !mutants::active(Mutant::M96RestoreKeepsIds) {
         Arc::make_mut(&mut ledger.settled).forget_requests();
     }
@@ -241,7 +240,7 @@ fn freeze_all(ledger: &mut Ledger, entry: &mut Entry) {
         return;
     }
     // No name stands for all groups, and makes one event.
-    let named = if groups.len() == ledger.groups().len() { BTreeSet::new() } else { groups };
+    let named = if groups.len() == ledger.groups().len() { SortedSet::new() } else { groups };
     let wish = OperatorChange { on: true, reason: reasons::frozen_by_restore(), for_ms: None };
     freeze(ledger, entry, RESTORE.to_owned(), named, wish, false);
 }

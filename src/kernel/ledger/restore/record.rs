@@ -1,10 +1,10 @@
 //! What the state records of a restore.
 
-use std::collections::BTreeMap;
-
 use serde::{Deserialize, Serialize};
 
-use crate::kernel::domain::{GroupName, Lineage, MemberId, MemberName, PlaneName, WallTime};
+use crate::kernel::domain::{
+    GroupName, Lineage, MemberId, MemberName, PlaneName, SortedMap, WallTime,
+};
 
 /// The subject of the alarm that asks a person to check the tokens after a restore.
 pub const TOKENS_RESTORED: &str = "tokens";
@@ -27,7 +27,7 @@ pub struct Restored {
     /// Why.
     pub reason: String,
     /// The groups that were given another plane than they had in the backup.
-    pub routes: BTreeMap<GroupName, PlaneName>,
+    pub routes: SortedMap<GroupName, PlaneName>,
     /// The members of the backup. Older records name them by these ids.
-    pub members: BTreeMap<MemberId, MemberName>,
+    pub members: SortedMap<MemberId, MemberName>,
 }

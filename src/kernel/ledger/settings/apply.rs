@@ -1,12 +1,11 @@
 //! A configuration in force is replaced as a whole, at apply. No route moves by it: a group that stays keeps its plane,
 //! its epoch, its guards and its history.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use super::cluster::Cluster;
 use super::kept::KeptConfig;
-use crate::kernel::domain::{GroupName, Reason, reasons};
+use crate::kernel::domain::{GroupName, Reason, SortedMap, reasons};
 use crate::kernel::ledger::approval::apply::{drop_asks_of_gone_groups, void_proposals};
 use crate::kernel::ledger::author::shortened;
 use crate::kernel::ledger::drill::schedule::configure_schedules;
@@ -183,8 +182,8 @@ pub(crate) fn configure(ledger: &mut Ledger, entry: &mut Entry, cluster: Cluster
 }
 
 /// Every name, with the zone that answers for it, the most specific one, and the group that it follows there.
-fn names(cluster: &Cluster) -> BTreeMap<&DomainName, (&String, &GroupName)> {
-    let mut names = BTreeMap::new();
+fn names(cluster: &Cluster) -> SortedMap<&DomainName, (&String, &GroupName)> {
+    let mut names = SortedMap::new();
     for (origin, zone) in &cluster.zones {
         for ZoneName { name, group, .. } in &zone.names {
             let known = names.entry(name).or_insert((origin, group));

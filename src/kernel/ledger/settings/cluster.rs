@@ -1,6 +1,5 @@
 //! The cluster file, checked: the settings that all members share and that the log carries.
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use schemars::JsonSchema;
@@ -9,7 +8,8 @@ use serde::{Deserialize, Serialize};
 use super::comparison::ComparisonSettings;
 use crate::kernel::domain::{
     Address, DeviceName, Endpoint, FreezeName, GroupName, HostName, MemberId, MemberName,
-    NotifyName, PlaneName, ProbeKind, Quorum, RuleName, ServiceName, SiteName,
+    NotifyName, PlaneName, ProbeKind, Quorum, RuleName, ServiceName, SiteName, SortedMap,
+    SortedSet,
 };
 use crate::kernel::drill::{AbortRule, RegularDrill};
 use crate::kernel::health::Service;
@@ -156,7 +156,7 @@ pub struct GatewayRoute {
     /// The group.
     pub group: GroupName,
     /// Upstream by plane; both planes are there.
-    pub upstream: BTreeMap<PlaneName, Endpoint>,
+    pub upstream: SortedMap<PlaneName, Endpoint>,
     /// Where verification asks from outside, if anywhere: a gateway's listening address.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub front_door: Option<Endpoint>,
@@ -200,10 +200,10 @@ pub struct Notify {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Device {
     /// Which hosts, as their holders call them.
-    pub hosts: BTreeSet<HostName>,
+    pub hosts: SortedSet<HostName>,
     /// For which exclusive groups; for all when empty.
-    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
-    pub groups: BTreeSet<GroupName>,
+    #[serde(default, skip_serializing_if = "SortedSet::is_empty")]
+    pub groups: SortedSet<GroupName>,
     /// One request must be answered within this; later its program is killed.
     pub timeout: Duration,
     /// How long, after the time that holders need to stop, their word is waited for until the device is asked.
@@ -225,8 +225,8 @@ pub struct FreezeWindow {
     /// How long each lasts.
     pub lasts: Duration,
     /// Which groups; all when empty.
-    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
-    pub groups: BTreeSet<GroupName>,
+    #[serde(default, skip_serializing_if = "SortedSet::is_empty")]
+    pub groups: SortedSet<GroupName>,
 }
 
 /// Times of the cluster.
@@ -288,32 +288,32 @@ pub struct Cluster {
     /// The two planes, in the order of the file.
     pub planes: [Plane; 2],
     /// The members, by id.
-    pub members: BTreeMap<MemberId, Member>,
+    pub members: SortedMap<MemberId, Member>,
     /// Observers beside the members, by id.
-    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
-    pub observers: BTreeMap<MemberId, Observer>,
+    #[serde(default, skip_serializing_if = "SortedMap::is_empty")]
+    pub observers: SortedMap<MemberId, Observer>,
     /// The services, by name.
-    pub services: BTreeMap<ServiceName, Service>,
+    pub services: SortedMap<ServiceName, Service>,
     /// The groups, by name.
-    pub groups: BTreeMap<GroupName, Group>,
+    pub groups: SortedMap<GroupName, Group>,
     /// The zones, by origin.
-    pub zones: BTreeMap<String, ZoneSettings>,
+    pub zones: SortedMap<String, ZoneSettings>,
     /// What gateways carry, by name.
-    pub routes: BTreeMap<ServiceName, GatewayRoute>,
+    pub routes: SortedMap<ServiceName, GatewayRoute>,
     /// Addresses at other sites that an observer probes, beside the members, to know whether it is isolated.
-    pub references: BTreeMap<SiteName, Vec<Endpoint>>,
+    pub references: SortedMap<SiteName, Vec<Endpoint>>,
     /// Who is told of alarms.
-    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
-    pub notify: BTreeMap<NotifyName, Notify>,
+    #[serde(default, skip_serializing_if = "SortedMap::is_empty")]
+    pub notify: SortedMap<NotifyName, Notify>,
     /// What cuts off hosts.
-    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
-    pub devices: BTreeMap<DeviceName, Device>,
+    #[serde(default, skip_serializing_if = "SortedMap::is_empty")]
+    pub devices: SortedMap<DeviceName, Device>,
     /// When nothing moves by itself.
-    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
-    pub freezes: BTreeMap<FreezeName, FreezeWindow>,
+    #[serde(default, skip_serializing_if = "SortedMap::is_empty")]
+    pub freezes: SortedMap<FreezeName, FreezeWindow>,
     /// Safety rules over groups.
-    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
-    pub rules: BTreeMap<RuleName, Rule>,
+    #[serde(default, skip_serializing_if = "SortedMap::is_empty")]
+    pub rules: SortedMap<RuleName, Rule>,
     /// How soon outages are to be over.
     #[serde(default, skip_serializing_if = "Goals::are_usual")]
     pub goals: Goals,
@@ -423,8 +423,8 @@ impl Cluster {
     }
 
     /// How many members, and how many observers (members among them), stand at each site where anybody probes.
-    pub fn sites(&self) -> BTreeMap<&SiteName, (usize, usize)> {
-        let mut sites: BTreeMap<&SiteName, (usize, usize)> = BTreeMap::new();
+    pub fn sites(&self) -> SortedMap<&SiteName, (usize, usize)> {
+        let mut sites: SortedMap<&SiteName, (usize, usize)> = SortedMap::new();
         for (id, _, site) in self.all_observers() {
             let (members, observers) = sites.entry(site).or_default();
             *members += usize::from(self.members.contains_key(&id));

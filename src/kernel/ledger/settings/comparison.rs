@@ -1,12 +1,11 @@
 //! The `[comparison]` table of the cluster file. Comparing the planes needs none of it.
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
 use crate::kernel::domain::{
-    Endpoint, GroupName, PlaneName, ProbeKind, ProbeTarget, PrometheusProbe,
+    Endpoint, GroupName, PlaneName, ProbeKind, ProbeTarget, PrometheusProbe, SortedMap, SortedSet,
 };
 use crate::kernel::insight::{LEARNING_WINDOWS, WINDOW_SECONDS};
 
@@ -18,8 +17,8 @@ pub struct ComparisonSettings {
     /// How many windows are observed before the first result.
     pub learn: u32,
     /// Groups that are not compared.
-    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
-    pub exclude: BTreeSet<GroupName>,
+    #[serde(default, skip_serializing_if = "SortedSet::is_empty")]
+    pub exclude: SortedSet<GroupName>,
     /// Queries for what users experience.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub prometheus: Option<Box<MetricSource>>,
@@ -41,7 +40,7 @@ impl Default for ComparisonSettings {
         Self {
             window: Self::WINDOW,
             learn: Self::LEARN,
-            exclude: BTreeSet::new(),
+            exclude: SortedSet::new(),
             prometheus: None,
         }
     }
@@ -93,11 +92,11 @@ pub struct MetricLabels {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct MetricSource {
     /// The server for each plane. One server may know both.
-    pub endpoints: BTreeMap<PlaneName, Endpoint>,
+    pub endpoints: SortedMap<PlaneName, Endpoint>,
     /// Path, TLS and headers of each request. It has no query and no bounds.
     pub request: PrometheusProbe,
     /// The queries, in PromQL.
-    pub queries: BTreeMap<Metric, String>,
+    pub queries: SortedMap<Metric, String>,
     /// How to read their results.
     pub labels: MetricLabels,
 }

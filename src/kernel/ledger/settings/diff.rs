@@ -1,7 +1,5 @@
 //! What differs between two configurations, in the words of the cluster file: keys, each with what was and what is.
 
-use std::collections::BTreeSet;
-
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
@@ -9,6 +7,7 @@ use serde_json::{Map, Value};
 use super::apply::with_addresses_of;
 use super::cluster::Cluster;
 use super::words::{as_written, key_as_written};
+use crate::kernel::domain::SortedSet;
 use crate::kernel::ledger::limits::CHANGES_SHOWN;
 
 /// A list whose order is its meaning: it changes as a whole.
@@ -65,7 +64,7 @@ fn in_another_order(old: &Cluster, new: &Cluster, found: &[Change]) -> Vec<Chang
 }
 
 fn tables(path: &str, was: &Map<String, Value>, is: &Map<String, Value>, found: &mut Vec<Change>) {
-    let keys: BTreeSet<&String> = was.keys().chain(is.keys()).collect();
+    let keys: SortedSet<&String> = was.keys().chain(is.keys()).collect();
     for key in keys {
         let written = key_as_written(key);
         let path = if path.is_empty() { written } else { format!("{path}.{written}") };
@@ -101,9 +100,9 @@ fn change(path: String, key: &str, was: Option<&Value>, is: Option<&Value>) -> C
 fn elements(was: &[Value], is: &[Value]) -> (Vec<Value>, Vec<Value>) {
     // Lists of the file hold texts.
     let texts =
-        |list: &[Value]| -> BTreeSet<String> { list.iter().map(Value::to_string).collect() };
+        |list: &[Value]| -> SortedSet<String> { list.iter().map(Value::to_string).collect() };
     let (before, after) = (texts(was), texts(is));
-    let beside = |list: &[Value], other: &BTreeSet<String>, inside: bool| -> Vec<Value> {
+    let beside = |list: &[Value], other: &SortedSet<String>, inside: bool| -> Vec<Value> {
         list.iter().filter(|one| other.contains(&one.to_string()) == inside).cloned().collect()
     };
     let repeated = before.len() < was.len() || after.len() < is.len();

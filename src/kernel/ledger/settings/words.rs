@@ -4,8 +4,6 @@
 mod values;
 mod zones;
 
-use std::collections::BTreeMap;
-
 use serde_json::{Map, Value, json};
 
 use values::{filled, named, put, span, table};
@@ -16,7 +14,7 @@ use super::cluster::{
 };
 use super::comparison::{ComparisonSettings, MetricSource};
 use crate::kernel::domain::{
-    BasicAuth, Decimal, Endpoint, PlaneName, ProbeKind, ProbeTarget, RequestFields,
+    BasicAuth, Decimal, Endpoint, PlaneName, ProbeKind, ProbeTarget, RequestFields, SortedMap,
 };
 use crate::kernel::drill::{AbortRule, RegularDrill};
 use crate::kernel::health::{Check, Require, Service};
@@ -79,7 +77,7 @@ fn member(member: &Member) -> Value {
 }
 
 /// By plane.
-type Endpoints<'a> = BTreeMap<&'a PlaneName, &'a Endpoint>;
+type Endpoints<'a> = SortedMap<&'a PlaneName, &'a Endpoint>;
 
 fn endpoints(check: &Check) -> Endpoints<'_> {
     check.targets.iter().map(|(plane, target)| (plane, &target.endpoint)).collect()
@@ -138,7 +136,7 @@ fn rule(rule: &Rule) -> Value {
 /// A service's own endpoints are those of most of its checks: the others write theirs.
 fn service(service: &Service) -> Value {
     let Service { critical, checks, require, calls } = service;
-    let mut shared: BTreeMap<Endpoints<'_>, usize> = BTreeMap::new();
+    let mut shared: SortedMap<Endpoints<'_>, usize> = SortedMap::new();
     for check in checks.values() {
         *shared.entry(endpoints(check)).or_default() += 1;
     }

@@ -1,13 +1,12 @@
 //! Shifts, at apply: the leader says how the planes compare, and every step follows from that, on every node alike.
 
-use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use super::command::{ShiftCommand, Steer, SteerCommand};
 use super::next::{Next, next_of_shift};
 use super::state::ShiftKey;
 use crate::kernel::domain::{
-    Epoch, Field, GroupName, LedgerTime, Reason, Reasons, ShiftId, Verdict, reasons,
+    Epoch, Field, GroupName, LedgerTime, Reason, Reasons, ShiftId, SortedSet, Verdict, reasons,
 };
 use crate::kernel::drill::DrillKind;
 use crate::kernel::ledger::author::{millis, shortened};
@@ -110,7 +109,7 @@ pub fn against_shift(ledger: &Ledger, group: &GroupName, steps: &[u8]) -> Vec<Re
         obstacles.push(reasons::too_many_shifts(&limits::SHIFTS_AT_ONCE));
     }
     // It wants all that a planned switchover wants, for it ends with one.
-    obstacles.extend(drill_obstacles(ledger, group, DrillKind::Switch, &BTreeSet::new()));
+    obstacles.extend(drill_obstacles(ledger, group, DrillKind::Switch, &SortedSet::new()));
     obstacles.extend(not_a_ladder(steps));
     obstacles
 }

@@ -1,11 +1,10 @@
 //! The shifts that the ledger keeps.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 
-use crate::kernel::domain::{GroupName, LedgerTime, ShiftId};
+use crate::kernel::domain::{GroupName, LedgerTime, ShiftId, SortedMap};
 use crate::kernel::ledger::limits;
 use crate::kernel::ledger::store::store;
 use crate::kernel::shift::{Event, Shift, State};
@@ -14,9 +13,9 @@ use crate::kernel::shift::{Event, Shift, State};
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Shifts {
     /// Those that go on, and the newest of the others.
-    pub kept: BTreeMap<ShiftId, Arc<Shift>>,
+    pub kept: SortedMap<ShiftId, Arc<Shift>>,
     /// Those that go on.
-    pub live: BTreeMap<GroupName, ShiftId>,
+    pub live: SortedMap<GroupName, ShiftId>,
 }
 
 store! {

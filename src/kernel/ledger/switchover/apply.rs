@@ -1,6 +1,5 @@
 //! The steps of switchovers, at apply: how one begins, what each step changes, and where the route leads then.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use super::budget::dwells_from;
@@ -12,7 +11,7 @@ use super::kept::SwitchoverKey;
 use super::passed_over::passed_over_by;
 use super::step::Step;
 use crate::kernel::domain::{
-    Epoch, GroupName, PlaneName, QuestionId, Reason, Route, SwitchoverId, reasons,
+    Epoch, GroupName, PlaneName, QuestionId, Reason, Route, SortedMap, SwitchoverId, reasons,
 };
 use crate::kernel::ledger::approval::apply::{ask_is_moot, end_proposals};
 use crate::kernel::ledger::drill::status::{drill_leaves_healthy, of_drill};
@@ -49,7 +48,7 @@ pub(crate) fn new_switchover(
         by: by.into(),
         cause,
         question: None,
-        ballots: BTreeMap::new(),
+        ballots: SortedMap::new(),
         guards: None,
         handover: Handover::default(),
         impact: Impact::default(),

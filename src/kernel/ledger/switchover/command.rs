@@ -1,10 +1,10 @@
 //! What is said of switches in the log.
 
-use std::collections::BTreeSet;
-
 use serde::{Deserialize, Serialize};
 
-use crate::kernel::domain::{Epoch, GroupName, PlaneName, Reason, RuleName, SwitchoverId};
+use crate::kernel::domain::{
+    Epoch, GroupName, PlaneName, Reason, RuleName, SortedSet, SwitchoverId,
+};
 use crate::kernel::ledger::author::RequestKey;
 use crate::kernel::switchover::{AcceptedLoss, Hook, Intervention, Kind};
 
@@ -86,8 +86,8 @@ pub struct SwitchCommand {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub accept_loss: Option<AcceptedLoss>,
     /// Safety rules that are not to stand in the way. Since ruleset 6.
-    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
-    pub overrides: BTreeSet<RuleName>,
+    #[serde(default, skip_serializing_if = "SortedSet::is_empty")]
+    pub overrides: SortedSet<RuleName>,
     /// Whether `by` has the role `proposer`. Since ruleset 11.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub proposer: bool,

@@ -11,7 +11,7 @@ pub(super) struct BothForms {
     pub(super) legacy: Ledger,
     pub(super) structured: Ledger,
     /// Every string of the commands so far.
-    given: BTreeSet<String>,
+    given: SortedSet<String>,
     stopped: bool,
 }
 

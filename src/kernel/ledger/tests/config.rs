@@ -28,7 +28,7 @@ fn check(port: u16) -> Check {
         })
     };
     Check {
-        targets: BTreeMap::from([
+        targets: SortedMap::from([
             (plane("east"), target("10.0.0.1")),
             (plane("west"), target("10.0.0.2")),
         ]),

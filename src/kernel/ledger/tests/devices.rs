@@ -13,7 +13,7 @@ fn rack() -> DeviceName {
     DeviceName::new("rack").expect("a good name")
 }
 
-fn fences(fence: u64) -> BTreeMap<GroupName, u64> {
+fn fences(fence: u64) -> SortedMap<GroupName, u64> {
     [(group("shop"), fence)].into()
 }
 
@@ -42,7 +42,7 @@ impl Book {
     pub(super) fn with_device() -> Self {
         let mut cluster = exclusive();
         let hosts = [host("east-1"), host("east-2")].into();
-        let (groups, timeout, after) = (BTreeSet::new(), secs(5), secs(1));
+        let (groups, timeout, after) = (SortedSet::new(), secs(5), secs(1));
         cluster.devices.insert(rack(), Device { hosts, groups, timeout, after });
         let mut book = Self::empty();
         book.log(vec![Command::Raise { ruleset: LEASES_SINCE }]);

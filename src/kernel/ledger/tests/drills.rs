@@ -25,7 +25,7 @@ impl Book {
             group: group(name),
             goal_ms: Some(3_000),
             stay_ms: 60_000,
-            overrides: BTreeSet::new(),
+            overrides: SortedSet::new(),
             reason: "weekly".to_owned(),
         }
     }

@@ -39,7 +39,7 @@ fn drawn(dice: &mut Dice, round: usize) -> Book {
         }
     }
     if dice.chance(40) {
-        let of: BTreeSet<GroupName> = [group("shop"), group("mail")].into();
+        let of: SortedSet<GroupName> = [group("shop"), group("mail")].into();
         let demand = match dice.next() % 3 {
             0 => Demand::AtLeast { count: 1 },
             1 => Demand::AtMost { count: 1, yields: [group("mail")].into() },
@@ -106,12 +106,12 @@ fn refusal(outcome: Outcome) -> Option<RefusalReason> {
     if let Outcome::Refused(reason) = outcome { Some(reason) } else { None }
 }
 
-fn names(dice: &mut Dice) -> BTreeSet<RuleName> {
+fn names(dice: &mut Dice) -> SortedSet<RuleName> {
     let unknown = || RuleName::new("no-such-rule").expect("a good name");
     match dice.next() % 4 {
         0 => [both()].into(),
         1 => [unknown()].into(),
-        _ => BTreeSet::new(),
+        _ => SortedSet::new(),
     }
 }
 

@@ -9,7 +9,7 @@ fn crowd(ruleset: u32, more: usize) -> Book {
     for name in (0..more).map(|number| format!("g{number}")) {
         let served = Service {
             critical: true,
-            checks: BTreeMap::new(),
+            checks: SortedMap::new(),
             require: Require::All,
             calls: Vec::new(),
         };

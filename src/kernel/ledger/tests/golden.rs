@@ -327,7 +327,7 @@ fn there_is_a_golden_file_for_each_command() {
     story_3(&mut each);
     story_4(&mut each);
     later_stories(&mut each);
-    let told: BTreeSet<&str> = all.iter().map(|(_, command)| name(command)).collect();
+    let told: SortedSet<&str> = all.iter().map(|(_, command)| name(command)).collect();
     assert_eq!(told.len(), 51);
     for (file, command) in all {
         assert!(file.starts_with(name(&command)), "{file}");
@@ -368,7 +368,7 @@ fn a_snapshot_of_ruleset_2_reads_and_goes_on() {
 #[test]
 fn a_snapshot_of_ruleset_3_reads_and_goes_on() {
     let book = story_3(|_, _| {});
-    let kinds: BTreeSet<&str> =
+    let kinds: SortedSet<&str> =
         book.ledger.events().kept.iter().map(|event| event.kind.as_str()).collect();
     for kind in ["ask", "alarm", "login", "freeze", "drain"] {
         assert!(kinds.contains(kind), "{kind}: {kinds:?}");

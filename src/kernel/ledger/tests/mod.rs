@@ -39,7 +39,6 @@ mod settings;
 mod shifts;
 mod switchovers;
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use settings::{settings, zone};
@@ -47,8 +46,8 @@ use settings::{settings, zone};
 use super::*;
 use crate::kernel::domain::{
     AccessRole, AlarmId, AskId, Epoch, EventId, GroupName, Incarnation, LedgerTime, MemberId,
-    MemberName, NotifyName, PlaneName, PrincipalName, QuestionId, ServiceName, SiteName, StatePair,
-    SwitchoverId, WallTime,
+    MemberName, NotifyName, PlaneName, PrincipalName, QuestionId, ServiceName, SiteName, SortedMap,
+    SortedSet, StatePair, SwitchoverId, WallTime,
 };
 use crate::kernel::domain::{Reason, Reasons};
 use crate::kernel::health::{Require, Service};
@@ -73,7 +72,7 @@ fn secs(seconds: u64) -> Duration {
 }
 
 /// `"web=du imap=uu"` as states.
-fn states(text: &str) -> BTreeMap<ServiceName, StatePair> {
+fn states(text: &str) -> SortedMap<ServiceName, StatePair> {
     let pair = |word: &str| {
         let (name, letters) = word.split_once('=').expect("name=letters");
         (service(name), StatePair::from(letters))
@@ -213,7 +212,7 @@ impl Book {
             reason: "test".to_owned(),
             idempotency: None,
             accept_loss: None,
-            overrides: BTreeSet::new(),
+            overrides: SortedSet::new(),
             proposer: false,
         }
     }
@@ -232,7 +231,7 @@ impl Book {
         Command::Freeze {
             request: key(1, self.counter),
             by: "operator".to_owned(),
-            groups: BTreeSet::new(),
+            groups: SortedSet::new(),
             on,
             reason: "release".to_owned(),
             for_ms: None,
@@ -414,7 +413,7 @@ fn cluster() -> Cluster {
     };
     let served = |critical| Service {
         critical,
-        checks: BTreeMap::new(),
+        checks: SortedMap::new(),
         require: Require::All,
         calls: Vec::new(),
     };
@@ -422,23 +421,23 @@ fn cluster() -> Cluster {
         name: MemberName::new("test").expect("a good name"),
         planes: ["east", "west"].map(|name| Plane { name: plane(name), site: site(name) }),
         members: [(1, "east"), (2, "west"), (3, "third")].map(member).into(),
-        observers: BTreeMap::new(),
+        observers: SortedMap::new(),
         services: [("web", true), ("stats", false), ("imap", true)]
             .map(|(name, critical)| (service(name), served(critical)))
             .into(),
-        groups: BTreeMap::from([
+        groups: SortedMap::from([
             (group("shop"), settings(&["web", "stats"])),
             (group("mail"), settings(&["imap"])),
         ]),
         zones: ["shop", "mail"].map(zone).into(),
-        routes: BTreeMap::new(),
-        references: BTreeMap::new(),
-        notify: BTreeMap::new(),
-        devices: BTreeMap::new(),
-        freezes: BTreeMap::new(),
+        routes: SortedMap::new(),
+        references: SortedMap::new(),
+        notify: SortedMap::new(),
+        devices: SortedMap::new(),
+        freezes: SortedMap::new(),
         goals: Goals::default(),
         comparison: Default::default(),
-        rules: BTreeMap::new(),
+        rules: SortedMap::new(),
         timing: Timing {
             tick: Duration::from_millis(50),
             heartbeat: Duration::from_millis(100),

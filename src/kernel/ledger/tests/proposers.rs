@@ -16,7 +16,7 @@ fn book() -> Book {
 }
 
 fn proposer_token() -> TokenChange {
-    let (role, groups, hash) = (AccessRole::Proposer, BTreeSet::new(), "ab".repeat(32));
+    let (role, groups, hash) = (AccessRole::Proposer, SortedSet::new(), "ab".repeat(32));
     TokenChange::Create { role, groups, hash, expires: None }
 }
 

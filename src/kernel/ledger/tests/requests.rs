@@ -88,7 +88,7 @@ fn a_freeze_of_an_unknown_group_freezes_none() {
     let Command::Freeze { request, by, on, reason, .. } = book.freeze(true) else {
         panic!("a freeze")
     };
-    let groups = BTreeSet::from([group("shop"), group("nothing")]);
+    let groups = SortedSet::from([group("shop"), group("nothing")]);
     let outcome = book.settle(Command::Freeze {
         request,
         by,
@@ -120,7 +120,7 @@ fn nothing_is_frozen_or_drained_before_there_is_a_configuration() {
         reason,
         idempotency: None,
         accept_loss: None,
-        overrides: BTreeSet::new(),
+        overrides: SortedSet::new(),
         proposer: false,
     };
     let outcome = book.settle(Command::Switch(command));

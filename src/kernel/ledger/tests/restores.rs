@@ -20,7 +20,7 @@ fn restore_of(backup: &Ledger, generation: u32) -> Restore {
         name: config.name.clone(),
         members: members.collect(),
         text: "text".to_owned(),
-        routes: BTreeMap::new(),
+        routes: SortedMap::new(),
         keep_ruleset: false,
         at: WallTime(1_800_000_000_000),
         by: "ann".to_owned(),

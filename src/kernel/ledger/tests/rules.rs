@@ -90,7 +90,7 @@ fn of_groups_that_depend_on_each_other_one_is_drilled_at_a_time() {
     let mut book = ruled(Demand::Gate { groups: [group("mail")].into() }, &["shop"]);
     book.start(DrillKind::Outage, "mail");
     let obstacles =
-        drill_obstacles(&book.ledger, &group("shop"), DrillKind::Controllers, &BTreeSet::new());
+        drill_obstacles(&book.ledger, &group("shop"), DrillKind::Controllers, &SortedSet::new());
     assert!(obstacles[0].legacy().contains("shop and mail depend on each other"), "{obstacles:?}");
 }
 

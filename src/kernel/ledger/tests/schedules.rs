@@ -13,7 +13,7 @@ pub(super) fn regular() -> RegularDrill {
     let (at, zone) = ("0 3 * * tue".to_owned(), "Europe/Berlin".to_owned());
     let when = Written { at, zone, ..Written::default() };
     let (kind, stay, late) = (DrillKind::DryRun, Duration::ZERO, Duration::from_secs(60));
-    RegularDrill { when, kind, stay, goal: None, late, overrides: BTreeSet::new() }
+    RegularDrill { when, kind, stay, goal: None, late, overrides: SortedSet::new() }
 }
 
 #[test]
@@ -60,7 +60,7 @@ fn so_many_agents_that_never_said_that_they_had_stopped_are_remembered_and_fewer
         let agent = holder(&format!("more-{n}"), 100 + n as u128);
         assert_eq!(
             book.register(&agent, "east", "shop"),
-            Outcome::Leases { refused: BTreeMap::new() }
+            Outcome::Leases { refused: SortedMap::new() }
         );
     }
     let Outcome::Switchover(id, _) = book.switch(Kind::Forced, "shop", "west") else {

@@ -49,7 +49,7 @@ pub(super) fn zone(name: &str) -> (String, ZoneSettings) {
             addresses: [("east", "10.0.0.1"), ("west", "10.0.0.2")]
                 .map(|(at, text)| (plane(at), address(text)))
                 .into(),
-            aliases: BTreeMap::new(),
+            aliases: SortedMap::new(),
         }],
         fixed: Fixed::default(),
         cut_off: CutOff::ServeStale,

@@ -1,10 +1,8 @@
 //! What is logged when a person finishes an upgrade.
 
-use std::collections::BTreeSet;
-
 use serde::{Deserialize, Serialize};
 
-use crate::kernel::domain::MemberName;
+use crate::kernel::domain::{MemberName, SortedSet};
 use crate::kernel::ledger::RequestKey;
 
 /// A person wants a ruleset in force now. The leader logs `Raise` first, which every version understands.
@@ -17,6 +15,6 @@ pub struct UpgradeCommand {
     /// The ruleset.
     pub ruleset: u32,
     /// The members that were not asked, because they are lost.
-    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
-    pub lost: BTreeSet<MemberName>,
+    #[serde(default, skip_serializing_if = "SortedSet::is_empty")]
+    pub lost: SortedSet<MemberName>,
 }

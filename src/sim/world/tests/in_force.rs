@@ -128,7 +128,7 @@ fn a_decision_whose_record_does_not_explain_it_is_found() {
         let mut view = view.clone();
         let mut ledger = serde_json::to_value(view.ledger.as_ref()).expect("it is written");
         let written = ledger["switchovers"].clone();
-        let mut switchovers: BTreeMap<SwitchoverId, Switchover> =
+        let mut switchovers: SortedMap<SwitchoverId, Switchover> =
             serde_json::from_value(written).expect("as it was written");
         switchovers.values_mut().for_each(change);
         ledger["switchovers"] = serde_json::to_value(switchovers).expect("it is written");

@@ -1,6 +1,5 @@
 //! The server asked by a resolver of another make.
 
-use std::collections::BTreeSet;
 use std::net::IpAddr;
 
 use hickory_resolver::Resolver;
@@ -11,6 +10,7 @@ use hickory_resolver::net::runtime::TokioRuntimeProvider;
 use hickory_resolver::proto::rr::RecordType;
 
 use super::*;
+use crate::kernel::domain::SortedSet;
 use crate::kernel::zone::EpochRecord;
 
 #[tokio::test]
@@ -38,7 +38,7 @@ async fn a_resolver_of_another_make_understands_the_answers() {
     .unwrap();
 
     let shop = resolver.lookup_ip("shop.biplane.test.").await.unwrap();
-    let shop: BTreeSet<IpAddr> = shop.iter().collect();
+    let shop: SortedSet<IpAddr> = shop.iter().collect();
     assert_eq!(shop, [[10, 1, 0, 1].into(), "2001:db8::1".parse().unwrap()].into());
     let epoch = resolver.lookup("_biplane.shop.biplane.test.", RecordType::TXT).await.unwrap();
     assert!(epoch.message().metadata.authoritative);

@@ -45,7 +45,7 @@ fn says(trio: &mut Trio, agent: &Agent, stopped: bool) {
     let epoch = trio.view(1).routes[&group("shop")].epoch;
     let unwell = Unwell { plane: agent.plane.clone(), epoch, stopped };
     let (holder, unwell) = (agent.holder.clone(), [(group("shop"), unwell)].into());
-    let reply = trio.ask_action(2, Action::Started { holder, acts: BTreeMap::new(), unwell });
+    let reply = trio.ask_action(2, Action::Started { holder, acts: SortedMap::new(), unwell });
     assert!(matches!(&reply, Response::Leases { refused } if refused.is_empty()), "{reply:?}");
     trio.run(ms(100));
 }

@@ -1,7 +1,5 @@
 //! Records of switchovers, for people and the API.
 
-use std::collections::BTreeMap;
-
 use crate::kernel::controller::compare::advice;
 use crate::kernel::controller::view::guards::guard_words;
 use crate::kernel::controller::view::published::View;
@@ -10,7 +8,7 @@ use crate::kernel::controller::{
     SwitchoverRecord,
 };
 use crate::kernel::domain::{
-    HealthState, PlaneName, Reasons, ServiceName, StatePair, SwitchoverId,
+    HealthState, PlaneName, Reasons, ServiceName, SortedMap, StatePair, SwitchoverId,
 };
 use crate::kernel::ledger;
 use crate::kernel::switchover::Delay;
@@ -42,11 +40,11 @@ impl View {
 
     pub(crate) fn record(&self, s: &Switchover) -> SwitchoverRecord {
         let planes = self.cluster.as_ref().map(|config| config.planes.each_ref().map(|p| &p.name));
-        let by_plane = |pair: &StatePair| -> BTreeMap<PlaneName, HealthState> {
+        let by_plane = |pair: &StatePair| -> SortedMap<PlaneName, HealthState> {
             let names = planes.into_iter().flatten();
             names.zip(pair.0).map(|(plane, state)| (plane.clone(), state)).collect()
         };
-        let by_service = |states: &BTreeMap<ServiceName, StatePair>| {
+        let by_service = |states: &SortedMap<ServiceName, StatePair>| {
             states.iter().map(|(service, pair)| (service.clone(), by_plane(pair))).collect()
         };
         SwitchoverRecord {

@@ -77,7 +77,7 @@ fn who_is_given_another_seat_says_anew_that_its_service_is_not_well() {
     bench.pass(600);
     assert_eq!(bench.unwell(), Some(true), "it was said again until it was heard");
     assert_eq!(bench.tenure.resign(&holder()), Ok(()));
-    bench.put(AgentInput::UnwellTold { told: BTreeMap::new(), unseated: BTreeSet::new() });
+    bench.put(AgentInput::UnwellTold { told: SortedMap::new(), unseated: SortedSet::new() });
     let refused = Refusal::NotRegistered {};
     let renewal = Renewal {
         holder: holder(),
