@@ -4,9 +4,13 @@ use super::entry::{Entry, build, catalogue};
 
 catalogue! {
     client_certificate_expired(name) =
-        "the certificate of client {name} has expired: issue another one with `biplane certificate {name}`, or revoke the name";
+        "the certificate of client {name} has expired: issue another one with `biplane certificate {name}`, or revoke the name"
+        => "the certificate of client {name} has expired: issue another one with \
+            `biplane certificate {name} --cluster CLUSTER --role ROLE`, or revoke the name";
     client_certificate_expiring(name, days) =
-        "the certificate of client {name} expires in {days} days: issue another one with `biplane certificate {name}`";
+        "the certificate of client {name} expires in {days} days: issue another one with `biplane certificate {name}`"
+        => "the certificate of client {name} expires in {days} days: issue another one with \
+            `biplane certificate {name} --cluster CLUSTER --role ROLE`";
     logins_failed(count, name, from) = "{count} failed logins at {name}, the last from {from}";
     token_created(name, role, by) = "token of {name} made, {role}, by {by}"
         => "token {name} created with role {role}, by {by}";

@@ -6,11 +6,11 @@ catalogue! {
     certificate_expired(name) =
         "the certificate of controller {name} has expired, so the others reject it; renew it: \
          docs/guides/access-control.md"
-        => "the certificate of controller {name} has expired, so the others reject it: run `biplane certificate renew {name}`";
+        => "the certificate of {name} has expired, so the controllers reject it: run `biplane certificate renew {name}`";
     certificate_expiring(name, days) =
         "the certificate of controller {name} expires in {days} days, and then the others reject it; renew it: \
          docs/guides/access-control.md"
-        => "the certificate of controller {name} expires in {days} days, and then the others reject it: run \
+        => "the certificate of {name} expires in {days} days, and then the controllers reject it: run \
             `biplane certificate renew {name}`";
     certificate_files_rejected(name, why) =
         "controller {name} does not use its changed certificate files, and keeps the old ones: {why}";
