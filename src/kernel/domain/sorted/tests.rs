@@ -34,7 +34,7 @@ fn step() -> impl Strategy<Value = Step> {
         1 => keys().prop_map(Step::Count),
         2 => (0..KEYS, 0..KEYS, 2..40_usize).prop_map(|(a, b, spare)| Step::Remove(a, b, spare)),
         1 => any::<u8>().prop_map(Step::PopFirst),
-        1 => (0..KEYS, 0..KEYS, 1..40_u16).prop_map(|(a, b, spare)| Step::Retain(a, b, spare)),
+        1 => (0..KEYS, 0..KEYS, 0..10_u32).prop_map(|(a, b, log)| Step::Retain(a, b, 1 << log)),
         1 => (1..9_u16).prop_map(Step::TakeIf),
         1 => (0..KEYS, any::<bool>()).prop_map(|(key, upper)| Step::SplitOff(key, upper)),
     ]
@@ -172,6 +172,15 @@ proptest! {
             assert_eq!(hash_of(x) == hash_of(y), model_x == model_y);
         }
     }
+}
+
+#[test]
+fn retain_leaves_no_empty_run() {
+    let mut map: SortedMap<u16, usize> = (0..KEYS).map(|key| (key, 0)).collect();
+    map.retain(|key, _| (200..300).contains(key));
+    same(&map, &(200..300).map(|key| (key, 0)).collect());
+    map.retain(|_, _| false);
+    same(&map, &BTreeMap::new());
 }
 
 #[test]
