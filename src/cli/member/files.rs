@@ -32,15 +32,18 @@ pub(super) struct FileArgs {
 }
 
 impl FileArgs {
+    /// The directory of the CA, if its certificate and key can be read.
     pub(super) fn authority(&self, context: &Context) -> Result<PathBuf, Failure> {
         let client = Surroundings::of_this_process(context.shared.dir.clone()).directory().ok();
         let mut usual = [PathBuf::from(".")].into_iter().chain(client);
-        self.authority.clone().or_else(|| usual.find(|dir| dir.join(KEY).exists())).ok_or_else(|| {
+        let dir = self.authority.clone().or_else(|| usual.find(|dir| dir.join(KEY).exists()));
+        let dir = dir.ok_or_else(|| {
             Failure::failed(
                 "the controller needs a certificate, and ca.key is not in the current directory or the client's",
                 "name the directory that `biplane init` wrote: --authority DIR",
             )
-        })
+        })?;
+        authority_dir::open(&dir).map(|_| dir)
     }
 
     /// Writes the cluster file, a new key and its certificate.

@@ -198,9 +198,10 @@ impl Active {
             );
             told.push_str(&wrapped(&line, "  "));
         }
-        if old.member_address != new.member_address || old.api_address != new.api_address {
+        let moves = old.member_address != new.member_address || old.api_address != new.api_address;
+        if moves || old.name != new.name {
             let line = "note: when this is done, put the output of `biplane config show` in cluster.toml of the authority's \
-                        directory. `certificate renew` takes the addresses from there";
+                        directory. `certificate renew` takes the names and addresses from there";
             told.push_str(&wrapped(line, "  "));
         }
         told

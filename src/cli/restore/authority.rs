@@ -3,8 +3,12 @@
 use std::path::Path;
 
 use crate::cli::reach;
-use crate::config::parse_cluster;
+use crate::config::{parse_cluster, parse_node};
+use crate::edge::identity::Trust;
 use crate::kernel::ledger::Ledger;
+
+/// The settings of a controller that runs from the systemd unit.
+const INSTALLED: &str = "/etc/biplane/node.toml";
 
 /// A warning if the cluster file in `dir` has another name than the backup's, or none of its controllers' addresses.
 pub(super) fn of_another_cluster(dir: &Path, backup: &Ledger) -> Option<String> {
@@ -20,6 +24,27 @@ pub(super) fn of_another_cluster(dir: &Path, backup: &Ledger) -> Option<String> 
              Gateways, agents and clients reject the CA of another cluster. If it is\n  \
              one, run the command again with the right --authority",
             file.display()
+        )
+    })
+}
+
+/// A warning if `ca.crt` in `dir` differs from that of the controller whose data is in `survivor`. Its `node.toml` is looked for
+/// where `biplane init` and the systemd unit have it; without one, there is no warning.
+pub(super) fn differs_from_survivor(dir: &Path, survivor: &Path) -> Option<String> {
+    let survivor = survivor.canonicalize().ok()?;
+    let files = [survivor.with_file_name("node.toml"), INSTALLED.into()];
+    let mut nodes = files.iter().filter_map(|file| parse_node(file, &reach::read(file).ok()?).ok());
+    let node = nodes.find(|node| node.data_dir.canonicalize().is_ok_and(|dir| dir == survivor))?;
+    let file = dir.join("ca.crt");
+    let (named, used) = (Trust::read(&file).ok()?, Trust::read(&node.ca).ok()?);
+    (!named.includes(&used) || !used.includes(&named)).then(|| {
+        format!(
+            "{} differs from the CA of controller {}:\n  {}\n  \
+             With a copy from before a change of the CA, the controllers reject each\n  \
+             other. If it is one, run the command again with the current --authority",
+            file.display(),
+            node.member,
+            node.ca.display()
         )
     })
 }

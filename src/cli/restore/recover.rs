@@ -3,7 +3,7 @@
 
 use std::path::{Path, PathBuf};
 
-use super::{NewCluster, Plan, files, report};
+use super::{NewCluster, Plan, authority, files, report};
 use crate::cli::exit::{Exit, Failure};
 use crate::cli::{Context, backup, print};
 use crate::edge::storage::{STORE_FILE, StoreError, Survivor};
@@ -38,6 +38,7 @@ pub(in crate::cli) fn run(args: &RecoverArgs, context: &Context) -> Result<Exit,
     let found = config.zip(Backup::of(ledger, last_entry));
     let (config, backup) = found.ok_or_else(|| unusable("it holds no configuration".to_owned()))?;
     check_members(&config, best, &survivors, &args.lost)?;
+    let other_ca = authority::differs_from_survivor(&args.new.authority, dir);
     if !context.shared.json {
         let lost: Vec<&str> = args.lost.iter().map(MemberName::as_str).collect();
         print(&format!("{} has the newest log:\n{}", dir.display(), backup::described(&backup)));
@@ -47,9 +48,14 @@ pub(in crate::cli) fn run(args: &RecoverArgs, context: &Context) -> Result<Exit,
                 "warning: an earlier recovery has used it. If that cluster ran, its log is lost\n",
             );
         }
+        // The run that only shows the routes ends before the report.
+        if let Some(warning) = &other_ca {
+            print(&format!("warning: {warning}\n"));
+        }
     }
 
-    let plan = Plan::new(&args.new, &backup, (false, false), context)?;
+    let mut plan = Plan::new(&args.new, &backup, (false, false), context)?;
+    plan.warnings.extend(other_ca);
     plan.claim_generation()?;
     let file = dir.join("recovered.backup");
     backup::write(&file, &backup.to_bytes())?;

@@ -75,6 +75,8 @@ fn notes(plan: &Plan<'_>) -> Vec<String> {
 fn next_steps(plan: &Plan<'_>) -> Vec<String> {
     let (out, cluster) = (plan.new.out.display(), &plan.file.cluster);
     let mut next = Vec::new();
+    // Without its directory, a command for the rehearsal would go to the real cluster.
+    let biplane = if plan.isolated { format!("biplane --dir {out}") } else { "biplane".to_owned() };
     if plan.isolated {
         next.push(format!("start each controller: biplane node {out}/NAME/node.toml"));
     } else {
@@ -97,24 +99,26 @@ fn next_steps(plan: &Plan<'_>) -> Vec<String> {
         match (tenure.fence_standing(), plan.ledger.routes().get(group)) {
             (Some(fence), Some(route)) if tenure.awaits_certificate() => next.push(format!(
                 "{group} is stopped until two people confirm that the old controllers are off:\n     \
-                 biplane switch {group} --certify-fenced {}\n     \
+                 {biplane} switch {group} --certify-fenced {}\n     \
                  Then it starts on {}: make sure that this plane has the last writes.\n     \
                  If its lease was made longer after the backup, wait that long first.",
                 fence.plane, route.plane
             )),
             (_, Some(route)) if plan.ledger.is_exclusive(group) => next.push(format!(
-                "{group} is stopped. When the old controllers are off:\n     biplane switch {group} --to {} --forced",
+                "{group} is stopped. When the old controllers are off:\n     {biplane} switch {group} --to {} --forced",
                 route.plane
             )),
             _ => {}
         }
     }
-    next.push("revoke again what was revoked after the backup: biplane token list".to_owned());
+    next.push(format!(
+        "revoke again what was revoked after the backup:\n     {biplane} token list"
+    ));
     let was_frozen = plan.backup.ledger.groups().values().any(|group| group.frozen.is_some());
     next.push(if was_frozen {
-        "allow automatic failover again, for each group that was not frozen before:\n     biplane thaw GROUP".to_owned()
+        format!("allow automatic failover again, for each group that was not frozen before:\n     {biplane} thaw GROUP")
     } else {
-        "allow automatic failover again: biplane thaw --all".to_owned()
+        format!("allow automatic failover again: {biplane} thaw --all")
     });
     next
 }

@@ -14,6 +14,7 @@ pub(super) const TOUR: &[&[Step]] = &[&[
     Until("biplane config show"),
     Do("kill -9 $c; rm -r prod/c/data"),
     Await("$ biplane member list"),
+    Do("! biplane member replace c --authority nonesuch --out x 2> said && grep ca.crt said"),
     Do("biplane init other && ! biplane member replace c --authority other --out x 2> said"),
     Do("grep 'is not that of controller a, b' said && test ! -e x"),
     Do("! biplane upgrade finish --lost d 2> said && grep 'no controller `d`' said"),

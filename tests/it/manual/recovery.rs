@@ -29,6 +29,10 @@ const BACK_UP: &[Step] = &[
     Do("! biplane backup prod/ca.key && grep 'PRIVATE KEY' prod/ca.key"),
     Do("head -c -1 shop.backup > cut; { biplane backup --check cut || true; } |& grep damaged"),
     Run("--isolated"),
+    Do("biplane restore shop.backup trial2 --isolated --routes backup > trial.txt"),
+    Do(
+        "grep 'dir trial2 switch db' trial.txt && ! grep -E 'biplane (switch|token|thaw)' trial.txt",
+    ),
     Do(
         "{ biplane restore shop.backup x --authority prod --routes backup || true; } |& grep answers",
     ),
@@ -58,6 +62,9 @@ const RECOVER: &[Step] = &[
     Do("refuses majority recover new --authority prod --from prod/a/data --from prod/c/data"),
     Do("refuses exactly recover new --authority prod --from prod/a/data --lost b"),
     Do("refuses 'ca.key: --authority' recover new --from prod/a/data --lost b,c"),
+    Do("biplane init stale"),
+    Do("refuses 'CA of controller a' recover new --authority stale --from prod/a/data --lost b,c"),
+    Do("! refuses 'CA of' recover new --authority prod --from prod/a/data --lost b,c"),
     DATA,
     Fails("--lost b,c --look 127.0.0.1:7460\n"),
     Do("test ! -e new && test ! -e prod/restores"),
