@@ -147,6 +147,14 @@ fn routes_are_troubled(world: &mut World, prometheus: &mut Prometheus) {
     prometheus.fires("a gateway is frozen and a plane ends", &names);
     world.gateway_process().signal(Signal::CONT);
     world.start_plane(EAST);
+    // A switch to a plane that still counts as down is given up after two seconds.
+    until(LIMIT, || {
+        let status = world.api().get("/v1/status")?;
+        let shop =
+            status["groups"].as_array().into_iter().flatten().find(|it| it["name"] == "shop");
+        let east = &shop.ok_or("no shop")?["services"][0]["planes"]["east"];
+        if east["verdict"] == "up" { Ok(()) } else { Err(east.to_string()) }
+    });
     until(LIMIT, || world.api().switch(EAST, "back"));
     last_is(world, "done");
     prometheus.fires("moved by hand", &["BiplaneSwitchedOver"]);

@@ -21,7 +21,8 @@ fn nothing_is_offered_from_old_data_and_the_login_works_at_every_controller() {
     page.visit("about:blank");
     page.comes("location.href === 'about:blank'");
     page.visit(link);
-    page.shows("All 3 groups are healthy");
+    // The used code raises the alarm `logins`, which changes the headline.
+    page.shows("Logged in as admin");
     page.view("group/shop", "What a failover needs");
     page.press("Switch to west…");
     page.shows("Nothing prevents this.");
