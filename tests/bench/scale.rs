@@ -27,25 +27,35 @@ const SIZE: Size = Size {
 
 /// Measures.
 pub(crate) fn run(rounds: usize) {
+    let given = std::env::var("BIPLANE_GROUPS").ok().map(|text| text.parse().expect("a number"));
+    let groups = given.unwrap_or(GROUPS);
     let mut spans = Vec::new();
     let (mut memory, mut most) = (0, 0);
     for _ in 0..rounds {
         let began = Instant::now();
-        let mut cluster = Cluster::steady(SIZE);
+        let mut cluster = Cluster::steady(Size { groups, ..SIZE });
         println!("    steady after {:.1?}", began.elapsed());
         // What starting took goes back to the system only bit by bit; both are told.
         memory = memory.max(highest(&cluster, "VmRSS"));
-        spans.push(one(&mut cluster));
+        spans.push(one(&mut cluster, groups));
         most = most.max(highest(&cluster, "VmHWM"));
         slowest_turns(&cluster);
     }
     figure::spans(
-        "10,000 routes published on all nodes after the first verdict",
+        &format!("{groups} routes published on all nodes after the first verdict"),
         &spans,
         Some(GOAL),
     );
-    figure::mebibytes("memory of a node with 10,000 services, steady", memory, MEMORY_GOAL);
-    figure::mebibytes("memory of a node with 10,000 services, most ever", most, MEMORY_GOAL);
+    figure::mebibytes(
+        &format!("memory of a node with {groups} services, steady"),
+        memory,
+        MEMORY_GOAL,
+    );
+    figure::mebibytes(
+        &format!("memory of a node with {groups} services, most ever"),
+        most,
+        MEMORY_GOAL,
+    );
 }
 
 fn highest(cluster: &Cluster, line: &str) -> u64 {
@@ -53,16 +63,16 @@ fn highest(cluster: &Cluster, line: &str) -> u64 {
 }
 
 /// Kills the plane that all groups are on.
-fn one(cluster: &mut Cluster) -> Duration {
+fn one(cluster: &mut Cluster, groups: usize) -> Duration {
     let pause = Duration::from_millis(5);
     let watches = [0, 1, 2].map(|node| Watch::start(cluster.dns(node), pause));
     let killed = SystemTime::now();
     cluster.kill_plane(0);
     for node in 0..NODES.len() {
-        all_moved(cluster, node);
+        all_moved(cluster, node, groups);
     }
     let published = until(LIMIT, || one_zone(&watches));
-    let verdicts = verdicts(cluster, killed);
+    let verdicts = verdicts(cluster, killed, groups);
     let (first, latest) = (verdicts[0], verdicts[verdicts.len() - 1]);
     let after =
         |later: SystemTime, earlier: SystemTime| later.duration_since(earlier).unwrap_or_default();
@@ -76,9 +86,9 @@ fn one(cluster: &mut Cluster) -> Duration {
 }
 
 /// Waits until a node answers with the other plane for every name.
-fn all_moved(cluster: &Cluster, node: usize) {
+fn all_moved(cluster: &Cluster, node: usize, groups: usize) {
     let west = [IpAddr::from(Cluster::address(1))];
-    for group in 0..GROUPS {
+    for group in 0..groups {
         until(LIMIT, || {
             let (server, name) = (cluster.dns(node), Cluster::name(group));
             let said = block_on(ask_addresses(server, &name, Duration::from_secs(1)))?;
@@ -105,21 +115,21 @@ fn one_zone(watches: &[Watch]) -> Result<SystemTime, String> {
 /// When each switchover since then was decided, by the clock of the leader, in order.
 ///
 /// A machine that stands still for longer than a probe may wait looks like an outage: groups that moved for that are told.
-fn verdicts(cluster: &Cluster, since: SystemTime) -> Vec<SystemTime> {
+fn verdicts(cluster: &Cluster, since: SystemTime, groups: usize) -> Vec<SystemTime> {
     let records = until(LIMIT, || cluster.get(0, "/v1/switchovers"));
     let records = records.as_array().expect("a list");
     let mut times: Vec<SystemTime> = records.iter().map(decided).collect();
     times.retain(|time| *time >= since);
-    if times.len() != GROUPS || records.len() != GROUPS {
+    if times.len() != groups || records.len() != groups {
         let (all, now) = (records.len(), times.len());
         println!(
-            "    {all} switchovers of {GROUPS} groups, {now} of them since the plane was killed"
+            "    {all} switchovers of {groups} groups, {now} of them since the plane was killed"
         );
     }
-    let enough = GROUPS - GROUPS / 100;
+    let enough = groups - groups / 100;
     assert!(
         times.len() >= enough,
-        "{} of {GROUPS} groups moved by this outage: measure again",
+        "{} of {groups} groups moved by this outage: measure again",
         times.len()
     );
     times.sort();
