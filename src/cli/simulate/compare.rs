@@ -12,9 +12,9 @@ use crate::sim::comparison::{Kind, Mistake, Outcome, calm_day, with_faults};
 
 /// Seeds of a run that names none.
 const SEEDS: u64 = 1_000;
-/// One day without faults is simulated for so many seeds.
+/// Seeds for each simulated day without faults.
 const SEEDS_A_DAY: u64 = 100;
-/// One false alarm is allowed in so many days without faults.
+/// Days without faults in which one false alarm is allowed.
 const DAYS_AN_ALARM: u64 = 100;
 /// The percentage of large faults that must be found, so that silence does not pass.
 const FOUND_PERCENT: u64 = 75;
@@ -76,7 +76,7 @@ pub(super) fn run(args: &SimulateArgs, json: bool) -> Result<Exit, Failure> {
     Ok(if report.passed() { Exit::Done } else { Exit::Failed })
 }
 
-/// Runs so many seeds from the first, in batches, so that memory does not grow with them.
+/// Runs `count` seeds from `first`, in batches, so that memory does not grow with them.
 fn sum(first: u64, count: u64, threads: usize, run: fn(u64) -> Outcome) -> Outcome {
     const BATCH: u64 = 1_000;
     let mut all = Outcome::default();

@@ -1,7 +1,7 @@
 //! An ordered map and an ordered set that compile to little code.
 //!
 //! They behave and serialize like the standard B-trees. The compiler copies a B-tree's code for each
-//! pair of key and value types, and Biplane has hundreds of pairs. These keep their entries in short
+//! pair of key and value types, and Biplane has many such pairs. These keep their entries in short
 //! sorted vectors instead, which also take less memory for a map of two planes.
 
 mod entry;
