@@ -200,12 +200,8 @@ struct DryRun {
 /// Whether the role may ask this. A path or method that the router does not know is told to everybody who is known.
 fn authorize(principal: &Principal, method: &Method, route: &str) -> Result<Allowed, Problem> {
     let Some(row) = roles::row_of(method, route) else {
-        // What the router does not know, it says itself; what only the table does not know, nobody may.
-        if route == NO_ROUTE || roles::knows(route) {
-            return Ok(Allowed::Everything);
-        }
-        let why = format!("no role has permission for {method} {route}");
-        return Err(Problem::new(ProblemKind::Forbidden, why, "this is a bug: report it"));
+        // The router is made from the same table, so it answers 404 or 405.
+        return Ok(Allowed::Everything);
     };
     if row.roles.contains(&principal.role) {
         return Ok(Allowed::Everything);

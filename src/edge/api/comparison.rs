@@ -5,28 +5,9 @@ use std::sync::Arc;
 use axum::response::Response;
 
 use super::extract::Named;
-use super::operation::{Operation, get, of};
 use super::problem::{Problem, ProblemKind};
 use super::read::{Seen, no_such_group};
-use crate::kernel::controller::GroupComparison;
 use crate::kernel::domain::GroupName;
-
-pub(super) const OPERATIONS: &[Operation] = &[
-    get(
-        "/v1/comparison",
-        "How the planes of each group compare, as this controller has measured",
-        &[(
-            200,
-            "By the name of the group; without excluded groups.",
-            Some(of::<Vec<GroupComparison>>),
-        )],
-    ),
-    get(
-        "/v1/comparison/{name}",
-        "How the planes of one group compare, its likely culprits and its capacity",
-        &[(200, "The comparison.", Some(of::<GroupComparison>))],
-    ),
-];
 
 pub(super) async fn all(seen: Seen) -> Result<Response, Problem> {
     let view = Arc::clone(seen.view());

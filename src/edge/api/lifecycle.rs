@@ -14,10 +14,9 @@ use super::caller::Caller;
 use super::command::command;
 use super::extract::json_body;
 use super::limits::BODY_BYTES;
-use super::operation::{Operation, get, of, put};
 use super::problem::{Problem, ProblemKind};
 use super::read::{Seen, internal};
-use crate::kernel::controller::{Action, UpgradeStatus};
+use crate::kernel::controller::Action;
 use crate::kernel::domain::{MemberName, SortedSet};
 use crate::kernel::ledger::{Backup, Ledger};
 
@@ -31,28 +30,6 @@ pub struct FinishBody {
     #[serde(default)]
     pub lost: SortedSet<MemberName>,
 }
-
-/// These routes in the OpenAPI document.
-pub(super) const OPERATIONS: &[Operation] = &[
-    get(
-        "/v1/backup",
-        "A backup of the cluster's state, with the hashes of its tokens",
-        &[(200, "The backup file, as application/octet-stream.", None)],
-    ),
-    get(
-        "/v1/upgrade",
-        "The ruleset in force, and the newest one of each controller",
-        &[(200, "Where an upgrade stands.", Some(of::<UpgradeStatus>))],
-    ),
-    put(
-        "POST",
-        "/v1/upgrade/finish",
-        "Put a newer ruleset in force; after that, no older version can run",
-        Some((of::<FinishBody>, true)),
-        &[(204, "It is in force.", None)],
-        &[404, 409, 504],
-    ),
-];
 
 /// `GET /v1/backup`.
 pub(super) async fn backup(

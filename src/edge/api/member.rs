@@ -6,7 +6,6 @@ use axum::body::Body;
 use axum::extract::State;
 use axum::http::HeaderMap;
 use axum::response::Response;
-use axum::{Router, routing};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
@@ -17,10 +16,9 @@ use super::command::command;
 use super::config::{checked, one_at_a_time};
 use super::extract::{json_body, reason};
 use super::limits::{BODY_BYTES, CONFIG_BYTES};
-use super::operation::{Operation, Shape, get, of, put};
 use super::problem::{Problem, ProblemKind};
 use super::read::Seen;
-use crate::kernel::controller::{Action, MemberChanges};
+use crate::kernel::controller::Action;
 use crate::kernel::domain::MemberId;
 use crate::kernel::ledger::{MemberWish, NewFile};
 
@@ -61,58 +59,11 @@ pub struct MoveBody {
     pub reason: String,
 }
 
-const LOGGED: &[(u16, &str, Option<Shape>)] = &[(204, "The request is in the log.", None)];
-
-pub(super) const OPERATIONS: &[Operation] = &[
-    get(
-        "/v1/members/changes",
-        "The replacement of a controller that is under way, and the controllers that have left",
-        &[(200, "The replacements.", Some(of::<MemberChanges>))],
-    ),
-    put(
-        "POST",
-        "/v1/members/changes",
-        "Replace a controller. The replacement goes on by itself once the new controller runs",
-        Some((of::<ReplaceBody>, true)),
-        LOGGED,
-        &[409, 412, 504],
-    ),
-    put(
-        "POST",
-        "/v1/members/changes/promote",
-        "Give the new controller its vote as soon as it has the log",
-        Some((of::<ReasonBody>, false)),
-        LOGGED,
-        &[409, 504],
-    ),
-    put(
-        "POST",
-        "/v1/members/changes/cancel",
-        "Cancel the replacement, unless the new controller votes already",
-        Some((of::<ReasonBody>, false)),
-        LOGGED,
-        &[409, 504],
-    ),
-    put(
-        "POST",
-        "/v1/members/move",
-        "Give a controller other addresses",
-        Some((of::<MoveBody>, true)),
-        LOGGED,
-        &[409, 412, 504],
-    ),
-];
-
-pub(super) fn routes() -> Router<Arc<ApiState>> {
-    Router::new()
-        .route("/v1/members/changes", routing::get(changes).post(replace))
-        .route("/v1/members/changes/promote", routing::post(promote))
-        .route("/v1/members/changes/cancel", routing::post(cancel))
-        .route("/v1/members/move", routing::post(relocate))
-}
-
 /// `GET /v1/members/changes`.
-async fn changes(State(state): State<Arc<ApiState>>, seen: Seen) -> Result<Response, Problem> {
+pub(super) async fn changes(
+    State(state): State<Arc<ApiState>>,
+    seen: Seen,
+) -> Result<Response, Problem> {
     let (view, lineage) = (Arc::clone(seen.view()), state.backend.lineage());
     seen.answer(move |_, now| {
         view.member_changes(now, lineage).ok_or_else(|| {
@@ -129,7 +80,7 @@ async fn new_file(state: &ApiState, base: u64, text: String) -> Result<NewFile, 
 }
 
 /// `POST /v1/members/changes`.
-async fn replace(
+pub(super) async fn replace(
     State(state): State<Arc<ApiState>>,
     principal: Caller,
     headers: HeaderMap,
@@ -144,7 +95,7 @@ async fn replace(
 }
 
 /// `POST /v1/members/move`.
-async fn relocate(
+pub(super) async fn relocate(
     State(state): State<Arc<ApiState>>,
     principal: Caller,
     headers: HeaderMap,
@@ -158,7 +109,7 @@ async fn relocate(
 }
 
 /// `POST /v1/members/changes/promote`.
-async fn promote(
+pub(super) async fn promote(
     State(state): State<Arc<ApiState>>,
     principal: Caller,
     headers: HeaderMap,
@@ -171,7 +122,7 @@ async fn promote(
 }
 
 /// `POST /v1/members/changes/cancel`.
-async fn cancel(
+pub(super) async fn cancel(
     State(state): State<Arc<ApiState>>,
     principal: Caller,
     headers: HeaderMap,

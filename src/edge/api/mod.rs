@@ -28,8 +28,6 @@ mod listing;
 mod login_rate;
 mod member;
 mod openapi;
-mod operation;
-mod operations;
 mod parties;
 mod problem;
 mod read;
@@ -37,6 +35,8 @@ mod reauthorize;
 mod relayed;
 mod response_memory;
 mod roles;
+mod route;
+mod routes;
 mod server;
 mod shift;
 mod site;
@@ -50,7 +50,6 @@ use std::fmt;
 use std::net::SocketAddr;
 use std::sync::Arc;
 
-use axum::routing::{delete, get, post, put};
 use axum::{Router, middleware};
 use rustls::pki_types::CertificateDer;
 use tokio::sync::Semaphore;
@@ -74,7 +73,9 @@ pub use parties::{PartiesBody, Party, PartyKind, Visit};
 pub use problem::{Problem, ProblemKind};
 pub use read::ServiceInGroup;
 pub use relayed::{NamesBody, NamesWanted};
-pub use roles::{ROUTES, RouteRow, page as roles_page};
+pub use roles::page as roles_page;
+pub use route::Route;
+pub use routes::ROUTES;
 pub use server::serve;
 pub use shift::{ShiftBegun, ShiftBody};
 pub use token::{NewToken, TokenShown};
@@ -163,92 +164,13 @@ impl ApiState {
 }
 
 fn router(state: &Arc<ApiState>) -> Router {
-    routes()
-        .merge(console::routes())
+    ROUTES
+        .iter()
+        .fold(Router::new(), |router, route| router.route(route.path, route.handler.clone()))
         .fallback(no_such_path)
         .method_not_allowed_fallback(wrong_method)
         .layer(middleware::from_fn_with_state(Arc::clone(state), admit::admit))
         .with_state(Arc::clone(state))
-}
-
-fn reads() -> Router<Arc<ApiState>> {
-    Router::new()
-        .route("/healthz", get(read::healthz))
-        .route("/readyz", get(read::readyz))
-        .route("/metrics", get(read::metrics))
-        .route("/v1/status", get(read::status))
-        .route("/v1/groups", get(read::groups))
-        .route("/v1/groups/{name}", get(read::group))
-        .route("/v1/services", get(read::services))
-        .route("/v1/services/{name}", get(read::service))
-        .route("/v1/planes", get(read::planes))
-        .route("/v1/members", get(read::members))
-        .route("/v1/gateways", get(read::gateways))
-        .route("/v1/months", get(read::months))
-        .route("/v1/comparison", get(comparison::all))
-        .route("/v1/comparison/{name}", get(comparison::one))
-        .route("/v1/switchovers", get(read::switchovers))
-        .route("/v1/switchovers/{id}", get(read::switchover))
-        .route("/v1/explain/{group}", get(read::explain))
-        .route("/v1/routes", get(read::routes))
-}
-
-fn routes() -> Router<Arc<ApiState>> {
-    member::routes()
-        .merge(reads())
-        .route("/v1/openapi.json", get(openapi::serve))
-        .route("/v1/groups/{name}/switch", post(command::switch))
-        .route("/v1/groups/{name}/propose", post(command::propose))
-        .route("/v1/groups/{name}/certify-fenced", post(command::certify))
-        .route("/v1/groups/{name}/freeze", post(command::freeze_group))
-        .route("/v1/freeze", post(command::freeze_all))
-        .route("/v1/planes/{name}/drain", post(command::drain))
-        .route("/v1/certificates", get(parties::list))
-        .route("/v1/gateways/{name}", put(command::report))
-        .route("/v1/gateways/{name}/names", put(relayed::names))
-        .route("/v1/gateways/{name}/remove", post(command::remove_gateway))
-        .route("/v1/hints", post(command::hint))
-        .route("/v1/holders/{name}/register", put(holder::register))
-        .route("/v1/holders/{name}/renew", put(holder::renew))
-        .route("/v1/holders/{name}/started", put(holder::started))
-        .route("/v1/holders/{name}/return", put(holder::give_back))
-        .route("/v1/holders/{name}/remove", post(holder::remove))
-        .route("/v1/switchovers/{id}/retry", post(intervene::retry))
-        .route("/v1/switchovers/{id}/skip", post(intervene::skip))
-        .route("/v1/switchovers/{id}/abort", post(intervene::abort))
-        .route("/v1/switchovers/{id}/pause", post(intervene::pause))
-        .route("/v1/switchovers/{id}/resume", post(intervene::resume))
-        .route("/v1/asks", get(alarm::asks))
-        .route("/v1/asks/{id}", get(alarm::ask))
-        .route("/v1/asks/{id}/approve", post(alarm::approve))
-        .route("/v1/asks/{id}/deny", post(alarm::deny))
-        .route("/v1/drills", get(drill::drills).post(drill::begin))
-        .route("/v1/drills/{id}", get(drill::drill))
-        .route("/v1/drills/{id}/abort", post(drill::abort))
-        .route("/v1/planes/{name}/evacuate", post(evacuation::begin))
-        .route("/v1/evacuations", get(evacuation::evacuations))
-        .route("/v1/evacuations/abort", post(evacuation::abort))
-        .route("/v1/evacuations/{id}", get(evacuation::evacuation))
-        .route("/v1/shifts", get(shift::shifts).post(shift::begin))
-        .route("/v1/shifts/{id}", get(shift::shift))
-        .route("/v1/shifts/{id}/pause", post(shift::pause))
-        .route("/v1/shifts/{id}/resume", post(shift::resume))
-        .route("/v1/shifts/{id}/skip", post(shift::skip))
-        .route("/v1/shifts/{id}/abort", post(shift::abort))
-        .route("/v1/alarms", get(alarm::alarms))
-        .route("/v1/alarms/{id}/ack", post(alarm::acknowledge))
-        .route("/v1/events", get(events::list))
-        .route("/v1/events/watch", get(events::watch))
-        .route("/v1/audit", get(audit::page))
-        .route("/v1/audit/head", get(audit::head))
-        .route("/v1/config", get(config::in_force).put(config::put))
-        .route("/v1/config/{version}", get(config::kept))
-        .route("/v1/tokens", get(token::list).post(token::create))
-        .route("/v1/tokens/{name}", delete(token::revoke))
-        .route("/v1/watch", get(watch::watch))
-        .route("/v1/backup", get(lifecycle::backup))
-        .route("/v1/upgrade", get(lifecycle::upgrade))
-        .route("/v1/upgrade/finish", post(lifecycle::finish))
 }
 
 async fn no_such_path(uri: axum::http::Uri) -> Problem {

@@ -9,11 +9,9 @@ use serde_json::{Map, Value, json};
 
 use super::events::EventFilter;
 use super::listing::{Newest, Parameters as _};
-use super::operation::Operation;
-use super::operations::OPERATIONS;
 use super::problem::Problem;
-use super::roles::{ROUTES, RouteRow};
-use super::{console, member};
+use super::route::Route;
+use super::routes::ROUTES;
 use crate::kernel::controller::GroupPage;
 
 /// The document.
@@ -24,11 +22,9 @@ pub(super) fn document() -> Value {
     });
     let mut generator = settings.into_generator();
     let mut paths = Map::new();
-    for row in ROUTES {
-        let told = operations().find(|o| (o.method, o.path) == (row.method, row.path));
-        let told = told.expect("a test compares the two tables");
+    for row in ROUTES.iter() {
         let entry = paths.entry(row.path).or_insert_with(|| json!({}));
-        entry[row.method.to_lowercase()] = operation(row, told, &mut generator);
+        entry[row.method.to_lowercase()] = operation(row, &mut generator);
     }
     let problem = generator.subschema_for::<Problem>();
     let answer = |status: u16| {
@@ -83,9 +79,9 @@ fn problem_word(status: u16) -> &'static str {
     PROBLEMS.iter().find(|(known, _)| *known == status).map_or("A problem.", |(_, word)| word)
 }
 
-fn operation(row: &RouteRow, told: &Operation, generator: &mut SchemaGenerator) -> Value {
+fn operation(row: &Route, generator: &mut SchemaGenerator) -> Value {
     let mut answers = Map::new();
-    for (status, meaning, body) in told.gives {
+    for (status, meaning, body) in &row.answers {
         let mut answer = json!({ "description": meaning });
         if let Some(body) = body {
             let schema = body(generator);
@@ -96,20 +92,20 @@ fn operation(row: &RouteRow, told: &Operation, generator: &mut SchemaGenerator) 
         }
         answers.insert(status.to_string(), answer);
     }
-    for status in problems(row, told) {
+    for status in problems(row) {
         let reference = json!({ "$ref": format!("#/components/responses/problem-{status}") });
         answers.insert(status.to_string(), reference);
     }
     let mut operation = json!({
-        "summary": told.summary,
+        "summary": row.summary,
         "operationId": operation_id(row),
         "responses": answers,
     });
-    let parameters = parameters(row, told);
+    let parameters = parameters(row);
     if !parameters.is_empty() {
         operation["parameters"] = Value::Array(parameters);
     }
-    if let Some((shape, required)) = told.takes {
+    if let Some((shape, required)) = row.body {
         let schema = shape(generator);
         let content = json!({ "application/json": { "schema": schema } });
         operation["requestBody"] = json!({ "required": required, "content": content });
@@ -138,7 +134,7 @@ fn plain_kind(path: &str) -> Option<&'static str> {
 }
 
 /// `getGroupsName` for `GET /v1/groups/{name}`.
-fn operation_id(row: &RouteRow) -> String {
+fn operation_id(row: &Route) -> String {
     let words =
         row.path.split(['/', '{', '}', '.', '-']).filter(|word| !word.is_empty() && *word != "v1");
     let mut id = row.method.to_lowercase() + if row.path == "/" { "Console" } else { "" };
@@ -151,8 +147,8 @@ fn operation_id(row: &RouteRow) -> String {
 }
 
 /// The problems that a request of this kind may have, in order.
-fn problems(row: &RouteRow, told: &Operation) -> Vec<u16> {
-    let mut problems = told.problems.to_vec();
+fn problems(row: &Route) -> Vec<u16> {
+    let mut problems = row.problems.to_vec();
     if row.path == "/readyz" {
         problems.push(503);
     }
@@ -165,10 +161,10 @@ fn problems(row: &RouteRow, told: &Operation) -> Vec<u16> {
     if row.path.ends_with("{id}") || row.path.ends_with("{group}") {
         problems.push(404);
     }
-    if told.problems.contains(&504) {
+    if row.problems.contains(&504) {
         problems.push(422);
     }
-    if told.takes.is_some() {
+    if row.body.is_some() {
         problems.extend([408, 413, 415, 422]);
     }
     problems.sort_unstable();
@@ -176,7 +172,7 @@ fn problems(row: &RouteRow, told: &Operation) -> Vec<u16> {
     problems
 }
 
-fn parameters(row: &RouteRow, told: &Operation) -> Vec<Value> {
+fn parameters(row: &Route) -> Vec<Value> {
     let mut parameters = Vec::new();
     for part in row.path.split('/') {
         if let Some(name) = part.strip_prefix('{').and_then(|part| part.strip_suffix('}')) {
@@ -191,12 +187,12 @@ fn parameters(row: &RouteRow, told: &Operation) -> Vec<Value> {
         parameters.push(header);
     };
     let switches = row.path.ends_with("/switch");
-    if told.problems.contains(&412) {
+    if row.problems.contains(&412) {
         let epoch = r#"^("[0-9]{1,9}\.[0-9]{1,18}"|\*)$"#;
         let pattern = if switches { epoch } else { r#"^"[0-9]{1,18}"$"# };
         header("If-Match", "The ETag of the resource to change, in quotes", pattern);
     }
-    if told.problems.contains(&504) && !row.path.ends_with("/renew") {
+    if row.problems.contains(&504) && !row.path.ends_with("/renew") {
         let what = "1 to 128 visible ASCII characters. A request with the key of an accepted one gets the same answer, and changes nothing";
         header("Idempotency-Key", what, "^[!-~]{1,128}$");
     }
@@ -236,16 +232,6 @@ pub fn text() -> String {
     text
 }
 
-/// What is said of each route.
-fn operations() -> impl Iterator<Item = &'static Operation> {
-    OPERATIONS
-        .iter()
-        .chain(super::lifecycle::OPERATIONS)
-        .chain(member::OPERATIONS)
-        .chain(super::comparison::OPERATIONS)
-        .chain(console::OPERATIONS)
-}
-
 /// `GET /v1/openapi.json`.
 pub(super) async fn serve() -> Response {
     static TEXT: LazyLock<String> = LazyLock::new(text);
@@ -257,12 +243,10 @@ mod tests {
     use super::*;
 
     #[test]
-    fn every_route_is_told_once() {
-        let mut told: Vec<_> = operations().map(|o| (o.method, o.path)).collect();
-        let mut routes: Vec<_> = ROUTES.iter().map(|row| (row.method, row.path)).collect();
-        told.sort_unstable();
-        routes.sort_unstable();
-        assert_eq!(told, routes);
+    fn every_route_has_a_summary_and_an_answer() {
+        for route in ROUTES.iter() {
+            assert!(!route.summary.is_empty() && !route.answers.is_empty(), "{route:?}");
+        }
     }
 
     #[test]

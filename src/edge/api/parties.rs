@@ -11,7 +11,6 @@ use serde::{Deserialize, Serialize};
 
 use super::ApiState;
 use super::admit::{Peer, has_token};
-use super::operation::{Operation, get, of};
 use super::problem::Problem;
 use super::read::Seen;
 use crate::edge::identity::{AUTHORITIES_MAX, Fingerprint};
@@ -23,13 +22,6 @@ pub(super) const TRUSTS: &str = "biplane-trusts";
 pub(super) const PARTY: &str = "biplane-party";
 /// Most characters of the name in [`PARTY`].
 const NAME_CHARS: usize = 128;
-
-/// For the OpenAPI document.
-pub(super) const OPERATION: Operation = get(
-    "/v1/certificates",
-    "The authorities and certificates of all parties at this node",
-    &[(200, "The parties that this controller knows.", Some(of::<PartiesBody>))],
-);
 
 /// What a party is.
 #[derive(

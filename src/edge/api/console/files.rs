@@ -28,12 +28,15 @@ static TAG: LazyLock<String> = LazyLock::new(|| {
 });
 
 /// `GET /`.
-pub(super) async fn page(headers: HeaderMap) -> Response {
+pub(in crate::edge::api) async fn page(headers: HeaderMap) -> Response {
     answer(&headers, "text/html; charset=utf-8", PAGE)
 }
 
 /// `GET /console/{file}`.
-pub(super) async fn file(Named(name): Named, headers: HeaderMap) -> Result<Response, Problem> {
+pub(in crate::edge::api) async fn file(
+    Named(name): Named,
+    headers: HeaderMap,
+) -> Result<Response, Problem> {
     let (name, text) = FILES.iter().find(|(known, _)| *known == name).ok_or_else(|| {
         Problem::new(ProblemKind::NotFound, "the console has no such file", "reload the page")
     })?;

@@ -65,7 +65,7 @@ impl Links {
 }
 
 /// `POST /v1/login/links`. A cookie is not enough: no script in the page may pass its login on.
-pub(super) async fn create(
+pub(in crate::edge::api) async fn create(
     State(state): State<Arc<ApiState>>,
     headers: HeaderMap,
 ) -> Result<Response, Problem> {

@@ -24,7 +24,7 @@ use crate::kernel::domain::{AccessRole, GroupName, Principal, PrincipalName, Sor
 /// Body of `POST /v1/login`.
 #[derive(Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields, rename_all = "lowercase")]
-pub(super) enum LoginBody {
+pub(in crate::edge::api) enum LoginBody {
     /// An API token of a viewer, proposer, operator or admin.
     Token(String),
     /// A code from `POST /v1/login/links`.
@@ -57,7 +57,7 @@ fn shown(state: &ApiState, principal: Principal, certified: Option<&Peer>) -> Wh
 }
 
 /// `GET /v1/whoami`.
-pub(super) async fn whoami(
+pub(in crate::edge::api) async fn whoami(
     State(state): State<Arc<ApiState>>,
     Extension(principal): Extension<Principal>,
     Extension(peer): Extension<Peer>,
@@ -67,7 +67,7 @@ pub(super) async fn whoami(
 }
 
 /// `GET /v1/login`. Opening the page is not a failed login.
-pub(super) async fn state(
+pub(in crate::edge::api) async fn state(
     State(state): State<Arc<ApiState>>,
     Extension(peer): Extension<Peer>,
     headers: HeaderMap,
@@ -87,7 +87,7 @@ pub(super) async fn state(
 }
 
 /// `POST /v1/login`.
-pub(super) async fn login(
+pub(in crate::edge::api) async fn login(
     State(state): State<Arc<ApiState>>,
     Extension(peer): Extension<Peer>,
     headers: HeaderMap,
@@ -123,7 +123,7 @@ pub(super) async fn login(
 }
 
 /// `POST /v1/logout`.
-pub(super) async fn logout(headers: HeaderMap) -> Result<Response, Problem> {
+pub(in crate::edge::api) async fn logout(headers: HeaderMap) -> Result<Response, Problem> {
     refuse_foreign(&axum::http::Method::POST, &headers)?;
     Ok((StatusCode::NO_CONTENT, [(header::SET_COOKIE, cookie::clear())]).into_response())
 }

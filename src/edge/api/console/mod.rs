@@ -1,24 +1,19 @@
 //! The web console: its files, its login, and the overview that it shows. The page itself is in `page/`, and uses only the API.
 
 pub(super) mod cookie;
-mod files;
-mod links;
-mod login;
-mod overview;
+pub(super) mod files;
+pub(super) mod links;
+pub(super) mod login;
+pub(super) mod overview;
 
 use std::sync::Arc;
 
-use axum::Router;
 use axum::http::{HeaderMap, HeaderValue, header};
-use axum::routing::{get, post};
 use tokio::sync::Semaphore;
 use tokio_util::sync::CancellationToken;
 
-use super::operation::{self, Operation, of};
-use super::{ApiState, Backend, Limits};
-use crate::kernel::controller::Overview;
+use super::{Backend, Limits};
 pub use links::LoginLink;
-use login::LoginBody;
 pub use login::Whoami;
 
 /// What a controller keeps for its consoles.
@@ -65,75 +60,3 @@ pub(super) fn protect(headers: &mut HeaderMap) {
     }
     headers.entry(header::CACHE_CONTROL).or_insert(HeaderValue::from_static("no-store"));
 }
-
-pub(super) fn routes() -> Router<Arc<ApiState>> {
-    Router::new()
-        .route("/", get(files::page))
-        .route("/console/{file}", get(files::file))
-        .route("/v1/login", get(login::state).post(login::login))
-        .route("/v1/login/links", post(links::create))
-        .route("/v1/logout", post(login::logout))
-        .route("/v1/whoami", get(login::whoami))
-        .route("/v1/overview", get(overview::read))
-        .route("/v1/overview/watch", get(overview::watch))
-}
-
-/// What the OpenAPI document says of these routes.
-pub(super) const OPERATIONS: &[Operation] = &[
-    operation::get("/", "The web console", &[(200, "The page.", None), UNCHANGED]),
-    operation::get(
-        "/console/{file}",
-        "A script, style sheet or icon of the console",
-        &[(200, "The file.", None), UNCHANGED],
-    ),
-    Operation {
-        problems: &[401, 429, 503],
-        ..operation::get(
-            "/v1/login",
-            "The current login. Unlike whoami, this answers without an error before the login",
-            &[(200, "Who it is.", Some(of::<Whoami>)), (204, "Nobody is logged in.", None)],
-        )
-    },
-    operation::put(
-        "POST",
-        "/v1/login",
-        "Log in with a token or a one-time code. The answer sets a cookie that holds the token and works at every controller",
-        Some((of::<LoginBody>, true)),
-        &[(200, "Who is logged in.", Some(of::<Whoami>))],
-        &[400, 401, 403, 429, 503],
-    ),
-    operation::put(
-        "POST",
-        "/v1/login/links",
-        "Create a code that logs in once with the bearer token of this request, at this controller",
-        None,
-        &[(200, "The link.", Some(of::<LoginLink>))],
-        &[422],
-    ),
-    operation::put(
-        "POST",
-        "/v1/logout",
-        "Remove the cookie. The token stays valid",
-        None,
-        &[(204, "The cookie is removed.", None)],
-        &[403],
-    ),
-    operation::get(
-        "/v1/whoami",
-        "The name, role and groups of this token or certificate",
-        &[(200, "Who it is.", Some(of::<Whoami>))],
-    ),
-    operation::get(
-        "/v1/overview",
-        "A summary of the cluster, and one page of the groups. Its size does not grow with the cluster",
-        &[(200, "The overview.", Some(of::<Overview>))],
-    ),
-    operation::get(
-        "/v1/overview/watch",
-        "The overview as server-sent events, also without a quorum: `overview` at first and after each change, and `tick` \
-         with the controller's clock (`now`), `applied` and `cut_off_ms` every second",
-        &[(200, "The stream.", None)],
-    ),
-];
-
-const UNCHANGED: (u16, &str, Option<operation::Shape>) = (304, "It has not changed.", None);

@@ -35,7 +35,9 @@ impl Parameters for GroupPage {
 }
 
 /// `GET /v1/overview`.
-pub(super) async fn read(Listing(page, seen): Listing<GroupPage>) -> Result<Response, Problem> {
+pub(in crate::edge::api) async fn read(
+    Listing(page, seen): Listing<GroupPage>,
+) -> Result<Response, Problem> {
     let view = Arc::clone(seen.view());
     seen.answer(move |_, _| Ok(view.overview(view.made, &page))).await
 }
@@ -166,7 +168,9 @@ impl Drop for Viewer {
 }
 
 /// `GET /v1/overview/watch`.
-pub(super) async fn watch(State(state): State<Arc<ApiState>>) -> Result<Response, Problem> {
+pub(in crate::edge::api) async fn watch(
+    State(state): State<Arc<ApiState>>,
+) -> Result<Response, Problem> {
     let Overviews { frames, wanted, places, end } = &state.console.overviews;
     let place = Arc::clone(places).try_acquire_owned().map_err(|_| {
         let why = format!("this controller already serves {} consoles", state.limits.consoles);

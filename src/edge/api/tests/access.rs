@@ -23,7 +23,7 @@ async fn each_route_is_for_the_roles_of_its_row_and_no_other() {
     let node = Node::with_table(4, "east");
     let limits = Limits { failed_logins: 1_000, ..Limits::default() };
     let server = start(&node, limits).await;
-    for row in ROUTES {
+    for row in ROUTES.iter() {
         let path = filled(row.path);
         let ask = async |header: &str| raw_request(server.address, row.method, &path, header).await;
         let stranger = ask("x-none: 1").await;
@@ -60,32 +60,6 @@ async fn a_proposal_reaches_the_kernel_with_its_role_and_without_options() {
     let marked =
         |(_, action): &(String, Action)| matches!(action, Action::Switch(it) if it.proposer);
     assert_eq!(node.asked.lock().unwrap().iter().map(marked).collect::<Vec<_>>(), [true, false]);
-}
-
-#[test]
-fn the_router_has_the_routes_of_the_table_and_no_other() {
-    let router = concat!(
-        include_str!("../mod.rs"),
-        include_str!("../member.rs"),
-        include_str!("../console/mod.rs")
-    );
-    let mut routed = Vec::new();
-    for line in router.lines().filter_map(|line| line.trim().strip_prefix(".route(\"")) {
-        let (path, handlers) = line.split_once("\", ").expect("a path, then handlers");
-        let handlers = handlers.trim_start_matches("routing::");
-        for method in ["get", "post", "put", "delete"] {
-            if handlers.starts_with(&format!("{method}("))
-                || handlers.contains(&format!(".{method}("))
-            {
-                routed.push((method.to_uppercase(), path.to_owned()));
-            }
-        }
-    }
-    routed.sort();
-    let row = |row: &crate::edge::api::RouteRow| (row.method.to_owned(), row.path.to_owned());
-    let mut told: Vec<_> = ROUTES.iter().map(row).collect();
-    told.sort();
-    assert_eq!(routed, told);
 }
 
 #[test]

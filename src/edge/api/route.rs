@@ -1,0 +1,107 @@
+//! One route of the API: who may ask, what answers, and what the OpenAPI document says of it.
+
+use std::fmt;
+use std::sync::Arc;
+
+use axum::handler::Handler;
+use axum::routing::{self, MethodRouter};
+use schemars::generate::SchemaGenerator;
+use schemars::{JsonSchema, Schema};
+
+use super::ApiState;
+use crate::kernel::domain::AccessRole;
+
+/// Makes the schema of a body.
+type Shape = fn(&mut SchemaGenerator) -> Schema;
+
+/// A method and a path.
+pub struct Route {
+    /// The method; `GET` stands for `HEAD` too.
+    pub method: &'static str,
+    /// The path, as the router knows it.
+    pub path: &'static str,
+    /// Who may; nobody needs a token where this is empty.
+    pub roles: &'static [AccessRole],
+    /// Who else may, but only with `"dry_run": true` in the body.
+    pub dry_run: &'static [AccessRole],
+    pub(super) handler: MethodRouter<Arc<ApiState>>,
+    pub(super) summary: &'static str,
+    /// The body that it takes, and whether there must be one.
+    pub(super) body: Option<(Shape, bool)>,
+    /// Good answers: the status, what it means, its body.
+    pub(super) answers: Vec<(u16, &'static str, Option<Shape>)>,
+    /// Problems beside those that every request of its kind may have.
+    pub(super) problems: &'static [u16],
+}
+
+macro_rules! methods {
+    ($($name:ident $method:literal),*) => {
+        $(pub(super) fn $name<T: 'static>(
+            path: &'static str,
+            roles: &'static [AccessRole],
+            handler: impl Handler<T, Arc<ApiState>>,
+        ) -> Route {
+            Route::new($method, path, roles, routing::$name(handler))
+        })*
+    };
+}
+
+methods!(get "GET", post "POST", put "PUT", delete "DELETE");
+
+impl Route {
+    fn new(
+        method: &'static str,
+        path: &'static str,
+        roles: &'static [AccessRole],
+        handler: MethodRouter<Arc<ApiState>>,
+    ) -> Self {
+        let (summary, body, answers) = ("", None, Vec::new());
+        Self { method, path, roles, dry_run: &[], handler, summary, body, answers, problems: &[] }
+    }
+
+    /// Only for dry runs that start no program, write no entry and hold up no other request.
+    pub(super) fn dry_run_for(self, dry_run: &'static [AccessRole]) -> Self {
+        Self { dry_run, ..self }
+    }
+
+    pub(super) fn about(self, summary: &'static str) -> Self {
+        Self { summary, ..self }
+    }
+
+    /// It needs this JSON body.
+    pub(super) fn takes<T: JsonSchema>(self) -> Self {
+        Self { body: Some((SchemaGenerator::subschema_for::<T>, true)), ..self }
+    }
+
+    /// It takes this JSON body, or none.
+    pub(super) fn may_take<T: JsonSchema>(self) -> Self {
+        Self { body: Some((SchemaGenerator::subschema_for::<T>, false)), ..self }
+    }
+
+    /// An answer with this JSON body.
+    pub(super) fn gives<T: JsonSchema>(mut self, status: u16, meaning: &'static str) -> Self {
+        self.answers.push((status, meaning, Some(SchemaGenerator::subschema_for::<T>)));
+        self
+    }
+
+    /// An answer without a JSON body.
+    pub(super) fn answers(mut self, status: u16, meaning: &'static str) -> Self {
+        self.answers.push((status, meaning, None));
+        self
+    }
+
+    /// The usual answer to a command.
+    pub(super) fn done(self) -> Self {
+        self.answers(204, "It is done.")
+    }
+
+    pub(super) fn problems(self, problems: &'static [u16]) -> Self {
+        Self { problems, ..self }
+    }
+}
+
+impl fmt::Debug for Route {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{} {}", self.method, self.path)
+    }
+}

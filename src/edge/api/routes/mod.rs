@@ -1,0 +1,29 @@
+//! The whole API in one table. The router, the check of roles, `docs/reference/roles.md` and the OpenAPI document are made from it.
+
+mod cluster;
+mod traffic;
+
+use std::sync::LazyLock;
+
+use cluster::{members, process, records, settings};
+use traffic::{drills, groups, leases, shifts, switchovers};
+
+use super::route::Route;
+use crate::kernel::domain::AccessRole::{self, Admin, Gateway, Operator, Proposer, Viewer};
+
+/// Every route, in the order of `docs/reference/roles.md`.
+pub static ROUTES: LazyLock<Vec<Route>> = LazyLock::new(|| {
+    let parts = [process, groups, members, leases, switchovers, drills, shifts, records, settings];
+    parts.iter().flat_map(|part| part()).collect()
+});
+
+const OPEN: &[AccessRole] = &[];
+const READ: &[AccessRole] = &[Viewer, Proposer, Operator, Admin];
+const FOLLOW: &[AccessRole] = &[Viewer, Proposer, Gateway, Operator, Admin];
+const TELL: &[AccessRole] = &[Gateway, Admin];
+const PROPOSE: &[AccessRole] = &[Proposer, Operator, Admin];
+const OPERATE: &[AccessRole] = &[Operator, Admin];
+const ADMIN: &[AccessRole] = &[Admin];
+
+/// A command may be refused by a guard, and its outcome may be unknown.
+const COMMAND: &[u16] = &[409, 504];
