@@ -119,8 +119,7 @@ pub struct ListArgs {
 }
 
 fn kind(text: &str) -> Result<DrillKind, String> {
-    let known = DrillKind::ALL.into_iter().find(|kind| kind.as_str() == text);
-    known.ok_or_else(|| {
+    DrillKind::from_name(text).ok_or_else(|| {
         let all = DrillKind::ALL.map(DrillKind::as_str).join(", ");
         format!("`{text}` is not a kind of drill: use one of {all}")
     })

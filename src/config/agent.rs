@@ -11,7 +11,9 @@ use super::kernel_gate::read_kernel_gate;
 use super::limits;
 use super::reader::{Reader, Section};
 use crate::edge::kernel_gate::GateSettings;
-use crate::kernel::domain::{Address, GroupName, HolderName, HostName, PlaneName, SortedMap};
+use crate::kernel::domain::{
+    Address, GroupName, HolderName, HostName, PlaneName, SortedMap, labelled,
+};
 use crate::kernel::lease::CheckRule;
 
 /// `agent.toml`.
@@ -49,28 +51,17 @@ pub struct AgentSettings {
     pub log: LogSettings,
 }
 
-/// What is killed of a hook that did not end well.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub enum KillHooksBy {
-    /// Its cgroup where the agent may make one, else its process group.
-    #[default]
-    Auto,
-    /// Its cgroup; without one the agent does not start.
-    Cgroup,
-    /// Its process group.
-    ProcessGroup,
-}
-
-impl KillHooksBy {
-    const ALL: [Self; 3] = [Self::Auto, Self::Cgroup, Self::ProcessGroup];
-
-    /// Its word in the agent's file.
-    pub const fn as_str(self) -> &'static str {
-        match self {
-            Self::Auto => "auto",
-            Self::Cgroup => "cgroup",
-            Self::ProcessGroup => "process-group",
-        }
+labelled! {
+    /// What is killed of a hook that did not end well.
+    #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+    pub enum KillHooksBy {
+        /// Its cgroup where the agent may make one, else its process group.
+        #[default]
+        Auto = "auto",
+        /// Its cgroup; without one the agent does not start.
+        Cgroup = "cgroup",
+        /// Its process group.
+        ProcessGroup = "process-group",
     }
 }
 

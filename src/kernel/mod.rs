@@ -14,6 +14,7 @@ pub mod schedule;
 pub mod zone;
 
 pub mod drill;
+pub mod enums;
 pub mod policy;
 pub mod shift;
 pub mod switchover;

@@ -7,6 +7,7 @@ use super::lifecycle::LifecycleAction;
 use super::plane::ServiceState;
 use super::programs::Does;
 use super::queue::Micros;
+use crate::kernel::domain::{labelled, listed};
 use crate::kernel::switchover::Hook;
 
 /// Whom a fault strikes. Roles are looked up when it strikes.
@@ -36,123 +37,74 @@ pub enum Ways {
     Out,
 }
 
-/// Who talks to nodes from outside.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Outsider {
-    /// The gateways.
-    Gateway,
-    /// People and their programs.
-    Clients,
-    /// Resolvers that ask its DNS server.
-    Resolvers,
-    /// The front door at which a switchover is verified: nodes knock there.
-    Door,
-    /// The agents of exclusive groups.
-    Agents,
-}
-
-/// What befalls an agent or its host.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum AgentTrouble {
-    /// The process dies, and what it started runs on.
-    Crash,
-    /// The host dies, with all that runs there.
-    Down,
-    /// The same, and its disk is empty afterwards.
-    Wiped,
-    /// The process stands still.
-    Pause,
-    /// Its hooks do not end.
-    Hang,
-    /// Hooks that stop something take all the time that they have, and end in time.
-    Last,
-    /// Nobody hears it, and it hears nobody. What runs there runs on.
-    CutOff,
-    /// It is heard, and hears late: each grant at a moment of its own until this ends, and of fences when it ends.
-    Late,
-    /// What it says comes once more, so much later.
-    Echo,
-    /// Its clock is as slow as the clocks of this world ever are.
-    SlowClock,
-    /// The host sleeps: nothing runs there, and what is sent to it is lost. Its clock counts that time.
-    Sleep,
-    /// Its wall clock is set back by so much.
-    WallBack,
-}
-
-impl AgentTrouble {
-    /// All of them.
-    pub const ALL: [Self; 12] = [
-        Self::Crash,
-        Self::Down,
-        Self::Wiped,
-        Self::Pause,
-        Self::Hang,
-        Self::Last,
-        Self::CutOff,
-        Self::Late,
-        Self::Echo,
-        Self::SlowClock,
-        Self::Sleep,
-        Self::WallBack,
-    ];
-
-    /// In a word of the grammar.
-    pub const fn word(self) -> &'static str {
-        match self {
-            Self::Crash => "crashes",
-            Self::Down => "host-dies",
-            Self::Wiped => "host-is-new",
-            Self::Pause => "stands-still",
-            Self::Hang => "hooks-hang",
-            Self::Last => "hooks-last",
-            Self::CutOff => "is-cut-off",
-            Self::Late => "hears-late",
-            Self::Echo => "is-echoed",
-            Self::SlowClock => "clock-is-slow",
-            Self::Sleep => "host-sleeps",
-            Self::WallBack => "wall-clock-goes-back",
-        }
+listed! {
+    /// Who talks to nodes from outside.
+    #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+    pub enum Outsider {
+        /// The gateways.
+        Gateway,
+        /// People and their programs.
+        Clients,
+        /// Resolvers that ask its DNS server.
+        Resolvers,
+        /// The front door at which a switchover is verified: nodes knock there.
+        Door,
+        /// The agents of exclusive groups.
+        Agents,
     }
 }
 
-/// What is wrong with a fencing device, as far as it sees to one host.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum DeviceTrouble {
-    /// It does nothing, and says so.
-    Fails,
-    /// It does nothing, and says nothing.
-    Hangs,
-    /// It cuts the host off, and says nothing.
-    Halfway,
-    /// It cuts the host off, and says so when this ends, and not before its deadline.
-    Late,
-    /// It does nothing, and says that it did. No controller can see that: what fencing rests on is not so then.
-    Lies,
+labelled! {
+    /// What befalls an agent or its host.
+    #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+    pub enum AgentTrouble {
+        /// The process dies, and what it started runs on.
+        Crash = "crashes",
+        /// The host dies, with all that runs there.
+        Down = "host-dies",
+        /// The same, and its disk is empty afterwards.
+        Wiped = "host-is-new",
+        /// The process stands still.
+        Pause = "stands-still",
+        /// Its hooks do not end.
+        Hang = "hooks-hang",
+        /// Hooks that stop something take all the time that they have, and end in time.
+        Last = "hooks-last",
+        /// Nobody hears it, and it hears nobody. What runs there runs on.
+        CutOff = "is-cut-off",
+        /// It is heard, and hears late: each grant at a moment of its own until this ends, and of fences when it ends.
+        Late = "hears-late",
+        /// What it says comes once more, so much later.
+        Echo = "is-echoed",
+        /// Its clock is as slow as the clocks of this world ever are.
+        SlowClock = "clock-is-slow",
+        /// The host sleeps: nothing runs there, and what is sent to it is lost. Its clock counts that time.
+        Sleep = "host-sleeps",
+        /// Its wall clock is set back by so much.
+        WallBack = "wall-clock-goes-back",
+    }
+}
+
+labelled! {
+    /// What is wrong with a fencing device, as far as it sees to one host.
+    #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+    pub enum DeviceTrouble {
+        /// It does nothing, and says so.
+        Fails = "fails",
+        /// It does nothing, and says nothing.
+        Hangs = "hangs",
+        /// It cuts the host off, and says nothing.
+        Halfway = "stops-halfway",
+        /// It cuts the host off, and says so when this ends, and not before its deadline.
+        Late = "is-late",
+        /// It does nothing, and says that it did. No controller can see that: what fencing rests on is not so then.
+        Lies = "lies",
+    }
 }
 
 impl DeviceTrouble {
-    /// All of them.
-    pub const ALL: [Self; 5] = [Self::Fails, Self::Hangs, Self::Halfway, Self::Late, Self::Lies];
     /// Those that are no lies.
     pub const HONEST: [Self; 4] = [Self::Fails, Self::Hangs, Self::Halfway, Self::Late];
-
-    /// In a word of the grammar.
-    pub const fn word(self) -> &'static str {
-        match self {
-            Self::Fails => "fails",
-            Self::Hangs => "hangs",
-            Self::Halfway => "stops-halfway",
-            Self::Late => "is-late",
-            Self::Lies => "lies",
-        }
-    }
-}
-
-impl Outsider {
-    /// All of them.
-    pub const ALL: [Self; 5] =
-        [Self::Gateway, Self::Clients, Self::Resolvers, Self::Door, Self::Agents];
 }
 
 /// How lossy and slow a way from outside is.

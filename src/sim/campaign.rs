@@ -173,9 +173,9 @@ pub fn summary(outcomes: &[Outcome], options: &Options) -> Summary {
     for outcome in outcomes {
         digest.word(outcome.digest);
     }
-    let sum = |(class, name): (Class, &'static str)| {
+    let sum = |class: Class| {
         let seen = outcomes.iter().map(|outcome| outcome.counts.of(class));
-        (name, seen.clone().filter(|count| *count > 0).count() as u64, seen.sum())
+        (class.as_str(), seen.clone().filter(|count| *count > 0).count() as u64, seen.sum())
     };
     let classes: Vec<_> = Class::ALL.into_iter().map(sum).collect();
     let seeds = outcomes.len() as u64;
@@ -201,7 +201,7 @@ fn missed(seeds: u64, options: &Options, classes: &[(&'static str, u64, u64)]) -
     let mut missed: Vec<String> = Class::ALL
         .iter()
         .zip(classes)
-        .filter(|((class, _), (_, seen, _))| *seen == 0 && wanted(*class))
+        .filter(|(class, (_, seen, _))| *seen == 0 && wanted(**class))
         .map(|(_, (name, _, _))| format!("{name} was never seen"))
         .collect();
     let switched = Class::AutomaticSwitchover as usize;
@@ -229,15 +229,15 @@ mod tests {
     #[test]
     fn a_long_campaign_that_never_saw_a_class_or_seldom_a_switchover_has_missed_it() {
         let seen = |seeds| -> Vec<_> {
-            Class::ALL.iter().map(|(_, name)| (*name, seeds, seeds)).collect::<Vec<_>>()
+            Class::ALL.iter().map(|class| (class.as_str(), seeds, seeds)).collect::<Vec<_>>()
         };
         assert_eq!(missed(LONG, &Options::default(), &seen(LONG / 2)), Vec::<String>::new());
         assert!(
             missed(LONG, &Options::default(), &seen(LONG / 2 - 1))[0]
                 .contains("automatic-switchover")
         );
-        for (class, name) in Class::ALL {
-            let mut classes = seen(LONG);
+        for class in Class::ALL {
+            let (name, mut classes) = (class.as_str(), seen(LONG));
             classes[class as usize] = (name, 0, 0);
             assert!(missed(LONG, &Options::default(), &classes)[0].contains(name), "{name}");
             assert!(

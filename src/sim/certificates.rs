@@ -1,7 +1,7 @@
 //! Certificates without cryptography: an authority is a number, and a certificate names its signer and its end.
 
 use super::queue::Micros;
-use crate::kernel::domain::SortedSet;
+use crate::kernel::domain::{SortedSet, labelled};
 
 /// What a person does with certificates.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -41,28 +41,16 @@ pub enum Hosts {
     All,
 }
 
-/// A step of `rotate-ca`.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Step {
-    /// A new authority joins the bundle.
-    Prepare,
-    /// It signs new certificates.
-    Issue,
-    /// The old authority leaves the bundle.
-    Finish,
-}
-
-impl Step {
-    /// All of them, in order.
-    pub const ALL: [Self; 3] = [Self::Prepare, Self::Issue, Self::Finish];
-
-    /// As the command line has it.
-    pub const fn word(self) -> &'static str {
-        match self {
-            Self::Prepare => "prepare",
-            Self::Issue => "issue",
-            Self::Finish => "finish",
-        }
+labelled! {
+    /// A step of `rotate-ca`.
+    #[derive(Clone, Copy, Debug, PartialEq, Eq)]
+    pub enum Step {
+        /// A new authority joins the bundle.
+        Prepare = "prepare",
+        /// It signs new certificates.
+        Issue = "issue",
+        /// The old authority leaves the bundle.
+        Finish = "finish",
     }
 }
 

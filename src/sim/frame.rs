@@ -1,60 +1,42 @@
 //! What a frame between members or observers is, read from its first bytes by a reader of its own, as the oracle of votes
 //! does.
 
-/// Kinds of frame that the network can hold up or lose by themselves.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Kind {
-    /// Votes, and requests for them.
-    Votes,
-    /// Questions whether there would be a vote, and the answers.
-    PreVotes,
-    /// Entries for other logs, and the answers.
-    Appends,
-    /// Whole states for other nodes.
-    Snapshots,
-    /// A leader's sign of life, and the answers.
-    Heartbeats,
-    /// Questions to a leader: is what I hold the newest?
-    Reads,
-    /// The answers to those.
-    Answers,
-    /// Reports, ballots and requests on their way to a leader.
-    Commands,
-    /// "Something began to speak against a plane."
-    Suspicions,
-    /// What members and observers say of themselves.
-    Presence,
-    /// What observers beside the members are told.
-    Briefs,
-    /// What a gateway said, passed on.
-    Gateways,
-    /// Everything else: digests, leaders that hand over, what is asked for an explanation.
-    Others,
+use crate::kernel::domain::labelled;
+
+labelled! {
+    /// Kinds of frame that the network can hold up or lose by themselves.
+    #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+    pub enum Kind {
+        /// Votes, and requests for them.
+        Votes = "votes",
+        /// Questions whether there would be a vote, and the answers.
+        PreVotes = "prevotes",
+        /// Entries for other logs, and the answers.
+        Appends = "appends",
+        /// Whole states for other nodes.
+        Snapshots = "snapshots",
+        /// A leader's sign of life, and the answers.
+        Heartbeats = "heartbeats",
+        /// Questions to a leader: is what I hold the newest?
+        Reads = "reads",
+        /// The answers to those.
+        Answers = "answers",
+        /// Reports, ballots and requests on their way to a leader.
+        Commands = "commands",
+        /// "Something began to speak against a plane."
+        Suspicions = "suspicions",
+        /// What members and observers say of themselves.
+        Presence = "presence",
+        /// What observers beside the members are told.
+        Briefs = "briefs",
+        /// What a gateway said, passed on.
+        Gateways = "gateways",
+        /// Everything else: digests, leaders that hand over, what is asked for an explanation.
+        Others = "others",
+    }
 }
 
 impl Kind {
-    /// All of them, with their words.
-    pub const ALL: [(Self, &'static str); 13] = [
-        (Self::Votes, "votes"),
-        (Self::PreVotes, "prevotes"),
-        (Self::Appends, "appends"),
-        (Self::Snapshots, "snapshots"),
-        (Self::Heartbeats, "heartbeats"),
-        (Self::Reads, "reads"),
-        (Self::Answers, "answers"),
-        (Self::Commands, "commands"),
-        (Self::Suspicions, "suspicions"),
-        (Self::Presence, "presence"),
-        (Self::Briefs, "briefs"),
-        (Self::Gateways, "gateways"),
-        (Self::Others, "others"),
-    ];
-
-    /// Its word.
-    pub const fn word(self) -> &'static str {
-        Self::ALL[self as usize].1
-    }
-
     /// The kind of a frame.
     pub fn of(frame: &[u8]) -> Self {
         match name_of(frame) {
@@ -123,17 +105,5 @@ const fn raft(kind: u8) -> &'static str {
         17 => "pre-vote request",
         18 => "pre-vote",
         _ => "raft",
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn every_kind_stands_at_its_place_in_the_list() {
-        for (place, (kind, word)) in Kind::ALL.into_iter().enumerate() {
-            assert_eq!((kind as usize, kind.word()), (place, word));
-        }
     }
 }

@@ -1,6 +1,5 @@
 //! `GET /v1/certificates`: what each party trusts and presents, as this controller sees it.
 
-use std::fmt;
 use std::sync::Arc;
 
 use axum::extract::State;
@@ -14,7 +13,7 @@ use super::admit::{Peer, has_token};
 use super::problem::Problem;
 use super::read::Seen;
 use crate::edge::identity::{AUTHORITIES_MAX, Fingerprint};
-use crate::kernel::domain::{AccessRole, Principal, PrincipalName, WallTime};
+use crate::kernel::domain::{AccessRole, Principal, PrincipalName, WallTime, named};
 
 /// The request header in which a client lists the authorities that it trusts, separated by commas.
 pub(super) const TRUSTS: &str = "biplane-trusts";
@@ -23,33 +22,22 @@ pub(super) const PARTY: &str = "biplane-party";
 /// Most characters of the name in [`PARTY`].
 const NAME_CHARS: usize = 128;
 
-/// What a party is.
-#[derive(
-    Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, JsonSchema,
-)]
-#[serde(rename_all = "lowercase")]
-pub enum PartyKind {
-    /// A controller or a witness.
-    Controller,
-    /// A standalone observer.
-    Observer,
-    /// A gateway.
-    Gateway,
-    /// An agent.
-    Agent,
-    /// Any other user of the API.
-    Client,
-}
-
-impl fmt::Display for PartyKind {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(match self {
-            Self::Controller => "controller",
-            Self::Observer => "observer",
-            Self::Gateway => "gateway",
-            Self::Agent => "agent",
-            Self::Client => "client",
-        })
+named! {
+    /// What a party is.
+    #[derive(
+        Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, JsonSchema,
+    )]
+    pub enum PartyKind {
+        /// A controller or a witness.
+        Controller = "controller",
+        /// A standalone observer.
+        Observer = "observer",
+        /// A gateway.
+        Gateway = "gateway",
+        /// An agent.
+        Agent = "agent",
+        /// Any other user of the API.
+        Client = "client",
     }
 }
 

@@ -10,7 +10,7 @@ use super::pass::{GateSettings, Pass, Protocol, Way};
 use super::program::Nft;
 use super::slots::Slots;
 use super::text::{self, Number};
-use crate::kernel::domain::{Epoch, Moment, SortedMap, SortedSet};
+use crate::kernel::domain::{Epoch, Moment, SortedMap, SortedSet, labelled};
 use crate::kernel::lease::{Holder, Renewal};
 
 /// Reads the clock that leases go by.
@@ -23,25 +23,16 @@ type Clock = Arc<dyn Fn() -> Moment + Send + Sync>;
 )]
 pub struct GateError(String);
 
-/// How one way stands, for people.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum GateStatus {
-    /// Packets pass.
-    Open,
-    /// None pass.
-    Closed,
-    /// The kernel was told something last, and did not take it; what it had runs out.
-    Failed,
-}
-
-impl GateStatus {
-    /// In a word.
-    pub const fn as_str(self) -> &'static str {
-        match self {
-            Self::Open => "open",
-            Self::Closed => "closed",
-            Self::Failed => "failed",
-        }
+labelled! {
+    /// How one way stands, for people.
+    #[derive(Clone, Copy, Debug, PartialEq, Eq)]
+    pub enum GateStatus {
+        /// Packets pass.
+        Open = "open",
+        /// None pass.
+        Closed = "closed",
+        /// The kernel was told something last, and did not take it; what it had runs out.
+        Failed = "failed",
     }
 }
 

@@ -28,6 +28,7 @@ mod state;
 mod time;
 mod verdict;
 
+pub use crate::kernel::enums::{labelled, listed, named};
 pub use access::{AccessRole, NoSuchRole, Principal};
 pub use address::Address;
 pub use base64::base64;

@@ -1,49 +1,27 @@
 //! What is known of a drill: kept in the ledger, and shown as it is kept.
 
-use std::fmt;
-
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::table::State;
 use crate::kernel::domain::{
     DrillId, GroupName, LedgerTime, PlaneName, Reason, Reasons, RuleName, SortedSet, Stamp,
-    SwitchoverId, Verdict, WallTime, reasons,
+    SwitchoverId, Verdict, WallTime, named, reasons,
 };
 
-/// What is practised.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-#[serde(rename_all = "kebab-case")]
-pub enum DrillKind {
-    /// A planned switchover to the other plane, and one home.
-    #[default]
-    Switch,
-    /// The active plane counts as out, though it is well: the quorum decides, by the group's own policy, as it would.
-    Outage,
-    /// The leader of the controllers hands over, and nobody is moved: the group stays well where it is, and the next leader decides.
-    Controllers,
-    /// Nothing is moved: only what would keep a planned switchover from beginning is looked at.
-    DryRun,
-}
-
-impl DrillKind {
-    /// Every kind.
-    pub const ALL: [Self; 4] = [Self::Switch, Self::Outage, Self::Controllers, Self::DryRun];
-
-    /// Its name, as programs read it.
-    pub const fn as_str(self) -> &'static str {
-        match self {
-            Self::Switch => "switch",
-            Self::Outage => "outage",
-            Self::Controllers => "controllers",
-            Self::DryRun => "dry-run",
-        }
-    }
-}
-
-impl fmt::Display for DrillKind {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.pad(self.as_str())
+named! {
+    /// What is practised.
+    #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+    pub enum DrillKind {
+        /// A planned switchover to the other plane, and one home.
+        #[default]
+        Switch = "switch",
+        /// The active plane counts as out, though it is well: the quorum decides, by the group's own policy, as it would.
+        Outage = "outage",
+        /// The leader of the controllers hands over, and nobody is moved: the group stays well where it is, and the next leader decides.
+        Controllers = "controllers",
+        /// Nothing is moved: only what would keep a planned switchover from beginning is looked at.
+        DryRun = "dry-run",
     }
 }
 

@@ -1,36 +1,40 @@
 //! The state machine of a drill. The picture in `docs/reference/drill.dot` is made from the table and compared by a test.
 
-use std::fmt::{self, Write};
+use std::fmt::Write;
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-/// Where a drill stands.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-#[serde(rename_all = "kebab-case")]
-pub enum State {
-    /// The group is to go to the other plane.
-    Leaving,
-    /// It is there.
-    Away,
-    /// It is on its way home.
-    Returning,
-    /// There is a verdict.
-    Ended,
+use crate::kernel::domain::named;
+
+named! {
+    /// Where a drill stands.
+    #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+    pub enum State {
+        /// The group is to go to the other plane.
+        Leaving = "leaving",
+        /// It is there.
+        Away = "away",
+        /// It is on its way home.
+        Returning = "returning",
+        /// There is a verdict.
+        Ended = "ended",
+    }
 }
 
-/// What can happen to it. All of it follows from the ledger, on every node alike.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "kebab-case")]
-pub enum Event {
-    /// The group is on the other plane, and users follow.
-    Arrive,
-    /// Its time there is over, or it is not well there.
-    Return,
-    /// The way home was not open.
-    Miss,
-    /// It is home, or it will not come home by this drill.
-    End,
+named! {
+    /// What can happen to it. All of it follows from the ledger, on every node alike.
+    #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+    pub enum Event {
+        /// The group is on the other plane, and users follow.
+        Arrive = "arrive",
+        /// Its time there is over, or it is not well there.
+        Return = "return",
+        /// The way home was not open.
+        Miss = "miss",
+        /// It is home, or it will not come home by this drill.
+        End = "end",
+    }
 }
 
 /// Every legal step: from, event, to.
@@ -44,39 +48,9 @@ pub const TABLE: &[(State, Event, State)] = &[
 ];
 
 impl State {
-    /// Every state, in the order of a drill's life.
-    pub const ALL: [Self; 4] = [Self::Leaving, Self::Away, Self::Returning, Self::Ended];
-
     /// The state after an event; nothing where the table has none.
     pub fn next(self, event: Event) -> Option<Self> {
         TABLE.iter().find(|(from, on, _)| *from == self && *on == event).map(|(_, _, to)| *to)
-    }
-
-    /// Its name, as programs read it.
-    pub const fn as_str(self) -> &'static str {
-        match self {
-            Self::Leaving => "leaving",
-            Self::Away => "away",
-            Self::Returning => "returning",
-            Self::Ended => "ended",
-        }
-    }
-}
-
-impl fmt::Display for State {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.pad(self.as_str())
-    }
-}
-
-impl fmt::Display for Event {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.pad(match self {
-            Self::Arrive => "arrive",
-            Self::Return => "return",
-            Self::Miss => "miss",
-            Self::End => "end",
-        })
     }
 }
 

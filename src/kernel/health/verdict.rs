@@ -1,37 +1,24 @@
 //! The verdict of the quorum on one service on one plane.
 
-use std::fmt;
-
 use serde::{Deserialize, Serialize};
 
-use crate::kernel::domain::{HealthState, Quorum};
+use crate::kernel::domain::{HealthState, Quorum, named};
 use crate::kernel::mutants::{self, Mutant};
 
-/// What the quorum says.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-#[serde(rename_all = "kebab-case")]
-pub enum Verdict {
-    /// Fewer than a majority say anything that counts.
-    NoData,
-    /// They disagree: a path is broken.
-    Partial,
-    /// A majority say up.
-    Up,
-    /// A majority say down or degraded, and not a majority down.
-    Degraded,
-    /// A majority say down.
-    Down,
-}
-
-impl fmt::Display for Verdict {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.pad(match self {
-            Self::NoData => "no-data",
-            Self::Partial => "partial",
-            Self::Up => "up",
-            Self::Degraded => "degraded",
-            Self::Down => "down",
-        })
+named! {
+    /// What the quorum says.
+    #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+    pub enum Verdict {
+        /// Fewer than a majority say anything that counts.
+        NoData = "no-data",
+        /// They disagree: a path is broken.
+        Partial = "partial",
+        /// A majority say up.
+        Up = "up",
+        /// A majority say down or degraded, and not a majority down.
+        Degraded = "degraded",
+        /// A majority say down.
+        Down = "down",
     }
 }
 

@@ -5,27 +5,18 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 
 use super::terms::Terms;
+use crate::kernel::domain::named;
 
-/// What keeps a plane from acting whose lease has ended.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-#[serde(rename_all = "lowercase")]
-pub enum Enforcement {
-    /// An agent alone: what it watches goes on while the agent is paused.
-    Cooperative,
-    /// A gateway: paused between its check and its write it delivers what it had read.
-    Bounded,
-    /// The far side refuses older epochs, a device has cut the hosts off, or a kernel's timer closes the way.
-    Strong,
-}
-
-impl Enforcement {
-    /// As the cluster file says it.
-    pub const fn as_str(self) -> &'static str {
-        match self {
-            Self::Cooperative => "cooperative",
-            Self::Bounded => "bounded",
-            Self::Strong => "strong",
-        }
+named! {
+    /// What keeps a plane from acting whose lease has ended.
+    #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+    pub enum Enforcement {
+        /// An agent alone: what it watches goes on while the agent is paused.
+        Cooperative = "cooperative",
+        /// A gateway: paused between its check and its write it delivers what it had read.
+        Bounded = "bounded",
+        /// The far side refuses older epochs, a device has cut the hosts off, or a kernel's timer closes the way.
+        Strong = "strong",
     }
 }
 

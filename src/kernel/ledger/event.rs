@@ -8,9 +8,8 @@ use serde::{Deserialize, Serialize};
 
 use super::event_about::About;
 use super::limits;
-use super::named::named;
 use super::store::store;
-use crate::kernel::domain::{EventId, GroupName, Reason, Reasons, WallTime};
+use crate::kernel::domain::{EventId, GroupName, Reason, Reasons, WallTime, named};
 
 named! {
     /// What kind of thing happened.

@@ -26,7 +26,6 @@ mod guard;
 mod layout;
 mod lease;
 mod member;
-mod named;
 mod outage;
 mod outcome;
 #[cfg(any(feature = "mutants", debug_assertions))]

@@ -5,27 +5,19 @@ use std::time::Duration;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-/// Who decides.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-#[serde(rename_all = "lowercase")]
-pub enum Mode {
-    /// Biplane judges, a person confirms.
-    #[default]
-    Ask,
-    /// Biplane decides.
-    Auto,
-    /// Biplane only shows what it sees.
-    Observe,
-}
+use crate::kernel::domain::named;
 
-impl Mode {
-    /// Its word in the cluster file.
-    pub const fn as_str(self) -> &'static str {
-        match self {
-            Self::Ask => "ask",
-            Self::Auto => "auto",
-            Self::Observe => "observe",
-        }
+named! {
+    /// Who decides.
+    #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+    pub enum Mode {
+        /// Biplane judges, a person confirms.
+        #[default]
+        Ask = "ask",
+        /// Biplane decides.
+        Auto = "auto",
+        /// Biplane only shows what it sees.
+        Observe = "observe",
     }
 }
 

@@ -1,44 +1,48 @@
 //! The state machine of a shift. The picture in `docs/reference/shift.dot` is made from the table and compared by a test.
 
-use std::fmt::{self, Write};
+use std::fmt::Write;
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-/// Where a shift stands.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-#[serde(rename_all = "kebab-case")]
-pub enum State {
-    /// Some users are on the other plane, and the planes are compared.
-    Comparing,
-    /// It waits for a person.
-    Paused,
-    /// All that is left is to switch: a planned switchover is under way.
-    Switching,
-    /// Users go back, a step at a time.
-    Returning,
-    /// There is a verdict.
-    Ended,
+use crate::kernel::domain::named;
+
+named! {
+    /// Where a shift stands.
+    #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+    pub enum State {
+        /// Some users are on the other plane, and the planes are compared.
+        Comparing = "comparing",
+        /// It waits for a person.
+        Paused = "paused",
+        /// All that is left is to switch: a planned switchover is under way.
+        Switching = "switching",
+        /// Users go back, a step at a time.
+        Returning = "returning",
+        /// There is a verdict.
+        Ended = "ended",
+    }
 }
 
-/// What can happen to it.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "kebab-case")]
-pub enum Event {
-    /// More users go to the other plane.
-    Raise,
-    /// It could not be told whether that plane is worse, or a person wants to look.
-    Pause,
-    /// A person has looked.
-    Resume,
-    /// The last step was well.
-    Switch,
-    /// The other plane is worse, or a person wants the users back.
-    Return,
-    /// Some of them are back.
-    Lower,
-    /// All are on one plane.
-    End,
+named! {
+    /// What can happen to it.
+    #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+    pub enum Event {
+        /// More users go to the other plane.
+        Raise = "raise",
+        /// It could not be told whether that plane is worse, or a person wants to look.
+        Pause = "pause",
+        /// A person has looked.
+        Resume = "resume",
+        /// The last step was well.
+        Switch = "switch",
+        /// The other plane is worse, or a person wants the users back.
+        Return = "return",
+        /// Some of them are back.
+        Lower = "lower",
+        /// All are on one plane.
+        End = "end",
+    }
 }
 
 /// Every legal step: from, event, to.
@@ -58,44 +62,9 @@ pub const TABLE: &[(State, Event, State)] = &[
 ];
 
 impl State {
-    /// Every state, in the order of a shift's life.
-    pub const ALL: [Self; 5] =
-        [Self::Comparing, Self::Paused, Self::Switching, Self::Returning, Self::Ended];
-
     /// The state after an event; nothing where the table has none.
     pub fn next(self, event: Event) -> Option<Self> {
         TABLE.iter().find(|(from, on, _)| *from == self && *on == event).map(|(_, _, to)| *to)
-    }
-
-    /// Its name, as programs read it.
-    pub const fn as_str(self) -> &'static str {
-        match self {
-            Self::Comparing => "comparing",
-            Self::Paused => "paused",
-            Self::Switching => "switching",
-            Self::Returning => "returning",
-            Self::Ended => "ended",
-        }
-    }
-}
-
-impl fmt::Display for State {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.pad(self.as_str())
-    }
-}
-
-impl fmt::Display for Event {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.pad(match self {
-            Self::Raise => "raise",
-            Self::Pause => "pause",
-            Self::Resume => "resume",
-            Self::Switch => "switch",
-            Self::Return => "return",
-            Self::Lower => "lower",
-            Self::End => "end",
-        })
     }
 }
 

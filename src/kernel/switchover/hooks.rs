@@ -7,37 +7,21 @@ use std::time::Duration;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use crate::kernel::domain::{LedgerTime, PlaneName, SortedMap, WallTime, millis};
+use crate::kernel::domain::{LedgerTime, PlaneName, SortedMap, WallTime, millis, named};
 use crate::kernel::domain::{Reason, lag_in_words};
 
-/// Which.
-#[derive(
-    Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize, JsonSchema,
-)]
-#[serde(rename_all = "kebab-case")]
-pub enum Hook {
-    /// Before anything is changed. Of a planned switchover only; one that does not end well ends it.
-    Before,
-    /// How far the target's data is behind the source's. Its first line of output is a span of time: `0s`, `350ms`, `12s`.
-    Replication,
-    /// After everything is verified.
-    After,
-}
-
-impl Hook {
-    /// Its word.
-    pub const fn as_str(self) -> &'static str {
-        match self {
-            Self::Before => "before",
-            Self::Replication => "replication",
-            Self::After => "after",
-        }
-    }
-}
-
-impl fmt::Display for Hook {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.pad(self.as_str())
+named! {
+    /// Which.
+    #[derive(
+        Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize, JsonSchema,
+    )]
+    pub enum Hook {
+        /// Before anything is changed. Of a planned switchover only; one that does not end well ends it.
+        Before = "before",
+        /// How far the target's data is behind the source's. Its first line of output is a span of time: `0s`, `350ms`, `12s`.
+        Replication = "replication",
+        /// After everything is verified.
+        After = "after",
     }
 }
 
@@ -191,41 +175,20 @@ pub fn parse_lag(text: &str) -> Option<u64> {
     number.checked_mul(factor)
 }
 
-/// What an operator does to a switchover.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize, JsonSchema)]
-#[serde(rename_all = "kebab-case")]
-pub enum Intervention {
-    /// The step at which it is stuck is done again.
-    Retry,
-    /// What it waits for is not waited for any more.
-    Skip,
-    /// It ends where it began, as far as nothing would be lost by that.
-    Abort,
-    /// Nothing more is done until it is resumed; it gives way to any other.
-    Pause,
-    /// It goes on, from its prechecks.
-    Resume,
-}
-
-impl Intervention {
-    /// All of them.
-    pub const ALL: [Self; 5] = [Self::Retry, Self::Skip, Self::Abort, Self::Pause, Self::Resume];
-
-    /// Its word.
-    pub const fn as_str(self) -> &'static str {
-        match self {
-            Self::Retry => "retry",
-            Self::Skip => "skip",
-            Self::Abort => "abort",
-            Self::Pause => "pause",
-            Self::Resume => "resume",
-        }
-    }
-}
-
-impl fmt::Display for Intervention {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.pad(self.as_str())
+named! {
+    /// What an operator does to a switchover.
+    #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize, JsonSchema)]
+    pub enum Intervention {
+        /// The step at which it is stuck is done again.
+        Retry = "retry",
+        /// What it waits for is not waited for any more.
+        Skip = "skip",
+        /// It ends where it began, as far as nothing would be lost by that.
+        Abort = "abort",
+        /// Nothing more is done until it is resumed; it gives way to any other.
+        Pause = "pause",
+        /// It goes on, from its prechecks.
+        Resume = "resume",
     }
 }
 

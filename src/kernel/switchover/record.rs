@@ -1,6 +1,5 @@
 //! A switchover and its record: they are one thing, kept in the ledger.
 
-use std::fmt;
 use std::sync::Arc;
 
 use schemars::JsonSchema;
@@ -12,39 +11,29 @@ use super::table::{Event, IllegalEvent, State};
 use crate::kernel::domain::{
     DrillId, Epoch, EvacuationId, Form, GroupName, HostName, LedgerTime, MemberId, PlaneName,
     QuestionId, Reason, Reasons, ServiceName, ShiftId, SortedMap, StatePair, SwitchoverId,
-    WallTime,
+    WallTime, named,
 };
 use crate::kernel::lease::{Enforcement, FencedBy};
 
-/// Who set it off, and how much is checked first.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "lowercase")]
-pub enum Kind {
-    /// By an operator, with every precheck.
-    Planned,
-    /// By an operator, with none.
-    Forced,
-    /// By the quorum.
-    Automatic,
-    /// By the quorum, after a person who was asked had approved.
-    Approved,
+named! {
+    /// Who set it off, and how much is checked first.
+    #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+    pub enum Kind {
+        /// By an operator, with every precheck.
+        Planned = "planned",
+        /// By an operator, with none.
+        Forced = "forced",
+        /// By the quorum.
+        Automatic = "automatic",
+        /// By the quorum, after a person who was asked had approved.
+        Approved = "approved",
+    }
 }
 
 impl Kind {
     /// Whether ballots against the source stand behind it.
     pub const fn by_ballots(self) -> bool {
         matches!(self, Self::Automatic | Self::Approved)
-    }
-}
-
-impl fmt::Display for Kind {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.pad(match self {
-            Self::Planned => "planned",
-            Self::Forced => "forced",
-            Self::Automatic => "automatic",
-            Self::Approved => "approved",
-        })
     }
 }
 

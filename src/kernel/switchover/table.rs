@@ -2,80 +2,84 @@
 //! its fence. The table is the machine; the picture in
 //! `docs/reference/switchover.dot` is made from it and compared by a test.
 
-use std::fmt::{self, Write};
+use std::fmt::Write;
 
 use serde::{Deserialize, Serialize};
 
-/// Where a switchover stands.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-#[serde(rename_all = "kebab-case")]
-pub enum State {
-    /// Accepted; nothing done.
-    Planned,
-    /// Its ballots are being gathered or are checked.
-    Prechecking,
-    /// The hook `before` runs. Nothing is changed yet.
-    Preparing,
-    /// An operator wants nothing more to be done. Nothing is changed yet.
-    Paused,
-    /// Nobody may act: those who could are waited for.
-    Fencing,
-    /// The target may act: its holders are waited for.
-    Activating,
-    /// The route has changed in the ledger.
-    Routing,
-    /// The effect is asked for from outside.
-    Verifying,
-    /// Verified.
-    Done,
-    /// The route goes back.
-    Undoing,
-    /// Ended where it began.
-    Undone,
-    /// A person is needed.
-    Stuck,
-    /// A newer decision took its place.
-    Overtaken,
+use crate::kernel::domain::named;
+
+named! {
+    /// Where a switchover stands.
+    #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+    pub enum State {
+        /// Accepted; nothing done.
+        Planned = "planned",
+        /// Its ballots are being gathered or are checked.
+        Prechecking = "prechecking",
+        /// The hook `before` runs. Nothing is changed yet.
+        Preparing = "preparing",
+        /// An operator wants nothing more to be done. Nothing is changed yet.
+        Paused = "paused",
+        /// Nobody may act: those who could are waited for.
+        Fencing = "fencing",
+        /// The target may act: its holders are waited for.
+        Activating = "activating",
+        /// The route has changed in the ledger.
+        Routing = "routing",
+        /// The effect is asked for from outside.
+        Verifying = "verifying",
+        /// Verified.
+        Done = "done",
+        /// The route goes back.
+        Undoing = "undoing",
+        /// Ended where it began.
+        Undone = "undone",
+        /// A person is needed.
+        Stuck = "stuck",
+        /// A newer decision took its place.
+        Overtaken = "overtaken",
+    }
 }
 
-/// What can happen to it. Each is a command in the log.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-#[serde(rename_all = "kebab-case")]
-pub enum Event {
-    /// Prechecks begin, or begin anew after the hook `before`.
-    Precheck,
-    /// Prechecks passed: the hook `before` runs.
-    Prepare,
-    /// An operator wants nothing more to be done.
-    Pause,
-    /// An operator wants it to go on.
-    Resume,
-    /// Prechecks passed (or are skipped by force): from here on nobody may act for an exclusive group.
-    Fence,
-    /// Nobody acts any more: the target may, at a new epoch.
-    Activate,
-    /// Prechecks passed (or are skipped by force), or the target acts: the route changes.
-    Route,
-    /// Prechecks failed, or new ballots do not suffice.
-    Abandon,
-    /// The leader shows the new route; the world is asked.
-    Verify,
-    /// Everybody who must shows the new epoch.
-    Verified,
-    /// They do not, and the source is up: the route goes back. Or the target was lost before it was activated.
-    Undo,
-    /// They do not, and there is no way back; or no gateway follows, and nothing else says that users did not.
-    Strand,
-    /// The old plane is routed again.
-    UndoRouted,
-    /// A newer decision takes its place.
-    Overtake,
-    /// An operator wants the target to be waited for once more.
-    RetryActivating,
-    /// An operator wants the world to be asked once more.
-    RetryVerifying,
-    /// An operator takes it as done, though the world was not seen to follow.
-    Accept,
+named! {
+    /// What can happen to it. Each is a command in the log.
+    #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+    pub enum Event {
+        /// Prechecks begin, or begin anew after the hook `before`.
+        Precheck = "precheck",
+        /// Prechecks passed: the hook `before` runs.
+        Prepare = "prepare",
+        /// An operator wants nothing more to be done.
+        Pause = "pause",
+        /// An operator wants it to go on.
+        Resume = "resume",
+        /// Prechecks passed (or are skipped by force): from here on nobody may act for an exclusive group.
+        Fence = "fence",
+        /// Nobody acts any more: the target may, at a new epoch.
+        Activate = "activate",
+        /// Prechecks passed (or are skipped by force), or the target acts: the route changes.
+        Route = "route",
+        /// Prechecks failed, or new ballots do not suffice.
+        Abandon = "abandon",
+        /// The leader shows the new route; the world is asked.
+        Verify = "verify",
+        /// Everybody who must shows the new epoch.
+        Verified = "verified",
+        /// They do not, and the source is up: the route goes back. Or the target was lost before it was activated.
+        Undo = "undo",
+        /// They do not, and there is no way back; or no gateway follows, and nothing else says that users did not.
+        Strand = "strand",
+        /// The old plane is routed again.
+        UndoRouted = "undo-routed",
+        /// A newer decision takes its place.
+        Overtake = "overtake",
+        /// An operator wants the target to be waited for once more.
+        RetryActivating = "retry-activating",
+        /// An operator wants the world to be asked once more.
+        RetryVerifying = "retry-verifying",
+        /// An operator takes it as done, though the world was not seen to follow.
+        Accept = "accept",
+    }
 }
 
 /// Every legal step: from, event, to.
@@ -128,23 +132,6 @@ pub struct IllegalEvent {
 }
 
 impl State {
-    /// Every state, in the order of a switchover's life.
-    pub const ALL: [Self; 13] = [
-        Self::Planned,
-        Self::Prechecking,
-        Self::Preparing,
-        Self::Paused,
-        Self::Fencing,
-        Self::Activating,
-        Self::Routing,
-        Self::Verifying,
-        Self::Done,
-        Self::Undoing,
-        Self::Undone,
-        Self::Stuck,
-        Self::Overtaken,
-    ];
-
     /// The state after an event.
     pub fn next(self, event: Event) -> Result<Self, IllegalEvent> {
         TABLE
@@ -163,50 +150,6 @@ impl State {
     /// Whether nothing more happens to it by itself, and nobody waits for it.
     pub fn ended(self) -> bool {
         self == Self::Stuck || !TABLE.iter().any(|(from, _, _)| *from == self)
-    }
-}
-
-impl fmt::Display for State {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.pad(match self {
-            Self::Planned => "planned",
-            Self::Prechecking => "prechecking",
-            Self::Preparing => "preparing",
-            Self::Paused => "paused",
-            Self::Fencing => "fencing",
-            Self::Activating => "activating",
-            Self::Routing => "routing",
-            Self::Verifying => "verifying",
-            Self::Done => "done",
-            Self::Undoing => "undoing",
-            Self::Undone => "undone",
-            Self::Stuck => "stuck",
-            Self::Overtaken => "overtaken",
-        })
-    }
-}
-
-impl fmt::Display for Event {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.pad(match self {
-            Self::Precheck => "precheck",
-            Self::Prepare => "prepare",
-            Self::Pause => "pause",
-            Self::Resume => "resume",
-            Self::Fence => "fence",
-            Self::Activate => "activate",
-            Self::Route => "route",
-            Self::Abandon => "abandon",
-            Self::Verify => "verify",
-            Self::Verified => "verified",
-            Self::Undo => "undo",
-            Self::Strand => "strand",
-            Self::UndoRouted => "undo-routed",
-            Self::Overtake => "overtake",
-            Self::RetryActivating => "retry-activating",
-            Self::RetryVerifying => "retry-verifying",
-            Self::Accept => "accept",
-        })
     }
 }
 

@@ -66,7 +66,7 @@ impl Recorder {
     }
 
     fn link_words(&self, frames: &Frames) -> String {
-        let mut words = frames.kind.map_or("all frames", Kind::word).to_owned();
+        let mut words = frames.kind.map_or("all frames", Kind::as_str).to_owned();
         if let Some(from) = frames.from {
             words.push_str(&format!(" from {}", self.name(from)));
         }

@@ -109,7 +109,7 @@ impl Plan {
     /// One kind of frame is lost, held up or doubled, everywhere or on some links, and all others travel well; or everything on
     /// the links of one.
     pub(super) fn strike_kinds(&mut self, rng: &mut Rng, (at, end): (Micros, Micros)) {
-        let (kind, _) = *rng.pick(&Kind::ALL);
+        let kind = *rng.pick(&Kind::ALL);
         let places = self.places();
         let one = |rng: &mut Rng| rng.chance(400).then(|| rng.place(places));
         let frames = if rng.chance(700) {

@@ -114,7 +114,7 @@ impl Mark {
             Self::Replacing(step) => format!("the replacement is at the step `{}`", step.as_str()),
             Self::Replaced(name) => format!("{name} is replaced"),
             Self::Upgraded => "the new ruleset is in force".to_owned(),
-            Self::Rotated(step) => format!("rotate-ca {} is done", step.word()),
+            Self::Rotated(step) => format!("rotate-ca {step} is done"),
             Self::OldControllerStopped => "an old controller is told to stop".to_owned(),
             Self::Snapshot(node) => format!("{} takes over a snapshot", name(*node)),
         }

@@ -4,6 +4,7 @@ use super::source::Source;
 
 /// The floors from the bottom. Neighbours on one floor are strangers.
 const FLOORS: &[&[&str]] = &[
+    &["kernel::enums"],
     // Planted faults, off in every build that is shipped: whoever carries one asks whether it is on.
     &["kernel::mutants"],
     &["kernel::domain"],
@@ -25,7 +26,6 @@ const FLOORS: &[&[&str]] = &[
         "edge::agent",
         "edge::api",
         "edge::audit",
-        "edge::console",
         "edge::device",
         "edge::dns",
         "edge::journal",

@@ -3,7 +3,9 @@
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use crate::kernel::domain::{GroupName, PlaneName, Reasons, ServiceName, SortedMap, WallTime};
+use crate::kernel::domain::{
+    GroupName, PlaneName, Reasons, ServiceName, SortedMap, WallTime, named,
+};
 
 /// What the comparison says about a group.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
@@ -84,28 +86,18 @@ impl ComparisonSummary {
     }
 }
 
-/// Where measurements come from.
-#[derive(
-    Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, JsonSchema,
-)]
-#[serde(rename_all = "lowercase")]
-pub enum MeasuredBy {
-    /// The health checks of the controller.
-    Checks,
-    /// The queries under `[comparison.prometheus]`.
-    Queries,
-    /// The connections that gateways carry.
-    Gateways,
-}
-
-impl MeasuredBy {
-    /// Its name in the API and in metrics.
-    pub const fn as_str(self) -> &'static str {
-        match self {
-            Self::Checks => "checks",
-            Self::Queries => "queries",
-            Self::Gateways => "gateways",
-        }
+named! {
+    /// Where measurements come from.
+    #[derive(
+        Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, JsonSchema,
+    )]
+    pub enum MeasuredBy {
+        /// The health checks of the controller.
+        Checks = "checks",
+        /// The queries under `[comparison.prometheus]`.
+        Queries = "queries",
+        /// The connections that gateways carry.
+        Gateways = "gateways",
     }
 }
 

@@ -6,35 +6,24 @@ use serde::{Deserialize, Serialize};
 
 use super::super::entry::LeaseEntry;
 use super::super::renewal::{Answer, Renewal};
-use crate::kernel::domain::{Epoch, GroupName, Moment, PlaneName, SortedMap, SortedSet};
+use crate::kernel::domain::{Epoch, GroupName, Moment, PlaneName, SortedMap, SortedSet, named};
 use crate::kernel::lease::renewal::Unwell;
 
 /// Until what was asked of the controllers, and not answered, is asked again; and until a hook that failed is tried again.
 pub(super) const AGAIN: Duration = Duration::from_millis(500);
 
-/// What a hook is run for.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-#[serde(rename_all = "lowercase")]
-pub enum HookKind {
-    /// Act from now on.
-    Activate,
-    /// Act no more, in good order.
-    Deactivate,
-    /// Act no more, at once. It has ended well only when nothing of the service runs.
-    Fence,
-    /// Say whether what acts is well.
-    Check,
-}
-
-impl HookKind {
-    /// Its name in the agent's file.
-    pub const fn as_str(self) -> &'static str {
-        match self {
-            Self::Activate => "activate",
-            Self::Deactivate => "deactivate",
-            Self::Fence => "fence",
-            Self::Check => "check",
-        }
+named! {
+    /// What a hook is run for.
+    #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+    pub enum HookKind {
+        /// Act from now on.
+        Activate = "activate",
+        /// Act no more, in good order.
+        Deactivate = "deactivate",
+        /// Act no more, at once. It has ended well only when nothing of the service runs.
+        Fence = "fence",
+        /// Say whether what acts is well.
+        Check = "check",
     }
 }
 

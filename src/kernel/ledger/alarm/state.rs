@@ -8,10 +8,9 @@ use serde::{Deserialize, Serialize};
 
 use super::kind::AlarmKind;
 use crate::kernel::domain::{
-    AlarmId, EventId, GroupName, NotifyName, PlaneName, Reason, SortedMap, WallTime,
+    AlarmId, EventId, GroupName, NotifyName, PlaneName, Reason, SortedMap, WallTime, named,
 };
 use crate::kernel::ledger::author::{Done, shortened};
-use crate::kernel::ledger::named::named;
 use crate::kernel::ledger::store::store;
 use crate::kernel::ledger::{Cluster, limits};
 use crate::kernel::switchover::WorsePlane;

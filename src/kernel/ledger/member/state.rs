@@ -7,10 +7,9 @@ use serde::{Deserialize, Serialize};
 
 use crate::kernel::consensus::Membership;
 use crate::kernel::domain::{
-    MemberId, MemberName, Reason, SortedMap, SortedSet, WallTime, reasons,
+    MemberId, MemberName, Reason, SortedMap, SortedSet, WallTime, named, reasons,
 };
 use crate::kernel::ledger::limits;
-use crate::kernel::ledger::named::named;
 use crate::kernel::ledger::settings::cluster::{Cluster, Member};
 use crate::kernel::ledger::store::store;
 

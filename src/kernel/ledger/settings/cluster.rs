@@ -9,7 +9,7 @@ use super::comparison::ComparisonSettings;
 use crate::kernel::domain::{
     Address, DeviceName, Endpoint, FreezeName, GroupName, HostName, MemberId, MemberName,
     NotifyName, PlaneName, ProbeKind, Quorum, RuleName, ServiceName, SiteName, SortedMap,
-    SortedSet,
+    SortedSet, named,
 };
 use crate::kernel::drill::{AbortRule, RegularDrill};
 use crate::kernel::health::Service;
@@ -42,24 +42,15 @@ pub struct Plane {
     pub site: SiteName,
 }
 
-/// What a member does.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "lowercase")]
-pub enum Role {
-    /// Votes, probes, serves DNS and the API.
-    #[default]
-    Controller,
-    /// Votes and probes.
-    Witness,
-}
-
-impl Role {
-    /// As the cluster file says it.
-    pub const fn as_str(self) -> &'static str {
-        match self {
-            Self::Controller => "controller",
-            Self::Witness => "witness",
-        }
+named! {
+    /// What a member does.
+    #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+    pub enum Role {
+        /// Votes, probes, serves DNS and the API.
+        #[default]
+        Controller = "controller",
+        /// Votes and probes.
+        Witness = "witness",
     }
 }
 

@@ -3,9 +3,8 @@
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use crate::kernel::domain::{GroupName, ShiftId};
+use crate::kernel::domain::{GroupName, ShiftId, named};
 use crate::kernel::ledger::RequestKey;
-use crate::kernel::ledger::named::named;
 
 /// A shift that somebody wants.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

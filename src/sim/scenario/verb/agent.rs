@@ -23,7 +23,7 @@ fn read(words: &[&str]) -> Option<Result<Action, String>> {
         }));
     }
     let ["agent", which, word, "for", span] = words else { return None };
-    let trouble = AgentTrouble::ALL.into_iter().find(|trouble| trouble.word() == *word)?;
+    let trouble = AgentTrouble::from_name(word)?;
     let read = both(agent(which), micros(span));
     Some(read.map(|(which, span)| Action::Agent { which, trouble, span }))
 }
@@ -41,5 +41,5 @@ fn write(action: &Action) -> Option<String> {
         return Some(format!("{who} dies after {outputs} outputs for {}", time(*down)));
     }
     let Action::Agent { which, trouble, span } = action else { return None };
-    Some(format!("{} {} for {}", who(*which), trouble.word(), time(*span)))
+    Some(format!("{} {} for {}", who(*which), trouble, time(*span)))
 }

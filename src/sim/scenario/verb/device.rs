@@ -12,12 +12,12 @@ pub(super) const VERB: Verb = Verb {
 
 fn read(words: &[&str]) -> Option<Result<Action, String>> {
     let ["device", "of", "agent", which, word, "for", span] = words else { return None };
-    let trouble = DeviceTrouble::ALL.into_iter().find(|trouble| trouble.word() == *word)?;
+    let trouble = DeviceTrouble::from_name(word)?;
     let read = both(agent(which), micros(span));
     Some(read.map(|(which, span)| Action::Device { which, trouble, span }))
 }
 
 fn write(action: &Action) -> Option<String> {
     let Action::Device { which, trouble, span } = action else { return None };
-    Some(format!("device of agent {} {} for {}", which + 1, trouble.word(), time(*span)))
+    Some(format!("device of agent {} {} for {}", which + 1, trouble, time(*span)))
 }

@@ -37,9 +37,8 @@ fn kind(word: &str) -> Result<Option<Kind>, String> {
     if word == ALL {
         return Ok(None);
     }
-    let known = Kind::ALL.into_iter().find(|(_, known)| *known == word);
-    known.map(|(kind, _)| Some(kind)).ok_or_else(|| {
-        let words = Kind::ALL.map(|(_, word)| word).join(", ");
+    Kind::from_name(word).map(Some).ok_or_else(|| {
+        let words = Kind::ALL.map(Kind::as_str).join(", ");
         format!("`{word}` is not a kind of frame: {ALL}, {words}")
     })
 }
@@ -55,7 +54,7 @@ fn ends(words: &[&str]) -> Result<(Option<usize>, Option<usize>), String> {
 }
 
 fn word(frames: &Frames) -> &'static str {
-    frames.kind.map_or(ALL, Kind::word)
+    frames.kind.map_or(ALL, Kind::as_str)
 }
 
 fn write(action: &Action) -> Option<String> {

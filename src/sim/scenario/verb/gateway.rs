@@ -23,7 +23,7 @@ fn read(words: &[&str]) -> Option<Result<Action, String>> {
             }))
         }
         ["gateway", name, word, "for", span] => {
-            let trouble = AgentTrouble::ALL.into_iter().find(|trouble| trouble.word() == *word)?;
+            let trouble = AgentTrouble::from_name(word)?;
             let read = both(gateway(name), micros(span));
             Some(read.map(|(which, span)| {
                 let which = gateway_at(which);

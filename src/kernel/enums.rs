@@ -1,0 +1,73 @@
+//! Declares plain enums together with the list of their variants and their names, so that neither can miss a variant.
+
+/// Declares an enum and `ALL`.
+#[macro_export]
+macro_rules! listed {
+    ($(#[$meta:meta])* $vis:vis enum $name:ident { $($(#[$doc:meta])* $variant:ident $(= $number:literal)?,)* }) => {
+        $(#[$meta])*
+        $vis enum $name { $($(#[$doc])* $variant $(= $number)?,)* }
+
+        impl $name {
+            /// Every variant, in the order of declaration.
+            $vis const ALL: [Self; [$(Self::$variant),*].len()] = [$(Self::$variant),*];
+        }
+    };
+}
+
+/// Declares an enum with `Variant = "name"` lines, and `ALL`, `as_str`, `from_name` and `Display`.
+#[macro_export]
+macro_rules! labelled {
+    ($(#[$meta:meta])* $vis:vis enum $name:ident { $($(#[$doc:meta])* $variant:ident = $text:literal,)* }) => {
+        $crate::kernel::enums::listed! { $(#[$meta])* $vis enum $name { $($(#[$doc])* $variant,)* } }
+
+        impl $name {
+            /// Its name, as programs read it.
+            $vis const fn as_str(self) -> &'static str {
+                match self { $(Self::$variant => $text,)* }
+            }
+
+            /// The variant with exactly this name.
+            $vis fn from_name(name: &str) -> Option<Self> {
+                Self::ALL.into_iter().find(|variant| variant.as_str() == name)
+            }
+        }
+
+        impl std::fmt::Display for $name {
+            fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+                f.pad(self.as_str())
+            }
+        }
+    };
+}
+
+/// Like [`labelled`], for an enum that derives from serde: it is stored and sent under the same names.
+#[macro_export]
+macro_rules! named {
+    ($(#[$meta:meta])* $vis:vis enum $name:ident { $($(#[$doc:meta])* $variant:ident = $text:literal,)* }) => {
+        $crate::kernel::enums::labelled! {
+            $(#[$meta])*
+            $vis enum $name { $($(#[$doc])* #[serde(rename = $text)] $variant = $text,)* }
+        }
+    };
+}
+
+pub use {labelled, listed, named};
+
+#[cfg(test)]
+mod tests {
+    named! {
+        #[derive(Clone, Copy, Debug, PartialEq, serde::Serialize)]
+        enum Light {
+            Red = "stop",
+            Green = "go-on",
+        }
+    }
+
+    #[test]
+    fn people_programs_and_serde_see_the_same_name() {
+        assert_eq!(Light::ALL, [Light::Red, Light::Green]);
+        assert_eq!(format!("{:>6}", Light::Red), "  stop");
+        assert_eq!(serde_json::to_string(&Light::Green).unwrap(), r#""go-on""#);
+        assert_eq!(["go-on", "Green"].map(Light::from_name), [Some(Light::Green), None]);
+    }
+}
