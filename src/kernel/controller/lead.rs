@@ -54,7 +54,7 @@ impl Controller {
     /// A drill wants this leader to hand over. It is tried again for as long as nobody takes over.
     fn hand_over_for_drills(&mut self) {
         let drills = self.cx.ledger.drills();
-        let mut live = drills.live.values().filter_map(|id| drills.kept.get(id));
+        let mut live = drills.running();
         let term = self.cx.ledger.term();
         let wanted = live.any(|drill| drill.state == State::Leaving && drill.term == Some(term));
         if wanted && self.consensus.transfer_leadership() {

@@ -26,6 +26,7 @@ mod route;
 pub mod sorted;
 mod state;
 mod time;
+pub mod transitions;
 mod verdict;
 
 pub use crate::kernel::enums::{labelled, listed, named};

@@ -1,11 +1,9 @@
 //! The state machine of a drill. The picture in `docs/reference/drill.dot` is made from the table and compared by a test.
 
-use std::fmt::Write;
-
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use crate::kernel::domain::named;
+use crate::kernel::domain::{named, transitions};
 
 named! {
     /// Where a drill stands.
@@ -50,22 +48,13 @@ pub const TABLE: &[(State, Event, State)] = &[
 impl State {
     /// The state after an event; nothing where the table has none.
     pub fn next(self, event: Event) -> Option<Self> {
-        TABLE.iter().find(|(from, on, _)| *from == self && *on == event).map(|(_, _, to)| *to)
+        transitions::next(TABLE, self, event)
     }
 }
 
 /// The table as a Graphviz picture.
 pub fn picture() -> String {
-    let mut dot = String::from("digraph drill {\n  rankdir = LR;\n");
-    for state in State::ALL {
-        let shape = if state == State::Ended { "doubleoctagon" } else { "box" };
-        let _ = writeln!(dot, "  \"{state}\" [shape = {shape}];");
-    }
-    for (from, event, to) in TABLE {
-        let _ = writeln!(dot, "  \"{from}\" -> \"{to}\" [label = \"{event}\"];");
-    }
-    dot.push_str("}\n");
-    dot
+    transitions::picture("drill", &State::ALL.map(|state| (state, state == State::Ended)), TABLE)
 }
 
 #[cfg(test)]

@@ -2,11 +2,9 @@
 //! its fence. The table is the machine; the picture in
 //! `docs/reference/switchover.dot` is made from it and compared by a test.
 
-use std::fmt::Write;
-
 use serde::{Deserialize, Serialize};
 
-use crate::kernel::domain::named;
+use crate::kernel::domain::{named, transitions};
 
 named! {
     /// Where a switchover stands.
@@ -134,11 +132,7 @@ pub struct IllegalEvent {
 impl State {
     /// The state after an event.
     pub fn next(self, event: Event) -> Result<Self, IllegalEvent> {
-        TABLE
-            .iter()
-            .find(|(from, on, _)| *from == self && *on == event)
-            .map(|(_, _, to)| *to)
-            .ok_or(IllegalEvent { state: self, event })
+        transitions::next(TABLE, self, event).ok_or(IllegalEvent { state: self, event })
     }
 
     /// Whether it bars a newer decision for its group. `Verifying` and `Stuck` give way, and what has changed nothing and waits
@@ -155,16 +149,7 @@ impl State {
 
 /// The table as a Graphviz picture.
 pub fn picture() -> String {
-    let mut dot = String::from("digraph switchover {\n  rankdir = LR;\n");
-    for state in State::ALL {
-        let shape = if state.ended() { "doubleoctagon" } else { "box" };
-        let _ = writeln!(dot, "  \"{state}\" [shape = {shape}];");
-    }
-    for (from, event, to) in TABLE {
-        let _ = writeln!(dot, "  \"{from}\" -> \"{to}\" [label = \"{event}\"];");
-    }
-    dot.push_str("}\n");
-    dot
+    transitions::picture("switchover", &State::ALL.map(|state| (state, state.ended())), TABLE)
 }
 
 #[cfg(test)]

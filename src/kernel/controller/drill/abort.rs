@@ -66,7 +66,7 @@ impl Watching {
         if drills.live.is_empty() {
             return self.0.clear();
         }
-        let live = drills.live.values().filter_map(|id| drills.kept.get(id));
+        let live = drills.running();
         let away = live.filter(|drill| drill.state == State::Away);
         let away = away.filter(|drill| abort_rule(cx, &drill.group).is_some());
         let away: SortedMap<_, _> = away.map(|drill| (drill.id, &drill.group)).collect();

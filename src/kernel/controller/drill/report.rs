@@ -249,8 +249,7 @@ impl View {
 
     /// The drills that go on, in words.
     pub(crate) fn drilling(&self) -> impl Iterator<Item = String> {
-        let live = self.ledger.drills().live.values();
-        live.filter_map(|id| self.ledger.drills().kept.get(id)).map(|drill| {
+        self.ledger.drills().running().map(|drill| {
             let Drill { id, kind, group, state, home, to, .. } = drill.as_ref();
             match (kind, state) {
                 (DrillKind::Outage, State::Leaving) => {

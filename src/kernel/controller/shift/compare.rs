@@ -134,7 +134,7 @@ impl Shifting {
         self.sampled.retain(|id, _| {
             shifts.kept.get(id).is_some_and(|shift| shifts.live.get(&shift.group) == Some(id))
         });
-        for shift in shifts.live.values().filter_map(|id| shifts.kept.get(id)) {
+        for shift in shifts.running() {
             let Some(route) = cx.ledger.routes().get(&shift.group) else { continue };
             let (home, to) = self.of(shift, route.epoch);
             let of_step = || Sampled::new(route.epoch, now);
@@ -156,7 +156,7 @@ impl Shifting {
             }
             return;
         }
-        let live = shifts.live.values().filter_map(|id| shifts.kept.get(id));
+        let live = shifts.running();
         let compared: Vec<(ShiftId, Epoch, Compared)> = live
             .filter(|shift| shift.state == State::Comparing)
             .filter_map(|shift| self.compared(cx, shift, ledger_now?))
@@ -172,7 +172,7 @@ impl Shifting {
     /// What was counted since each shift's last step.
     pub(crate) fn counted_so_far(&self, ledger: &Ledger) -> SortedMap<ShiftId, SoFar> {
         let shifts = ledger.shifts();
-        let live = shifts.live.values().filter_map(|id| shifts.kept.get(id));
+        let live = shifts.running();
         let so_far = live.filter_map(|shift| {
             let (home, to) = self.of(shift, ledger.routes().get(&shift.group)?.epoch);
             let wanted = needed(shift.answers, &home);

@@ -44,8 +44,7 @@ impl View {
 
     /// The shifts that go on, in words.
     pub(crate) fn shifting(&self) -> impl Iterator<Item = String> {
-        let live = self.ledger.shifts().live.values();
-        live.filter_map(|id| self.ledger.shifts().kept.get(id)).map(|shift| {
+        self.ledger.shifts().running().map(|shift| {
             let Shift { id, group, state, to, paused, .. } = shift.as_ref();
             let share = shift.share();
             match (state, paused) {
@@ -70,8 +69,7 @@ fn left_on_a_dead_plane(ledger: &Ledger, shift: &Shift) -> Option<Reason> {
 
 /// Shifts that go no further without a person.
 pub(crate) fn waiting_shifts(ledger: &Ledger) -> Vec<(GroupName, Reason)> {
-    let live = ledger.shifts().live.values();
-    let live = live.filter_map(|id| ledger.shifts().kept.get(id));
+    let live = ledger.shifts().running();
     let waiting = live.filter_map(|shift| {
         if let Some(text) = left_on_a_dead_plane(ledger, shift) {
             return Some((shift.group.clone(), text));

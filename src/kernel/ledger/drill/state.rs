@@ -2,21 +2,14 @@
 
 use std::sync::Arc;
 
-use serde::{Deserialize, Serialize};
-
-use crate::kernel::domain::{DrillId, GroupName, LedgerTime, SortedMap, SwitchoverId};
+use crate::kernel::domain::{DrillId, LedgerTime, SwitchoverId};
 use crate::kernel::drill::{self, Drill, Event, State};
+use crate::kernel::ledger::kept::Kept;
 use crate::kernel::ledger::limits;
 use crate::kernel::ledger::store::store;
 
 /// The drills that the ledger knows.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Drills {
-    /// Those that go on, and the newest of the others.
-    pub kept: SortedMap<DrillId, Arc<Drill>>,
-    /// Those that go on.
-    pub live: SortedMap<GroupName, DrillId>,
-}
+pub type Drills = Kept<DrillId, Drill>;
 
 store! {
     /// Running and recent drills.
@@ -27,9 +20,7 @@ store! {
 
 impl DrillStore {
     pub(super) fn change(&mut self, id: DrillId, how: impl FnOnce(&mut Drill)) {
-        if let Some(drill) = Arc::make_mut(&mut self.drills).kept.get_mut(&id) {
-            how(Arc::make_mut(drill));
-        }
+        Arc::make_mut(&mut self.drills).change(id, how);
     }
 
     pub(super) fn advance(&mut self, id: DrillId, event: Event) {
@@ -48,18 +39,13 @@ impl DrillStore {
 
     /// Ended ones are kept for who looks back, and at most so many; the one that has just ended in any case.
     pub(super) fn forget_old(&mut self, just: DrillId) {
-        let drills = Arc::make_mut(&mut self.drills);
-        while drills.kept.len() > limits::DRILLS_KEPT + drills.live.len() {
-            let mut ended = drills.kept.values().filter(|drill| drill.state == State::Ended);
-            let oldest = ended.find(|drill| drill.id != just);
-            let Some(oldest) = oldest.map(|drill| drill.id) else { return };
-            drills.kept.remove(&oldest);
-        }
+        let ended = |drill: &Drill| drill.state == State::Ended;
+        Arc::make_mut(&mut self.drills).forget_old(just, limits::DRILLS_KEPT, ended);
     }
 
     /// When the ledger has to look at its drills again though nothing else happens.
     pub(crate) fn next_timer(&self, now: LedgerTime) -> Option<LedgerTime> {
-        let live = self.drills.live.values().filter_map(|id| self.drills.kept.get(id)?.until);
+        let live = self.drills.running().filter_map(|drill| drill.until);
         // What is late waits for a thaw.
         live.map(|until| if until > now { until } else { now + drill::limits::HOME_PAUSE }).min()
     }

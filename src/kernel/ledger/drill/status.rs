@@ -13,7 +13,7 @@ pub(crate) const fn rehearses(drill: &Drill) -> bool {
 
 /// The group's outage that is rehearsed: its active plane counts as out, though it is well.
 pub fn rehearsed(ledger: &Ledger, group: &GroupName) -> Option<DrillId> {
-    let drill = ledger.drills().kept.get(ledger.drills().live.get(group)?)?;
+    let drill = ledger.drills().running_for(group)?;
     let at_home = ledger.routes().get(group).is_some_and(|route| route.plane == drill.home);
     // A person's yes goes above a freeze, and a rehearsal does not.
     let free = ledger.groups().get(group).is_some_and(|state| state.frozen.is_none());

@@ -141,7 +141,7 @@ pub(super) fn has_guests(ledger: &Ledger, group: &GroupName, plane: &PlaneName) 
 
 /// Whether a freeze keeps the users of a shift where they are.
 pub(super) fn keeps_guests(ledger: &Ledger, group: &GroupName) -> bool {
-    let shift = ledger.shifts().live.get(group).and_then(|id| ledger.shifts().kept.get(id));
+    let shift = ledger.shifts().running_for(group);
     let goes_back = shift.is_some_and(|shift| shift.state == shift::State::Returning);
     !goes_back && ledger.groups().get(group).is_some_and(|state| state.frozen.is_some())
 }

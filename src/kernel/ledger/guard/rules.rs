@@ -108,9 +108,9 @@ fn presence(ledger: &Ledger, group: &GroupName) -> Presence {
     let last = ledger.last_switchover(group);
     let moves = |last: &&Arc<Switchover>| !last.state.ended() || last.state == State::Stuck;
     let moving = last.filter(moves).map(|last| [&last.from, &last.to]);
-    let drill = ledger.drills().live.get(group).and_then(|id| ledger.drills().kept.get(id));
+    let drill = ledger.drills().running_for(group);
     let drill = drill.map(|drill| [&drill.home, &drill.to]);
-    let shift = ledger.shifts().live.get(group).and_then(|id| ledger.shifts().kept.get(id));
+    let shift = ledger.shifts().running_for(group);
     let shift = shift.map(|shift| [&shift.home, &shift.to]);
     let there = [moving, drill, shift].into_iter().flatten().flatten().chain([&route.plane]);
     let mut presence = Presence::default();

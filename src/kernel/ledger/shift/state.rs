@@ -2,21 +2,14 @@
 
 use std::sync::Arc;
 
-use serde::{Deserialize, Serialize};
-
-use crate::kernel::domain::{GroupName, LedgerTime, ShiftId, SortedMap};
+use crate::kernel::domain::{LedgerTime, ShiftId};
+use crate::kernel::ledger::kept::Kept;
 use crate::kernel::ledger::limits;
 use crate::kernel::ledger::store::store;
 use crate::kernel::shift::{Event, Shift, State};
 
 /// The shifts that the ledger knows.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Shifts {
-    /// Those that go on, and the newest of the others.
-    pub kept: SortedMap<ShiftId, Arc<Shift>>,
-    /// Those that go on.
-    pub live: SortedMap<GroupName, ShiftId>,
-}
+pub type Shifts = Kept<ShiftId, Shift>;
 
 store! {
     /// Running and recent shifts.
@@ -27,9 +20,7 @@ store! {
 
 impl ShiftStore {
     pub(super) fn change(&mut self, id: ShiftId, how: impl FnOnce(&mut Shift)) {
-        if let Some(shift) = Arc::make_mut(&mut self.shifts).kept.get_mut(&id) {
-            how(Arc::make_mut(shift));
-        }
+        Arc::make_mut(&mut self.shifts).change(id, how);
     }
 
     pub(super) fn advance(&mut self, id: ShiftId, event: Event) {
@@ -40,18 +31,13 @@ impl ShiftStore {
 
     /// Ended ones are kept for who looks back, and at most so many; the one that has just ended in any case.
     pub(super) fn forget_old(&mut self, just: ShiftId) {
-        let shifts = Arc::make_mut(&mut self.shifts);
-        while shifts.kept.len() > limits::SHIFTS_KEPT + shifts.live.len() {
-            let mut ended = shifts.kept.values().filter(|shift| shift.state == State::Ended);
-            let oldest = ended.find(|shift| shift.id != just);
-            let Some(oldest) = oldest.map(|shift| shift.id) else { return };
-            shifts.kept.remove(&oldest);
-        }
+        let ended = |shift: &Shift| shift.state == State::Ended;
+        Arc::make_mut(&mut self.shifts).forget_old(just, limits::SHIFTS_KEPT, ended);
     }
 
     /// When the ledger has to look at its shifts again though nothing else happens.
     pub(crate) fn next_timer(&self, now: LedgerTime) -> Option<LedgerTime> {
-        let live = self.shifts.live.values().filter_map(|id| self.shifts.kept.get(id));
+        let live = self.shifts.running();
         let returning = live.filter(|shift| shift.state == State::Returning);
         returning.filter_map(|shift| shift.until).filter(|until| *until > now).min()
     }

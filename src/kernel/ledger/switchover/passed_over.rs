@@ -30,9 +30,9 @@ pub fn passed_over(ledger: &Ledger, group: &GroupName, to: &PlaneName, kind: Kin
         let (by, since) = ledger.drains().get(to).map(|it| (&it.by, it.at)).unzip();
         all.push(reasons::ignores_drain(&to, &by, &since, &why));
     }
-    let drill = ledger.drills().live.get(group).and_then(|id| ledger.drills().kept.get(id));
+    let drill = ledger.drills().running_for(group);
     all.extend(drill.map(|it| reasons::ends_operation(&it.id, &it.by)));
-    let shift = ledger.shifts().live.get(group).and_then(|id| ledger.shifts().kept.get(id));
+    let shift = ledger.shifts().running_for(group);
     all.extend(shift.map(|it| reasons::ends_operation(&it.id, &it.by)));
     let last = state.switchover.and_then(|last| ledger.switchovers().get(&last));
     let gives_way = last.filter(|last| last.state.next(Event::Overtake).is_ok());
