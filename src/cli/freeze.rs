@@ -11,7 +11,7 @@ use super::{Context, block_on, print, print_json, typed};
 use crate::edge::api::client::{Answer, ApiError};
 use crate::edge::api::{DrainBody, FreezeBody};
 use crate::kernel::controller::Status;
-use crate::kernel::domain::{GroupName, PlaneName};
+use crate::kernel::domain::{GroupName, PlaneName, whole_ms};
 use crate::kernel::ledger::PlacedBy;
 use crate::runtime::clock::Clock;
 
@@ -102,7 +102,7 @@ pub(super) fn span(text: &str) -> Result<Duration, String> {
 }
 
 pub(super) fn in_ms(span: Option<Duration>) -> Option<u64> {
-    span.map(|span| u64::try_from(span.as_millis()).unwrap_or(u64::MAX))
+    span.map(whole_ms)
 }
 
 /// `for 8 h`, or until a command ends it.

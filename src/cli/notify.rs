@@ -11,7 +11,7 @@ use super::node::read_cluster;
 use super::{Context, block_on, print, print_json, reach};
 use crate::config::parse_node;
 use crate::edge::notify::Told;
-use crate::kernel::domain::{EventId, NotifyName};
+use crate::kernel::domain::{EventId, NotifyName, whole_ms};
 use crate::kernel::ledger::{Format, Notify, NotifyKind};
 use crate::runtime::node_parts::notifier;
 
@@ -116,7 +116,7 @@ fn message(
     now: Duration,
 ) -> (EventId, Value) {
     let id = EventId { index: now.as_secs(), nth: u32::from(phase == "cleared") };
-    let at = u64::try_from(now.as_millis()).unwrap_or(u64::MAX);
+    let at = whole_ms(now);
     let body = json!({
         "id": id, "cluster": cluster, "phase": phase, "at": at, "alarm": format!("a{}-0", now.as_secs()), "kind": "notify",
         "subject": format!("test of {name}"), "text": text, "raised_at": at,

@@ -17,7 +17,7 @@ use crate::edge::api::Backend as _;
 use crate::edge::storage::write_whole;
 use crate::edge::telemetry::names::{BACKUP_AGE, BACKUP_FAILURES};
 use crate::kernel::controller::{Action, BackupTrouble, Response};
-use crate::kernel::domain::WallTime;
+use crate::kernel::domain::{WallTime, whole_ms};
 use crate::kernel::ledger::{Backup, Ledger};
 
 /// How the name of a backup ends.
@@ -136,7 +136,7 @@ impl Backups {
         }
         let allowed = self.settings.interval * 2 + BACKUP_GRACE;
         let overdue = running > BACKUP_GRACE && age.unwrap_or(running) > allowed;
-        let ms = u64::try_from(allowed.as_millis()).unwrap_or(u64::MAX);
+        let ms = whole_ms(allowed);
         let failed = self.last().failure.clone().map(BackupTrouble::Failed);
         failed.or_else(|| overdue.then_some(BackupTrouble::Overdue(ms)))
     }

@@ -4,7 +4,7 @@ use std::time::{SystemTime, UNIX_EPOCH};
 
 use rustix::time::{ClockId, clock_gettime};
 
-use crate::kernel::domain::{Moment, WallTime};
+use crate::kernel::domain::{Moment, WallTime, whole_ms};
 
 /// This process's clocks and its source of entropy. Copies are the same clock.
 #[derive(Clone, Copy, Debug, Default)]
@@ -24,7 +24,7 @@ impl Clock {
     /// The wall clock: for calendars and display only. Before 1970 it reads 1970.
     pub fn wall(self) -> WallTime {
         let since = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
-        WallTime(u64::try_from(since.as_millis()).unwrap_or(u64::MAX))
+        WallTime(whole_ms(since))
     }
 
     /// Fresh random bytes from the operating system.

@@ -9,7 +9,9 @@ use super::limits::AGENT_ANSWER;
 use crate::edge::api::client::{ApiClient, ApiError};
 use crate::edge::api::{LeasesBody, RegisterBody, RenewBody, ReturnBody, StartedBody};
 use crate::edge::kernel_gate::KernelGate;
-use crate::kernel::domain::{Epoch, GroupName, HostName, PlaneName, SortedMap, SortedSet};
+use crate::kernel::domain::{
+    Epoch, GroupName, HostName, PlaneName, SortedMap, SortedSet, whole_ms,
+};
 use crate::kernel::lease::{AgentInput, AgentOutput, Answer, Holder, LeaseEntry, Run, Unwell};
 
 /// The holder's process, as the controllers know it.
@@ -47,7 +49,7 @@ type Acts = SortedMap<GroupName, (PlaneName, Epoch)>;
 fn patience(leases: &SortedMap<GroupName, LeaseEntry>) -> u64 {
     let said = leases.values().map(|entry| entry.timeout).filter(|timeout| !timeout.is_zero());
     let patience = said.min().unwrap_or(AGENT_ANSWER);
-    u64::try_from(patience.as_millis()).unwrap_or(u64::MAX)
+    whole_ms(patience)
 }
 
 impl Speaker {

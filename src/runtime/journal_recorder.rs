@@ -7,7 +7,7 @@ use std::sync::mpsc::{Receiver, SyncSender, TrySendError, sync_channel};
 use super::limits::{JOURNAL_BYTES, JOURNAL_LAST_WORDS, JOURNAL_NOTES, JOURNAL_PAUSE};
 use crate::edge::journal::{Beginning, End, Gap, Turn};
 use crate::kernel::controller::{Action, Controller, Input, Output, OutputDigest};
-use crate::kernel::domain::{Moment, WallTime};
+use crate::kernel::domain::{Moment, WallTime, whole_ms};
 
 /// What the journal's thread is told.
 #[derive(Debug)]
@@ -143,7 +143,7 @@ impl Scribe {
             return;
         }
         let Some(kernel) = copy() else { return };
-        let since = u64::try_from(now.since(self.wall.1).as_millis()).unwrap_or(u64::MAX);
+        let since = whole_ms(now.since(self.wall.1));
         let known = self.wall.0 != WallTime::default();
         let begin = Begin {
             now,

@@ -13,7 +13,7 @@ use crate::edge::identity::{Tokens, certificate_ends};
 use crate::edge::transport::Guests;
 use crate::kernel::controller::limits::CERTIFICATE_DAYS;
 use crate::kernel::controller::{Login, View};
-use crate::kernel::domain::{MemberId, SortedMap, SortedSet, WallTime};
+use crate::kernel::domain::{MemberId, SortedMap, SortedSet, WallTime, whole_ms};
 use crate::kernel::lease::Standing;
 use crate::kernel::ledger::Ledger;
 
@@ -50,7 +50,7 @@ impl Parties {
             let expires = self.expiry(&visit, &view.ledger);
             let key = (visit.party.kind, visit.party.name.clone());
             if key.0 == PartyKind::Client || age <= PROCESS_SILENCE || all.contains_key(&key) {
-                let age_ms = Some(u64::try_from(age.as_millis()).unwrap_or(u64::MAX));
+                let age_ms = Some(whole_ms(age));
                 all.insert(key, Party { age_ms, expires, ..visit.party });
             }
         }

@@ -1,6 +1,8 @@
 //! Randomness from a seed: SplitMix64 (Steele, Lea, Flood: "Fast splittable pseudorandom number generators",
 //! 2014), one stream for each concern, so that a change in one does not shift the others.
 
+use crate::kernel::domain::bits::{mix, next_splitmix};
+
 /// Who draws.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[repr(u64)]
@@ -53,8 +55,7 @@ impl Rng {
 
     /// The next 64 bits.
     pub const fn draw(&mut self) -> u64 {
-        self.0 = self.0.wrapping_add(0x9E37_79B9_7F4A_7C15);
-        mix(self.0)
+        next_splitmix(&mut self.0)
     }
 
     /// A number in `0..bound`; 0 when the bound is 0.
@@ -88,14 +89,6 @@ impl Rng {
     pub fn pick<'a, T>(&mut self, from: &'a [T]) -> &'a T {
         &from[self.place(from.len())]
     }
-}
-
-/// SplitMix64's finalizer: every bit of the input moves every bit.
-pub const fn mix(word: u64) -> u64 {
-    let mut z = word;
-    z = (z ^ (z >> 30)).wrapping_mul(0xBF58_476D_1CE4_E5B9);
-    z = (z ^ (z >> 27)).wrapping_mul(0x94D0_49BB_1331_11EB);
-    z ^ (z >> 31)
 }
 
 #[cfg(test)]

@@ -2,7 +2,7 @@
 
 use crate::edge::journal::{Beginning, Header, Turn, Turns};
 use crate::kernel::controller::{Controller, Input, Output, OutputDigest};
-use crate::kernel::domain::{Moment, WallTime};
+use crate::kernel::domain::{Moment, WallTime, whole_ms};
 
 use super::report::{Difference, Told, name_of};
 
@@ -73,7 +73,7 @@ impl<'a> Run<'a> {
         if wall == WallTime::default() {
             return wall;
         }
-        let since = u64::try_from(self.now.since(at).as_millis()).unwrap_or(u64::MAX);
+        let since = whole_ms(self.now.since(at));
         WallTime(wall.0.saturating_add(since))
     }
 

@@ -98,7 +98,8 @@ impl Life {
 }
 
 fn noise(seed: u64) -> Bytes {
-    let words = (0..64).map(|word| crate::sim::rng::mix(seed * 64 + word).to_le_bytes());
+    let words =
+        (0..64).map(|word| crate::kernel::domain::bits::mix(seed * 64 + word).to_le_bytes());
     words.flatten().collect()
 }
 

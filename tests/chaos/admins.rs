@@ -5,8 +5,9 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread::JoinHandle;
 use std::time::Duration;
 
+use biplane::kernel::domain::bits::mix;
+use biplane::sim::rng::Rng;
 use biplane::sim::rng::Stream;
-use biplane::sim::rng::{Rng, mix};
 
 use super::api::{Api, Tls};
 use super::files::GROUPS;

@@ -11,9 +11,8 @@ use tokio_util::task::AbortOnDropHandle;
 use super::super::reach::Reach;
 use super::log::ClientLog;
 use super::story::GROUP;
-use super::summary::ms;
 use crate::kernel::controller::{Explanation, GroupStatus};
-use crate::kernel::domain::HealthState;
+use crate::kernel::domain::{HealthState, whole_ms};
 
 /// Between an answer and the next question: figures are as fine as this and the answer's time.
 const PAUSE: Duration = Duration::from_millis(2);
@@ -92,8 +91,9 @@ impl Stages {
         };
         let routed = first(&|sight| Some(&sight.plane) != home);
         let verified = first(&done);
-        let between =
-            |from: Option<Duration>, to: Option<Duration>| Some(ms(to?.saturating_sub(from?)));
+        let between = |from: Option<Duration>, to: Option<Duration>| {
+            Some(whole_ms(to?.saturating_sub(from?)))
+        };
         Self {
             detection_ms: between(Some(fault), detected),
             decision_ms: between(detected, decided),

@@ -10,13 +10,14 @@ use super::log::{Asked, ClientLog, Heard};
 use super::onlooker::Onlooker;
 use super::ports::{NODES, PLANES};
 use super::seen::{Look, dns_word};
-use super::summary::{Outage, Step, Summary, Timing, ms};
+use super::summary::{Outage, Step, Summary, Timing};
 use super::tell::Timeline;
 use super::world::{Fault, World};
 use crate::edge::api::client::{ANY, Answer};
 use crate::edge::api::{AcceptedBody, SwitchBody};
 use crate::kernel::controller::SwitchoverRecord;
-use crate::kernel::domain::PlaneName;
+use crate::kernel::domain::bits::hex;
+use crate::kernel::domain::{PlaneName, whole_ms};
 use crate::runtime::clock::Clock;
 
 /// The group of the demo.
@@ -81,7 +82,7 @@ impl Story {
     {
         let began = Instant::now();
         let acted = act(self).await;
-        let ms = ms(began.elapsed());
+        let ms = whole_ms(began.elapsed());
         let missing = acted.as_ref().err().cloned();
         match &acted {
             Ok(told) => self.timeline.event(&format!("ok  {name}: {}", told.words())),
@@ -225,7 +226,7 @@ impl Story {
         let home = PlaneName::new(PLANES[HOME]).map_err(|error| error.to_string())?;
         let reason = "the demo's operator returns it to the preferred plane".to_owned();
         let body = SwitchBody { to: Some(home), reason, ..SwitchBody::default() };
-        let key: String = Clock.entropy()[..8].iter().map(|byte| format!("{byte:02x}")).collect();
+        let key = hex(&Clock.entropy()[..8]);
         let path = format!("/v1/groups/{GROUP}/switch");
         let client = &self.reach.client;
         let answer: Answer<AcceptedBody> = client
@@ -315,8 +316,8 @@ impl Story {
             self.world.living().map(|node| self.log.moved(node, AWAY, made)).collect();
         let now = self.log.now();
         let outage_ms = Outage {
-            gateway: Some(ms(self.log.outage(made, now))),
-            dns: moved.and_then(|moved| moved.into_iter().max()).map(ms),
+            gateway: Some(whole_ms(self.log.outage(made, now))),
+            dns: moved.and_then(|moved| moved.into_iter().max()).map(whole_ms),
         };
         let requests_lost = self.log.lost(made, now);
         Timing { outage_ms, requests_lost, stages: self.log.stages(made, before) }

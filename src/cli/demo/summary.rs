@@ -1,7 +1,6 @@
 //! The results of the demo, as text and as JSON.
 
 use std::fmt::Write as _;
-use std::time::Duration;
 
 use serde::Serialize;
 
@@ -106,11 +105,6 @@ fn outage(text: &mut String, what: &str, timing: &Timing) {
         said(*routing_ms),
         said(*verification_ms),
     );
-}
-
-/// Whole milliseconds.
-pub(super) fn ms(duration: Duration) -> u64 {
-    u64::try_from(duration.as_millis()).unwrap_or(u64::MAX)
 }
 
 #[cfg(test)]

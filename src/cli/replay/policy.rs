@@ -130,8 +130,8 @@ fn set(table: &mut Table, parent: &str, path: &[String], value: &Value) -> Resul
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::kernel::domain::bits::mix;
     use crate::kernel::ledger::changes;
-    use crate::sim::rng::mix;
 
     const EXAMPLE: &str = include_str!("../../../config/cluster.toml");
 

@@ -9,7 +9,7 @@ use crate::cli::render::{duration, millis};
 use crate::cli::show::not_updated;
 use crate::cli::trouble::Trouble;
 use crate::kernel::controller::{StepRecord, SwitchoverRecord};
-use crate::kernel::domain::{HealthState, SortedMap, SortedSet, WallTime};
+use crate::kernel::domain::{HealthState, SortedMap, SortedSet, WallTime, whole_ms};
 use crate::kernel::ledger::{self, Months};
 
 /// An incident report.
@@ -49,10 +49,6 @@ pub(super) struct Stage {
     pub(super) goal_ms: Option<u64>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(super) in_time: Option<bool>,
-}
-
-fn ms(span: Duration) -> u64 {
-    u64::try_from(span.as_millis()).unwrap_or(u64::MAX)
 }
 
 /// When, as a person reads it.
@@ -202,8 +198,8 @@ fn stages(record: &SwitchoverRecord, goals: Option<&Goals>) -> Vec<Stage> {
     let before = record.impact.seen_within_ms.filter(|_| goals.is_some()).unwrap_or_default();
     let mut stages = Vec::new();
     let mut stage = |stage, step: &StepRecord, goal: Option<Duration>| {
-        let after_ms = before + ms(step.at.since(first.at));
-        let goal_ms = goal.map(ms);
+        let after_ms = before + whole_ms(step.at.since(first.at));
+        let goal_ms = goal.map(whole_ms);
         let in_time = goal_ms.map(|goal| after_ms <= goal);
         stages.push(Stage { stage, at: step.wall, after_ms, goal_ms, in_time });
     };

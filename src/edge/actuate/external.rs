@@ -10,7 +10,7 @@ use super::interface::{Failure, Observed, Reply, Stamp, Target, Wanted, detail};
 use super::settings::Transport;
 use super::{command, disk};
 use crate::edge::notify::signature;
-use crate::kernel::domain::{Epoch, SortedMap};
+use crate::kernel::domain::{Epoch, SortedMap, whole_ms};
 
 /// The shortest secret of a webhook.
 const SECRET_BYTES: usize = 16;
@@ -57,7 +57,7 @@ impl External {
             "routes": wanted.weights,
             "upstream": wanted.upstream,
             "exclusive": wanted.exclusive,
-            "deadline_ms": u64::try_from(self.timeout.as_millis()).unwrap_or(u64::MAX),
+            "deadline_ms": whole_ms(self.timeout),
         });
         let body = format!("{body}\n");
         match &self.transport {

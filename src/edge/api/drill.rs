@@ -19,7 +19,7 @@ use super::listing::{Listing, Newest};
 use super::problem::Problem;
 use super::read::{LAST, Seen, confirmed, no_such, no_such_group};
 use crate::kernel::controller::{Action, DrillRequest};
-use crate::kernel::domain::{DrillId, GroupName, RuleName, SortedSet};
+use crate::kernel::domain::{DrillId, GroupName, RuleName, SortedSet, whole_ms};
 use crate::kernel::drill::{DrillKind, limits};
 
 /// Body of `POST /v1/drills`.
@@ -86,8 +86,8 @@ pub(super) async fn begin(
     let body: DrillBody = json_body(&headers, body, BODY_BYTES, state.limits.body).await?;
     let DrillBody { group, kind, goal_ms, stay_ms, overrides, dry_run, reason: why } = body;
     reaches(&principal, &group)?;
-    let usual = u64::try_from(limits::STAY.as_millis()).unwrap_or(u64::MAX);
-    let longest = u64::try_from(limits::STAY_MAX.as_millis()).unwrap_or(u64::MAX);
+    let usual = whole_ms(limits::STAY);
+    let longest = whole_ms(limits::STAY_MAX);
     let stay_ms = stay_ms.unwrap_or(usual);
     within("stay_ms", stay_ms, 0, longest)?;
     within("goal_ms", goal_ms.unwrap_or(1), 1, SPAN_MAX_MS)?;

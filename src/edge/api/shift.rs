@@ -19,7 +19,7 @@ use super::listing::{Listing, Newest};
 use super::problem::{Problem, ProblemKind};
 use super::read::{LAST, Seen, confirmed, no_such, no_such_group};
 use crate::kernel::controller::{Action, ShiftRequest};
-use crate::kernel::domain::{GroupName, ShiftId};
+use crate::kernel::domain::{GroupName, ShiftId, whole_ms};
 use crate::kernel::ledger::Steer;
 use crate::kernel::shift::limits;
 
@@ -100,9 +100,8 @@ pub(super) async fn begin(
         body;
     reaches(&principal, &group)?;
     let steps = ladder(steps)?;
-    let ms = |span: std::time::Duration| u64::try_from(span.as_millis()).unwrap_or(u64::MAX);
-    let bake_ms = bake_ms.unwrap_or_else(|| ms(limits::BAKE));
-    within("bake_ms", bake_ms, 1, ms(limits::BAKE_MAX))?;
+    let bake_ms = bake_ms.unwrap_or_else(|| whole_ms(limits::BAKE));
+    within("bake_ms", bake_ms, 1, whole_ms(limits::BAKE_MAX))?;
     let answers = answers.unwrap_or(limits::ANSWERS);
     within("admit_permille", admit_permille.unwrap_or(1).into(), 1, 1_000)?;
     within("answers", answers, limits::ANSWERS_LEAST, limits::ANSWERS_MOST)?;

@@ -8,6 +8,7 @@ use std::net::IpAddr;
 use std::time::Duration;
 
 use super::limits::{RATE_BUCKETS, RATE_PER_NETWORK, RATE_SLIP};
+use crate::kernel::domain::bits::mix;
 
 /// What an asker gets.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -62,7 +63,7 @@ impl Rates {
 
     fn place_of(&self, network: u64) -> usize {
         let places = u64::try_from(self.buckets.len()).unwrap_or(u64::MAX);
-        usize::try_from(spread(network ^ self.seed) % places).unwrap_or_default()
+        usize::try_from(mix(network ^ self.seed) % places).unwrap_or_default()
     }
 }
 
@@ -74,13 +75,6 @@ fn network(asker: IpAddr) -> u64 {
             u64::try_from(address.to_bits() >> 72).expect("56 bits are left of 128")
         }
     }
-}
-
-/// The finaliser of SplitMix64: neighbours go far apart.
-const fn spread(number: u64) -> u64 {
-    let a = (number ^ (number >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
-    let b = (a ^ (a >> 27)).wrapping_mul(0x94d0_49bb_1331_11eb);
-    b ^ (b >> 31)
 }
 
 #[cfg(test)]

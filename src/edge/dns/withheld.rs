@@ -5,7 +5,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Instant;
 
 use super::limits::PULSE_MISSED;
-use crate::kernel::domain::SortedSet;
+use crate::kernel::domain::{SortedSet, whole_ms};
 
 /// What is withheld: SERVFAIL.
 #[derive(Clone, Debug, Default)]
@@ -43,7 +43,7 @@ impl Pulse {
     }
 
     fn millis(&self, now: Instant) -> u64 {
-        u64::try_from(now.saturating_duration_since(self.began).as_millis()).unwrap_or(u64::MAX)
+        whole_ms(now.saturating_duration_since(self.began))
     }
 
     fn missed(&self, now: Instant) -> bool {

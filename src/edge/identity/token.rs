@@ -5,6 +5,7 @@ use std::path::Path;
 use sha2::{Digest, Sha256};
 
 use super::IdentityError;
+use crate::kernel::domain::bits::hex;
 use crate::kernel::domain::{
     AccessRole, GroupName, NoSuchRole, Principal, PrincipalName, SortedSet, WallTime,
 };
@@ -41,14 +42,6 @@ pub fn new_token(entropy: [u8; 32]) -> (String, String) {
 /// Hex of SHA-256 of a token. The tokens are random, so a fast hash is enough.
 pub fn token_hash(token: &str) -> String {
     hex(&Sha256::digest(token.as_bytes()))
-}
-
-fn hex(bytes: &[u8]) -> String {
-    use std::fmt::Write as _;
-    bytes.iter().fold(String::with_capacity(bytes.len() * 2), |mut text, byte| {
-        let _ = write!(text, "{byte:02x}");
-        text
-    })
 }
 
 impl Tokens {

@@ -30,10 +30,7 @@ pub(super) const TOKEN_BYTES: u64 = 256;
 
 /// The text of a birth token: random bytes, at least 16, in hexadecimal digits, and the members' ids.
 pub fn birth_token(entropy: &[u8], members: impl IntoIterator<Item = MemberId>) -> String {
-    let mut token = String::new();
-    for byte in entropy {
-        let _ = write!(token, "{byte:02x}");
-    }
+    let mut token = hex(entropy);
     token.push_str(MEMBERS);
     for (place, member) in members.into_iter().enumerate() {
         let _ = write!(token, "{}{member}", if place == 0 { "" } else { "," });

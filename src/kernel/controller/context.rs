@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 
-use crate::kernel::domain::{Incarnation, MemberId, Moment, WallTime};
+use crate::kernel::domain::{Incarnation, MemberId, Moment, WallTime, whole_ms};
 use crate::kernel::ledger::{Cluster, Ledger, Roster, Timing};
 
 /// Parts receive it by shared reference. Only the controller moves the time and applies entries.
@@ -29,7 +29,7 @@ impl Context {
 
     pub(crate) fn wall_now(&self) -> WallTime {
         let (wall, at) = self.wall;
-        let since = u64::try_from(self.now.since(at).as_millis()).unwrap_or(u64::MAX);
+        let since = whole_ms(self.now.since(at));
         WallTime(wall.0.saturating_add(since))
     }
 

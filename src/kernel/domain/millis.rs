@@ -4,9 +4,11 @@ use std::time::Duration;
 
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
+use super::whole_ms;
+
 /// For `#[serde(with)]`.
 pub fn serialize<S: Serializer>(span: &Duration, serializer: S) -> Result<S::Ok, S::Error> {
-    u64::try_from(span.as_millis()).unwrap_or(u64::MAX).serialize(serializer)
+    whole_ms(*span).serialize(serializer)
 }
 
 /// For `#[serde(with)]`.

@@ -61,5 +61,7 @@ pub use request::{BasicAuth, FieldValue, RequestFields};
 pub use route::Route;
 pub use sorted::{SortedMap, SortedSet};
 pub use state::{HealthState, StatePair};
-pub use time::{LedgerTime, Moment, Timer, WallTime, lag_in_words, span_words, spoken_span};
+pub use time::{
+    LedgerTime, Moment, Timer, WallTime, lag_in_words, span_words, spoken_span, whole_ms,
+};
 pub use verdict::{Stamp, Verdict};

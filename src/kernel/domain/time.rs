@@ -101,7 +101,7 @@ impl Add<Duration> for LedgerTime {
     type Output = Self;
 
     fn add(self, rhs: Duration) -> Self {
-        let millis = u64::try_from(rhs.as_millis()).unwrap_or(u64::MAX);
+        let millis = whole_ms(rhs);
         Self(self.0.saturating_add(millis))
     }
 }
@@ -204,6 +204,11 @@ const fn civil_from_days(days: u64) -> (u64, u64, u64) {
 /// A replication lag of `ms` milliseconds as text: in seconds if they are whole.
 pub fn lag_in_words(ms: u128) -> String {
     if ms.is_multiple_of(1_000) { format!("{}s", ms / 1_000) } else { format!("{ms}ms") }
+}
+
+/// A span in whole milliseconds, rounded down; `u64::MAX` if it is longer than that.
+pub fn whole_ms(span: Duration) -> u64 {
+    span.as_millis().try_into().unwrap_or(u64::MAX)
 }
 
 #[cfg(test)]

@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 
 use super::limits;
 use crate::kernel::domain::{
-    CheckName, Moment, PlaneName, ProbeFault, ProbeResult, ServiceName, SortedMap,
+    CheckName, Moment, PlaneName, ProbeFault, ProbeResult, ServiceName, SortedMap, whole_ms,
 };
 
 /// One probe that ended.
@@ -34,7 +34,7 @@ impl Samples {
 
     pub(super) fn seen(&self, now: Moment) -> Vec<SampleSeen> {
         let seen = |sample: &Sample| SampleSeen {
-            ago_ms: millis(now.since(sample.began)),
+            ago_ms: whole_ms(now.since(sample.began)),
             took_us: u64::try_from(sample.took.as_micros()).unwrap_or(u64::MAX),
             error: sample.fault.as_ref().map(ToString::to_string),
         };
@@ -81,7 +81,3 @@ pub struct CheckSeen {
 
 /// Of one observer: service → plane → check.
 pub type Seen = SortedMap<ServiceName, SortedMap<PlaneName, SortedMap<CheckName, CheckSeen>>>;
-
-pub(super) fn millis(span: Duration) -> u64 {
-    u64::try_from(span.as_millis()).unwrap_or(u64::MAX)
-}

@@ -5,10 +5,12 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 
 use super::layout::{Judged, ProbeSpec};
-use super::seen::{CheckSeen, Samples, millis};
+use super::seen::{CheckSeen, Samples};
 use super::spread;
 use super::{CheckState, Debounce};
-use crate::kernel::domain::{HealthState, Moment, ProbeFault, ProbeId, ProbeResult, ProbeTimings};
+use crate::kernel::domain::{
+    HealthState, Moment, ProbeFault, ProbeId, ProbeResult, ProbeTimings, whole_ms,
+};
 
 /// A probe under way.
 #[derive(Clone, Copy, Debug, Serialize, Deserialize)]
@@ -226,10 +228,10 @@ impl Target {
             streak: self.results.streak(),
             fall: *fall,
             rise: *rise,
-            interval_ms: millis(spec.interval),
-            timeout_ms: millis(spec.judged.target.timeout),
-            slow_ms: slow.map(millis),
-            unmade_ms: self.is_unmade.then(|| millis(now.since(self.spoke))),
+            interval_ms: whole_ms(spec.interval),
+            timeout_ms: whole_ms(spec.judged.target.timeout),
+            slow_ms: slow.map(whole_ms),
+            unmade_ms: self.is_unmade.then(|| whole_ms(now.since(self.spoke))),
             samples: self.samples.seen(now),
         }
     }

@@ -4,7 +4,6 @@ use std::sync::Arc;
 
 use super::alarm::failover::tell_failovers;
 use super::approval::apply::expire_asks;
-use super::author::millis;
 use super::dispatch::apply_command;
 use super::drill::apply::follow_drills;
 use super::evacuation::apply::follow_evacuation;
@@ -17,7 +16,7 @@ use super::shift::apply::follow_shifts;
 use super::state::{Entry, Ledger};
 use super::switchover::failback::send_home;
 use super::{Applied, Envelope, RefusalReason, Refused, limits};
-use crate::kernel::domain::LedgerTime;
+use crate::kernel::domain::{LedgerTime, whole_ms};
 
 impl Ledger {
     /// Applies one committed entry. Total: what cannot be done is refused with a reason.
@@ -100,7 +99,7 @@ fn pass_time(ledger: &mut Ledger, entry: &mut Entry) {
 fn forget_the_old(ledger: &mut Ledger) {
     ledger.votes.forget_old();
     ledger.switchovers.forget_old(ledger.groups.all());
-    let oldest = LedgerTime(ledger.time.0.saturating_sub(millis(limits::OUTCOMES_KEPT_FOR)));
+    let oldest = LedgerTime(ledger.time.0.saturating_sub(whole_ms(limits::OUTCOMES_KEPT_FOR)));
     if ledger.settled.is_due(oldest) {
         Arc::make_mut(&mut ledger.settled).forget(oldest);
     }

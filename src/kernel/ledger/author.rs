@@ -1,7 +1,5 @@
 //! Who wanted something, and in which words.
 
-use std::time::Duration;
-
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sha2::{Digest as _, Sha256};
@@ -76,9 +74,4 @@ impl ClientKey {
         let name = Sha256::digest(format!("{principal} {key}"));
         Self { key: [word(&name), word(&name[8..])], body: word(&Sha256::digest(body)) }
     }
-}
-
-/// A span in whole milliseconds, at most `u64::MAX`.
-pub(super) fn millis(span: Duration) -> u64 {
-    u64::try_from(span.as_millis()).unwrap_or(u64::MAX)
 }

@@ -7,7 +7,7 @@ use serde::{Deserialize, Deserializer, Serialize};
 use sha2::{Digest, Sha256};
 
 use super::Ledger;
-use super::audit::hex;
+use crate::kernel::domain::bits::hex;
 use crate::kernel::domain::read_json;
 
 /// The snapshot format that this version writes and the newest that it reads.

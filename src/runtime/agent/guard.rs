@@ -8,7 +8,7 @@ use super::super::clock::Clock;
 use super::locked;
 use crate::edge::agent::{Watchdog, WatchdogError, WatchdogState, WatchdogStatus};
 use crate::edge::telemetry::names::{AGENT_WATCHDOG_FAILURES, AGENT_WATCHDOG_OPEN};
-use crate::kernel::domain::Moment;
+use crate::kernel::domain::{Moment, whole_ms};
 
 /// It, if the agent's file names one.
 #[derive(Debug)]
@@ -64,7 +64,7 @@ impl Guard {
     pub(super) fn status(&self) -> Option<WatchdogStatus> {
         let (device, timeout) = self.settings.clone()?;
         let state = self.device.as_ref().map(|device| locked(device).state())?;
-        let timeout_ms = u64::try_from(timeout.as_millis()).unwrap_or(u64::MAX);
+        let timeout_ms = whole_ms(timeout);
         Some(WatchdogStatus { device, timeout_ms, state })
     }
 }

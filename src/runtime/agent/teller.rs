@@ -1,7 +1,6 @@
 //! What an agent tells those who ask it.
 
 use std::sync::{Arc, Mutex};
-use std::time::Duration;
 
 use super::super::clock::Clock;
 use super::super::kernel_gate;
@@ -13,7 +12,7 @@ use crate::edge::agent::{AgentStatus, Asked, GroupStatus, MayAct, Ready};
 use crate::edge::kernel_gate::KernelGate;
 use crate::edge::telemetry::Metrics;
 use crate::edge::telemetry::names::{AGENT_ACTING, AGENT_CHECK_FAILING};
-use crate::kernel::domain::{GroupName, HolderName, PlaneName};
+use crate::kernel::domain::{GroupName, HolderName, PlaneName, whole_ms};
 use crate::kernel::lease::{Agent, Phase};
 use crate::runtime::holder_client::Unheard;
 
@@ -35,13 +34,12 @@ impl Teller {
     fn told(&self, machine: &Agent, group: &GroupName, phase: Phase) -> MayAct {
         let now = Clock.now();
         let right = machine.right(group, now);
-        let whole = |span: Duration| u64::try_from(span.as_millis()).unwrap_or(u64::MAX);
         MayAct {
             group: group.clone(),
             plane: self.plane.clone(),
             may_act: right.is_some(),
             epoch: right.map(|right| right.epoch),
-            for_ms: right.map(|right| whole(right.until.since(now))),
+            for_ms: right.map(|right| whole_ms(right.until.since(now))),
             phase: phase.as_str().to_owned(),
         }
     }

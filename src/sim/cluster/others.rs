@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use super::group;
-use crate::kernel::domain::ServiceName;
+use crate::kernel::domain::{ServiceName, whole_ms};
 use crate::kernel::ledger::{Budget, Cluster, Mode};
 use crate::kernel::switchover::Hooks;
 
@@ -53,7 +53,7 @@ pub fn another(first: &Cluster, which: u64) -> Cluster {
             for terms in other.groups.values_mut().filter_map(|group| group.exclusive.as_mut()) {
                 // Settings have no parts of a millisecond.
                 let less = |span: Duration| {
-                    let ms = u64::try_from(span.as_millis()).unwrap_or(u64::MAX);
+                    let ms = whole_ms(span);
                     Duration::from_millis(ms / 3 * 2)
                 };
                 let terms = &mut terms.terms;

@@ -2,7 +2,7 @@
 
 use super::{Book, Committed};
 use crate::kernel::domain::{
-    FreezeName, GroupName, LedgerTime, PlaneName, SortedMap, SortedSet, WallTime,
+    FreezeName, GroupName, LedgerTime, PlaneName, SortedMap, SortedSet, WallTime, whole_ms,
 };
 use crate::kernel::ledger::{Cluster, Command, FreezeWindow, RequestKey};
 
@@ -88,7 +88,7 @@ impl Fold {
         self.begun.retain(|name, _| new.freezes.contains_key(name));
         for (name, window) in &new.freezes {
             if !known(name) {
-                let lasts = u64::try_from(window.lasts.as_millis()).unwrap_or(u64::MAX);
+                let lasts = whole_ms(window.lasts);
                 self.begun.insert(name.clone(), WallTime(self.wall.0.saturating_sub(lasts)));
             } else if let Some(old) = old {
                 self.join(old, new, (name, window));

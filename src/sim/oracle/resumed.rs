@@ -3,7 +3,7 @@
 
 use crate::kernel::controller::{Controller, Input};
 use crate::kernel::domain::Moment;
-use crate::sim::rng::mix;
+use crate::kernel::domain::bits::next_splitmix;
 use crate::sim::states::States;
 use crate::sim::trace::Digest;
 
@@ -50,8 +50,7 @@ impl Resumed {
     }
 
     const fn draw(&mut self, below: u64) -> u64 {
-        self.draws = self.draws.wrapping_add(0x9E37_79B9_7F4A_7C15);
-        mix(self.draws) % below
+        next_splitmix(&mut self.draws) % below
     }
 
     /// The first kernel took this input, which gave these outputs.

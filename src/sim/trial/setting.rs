@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use crate::config::limits::{self, NumberLimit, TimeLimit, words};
-use crate::kernel::domain::{GroupName, ServiceName};
+use crate::kernel::domain::{GroupName, ServiceName, whole_ms};
 use crate::kernel::health::Check;
 use crate::kernel::ledger::{Cluster, Policy};
 use crate::kernel::zone::ZoneSettings;
@@ -101,15 +101,11 @@ const TIMES: [u64; 43] = [
 /// Counts that people write.
 const COUNTS: [u64; 16] = [1, 2, 3, 4, 5, 6, 8, 10, 15, 20, 30, 50, 100, 200, 500, 1_000];
 
-fn millis(time: Duration) -> u64 {
-    u64::try_from(time.as_millis()).unwrap_or(u64::MAX)
-}
-
 impl Setting {
     /// Round values to try, from the one next to what is set to the end of the setting's range.
     pub fn values(&self, cluster: &Cluster) -> Vec<u64> {
         let now = self.now(cluster);
-        let time = |limit: &TimeLimit| (&TIMES[..], millis(limit.min), millis(limit.max));
+        let time = |limit: &TimeLimit| (&TIMES[..], whole_ms(limit.min), whole_ms(limit.max));
         let count = |limit: &NumberLimit| (&COUNTS[..], limit.min, limit.max);
         let (round, min, max) = match self {
             Self::ElectionMin => time(&limits::ELECTION_MIN),
@@ -119,7 +115,7 @@ impl Setting {
             Self::Interval(_) => time(&limits::INTERVAL),
             // Nobody means less than a second.
             Self::Dwell(_) | Self::ShorterDwell(_) => {
-                (&TIMES[..], 1_000, millis(limits::DWELL.max))
+                (&TIMES[..], 1_000, whole_ms(limits::DWELL.max))
             }
             Self::Switches(_) => count(&limits::BUDGET_SWITCHES),
             Self::BudgetWindow(_) => time(&limits::BUDGET_WINDOW),
@@ -174,25 +170,25 @@ impl Setting {
             checks.flat_map(|service| service.checks.values()).map(of).max().unwrap_or(0)
         };
         match self {
-            Self::ElectionMin => millis(cluster.timing.election_min),
-            Self::VerifyTimeout => millis(cluster.timing.verify_timeout),
+            Self::ElectionMin => whole_ms(cluster.timing.election_min),
+            Self::VerifyTimeout => whole_ms(cluster.timing.verify_timeout),
             Self::Fall(service) => of_service(service, |check| check.fall.into()),
             Self::Timeout(service) => of_service(service, timeout_of),
-            Self::Interval(group) => of_group(group, |check| millis(check.interval)),
+            Self::Interval(group) => of_group(group, |check| whole_ms(check.interval)),
             Self::FewerFalls(group) => of_group(group, |check| check.fall.into()),
             Self::Dwell(group) | Self::ShorterDwell(group) => {
-                policy(group, |policy| millis(policy.dwell))
+                policy(group, |policy| whole_ms(policy.dwell))
             }
             Self::Switches(group) => policy(group, |policy| {
                 policy.budget.map_or(u64::MAX, |budget| budget.switches.into())
             }),
             Self::BudgetWindow(group) => policy(group, |policy| {
-                policy.budget.map_or(u64::MAX, |budget| millis(budget.window))
+                policy.budget.map_or(u64::MAX, |budget| whole_ms(budget.window))
             }),
             Self::Downs(group) => policy(group, |policy| {
                 policy.flap_limit.map_or(u64::MAX, |limit| limit.downs.into())
             }),
-            Self::AskExpires(group) => policy(group, |policy| millis(policy.ask_expires)),
+            Self::AskExpires(group) => policy(group, |policy| whole_ms(policy.ask_expires)),
             Self::Ttl(group) => {
                 let zones = cluster.zones.values().filter(|zone| names(zone, group));
                 zones.map(|zone| zone.ttl.into()).max().unwrap_or(0)
@@ -285,7 +281,7 @@ fn of_group(cluster: &mut Cluster, group: &GroupName, set: impl Fn(&mut Check)) 
 }
 
 fn timeout_of(check: &Check) -> u64 {
-    check.targets.values().map(|target| millis(target.timeout)).max().unwrap_or(0)
+    check.targets.values().map(|target| whole_ms(target.timeout)).max().unwrap_or(0)
 }
 
 /// The rules of the cluster file between its times.

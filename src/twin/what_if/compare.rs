@@ -3,13 +3,15 @@
 use std::time::Duration;
 
 use super::history::Track;
+use super::limits;
 use super::recording::{Recording, Stretch};
 use super::report::{Comparison, Course, Error, GroupComparison, Moved, Outage};
 use super::rerun::rerun;
 use super::sight::Sight;
 use super::spans::Spans;
-use super::{limits, millis};
-use crate::kernel::domain::{GroupName, PlaneName, SortedMap, SortedSet, WallTime, spoken_span};
+use crate::kernel::domain::{
+    GroupName, PlaneName, SortedMap, SortedSet, WallTime, spoken_span, whole_ms,
+};
 use crate::kernel::ledger::{Cluster, changes};
 
 /// Most differences between a policy and the recorded cluster that an error lists.
@@ -41,7 +43,7 @@ pub fn compare(
             continue;
         }
         let run = |policy, after| rerun(policy, &recording.settings, (stretch, &sight), after);
-        let what_if = run(policy, approve_after.map(millis))?;
+        let what_if = run(policy, approve_after.map(whole_ms))?;
         let same = policy == config && approve_after.is_none();
         let baseline = if same { what_if.clone() } else { run(config, None)? };
         for group in config.groups.keys() {
@@ -147,7 +149,7 @@ fn warnings(recording: &Recording, groups: &[GroupComparison]) -> Vec<String> {
         ));
     }
     // An election takes less, and hides nothing.
-    let election = millis(2 * recording.cluster().timing.election_max + limits::SHORTEST_HOLD);
+    let election = whole_ms(2 * recording.cluster().timing.election_max + limits::SHORTEST_HOLD);
     let cut_off = recording.stretches.iter().flat_map(|stretch| stretch.cut_off.iter());
     let cut_off: u64 = cut_off.map(|(from, to)| to - from).filter(|ms| *ms > election).sum();
     if cut_off > 0 {

@@ -1,10 +1,10 @@
 //! Moves and holds of each group, read from one state of a ledger after the other. The same code follows the real cluster and the
 //! simulated one.
 
+use super::limits;
 use super::report::{Held, Moved};
 use super::spans::Spans;
-use super::{limits, millis};
-use crate::kernel::domain::{Field, GroupName, PlaneName, Reason, SortedMap, WallTime};
+use crate::kernel::domain::{Field, GroupName, PlaneName, Reason, SortedMap, WallTime, whole_ms};
 use crate::kernel::ledger::{Evidence, FAILBACK, GroupState, Ledger};
 use crate::kernel::policy::{Decision, Hold};
 use crate::kernel::switchover::{Kind, State, Switchover};
@@ -65,7 +65,7 @@ impl Track {
         let over = |(known, _): &mut (Reason, u64)| !reasons.iter().any(|why| known.is_like(why));
         for (why, since) in self.open.extract_if(.., over) {
             let ms = at.saturating_sub(since);
-            if ms >= millis(limits::SHORTEST_HOLD) {
+            if ms >= whole_ms(limits::SHORTEST_HOLD) {
                 let kind = why.kind().unwrap_or_default().to_owned();
                 self.holds.push(Held { at: WallTime(since), ms, kind, why: why.to_string() });
             }
@@ -135,7 +135,7 @@ fn fenced_without_agents(ledger: &Ledger, switchover: &Switchover) -> Option<u64
     let step = |name| switchover.steps.iter().find(|step| step.step == name).map(|step| step.at);
     let (began, ended) = (step("fencing")?, step("fenced")?);
     let lost = !switchover.fencing.is_empty() || ended.since(began) > terms.stop;
-    lost.then(|| millis(ledger.time().since(began)))
+    lost.then(|| whole_ms(ledger.time().since(began)))
 }
 
 fn kind_of(switchover: &Switchover, to: &PlaneName) -> &'static str {

@@ -36,7 +36,3 @@ pub mod limits {
     /// A what-if replay does not list shorter holds, such as the moment in which only one observer sees a failure.
     pub const SHORTEST_HOLD: Duration = Duration::from_secs(1);
 }
-
-fn millis(span: std::time::Duration) -> u64 {
-    u64::try_from(span.as_millis()).unwrap_or(u64::MAX)
-}

@@ -5,17 +5,17 @@ use std::path::Path;
 use std::sync::Arc;
 
 use super::history::{History, Seen};
+use super::limits;
 use super::operators::Operators;
 use super::probes::{CheckKey, Probes};
 use super::report::Error;
 use super::reports::{Reports, note_reports};
 use super::spans::Spans;
-use super::{limits, millis};
 use crate::edge::journal::Header;
 use crate::kernel::controller::{Controller, Input, Output};
 use crate::kernel::domain::{
     GroupName, Incarnation, MemberId, MemberName, Moment, ProbeId, ProbeResult, ProbeTarget,
-    SortedMap, WallTime,
+    SortedMap, WallTime, whole_ms,
 };
 use crate::kernel::ledger::{Cluster, Ledger};
 use crate::twin::replay::replay_to;
@@ -137,7 +137,7 @@ struct Process {
 
 impl Process {
     fn time(&self, now: Moment) -> Option<u64> {
-        self.anchor.map(|(at, moment)| at.saturating_add(millis(now.since(moment))))
+        self.anchor.map(|(at, moment)| at.saturating_add(whole_ms(now.since(moment))))
     }
 }
 
@@ -160,7 +160,7 @@ impl Recorder {
     /// Moves the time on. After a gap, the stretch ends or goes on with a time in which nothing was seen.
     fn advance(&mut self, now: Moment) {
         let Some(at) = self.process.time(now) else { return };
-        if at.saturating_sub(self.now) > millis(limits::GAP) {
+        if at.saturating_sub(self.now) > whole_ms(limits::GAP) {
             self.end_stretch();
         }
         self.now = self.now.max(at);
@@ -184,7 +184,7 @@ impl Recorder {
     fn probed(&mut self, now: Moment, result: &ProbeResult) {
         let checks = self.process.in_flight.remove(&result.id);
         let (Some(checks), Some(stretch)) = (checks, &mut self.stretch) else { return };
-        let began = self.now.saturating_sub(millis(now.since(result.began)));
+        let began = self.now.saturating_sub(whole_ms(now.since(result.began)));
         for check in checks.iter().filter(|_| self.process.anchor.is_some()) {
             if self.samples <= limits::SAMPLES {
                 let series = stretch.probes.entry(check.clone()).or_default();

@@ -1,8 +1,7 @@
 //! What each observer reported, as the recorded ledger shows it.
 
-use super::millis;
 use super::spans::Spans;
-use crate::kernel::domain::{HealthState, MemberName, PlaneName, ServiceName, SortedMap};
+use crate::kernel::domain::{HealthState, MemberName, PlaneName, ServiceName, SortedMap, whole_ms};
 use crate::kernel::ledger::{Cluster, Ledger, ObserverState};
 
 /// The reports of one observer.
@@ -31,7 +30,7 @@ pub(super) fn note_reports(reports: &mut Reports, at: u64, ledger: &Ledger, conf
         if word(state) == word(&reported.last) {
             continue;
         }
-        let noticed_after = if state.lost { millis(config.timing.observer_silence) } else { 0 };
+        let noticed_after = if state.lost { whole_ms(config.timing.observer_silence) } else { 0 };
         reported.silent.set(at.saturating_sub(noticed_after), state.lost);
         let is_down = |service: &ServiceName, plane: &PlaneName| {
             let said = state.states.get(service).zip(config.plane_index(plane));

@@ -3,16 +3,16 @@
 use std::sync::Arc;
 
 use super::history::{History, Seen};
+use super::limits;
 use super::operators::{Answer, REASON, switch};
 use super::probes::{Series, at_once};
 use super::recording::{Settings, Stretch};
 use super::report::Error;
 use super::sight::{Dissent, Sight, time_to_report};
 use super::spans::Spans;
-use super::{limits, millis};
 use crate::kernel::controller::Action;
 use crate::kernel::domain::{
-    AskId, Endpoint, GroupName, PlaneName, ProbeTarget, SortedMap, WallTime,
+    AskId, Endpoint, GroupName, PlaneName, ProbeTarget, SortedMap, WallTime, whole_ms,
 };
 use crate::kernel::ledger::{AskState, Cluster, Evidence, Ledger};
 use crate::sim::adopt::adopt;
@@ -40,7 +40,7 @@ fn simulated(policy: &Cluster, recorded: &Settings) -> Arc<Cluster> {
         // Recorded drills and manual switches are repeated as they happened, with the approvals that they had.
         (group.drill, group.two_persons) = (None, false);
         let age = recorded.drilled.get(name).map(|drilled| recorded.at.saturating_sub(drilled.0));
-        group.policy.license.take_if(|license| age.is_some_and(|age| age <= millis(*license)));
+        group.policy.license.take_if(|license| age.is_some_and(|age| age <= whole_ms(*license)));
     }
     Arc::new(cluster)
 }
@@ -90,7 +90,7 @@ fn slowest_check(cluster: &Cluster) -> u64 {
 
 /// Starts a cluster, and runs it until it knows both planes and each group is where the stretch found it.
 fn warm_up(cluster: &Arc<Cluster>, stretch: &Stretch, wall: u64) -> Result<Scripted, Error> {
-    let limit = (millis(limits::WARM_UP) + slowest_check(cluster)) * MS;
+    let limit = (whole_ms(limits::WARM_UP) + slowest_check(cluster)) * MS;
     let mut world = Scripted::new(Arc::clone(cluster), WallTime(wall));
     while world.now() < limit {
         let next = world.now() + SECOND;
@@ -201,7 +201,7 @@ fn plan_losses(
     sight: &Sight,
     clock: Clock,
 ) {
-    let noticed = millis(cluster.timing.observer_silence);
+    let noticed = whole_ms(cluster.timing.observer_silence);
     for (place, (_, name, _)) in cluster.all_observers().enumerate() {
         let silent = stretch.reports.get(name).into_iter().flat_map(|it| it.silent.iter());
         for (from, to) in silent.filter(|(from, to)| to - from >= noticed && *to > clock.from) {

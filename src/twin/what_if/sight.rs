@@ -3,12 +3,11 @@
 //! A journal has the probes of one controller, but only the reports of the others. So every simulated observer gets that
 //! controller's probe results, except while its own reports contradict them.
 
-use super::millis;
 use super::probes::{Series, at_once};
 use super::recording::{Recording, Stretch};
 use super::reports::Reported;
 use super::spans::Spans;
-use crate::kernel::domain::{GroupName, MemberName, PlaneName, ServiceName, SortedMap};
+use crate::kernel::domain::{GroupName, MemberName, PlaneName, ServiceName, SortedMap, whole_ms};
 use crate::kernel::health::{Check, Require, Service};
 use crate::kernel::ledger::Cluster;
 use crate::sim::world::ProbeReply;
@@ -38,7 +37,7 @@ impl Dissent {
         // A report follows the first probe that changed its result.
         let lag = |count: fn(&Check) -> u32| {
             let lags = checks().map(|check| check.fast_interval * count(check).saturating_sub(1));
-            lags.min().map_or(0, millis)
+            lags.min().map_or(0, whole_ms)
         };
         let (fall, rise) = (lag(|check| check.fall), lag(|check| check.rise));
         let down = reported.iter().filter(|(from, to)| !agreed.covers(*from, *to));
@@ -56,7 +55,7 @@ impl Dissent {
 /// The longest time from a change until `count` probes have seen it.
 pub(super) fn time_to_report(check: &Check, count: u32) -> u64 {
     let timeout = check.targets.values().map(|target| target.timeout).max().unwrap_or_default();
-    millis(check.interval + check.fast_interval.max(timeout) * count)
+    whole_ms(check.interval + check.fast_interval.max(timeout) * count)
 }
 
 /// A stretch of the recording as all observers saw it.

@@ -95,7 +95,7 @@ impl Spans {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::sim::rng::mix;
+    use crate::kernel::domain::bits::mix;
 
     #[test]
     fn operations_agree_with_those_on_single_points() {

@@ -7,7 +7,7 @@ use std::time::Duration;
 use serde_json::{Map, Value, json};
 
 use super::message::{Alive, Bundle, Message};
-use crate::kernel::domain::WallTime;
+use crate::kernel::domain::{WallTime, whole_ms};
 use crate::kernel::ledger::{AlarmKind, Phase};
 
 /// An alert that is not said again ends after so many rounds: one that is lost, or a new leader, ends none.
@@ -17,7 +17,7 @@ const ROUNDS: u32 = 5;
 const FAILOVER_STAYS: Duration = Duration::from_secs(300);
 
 fn after(at: WallTime, span: Duration) -> WallTime {
-    WallTime(at.0.saturating_add(u64::try_from(span.as_millis()).unwrap_or(u64::MAX)))
+    WallTime(at.0.saturating_add(whole_ms(span)))
 }
 
 /// `member-lost` as `BiplaneMemberLost`.

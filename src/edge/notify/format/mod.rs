@@ -16,7 +16,7 @@ use std::time::{SystemTime, UNIX_EPOCH};
 use serde_json::Value;
 
 use super::{Local, Told, sign};
-use crate::kernel::domain::WallTime;
+use crate::kernel::domain::{WallTime, whole_ms};
 use crate::kernel::ledger::{Format, Wording};
 use message::Bundle;
 
@@ -37,7 +37,7 @@ const JSON: &str = "application/json";
 /// What the kernel said cannot be read: that is a bug.
 pub(super) fn write(told: &Told, wording: &Wording, local: &Local) -> Result<Letter, String> {
     let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
-    let wall = WallTime(u64::try_from(now.as_millis()).unwrap_or(u64::MAX));
+    let wall = WallTime(whole_ms(now));
     let token = local.token.as_deref();
     let bundle = || Bundle::read(&told.body);
     let mut fields = Vec::new();

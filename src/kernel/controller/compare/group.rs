@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 
 use super::load::{Carried, Load, Unit};
 use super::shown::{MeasuredBy, Measurement};
-use crate::kernel::domain::{GroupName, ServiceName, WallTime};
+use crate::kernel::domain::{GroupName, ServiceName, WallTime, whole_ms};
 use crate::kernel::insight::{Assessment, Calls, Comparison, Finding, Range, Reading, Unusual};
 use crate::kernel::ledger::{Cluster, Group};
 
@@ -215,7 +215,7 @@ impl Compared {
         self.current = true;
         let found = self.found().map(|found| (found.plane, found.finding.windows));
         if found.map(|(plane, _)| plane) != before {
-            let window_ms = u64::try_from(config.comparison.window.as_millis()).unwrap_or(u64::MAX);
+            let window_ms = whole_ms(config.comparison.window);
             let began = |(_, windows)| {
                 seen.wall.0.saturating_sub(window_ms.saturating_mul(u64::from(windows)))
             };

@@ -7,7 +7,7 @@ use super::shown::{
     ServiceMeasured,
 };
 use crate::kernel::controller::View;
-use crate::kernel::domain::{GroupName, PlaneName, Reasons, ServiceName, reasons};
+use crate::kernel::domain::{GroupName, PlaneName, Reasons, ServiceName, reasons, whole_ms};
 use crate::kernel::insight::{self, Side, Unusual};
 use crate::kernel::ledger::Cluster;
 
@@ -33,7 +33,7 @@ impl View {
         Some(GroupComparison {
             group: group.clone(),
             summary: ComparisonSummary { advice, ..self.comparison_summary(group)? },
-            window_ms: u64::try_from(config.comparison.window.as_millis()).unwrap_or(u64::MAX),
+            window_ms: whole_ms(config.comparison.window),
             services: services.collect(),
             capacity: self.capacity(config, compared, &standby),
             remarks: remarks(compared, &names, &active),

@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 use crate::kernel::controller::member::health::Cards;
 use crate::kernel::controller::{Context, Sink, limits};
 use crate::kernel::domain::{
-    FreezeName, GroupName, MemberId, Moment, SortedMap, WallTime, reasons,
+    FreezeName, GroupName, MemberId, Moment, SortedMap, WallTime, reasons, whole_ms,
 };
 use crate::kernel::drill::RegularDrill;
 use crate::kernel::ledger::{self, Cluster, Command, DRILLS_SINCE, FreezeWindow, KINDS_SINCE};
@@ -84,7 +84,7 @@ impl Schedules {
         let (now, wall) = (cx.now, cx.wall_now());
         if self.freezes.get(name).is_none_or(|due| due.of != of) {
             // Those that are over already are passed over.
-            let lasts = u64::try_from(window.lasts.as_millis()).unwrap_or(u64::MAX);
+            let lasts = whole_ms(window.lasts);
             let after = done.max(WallTime(wall.0.saturating_sub(lasts)));
             let next = Schedule::read(&window.when).ok().and_then(|schedule| schedule.next(after));
             let due = Due { of, next, proposed: None };
@@ -101,7 +101,7 @@ impl Schedules {
         }
         due.proposed = Some(now);
         let barred = Schedule::read(&window.when).ok()?.barred(at).is_some();
-        let lasts = u64::try_from(window.lasts.as_millis()).unwrap_or(u64::MAX);
+        let lasts = whole_ms(window.lasts);
         let left_ms = if barred { 0 } else { (at.0.saturating_add(lasts)).saturating_sub(wall.0) };
         Some(Command::FreezeWindow { name: name.clone(), at, left_ms })
     }
@@ -122,7 +122,7 @@ impl Schedules {
             self.groups.insert(group.clone(), due);
         }
         let at = self.groups.get(group)?.next.filter(|at| *at <= wall)?;
-        let late = u64::try_from(drill.late.as_millis()).unwrap_or(u64::MAX);
+        let late = whole_ms(drill.late);
         let in_time = wall.0 - at.0 <= late;
         let waits = in_time && self.waits_its_turn(cx, group);
         let due = self.groups.get_mut(group)?;

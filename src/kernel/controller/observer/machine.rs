@@ -17,7 +17,7 @@ use crate::kernel::controller::peer::{Brief, PeerMessage, Present};
 use crate::kernel::controller::{Event, Level, limits};
 use crate::kernel::domain::{
     Incarnation, MemberId, Moment, ProbeOrder, ProbeResult, QuestionId, ServiceName, SortedMap,
-    SortedSet, WallTime, read_json,
+    SortedSet, WallTime, read_json, whole_ms,
 };
 use crate::kernel::health::{Changes, Prober};
 use crate::kernel::ledger::{Ballot, Cluster, Member, ObserverState};
@@ -186,7 +186,7 @@ impl Observer {
 
     fn say_present(&mut self) {
         let (wall, at) = self.wall;
-        let since = u64::try_from(self.now.since(at).as_millis()).unwrap_or(u64::MAX);
+        let since = whole_ms(self.now.since(at));
         let present = Present {
             incarnation: self.incarnation,
             taken: self.taken,

@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::kernel::domain::{
     DeviceName, Epoch, GroupName, HolderName, HostName, PlaneName, Reason, Reasons, WallTime,
-    reasons,
+    reasons, whole_ms,
 };
 use crate::kernel::lease::{Exclusive, FencedBy, Registration, Seat, Standing, Tenure};
 use crate::kernel::ledger::Cluster;
@@ -36,7 +36,7 @@ impl Trouble {
 
     pub(crate) fn silent_ms(&self) -> Option<u64> {
         let Self::Silent(silent) = self else { return None };
-        Some(u64::try_from(silent.as_millis()).unwrap_or(u64::MAX))
+        Some(whole_ms(*silent))
     }
 
     pub(crate) fn words(
@@ -212,7 +212,7 @@ impl LeaseStatus {
         trouble: impl Fn(&Seat, &Registration) -> Option<Trouble>,
     ) -> Self {
         let active = tenure.active();
-        let millis = u64::try_from(tenure.wait().as_millis()).unwrap_or(u64::MAX);
+        let millis = whole_ms(tenure.wait());
         let fence = tenure.fence_standing().map(|fence| FenceStatus {
             plane: fence.plane.clone(),
             index: fence.index,

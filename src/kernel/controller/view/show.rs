@@ -3,8 +3,6 @@
 mod overview;
 mod records;
 
-use std::time::Duration;
-
 use super::leases::who_is_missing;
 use super::published::{RouteEntry, RouteTable, View};
 use super::status::{
@@ -17,7 +15,7 @@ use crate::kernel::controller::member::health::{CardWarnings, card_warnings, day
 use crate::kernel::controller::member::participation::{BEHIND, SLOW_DISK};
 use crate::kernel::domain::{
     GroupName, HealthState, MemberId, MemberName, Moment, PlaneName, QuestionId, Reason, Reasons,
-    ServiceName, SortedMap, reasons,
+    ServiceName, SortedMap, reasons, whole_ms,
 };
 use crate::kernel::lease::Tenure;
 use crate::kernel::ledger::{
@@ -58,7 +56,7 @@ impl View {
             node: name(self.member),
             leader: self.leader.map(name),
             quorum: self.in_quorum,
-            cut_off_ms: (!self.in_quorum).then(|| millis(now.since(self.cut_off_since))),
+            cut_off_ms: (!self.in_quorum).then(|| whole_ms(now.since(self.cut_off_since))),
             term: self.term,
             applied: self.applied,
             ledger_time: ledger.time(),
@@ -233,7 +231,7 @@ impl View {
             .iter()
             .map(|(name, (groups, at))| GatewayStatus {
                 name: name.clone(),
-                silent_ms: millis(now.since(*at)),
+                silent_ms: whole_ms(now.since(*at)),
                 groups: groups.clone(),
             })
             .collect()
@@ -420,10 +418,6 @@ fn unseen(groups: &[GroupStatus]) -> Option<String> {
         "no observer can check {name} on {plane}{others}, so a failure would not be detected and there is no automatic \
          failover: `biplane explain {name}` says why"
     ))
-}
-
-fn millis(span: Duration) -> u64 {
-    u64::try_from(span.as_millis()).unwrap_or(u64::MAX)
 }
 
 /// That a person said no, and what moves the group all the same.

@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 
 use super::published::View;
 use crate::kernel::controller::versions::{Raise, UpgradeShown};
-use crate::kernel::domain::{MemberName, Moment, SortedMap, spoken_span};
+use crate::kernel::domain::{MemberName, Moment, SortedMap, spoken_span, whole_ms};
 
 /// `GET /v1/upgrade`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
@@ -40,7 +40,7 @@ impl View {
             ruleset,
             known: members.map(|it| (it.name.clone(), known.get(&it.id).copied())).collect(),
             ready: ready.map(|(ready, _)| ready),
-            raise_in_ms: left.map(|left| u64::try_from(left.as_millis()).unwrap_or(u64::MAX)),
+            raise_in_ms: left.map(whole_ms),
         }
     }
 

@@ -3,8 +3,8 @@
 use std::sync::Arc;
 
 use super::token::{TokenChange, TokenState};
-use crate::kernel::domain::{AccessRole, Incarnation, MemberId, PrincipalName, reasons};
-use crate::kernel::ledger::author::{Done, millis};
+use crate::kernel::domain::{AccessRole, Incarnation, MemberId, PrincipalName, reasons, whole_ms};
+use crate::kernel::ledger::author::Done;
 use crate::kernel::ledger::since::EXPIRED_GO_SINCE;
 use crate::kernel::ledger::state::{Entry, Ledger};
 use crate::kernel::ledger::{Applied, EventKind, Outcome, RefusalReason, limits};
@@ -72,7 +72,7 @@ fn drop_expired(
     entry: &mut Entry,
     for_whom: &PrincipalName,
 ) -> Result<(), RefusalReason> {
-    let spare = millis(limits::EXPIRED_FOR);
+    let spare = whole_ms(limits::EXPIRED_FOR);
     let over = |(name, token): (&PrincipalName, &Arc<TokenState>)| {
         let expires = token.expires.filter(|_| token.revoked.is_none())?;
         let over = expires.0.saturating_add(spare) <= ledger.wall.0;

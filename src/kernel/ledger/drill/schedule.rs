@@ -3,9 +3,8 @@
 use super::apply::begin_drill;
 use super::command::Wanted;
 use super::state::DrillKey;
-use crate::kernel::domain::{GroupName, Reason, WallTime, reasons};
+use crate::kernel::domain::{GroupName, Reason, WallTime, reasons, whole_ms};
 use crate::kernel::drill::RegularDrill;
-use crate::kernel::ledger::author::millis;
 use crate::kernel::ledger::state::{Entry, Ledger};
 use crate::kernel::ledger::{Cluster, DRILLS_SINCE, EventKind, RefusalReason, Refused};
 use crate::kernel::mutants::{self, Mutant};
@@ -54,8 +53,8 @@ fn begin_regular(
         by: SCHEDULE.to_owned(),
         kind: *kind,
         group: group.clone(),
-        goal_ms: goal.map(millis),
-        stay_ms: millis(*stay),
+        goal_ms: goal.map(whole_ms),
+        stay_ms: whole_ms(*stay),
         overrides: overrides.clone(),
         reason: String::new(),
         scheduled: Some(at),

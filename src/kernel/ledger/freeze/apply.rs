@@ -4,9 +4,9 @@ use std::sync::Arc;
 
 use super::placed::{CALENDAR, FreezeKey, Placed};
 use crate::kernel::domain::{
-    FreezeName, GroupName, LedgerTime, Reason, SortedSet, SwitchoverId, WallTime, reasons,
+    FreezeName, GroupName, LedgerTime, Reason, SortedSet, SwitchoverId, WallTime, reasons, whole_ms,
 };
-use crate::kernel::ledger::author::{OperatorChange, millis};
+use crate::kernel::ledger::author::OperatorChange;
 use crate::kernel::ledger::question::apply::close_questions;
 use crate::kernel::ledger::state::{Entry, Ledger};
 use crate::kernel::ledger::switchover::apply::advance_switchover;
@@ -89,7 +89,7 @@ pub(crate) fn configure_freezes(ledger: &mut Ledger, old: Option<&Cluster>, new:
     }
     for (name, window) in &new.freezes {
         if !known(name) {
-            let before = WallTime(ledger.wall.0.saturating_sub(millis(window.lasts)));
+            let before = WallTime(ledger.wall.0.saturating_sub(whole_ms(window.lasts)));
             ledger.freezes.freeze_windows.insert(name.clone(), before);
         } else if let Some(old) = old.filter(|_| ledger.ruleset() >= MONTHS_SINCE) {
             freeze_newcomers(ledger, old, new, name, window);

@@ -1,7 +1,6 @@
 //! What each guard says of a group now, as values.
 
-use crate::kernel::domain::GroupName;
-use crate::kernel::ledger::author::millis;
+use crate::kernel::domain::{GroupName, whole_ms};
 use crate::kernel::ledger::{Evidence, Ledger};
 use crate::kernel::switchover::Guards;
 
@@ -21,11 +20,11 @@ pub fn guards_of(ledger: &Ledger, group: &GroupName, evidence: Evidence) -> Opti
         drained: facts.target_drained.cloned(),
         unstable: facts.target_unstable,
         frozen: facts.frozen.cloned(),
-        dwell_ms: millis(policy.dwell),
+        dwell_ms: whole_ms(policy.dwell),
         dwell_left_ms: facts.dwell_left_ms(),
         dwell_waived: facts.dwell_waived(),
         budget: policy.budget.map(|budget| budget.switches),
-        budget_window_ms: policy.budget.map_or(0, |budget| millis(budget.window)),
+        budget_window_ms: policy.budget.map_or(0, |budget| whole_ms(budget.window)),
         budget_used: policy.budget.map_or(0, |budget| facts.used(budget)),
         budget_left_ms: facts.budget_left_ms(),
         forbidden: facts.forbidden(),

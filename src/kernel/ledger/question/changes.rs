@@ -4,9 +4,10 @@ use std::sync::Arc;
 
 use super::state::Standing;
 use super::verdicts::verdicts;
-use crate::kernel::domain::{PlaneName, ServiceName, SortedMap, SortedSet, WallTime, reasons};
+use crate::kernel::domain::{
+    PlaneName, ServiceName, SortedMap, SortedSet, WallTime, reasons, whole_ms,
+};
 use crate::kernel::health::Verdict;
-use crate::kernel::ledger::author::millis;
 use crate::kernel::ledger::state::{Entry, Ledger};
 use crate::kernel::ledger::{Applied, EventKind, HEALTH_SINCE, limits};
 
@@ -66,7 +67,7 @@ fn record(ledger: &mut Ledger, service: &ServiceName, raised: bool, changes: &mu
             continue;
         }
         let lasted = was.since.map_or(u64::MAX, |since| ledger.wall.0.saturating_sub(since.0));
-        let earlier = if lasted >= millis(limits::VERDICT_STABLE) { 0 } else { was.changes };
+        let earlier = if lasted >= whole_ms(limits::VERDICT_STABLE) { 0 } else { was.changes };
         let since = (!raised).then_some(ledger.wall);
         let now = Standing { is, since, changes: earlier.saturating_add(1) };
         let standing = Arc::make_mut(&mut ledger.votes.standing);

@@ -7,9 +7,10 @@ use super::next::{Next, next_of_shift};
 use super::state::ShiftKey;
 use crate::kernel::domain::{
     Epoch, Field, GroupName, LedgerTime, Reason, Reasons, ShiftId, SortedSet, Verdict, reasons,
+    whole_ms,
 };
 use crate::kernel::drill::DrillKind;
-use crate::kernel::ledger::author::{millis, shortened};
+use crate::kernel::ledger::author::shortened;
 use crate::kernel::ledger::drill::obstacles::drill_obstacles;
 use crate::kernel::ledger::state::{Entry, Ledger};
 use crate::kernel::ledger::switchover::admit::{admit, takes_two};
@@ -196,7 +197,7 @@ fn take_rung(ledger: &mut Ledger, entry: &mut Entry, id: ShiftId, share: u8) {
     ledger.shifts.change(id, |shift| {
         shift.rungs.push(Rung { share, epoch, since, compared: None });
         let lasts = if shift.state == State::Returning {
-            millis(shift::limits::BACK_PACE)
+            whole_ms(shift::limits::BACK_PACE)
         } else {
             shift.bake_ms
         };

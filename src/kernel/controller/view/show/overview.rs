@@ -2,14 +2,13 @@
 
 use std::cmp::Reverse;
 
-use super::millis;
 use crate::kernel::controller::drill::next::next_drill;
 use crate::kernel::controller::lease::heard::Listener;
 use crate::kernel::controller::view::overview::{
     Counts, GatewayRow, GoalsShown, GroupOrder, GroupPage, GroupRow, OpenAsk, Overview, PlaneHealth,
 };
 use crate::kernel::controller::{AlarmStatus, MemberStatus, SwitchoverRecord, View, limits};
-use crate::kernel::domain::{GroupName, HealthState, Moment, ServiceName, WallTime};
+use crate::kernel::domain::{GroupName, HealthState, Moment, ServiceName, WallTime, whole_ms};
 use crate::kernel::health::Verdict;
 use crate::kernel::ledger::{self, Ask, AskState, Cluster, Evidence, GroupState};
 use crate::kernel::switchover::{State, Switchover};
@@ -46,9 +45,9 @@ impl View {
         let Some(config) = &self.cluster else { return overview };
         let (goals, counts) = (&config.goals, &mut overview.counts);
         overview.goals = GoalsShown {
-            detect_ms: millis(goals.detect),
-            locate_ms: millis(goals.locate),
-            recover_ms: millis(goals.recover),
+            detect_ms: whole_ms(goals.detect),
+            locate_ms: whole_ms(goals.locate),
+            recover_ms: whole_ms(goals.recover),
         };
         overview.warnings.extend(self.evacuating().into_iter().chain(self.obstacles(now)));
         overview.warnings.truncate(limits::OVERVIEW_ITEMS);
@@ -113,7 +112,7 @@ impl Survey<'_> {
 
     fn switchovers(&self, counts: &mut Counts) -> Vec<SwitchoverRecord> {
         let all = || self.view.ledger.switchovers().values().rev().map(AsRef::as_ref);
-        let oldest = self.view.wall.0.saturating_sub(millis(limits::OVERVIEW_RECENT));
+        let oldest = self.view.wall.0.saturating_sub(whole_ms(limits::OVERVIEW_RECENT));
         let stuck = all().filter(|s| s.state == State::Stuck && self.is_current(s));
         let open = stuck.chain(all().filter(|s| !s.state.ended() && s.state != State::Stuck));
         counts.moving = open.clone().count();
