@@ -4,16 +4,9 @@ use std::collections::VecDeque;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
-use axum::http::{Method, header};
-use bytes::Bytes;
-use http_body_util::BodyExt as _;
-use hyper::body::Incoming;
-
 use super::super::events::GAP;
-use super::super::watch::MEDIA_TYPE;
-use super::connection::{Connection, SendFault};
-use super::sse::SseReader;
-use super::{ApiClient, order};
+use super::ApiClient;
+use super::stream::{Broken, Stream};
 use crate::kernel::domain::{Address, EventId};
 use crate::kernel::ledger::LoggedEvent;
 
@@ -35,25 +28,14 @@ pub enum EventNews {
     },
 }
 
-/// Why a controller is not followed.
-struct Lost {
-    controller: Address,
-    why: String,
-    turned_away: bool,
-}
-
-struct Open {
-    controller: Address,
-    _connection: Connection,
-    body: Incoming,
-    reader: SseReader,
-}
+/// A controller, and why it is not followed.
+type Lost = (Address, Broken);
 
 /// A follower that goes on for ever.
 pub struct EventWatch {
     client: Arc<ApiClient>,
     last: Option<EventId>,
-    open: Option<Open>,
+    open: Option<(Address, Stream)>,
     ready: VecDeque<EventNews>,
     failures: u32,
 }
@@ -84,7 +66,7 @@ impl EventWatch {
                 }
                 return news;
             }
-            if let Err(Lost { controller, why, turned_away }) = self.hear().await {
+            if let Err((controller, Broken { why, turned_away })) = self.hear().await {
                 self.open = None;
                 self.failures = self.failures.saturating_add(1);
                 self.ready.push_back(EventNews::Lost { controller, why, turned_away });
@@ -96,20 +78,9 @@ impl EventWatch {
         if self.open.is_none() {
             self.open = Some(self.connect().await?);
         }
-        let Some(open) = &mut self.open else { return Ok(()) };
-        let controller = open.controller.clone();
-        let lost = |why: String| Lost { controller: controller.clone(), why, turned_away: false };
-        let silence = self.client.times.silence;
-        let frame = match tokio::time::timeout(silence, open.body.frame()).await {
-            Err(_) => return Err(lost(format!("no data for {} s", silence.as_secs_f32()))),
-            Ok(None) => return Err(lost("it ended the watch".to_owned())),
-            Ok(Some(Err(error))) => return Err(lost(error.to_string())),
-            Ok(Some(Ok(frame))) => frame,
-        };
-        let Ok(bytes) = frame.into_data() else { return Ok(()) };
-        let mut events = Vec::new();
-        open.reader.take(&bytes, &mut events).map_err(|error| lost(error.to_string()))?;
-        for event in events {
+        let Some((controller, stream)) = &mut self.open else { return Ok(()) };
+        let lost = |why: String| (controller.clone(), why.into());
+        for event in stream.read(&self.client).await.map_err(lost)? {
             if event.event == GAP {
                 self.ready.push_back(EventNews::Gap);
                 continue;
@@ -122,7 +93,7 @@ impl EventWatch {
     }
 
     /// To the next controller in turn; after each round without one, a pause.
-    async fn connect(&self) -> Result<Open, Lost> {
+    async fn connect(&self) -> Result<(Address, Stream), Lost> {
         let client = &self.client;
         let count = u32::try_from(client.count()).unwrap_or(u32::MAX).max(1);
         let rounds = (self.failures / count).min(16);
@@ -133,37 +104,14 @@ impl EventWatch {
         let Some((index, controller)) = client.in_turn().next() else {
             let nowhere = Address::Socket(([0, 0, 0, 0], 0).into());
             tokio::time::sleep(client.times.backoff_max).await;
-            let why = "no controller is configured".to_owned();
-            return Err(Lost { controller: nowhere, why, turned_away: false });
+            return Err((nowhere, "no controller is configured".to_owned().into()));
         };
         // Whatever comes of it, the next attempt is at the next one.
         client.preferred.store((index + 1) % client.count().max(1), Ordering::Relaxed);
-        let opened = self.open_at(&controller).await;
-        opened.map_err(|(why, turned_away)| Lost { controller, why, turned_away })
-    }
-
-    /// Or why not, and whether this client is not let in.
-    async fn open_at(&self, controller: &Address) -> Result<Open, (String, bool)> {
-        let client = &self.client;
-        let mut order = order(Method::GET, "/v1/events/watch", Bytes::new(), None)
-            .map_err(|error| (error.to_string(), false))?;
-        order.after = self.last.map(|last| last.to_string());
-        let request = client.request(controller, &order).map_err(|why| (why, false))?;
-        let opened = client.open(controller).await;
-        let mut connection = opened.map_err(|why| (why, false))?;
-        let response = match connection.send(request, client.times.answer).await {
-            Ok(response) => response,
-            Err(SendFault::NotSent(why) | SendFault::Sent(why) | SendFault::Silent(why)) => {
-                return Err((why, false));
-            }
-        };
-        let kind = response.headers().get(header::CONTENT_TYPE);
-        if response.status() != 200 || kind.is_none_or(|kind| kind != MEDIA_TYPE) {
-            let turned_away = matches!(response.status().as_u16(), 401 | 403);
-            return Err((client.refusal(response).await, turned_away));
+        let after = self.last.map(|last| last.to_string());
+        match Stream::open(client, &controller, "/v1/events/watch", after).await {
+            Ok(stream) => Ok((controller, stream)),
+            Err(broken) => Err((controller, broken)),
         }
-        let body = response.into_body();
-        let controller = controller.clone();
-        Ok(Open { controller, _connection: connection, body, reader: SseReader::default() })
     }
 }

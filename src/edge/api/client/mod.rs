@@ -15,6 +15,7 @@ mod reload;
 mod round;
 mod settle;
 mod sse;
+mod stream;
 mod watch;
 
 #[cfg(test)]

@@ -106,7 +106,7 @@ async fn who_is_silent_for_too_long_is_still_heard_and_the_next_one_is_asked_too
 
 #[tokio::test]
 async fn a_controller_from_before_a_restore_is_passed_over_and_not_watched() {
-    use super::{NewestLog, WatchEvent};
+    use super::{EventNews, EventWatch, NewestLog, WatchEvent};
     use crate::kernel::domain::{Epoch, first_index_of};
 
     let at = |index: u64, length: usize| {
@@ -123,5 +123,8 @@ async fn a_controller_from_before_a_restore_is_passed_over_and_not_watched() {
     assert_eq!(both.get_bytes("/").await.unwrap().len(), 2);
     let mut watch = std::sync::Arc::new(client(vec![at(900, 0).await])).watch();
     let Some(WatchEvent::Lost { why, .. }) = watch.next().await else { panic!("it is followed") };
+    assert!(why.contains("from before a restore"), "{why}");
+    let mut events = EventWatch::new(client(vec![at(900, 0).await]).into(), None);
+    let EventNews::Lost { why, .. } = events.next().await else { panic!("it is followed") };
     assert!(why.contains("from before a restore"), "{why}");
 }

@@ -4,17 +4,13 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Instant;
 
-use axum::http::{HeaderMap, Method};
-use bytes::Bytes;
-use http_body_util::BodyExt as _;
-use hyper::body::Incoming;
 use tokio::sync::mpsc;
 use tokio_util::task::AbortOnDropHandle;
 
-use super::super::watch::{MEDIA_TYPE, NAMES, ROUTE, RouteChange, TABLE};
-use super::connection::{Connection, SendFault};
-use super::sse::{SseEvent, SseReader};
-use super::{ApiClient, order};
+use super::super::watch::{NAMES, ROUTE, RouteChange, TABLE};
+use super::ApiClient;
+use super::sse::SseEvent;
+use super::stream::Stream;
 use crate::kernel::controller::{NameTable, RouteEntry, RouteTable};
 use crate::kernel::domain::{Address, ServiceName};
 
@@ -150,69 +146,23 @@ impl Follower {
     /// The same on one connection. It ends without a reason when the client gets other authorities or another token.
     async fn follow_once(&mut self, controller: &Address) -> Result<Option<String>, Gone> {
         let mut adopted = self.client.adopted.changes();
-        let (_connection, head, mut body) = match self.open(controller).await {
-            Ok(open) => open,
-            Err(why) => return Ok(Some(why)),
+        let mut stream = match Stream::open(&self.client, controller, "/v1/watch", None).await {
+            Ok(stream) => stream,
+            Err(broken) => return Ok(Some(broken.why)),
         };
-        let (mut reader, mut events) = (SseReader::default(), Vec::new());
         loop {
-            let piece = tokio::select! {
+            let events = tokio::select! {
                 () = adopted.next() => return Ok(None),
-                piece = self.piece(&mut body) => piece,
+                events = stream.read(&self.client) => match events {
+                    Ok(events) => events,
+                    Err(why) => return Ok(Some(why)),
+                },
             };
-            // Another client of this process may have met a restored cluster meanwhile.
-            let bytes = match self.client.newest.judge(&head).and(piece) {
-                Ok(bytes) => bytes,
-                Err(why) => return Ok(Some(why)),
-            };
-            if let Err(error) = reader.take(&bytes, &mut events) {
-                return Ok(Some(error.to_string()));
-            }
-            for event in events.drain(..) {
+            for event in events {
                 match understand(&event) {
                     Ok(Some(event)) => self.tell(event).await?,
                     Ok(None) => {}
                     Err(why) => return Ok(Some(why)),
-                }
-            }
-        }
-    }
-
-    async fn open(
-        &self,
-        controller: &Address,
-    ) -> Result<(Connection, HeaderMap, Incoming), String> {
-        let client = &self.client;
-        let order =
-            order(Method::GET, "/v1/watch", Bytes::new(), None).map_err(|e| e.to_string())?;
-        let request = client.request(controller, &order)?;
-        let mut connection = client.open(controller).await?;
-        let response = match connection.send(request, client.times.answer).await {
-            Ok(response) => response,
-            Err(SendFault::NotSent(why) | SendFault::Sent(why) | SendFault::Silent(why)) => {
-                return Err(why);
-            }
-        };
-        client.newest.judge(response.headers())?;
-        let kind = response.headers().get(axum::http::header::CONTENT_TYPE);
-        if response.status() != 200 || kind.is_none_or(|kind| kind != MEDIA_TYPE) {
-            return Err(client.refusal(response).await);
-        }
-        let (head, body) = response.into_parts();
-        Ok((connection, head.headers, body))
-    }
-
-    async fn piece(&self, body: &mut Incoming) -> Result<Bytes, String> {
-        let silence = self.client.times.silence;
-        loop {
-            match tokio::time::timeout(silence, body.frame()).await {
-                Err(_) => return Err(format!("no data for {} s", silence.as_secs_f32())),
-                Ok(None) => return Err("it ended the watch".to_owned()),
-                Ok(Some(Err(error))) => return Err(error.to_string()),
-                Ok(Some(Ok(frame))) => {
-                    if let Ok(bytes) = frame.into_data() {
-                        return Ok(bytes);
-                    }
                 }
             }
         }
@@ -243,6 +193,7 @@ mod tests {
     use tokio::net::TcpSocket;
 
     use super::*;
+    use crate::edge::api::watch::MEDIA_TYPE;
     use crate::kernel::domain::{Epoch, GroupName, PlaneName, SortedMap};
     use crate::kernel::ledger::OnSwitch;
 
