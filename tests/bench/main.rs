@@ -43,7 +43,7 @@ type Bench = (&'static str, &'static str, usize, fn(usize));
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
 const BENCHES: &[Bench] = &[
-    ("scale", "10,000 groups moved together when their plane dies", 1, scale::run),
+    ("scale", "many groups moved together when their plane dies", 1, scale::run),
     (
         "outage",
         "what users see when a plane dies: the demo, kill and hang, both profiles",
