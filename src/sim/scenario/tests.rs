@@ -26,8 +26,7 @@ fn scenarios() -> Vec<(String, Scenario)> {
     paths.into_iter().flat_map(read).collect()
 }
 
-/// Of each file some runs, spread over its matrix: a debug build takes minutes for all. `tests/run --all` runs all of them in a
-/// release build.
+/// Of each file some runs, spread over its matrix: a debug build takes minutes for all. `tests/run --all` runs all of them.
 fn some_of_each() -> Vec<(String, Scenario)> {
     let mut files: SortedMap<String, Vec<(String, Scenario)>> = SortedMap::new();
     for (name, scenario) in scenarios() {
@@ -45,8 +44,8 @@ fn some_of_each() -> Vec<(String, Scenario)> {
 const OF_EACH: usize = 1;
 /// One run in so many is on the store of production too.
 const SHARE: usize = 8;
-/// Set where a release build runs all of them too: then this one, fifteen times as slow, runs a share.
-const ALL_IN_RELEASE: &str = "BIPLANE_SCENARIOS_IN_RELEASE";
+/// If this variable is set, one file in [`SHARE`] runs.
+const FEWER: &str = "BIPLANE_FEWER_SCENARIOS";
 /// Fewest runs of all files together, and fewest files.
 const RUNS: usize = 150;
 const FILES: usize = 45;
@@ -76,7 +75,7 @@ fn every_scenario_passes_and_each_of_its_demands_can_fail() {
             assert!(said, "{name} has no {claim:?}");
         }
     }
-    let share = if std::env::var_os(ALL_IN_RELEASE).is_some() { SHARE } else { 1 };
+    let share = if std::env::var_os(FEWER).is_some() { SHARE } else { 1 };
     let (one, other): (Vec<_>, Vec<_>) =
         some.into_iter().step_by(share).enumerate().partition(|(nth, _)| nth % 2 == 0);
     std::thread::scope(|scope| {
