@@ -103,7 +103,26 @@ impl AlarmKind {
             Self::Failover | Self::Check | Self::DnsBehind | Self::Ahead => WATCHED_SINCE,
             Self::Backup | Self::Restore | Self::OldController | Self::Upgrade => RESTORE_SINCE,
             Self::Comparison => INSIGHT_SINCE,
-            _ => crate::kernel::ledger::since::ALARMS_SINCE,
+            Self::Ask
+            | Self::Held
+            | Self::Budget
+            | Self::Unstable
+            | Self::Stuck
+            | Self::MemberLost
+            | Self::MemberIsolated
+            | Self::MemberApart
+            | Self::Clock
+            | Self::Certificate
+            | Self::GatewayLost
+            | Self::GatewayBehind
+            | Self::Logins
+            | Self::Notify
+            | Self::DeviceFailed
+            | Self::Lag
+            | Self::Drill
+            | Self::Agent
+            | Self::Standby
+            | Self::More => crate::kernel::ledger::since::ALARMS_SINCE,
         }
     }
 }
