@@ -2,7 +2,7 @@
 
 use std::time::{Duration, Instant};
 
-use serde::de::DeserializeOwned;
+use biplane_wire::Decode;
 
 use super::exit::{Exit, Failure};
 use super::say;
@@ -79,7 +79,7 @@ pub(super) struct Followed<'a> {
 }
 
 /// Polls until `rests`, which gets every answer, returns true: nothing more happens without a person.
-pub(super) async fn until_it_rests<T: DeserializeOwned>(
+pub(super) async fn until_it_rests<T: Decode>(
     client: &ApiClient,
     Followed { path, what, shown_by, every }: Followed<'_>,
     mut rests: impl FnMut(&T) -> bool,

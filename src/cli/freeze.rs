@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use serde::Serialize;
+use biplane_wire::Encode;
 
 use super::exit::{Exit, Failure};
 use super::reach::Reach;
@@ -209,7 +209,7 @@ pub(super) fn undrain(args: UndrainArgs, context: &Context) -> Result<Exit, Fail
     set(&format!("/v1/planes/{plane}/drain"), &body, &told, context)
 }
 
-fn set<B: Serialize + Sync>(
+fn set<B: serde::Serialize + Encode + Sync>(
     path: &str,
     body: &B,
     told: &str,

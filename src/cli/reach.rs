@@ -5,7 +5,7 @@ use std::io::{self, Read as _};
 use std::path::Path;
 use std::sync::OnceLock;
 
-use serde::de::DeserializeOwned;
+use biplane_wire::Decode;
 
 use super::Shared;
 use super::client_dir::{CLIENT_FILE, Surroundings};
@@ -61,7 +61,7 @@ impl Reach {
     }
 
     /// Reads a path. Without a quorum, the state that one controller knows, and the reason.
-    pub(super) async fn read<T: DeserializeOwned>(
+    pub(super) async fn read<T: Decode>(
         &self,
         path: &str,
         stale: bool,
@@ -86,7 +86,7 @@ impl Reach {
 
     /// Reads data that a command only shows. Without a quorum it is the state that one controller knows, and
     /// [`Self::shown`] reports that.
-    pub(super) async fn show<T: DeserializeOwned>(&self, path: &str) -> Result<T, ApiError> {
+    pub(super) async fn show<T: Decode>(&self, path: &str) -> Result<T, ApiError> {
         let (body, refused) = self.read(path, self.old.get().is_some()).await?;
         if let Some(why) = refused {
             self.old.get_or_init(|| why);

@@ -3,6 +3,7 @@
 use std::convert::Infallible;
 use std::sync::Arc;
 
+use biplane_wire::{Encode, json};
 use bytes::Bytes;
 use http_body_util::Full;
 use hyper::body::Incoming;
@@ -10,7 +11,6 @@ use hyper::header::{ALLOW, CONTENT_TYPE};
 use hyper::service::service_fn;
 use hyper::{Method, Request, Response, StatusCode};
 use hyper_util::rt::{TokioIo, TokioTimer};
-use serde::Serialize;
 use tokio::net::TcpListener;
 use tokio::sync::Semaphore;
 use tokio::time::Instant;
@@ -23,7 +23,7 @@ use crate::kernel::ledger::OnSwitch;
 use crate::kernel::shift::Tally;
 
 /// `GET /routes`.
-#[derive(Serialize)]
+#[derive(Encode)]
 struct RoutesShown<'a> {
     gateway: &'a GatewayName,
     /// While no controller confirms the routes: since how many seconds.
@@ -36,7 +36,7 @@ struct RoutesShown<'a> {
 }
 
 /// One route; without a plane while no table has come.
-#[derive(Serialize)]
+#[derive(Encode)]
 struct RouteShown {
     group: Option<GroupName>,
     plane: Option<PlaneName>,
@@ -59,7 +59,7 @@ struct RouteShown {
 }
 
 /// The HTTP requests to one plane in the last 30 to 60 s.
-#[derive(Serialize)]
+#[derive(Encode)]
 struct RequestsShown {
     total: u64,
     failed: u64,
@@ -254,7 +254,7 @@ fn routes(shared: &Shared) -> Response<Full<Bytes>> {
         from: matches!(source, RoutesFrom::Disk(_)).then_some("disk"),
         routes: shown.collect(),
     };
-    match serde_json::to_string(&shown) {
+    match json::to_string(&shown) {
         Ok(body) => typed(StatusCode::OK, "application/json", body),
         Err(error) => text(StatusCode::INTERNAL_SERVER_ERROR, format!("{error}\n")),
     }

@@ -7,7 +7,7 @@ use std::os::unix::fs::OpenOptionsExt as _;
 use std::path::{Path, PathBuf};
 use std::time::SystemTime;
 
-use serde::{Deserialize, Serialize};
+use biplane_wire::{Decode, Encode, json};
 use sha2::{Digest as _, Sha256};
 
 use super::limits::STORED_BYTES;
@@ -21,7 +21,7 @@ const NAME: &str = "routes.json";
 const FORMAT: u32 = 1;
 
 /// What the file holds.
-#[derive(Serialize, Deserialize)]
+#[derive(Encode, Decode)]
 struct Held {
     format: u32,
     /// Whose routes they are: the SHA-256 of the authority's certificate.
@@ -33,7 +33,7 @@ struct Held {
 }
 
 /// The format alone: what another one holds beside it is not known.
-#[derive(Deserialize)]
+#[derive(Decode)]
 struct Format {
     format: u32,
 }
@@ -94,11 +94,11 @@ impl StoredRoutes {
         if u64::try_from(text.len()).is_ok_and(|length| length > STORED_BYTES) {
             return Err(StoredFault::Long);
         }
-        let Format { format } = serde_json::from_slice(&text)?;
+        let Format { format } = json::from_slice(&text)?;
         if format != FORMAT {
             return Err(StoredFault::Format(format));
         }
-        let held: Held = serde_json::from_slice(&text)?;
+        let held: Held = json::from_slice(&text)?;
         let related = held.authorities.iter().any(|one| self.authorities.contains(one));
         if held.cluster != self.cluster && !related {
             return Err(StoredFault::Cluster);
@@ -117,7 +117,7 @@ impl StoredRoutes {
         let new = self.dir.join(format!("{NAME}.new"));
         let mut options = OpenOptions::new();
         let mut to = options.write(true).create(true).truncate(true).mode(0o600).open(&new)?;
-        to.write_all(&serde_json::to_vec(&held)?)?;
+        to.write_all(&json::to_vec(&held)?)?;
         to.sync_all()?;
         std::fs::rename(&new, self.file())?;
         File::open(&self.dir)?.sync_all()

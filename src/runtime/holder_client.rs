@@ -232,7 +232,7 @@ impl Speaker {
         self.leases("return", &ReturnBody { holder, fences, after, resigns }).await
     }
 
-    async fn leases<B: serde::Serialize + Sync>(
+    async fn leases<B: biplane_wire::Encode + Sync>(
         &self,
         what: &str,
         body: &B,
@@ -244,7 +244,7 @@ impl Speaker {
         Ok(leases)
     }
 
-    async fn put<B: serde::Serialize + Sync, T: serde::de::DeserializeOwned>(
+    async fn put<B: biplane_wire::Encode + Sync, T: biplane_wire::Decode>(
         &self,
         what: &str,
         body: &B,

@@ -3,7 +3,7 @@
 use std::any::Any;
 use std::sync::Arc;
 
-use serde::Serialize;
+use biplane_wire::Encode;
 
 use super::trace::Digest;
 use crate::kernel::ledger::{Ledger, Look};
@@ -30,7 +30,7 @@ impl States {
     }
 
     /// Takes in something that is seldom another one than at the last time. Places from [`Self::OTHERS`] on are free.
-    pub(super) fn digest_shared<T: Serialize + Any + Send + Sync>(
+    pub(super) fn digest_shared<T: Encode + Any + Send + Sync>(
         &mut self,
         into: &mut Digest,
         place: usize,
@@ -62,11 +62,11 @@ struct Looking<'a> {
 }
 
 impl Look for Looking<'_> {
-    fn shared<T: Serialize + Any + Send + Sync>(&mut self, place: usize, part: &Arc<T>) {
+    fn shared<T: Encode + Any + Send + Sync>(&mut self, place: usize, part: &Arc<T>) {
         self.states.digest_shared(self.into, place, part);
     }
 
-    fn own(&mut self, part: &impl Serialize) {
+    fn own(&mut self, part: &impl Encode) {
         self.into.value_of(part);
     }
 }

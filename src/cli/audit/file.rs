@@ -4,7 +4,7 @@
 use std::fs::File;
 use std::io::{self, BufWriter, Write as _};
 
-use serde::{Deserialize, Serialize};
+use biplane_wire::{Decode, Encode, json};
 use sha2::{Digest as _, Sha256};
 
 use crate::kernel::domain::WallTime;
@@ -15,7 +15,7 @@ use crate::kernel::ledger::AuditHead;
 pub(super) const FORMAT: u32 = 2;
 
 /// The first line of an export.
-#[derive(Debug, Serialize, Deserialize)]
+#[derive(Debug, Encode, Decode)]
 pub(super) struct Header {
     /// The format.
     pub(super) biplane_audit: u32,
@@ -24,7 +24,7 @@ pub(super) struct Header {
 }
 
 /// The line after the entries.
-#[derive(Debug, Serialize, Deserialize)]
+#[derive(Debug, Encode, Decode)]
 pub(super) struct Footer {
     /// The head of the chain when the export began.
     pub(super) end: AuditHead,
@@ -37,7 +37,7 @@ pub(super) struct Footer {
 }
 
 /// The last line.
-#[derive(Debug, Serialize, Deserialize)]
+#[derive(Debug, Encode, Decode)]
 pub(super) struct Sum {
     /// SHA-256 of all bytes before this line, in hexadecimal digits.
     pub(super) sha256: String,
@@ -60,8 +60,8 @@ impl Out {
         Self { file: BufWriter::new(file), sum: Sha256::new() }
     }
 
-    pub(super) fn line<T: Serialize>(&mut self, value: &T) -> io::Result<()> {
-        let mut text = serde_json::to_vec(value)?;
+    pub(super) fn line<T: Encode>(&mut self, value: &T) -> io::Result<()> {
+        let mut text = json::to_vec(value)?;
         text.push(b'\n');
         self.sum.update(&text);
         self.file.write_all(&text)

@@ -1,6 +1,6 @@
 //! Likely culprits of past incidents, from a JSON file of services, their calls and their figures.
 
-use serde::{Deserialize, Serialize};
+use biplane_wire::{Decode, Encode};
 
 use super::scale::Scale;
 use super::words::{count, detail, number, paragraph, quoted};
@@ -16,7 +16,7 @@ const USUAL_VALUES: usize = 3;
 type Figures = SortedMap<String, SortedMap<String, Option<Vec<Option<f64>>>>>;
 
 /// One system with its incidents. A file is one, or has several in `sets`.
-#[derive(Deserialize)]
+#[derive(Decode)]
 struct System {
     #[serde(default)]
     sets: SortedMap<String, Self>,
@@ -29,7 +29,7 @@ struct System {
     issues: Vec<Issue>,
 }
 
-#[derive(Deserialize)]
+#[derive(Decode)]
 struct Issue {
     /// The signal that rose.
     worse: String,
@@ -40,7 +40,7 @@ struct Issue {
     rows: Figures,
 }
 
-#[derive(Debug, Serialize)]
+#[derive(Debug, Encode)]
 struct Ranked {
     set: String,
     /// Its place in the set, from 1.
@@ -56,14 +56,14 @@ struct Ranked {
     rank: Option<usize>,
 }
 
-#[derive(Debug, Default, Serialize)]
+#[derive(Debug, Default, Encode)]
 struct Score {
     incidents: usize,
     first: usize,
     among_three: usize,
 }
 
-#[derive(Debug, Serialize)]
+#[derive(Debug, Encode)]
 pub(super) struct Report {
     incidents: Vec<Ranked>,
     /// By signal, over the incidents with a known cause.

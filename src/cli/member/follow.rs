@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use serde::Serialize;
+use biplane_wire::Encode;
 
 use crate::cli::exit::{Exit, Failure};
 use crate::cli::reach::Reach;
@@ -36,7 +36,7 @@ pub(super) async fn changes(reach: &Reach) -> Result<MemberChanges, ApiError> {
 pub(super) async fn request(
     reach: &Reach,
     path: &str,
-    body: &(impl Serialize + Sync),
+    body: &(impl Encode + Sync),
 ) -> Result<(), Failure> {
     match reach.client.post_json::<_, ()>(path, body, None).await {
         Ok(Answer { .. }) => Ok(()),

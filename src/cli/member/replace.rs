@@ -212,7 +212,7 @@ impl Active {
 async fn request(
     reach: &Reach,
     path: &str,
-    body: &(impl serde::Serialize + Sync),
+    body: &(impl biplane_wire::Encode + Sync),
     files: &FileArgs,
 ) -> Result<(), Failure> {
     follow::request(reach, path, body).await.inspect_err(|failure| {

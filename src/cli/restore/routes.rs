@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use serde::Deserialize;
+use biplane_wire::Decode;
 
 use crate::cli::exit::Failure;
 use crate::cli::render::Table;
@@ -152,19 +152,19 @@ fn routes_of(ledger: &Ledger) -> Routes {
 }
 
 /// The page `/routes` of a gateway, or the table in its `routes.json`.
-#[derive(Deserialize)]
+#[derive(Decode)]
 struct GatewayRoutes {
     routes: SortedMap<String, GatewayRoute>,
 }
 
-#[derive(Deserialize)]
+#[derive(Decode)]
 struct GatewayRoute {
     group: Option<GroupName>,
     plane: Option<PlaneName>,
     epoch: Option<Epoch>,
 }
 
-#[derive(Deserialize)]
+#[derive(Decode)]
 struct GatewayFile {
     table: GatewayRoutes,
 }

@@ -5,6 +5,7 @@ use std::convert::Infallible;
 use std::path::PathBuf;
 use std::sync::Arc;
 
+use biplane_wire::{Decode, Encode, json};
 use bytes::Bytes;
 use http_body_util::Full;
 use hyper::body::Incoming;
@@ -12,7 +13,6 @@ use hyper::header::CONTENT_TYPE;
 use hyper::service::service_fn;
 use hyper::{Method, Request, Response, StatusCode};
 use hyper_util::rt::{TokioIo, TokioTimer};
-use serde::{Deserialize, Serialize};
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::{TcpListener, UnixListener};
 use tokio::sync::Semaphore;
@@ -25,7 +25,7 @@ use crate::kernel::domain::{Epoch, GroupName, HolderName, PlaneName};
 const PLAIN: &str = "text/plain; charset=utf-8";
 
 /// The answer to `GET /may-act/GROUP`.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 pub struct MayAct {
     /// The group.
     pub group: GroupName,
@@ -44,7 +44,7 @@ pub struct MayAct {
 }
 
 /// The answer to `GET /ready/GROUP`.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 pub struct Ready {
     /// The group.
     pub group: GroupName,
@@ -58,7 +58,7 @@ pub struct Ready {
 }
 
 /// The answer to `GET /status`.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Encode)]
 pub struct AgentStatus {
     /// The agent's name.
     pub name: HolderName,
@@ -77,7 +77,7 @@ pub struct AgentStatus {
 }
 
 /// A watchdog device.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Encode)]
 pub struct WatchdogStatus {
     /// Its path.
     pub device: PathBuf,
@@ -88,7 +88,7 @@ pub struct WatchdogStatus {
 }
 
 /// One group.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Encode)]
 pub struct GroupStatus {
     /// As `GET /may-act/GROUP` shows it.
     #[serde(flatten)]
@@ -194,7 +194,7 @@ fn answer(asked: &dyn Asked, request: &Request<Incoming>) -> Response<Full<Bytes
 }
 
 /// With a status too, for those who ask with a shell, and for checks.
-fn answer_of<T: Serialize>(known: Option<T>, yes: impl Fn(&T) -> bool) -> Response<Full<Bytes>> {
+fn answer_of<T: Encode>(known: Option<T>, yes: impl Fn(&T) -> bool) -> Response<Full<Bytes>> {
     match known {
         Some(said) if yes(&said) => json(StatusCode::OK, &said),
         Some(said) => json(StatusCode::SERVICE_UNAVAILABLE, &said),
@@ -202,8 +202,8 @@ fn answer_of<T: Serialize>(known: Option<T>, yes: impl Fn(&T) -> bool) -> Respon
     }
 }
 
-fn json<T: Serialize>(status: StatusCode, value: &T) -> Response<Full<Bytes>> {
-    let body = serde_json::to_vec(value).expect("names, numbers and words are all JSON");
+fn json<T: Encode>(status: StatusCode, value: &T) -> Response<Full<Bytes>> {
+    let body = json::to_vec(value).expect("names, numbers and words are all JSON");
     typed(status, "application/json", body.into())
 }
 

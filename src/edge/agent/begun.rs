@@ -3,7 +3,7 @@
 
 use std::path::{Path, PathBuf};
 
-use serde::{Deserialize, Serialize};
+use biplane_wire::{Decode, Encode};
 use tokio::time::Instant;
 
 use super::cgroup;
@@ -17,7 +17,7 @@ use crate::kernel::lease::HookKind;
 const NAME: &str = "running.json";
 
 /// One hook that runs.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 #[serde(deny_unknown_fields)]
 pub struct HookProcess {
     /// Which hook.

@@ -6,9 +6,8 @@ use std::io::{Read as _, Write as _};
 use std::os::unix::fs::OpenOptionsExt as _;
 use std::path::{Path, PathBuf};
 
+use biplane_wire::{Decode, Encode, json};
 use rustix::fs::{FlockOperation, flock};
-use serde::de::DeserializeOwned;
-use serde::{Deserialize, Serialize};
 
 use super::limits::{KEPT_BYTES, RUNS_KEPT};
 use crate::kernel::domain::{Epoch, GroupName, SortedMap, SortedSet};
@@ -45,7 +44,7 @@ pub enum KeptError {
 }
 
 /// What the file holds.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Encode, Decode)]
 #[serde(deny_unknown_fields)]
 struct Held {
     /// Up to which epoch each group was fenced.
@@ -151,7 +150,7 @@ impl Kept {
 ///
 /// # Errors
 /// When it cannot be read; `next` says what is not known then, and what to see to.
-pub(super) fn read<T: DeserializeOwned>(file: &Path, next: &str) -> Result<Option<T>, KeptError> {
+pub(super) fn read<T: Decode>(file: &Path, next: &str) -> Result<Option<T>, KeptError> {
     let fault = |why| KeptError::File { file: file.to_owned(), why };
     match File::open(file) {
         Err(error) if error.kind() == std::io::ErrorKind::NotFound => Ok(None),
@@ -159,7 +158,7 @@ pub(super) fn read<T: DeserializeOwned>(file: &Path, next: &str) -> Result<Optio
         Ok(opened) => {
             let mut text = String::new();
             opened.take(KEPT_BYTES).read_to_string(&mut text).map_err(fault)?;
-            serde_json::from_str(&text).map(Some).map_err(|why| KeptError::Unreadable {
+            json::from_str(&text).map(Some).map_err(|why| KeptError::Unreadable {
                 file: file.to_owned(),
                 why: format!("{why}; {next}"),
             })
@@ -171,10 +170,10 @@ pub(super) fn read<T: DeserializeOwned>(file: &Path, next: &str) -> Result<Optio
 ///
 /// # Errors
 /// When it does not: then the file holds what it held, or this.
-pub(super) fn put<T: Serialize>(dir: &Path, name: &str, held: &T) -> Result<(), KeptError> {
+pub(super) fn put<T: Encode>(dir: &Path, name: &str, held: &T) -> Result<(), KeptError> {
     let (file, new) = (dir.join(name), dir.join(format!("{name}.new")));
     let written = || {
-        let bytes = serde_json::to_vec(held)?;
+        let bytes = json::to_vec(held)?;
         let mut options = OpenOptions::new();
         let mut to = options.write(true).create(true).truncate(true).mode(0o600).open(&new)?;
         to.write_all(&bytes)?;

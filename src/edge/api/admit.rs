@@ -9,8 +9,8 @@ use axum::extract::{MatchedPath, Request, State};
 use axum::http::{HeaderMap, HeaderValue, Method, Uri, header};
 use axum::middleware::Next;
 use axum::response::{IntoResponse as _, Response};
+use biplane_wire::{Decode, json};
 use futures_util::FutureExt as _;
-use serde::Deserialize;
 use tokio::sync::OwnedSemaphorePermit;
 
 use super::ApiState;
@@ -173,7 +173,7 @@ async fn enter(
     if let Allowed::DryRun { otherwise } = allowed {
         let body =
             read_body(std::mem::take(request.body_mut()), BODY_BYTES, state.limits.body).await?;
-        if !serde_json::from_slice::<DryRun>(&body).is_ok_and(|body| body.dry_run) {
+        if !json::from_slice::<DryRun>(&body).is_ok_and(|body| body.dry_run) {
             return Err(otherwise);
         }
         *request.body_mut() = body.into();
@@ -192,7 +192,7 @@ enum Allowed {
 }
 
 /// The part of a body that makes a request a dry run.
-#[derive(Deserialize)]
+#[derive(Decode)]
 struct DryRun {
     dry_run: bool,
 }

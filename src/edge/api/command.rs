@@ -6,8 +6,8 @@ use axum::body::Body;
 use axum::extract::State;
 use axum::http::{HeaderMap, HeaderValue, StatusCode, header};
 use axum::response::{IntoResponse as _, Response};
+use biplane_wire::{Decode, Encode, json};
 use schemars::JsonSchema;
-use serde::{Deserialize, Serialize};
 
 use super::ApiState;
 use super::alarm::ReasonBody;
@@ -31,7 +31,7 @@ use crate::kernel::shift::Traffic;
 use crate::kernel::switchover::AcceptedLoss;
 
 /// Body of `POST /v1/groups/{name}/switch`.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Encode, Decode, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct SwitchBody {
     /// To where; the other plane when absent.
@@ -59,7 +59,7 @@ pub struct SwitchBody {
 }
 
 /// Body of `POST /v1/freeze` and `/v1/groups/{name}/freeze`.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct FreezeBody {
     /// On or off.
@@ -77,7 +77,7 @@ pub struct FreezeBody {
 }
 
 /// Body of `POST /v1/planes/{name}/drain`.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct DrainBody {
     /// On or off.
@@ -92,7 +92,7 @@ pub struct DrainBody {
 }
 
 /// The answer to an accepted switch.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
 pub struct AcceptedBody {
     /// The id of the switchover.
     pub switchover: String,
@@ -103,7 +103,7 @@ pub struct AcceptedBody {
 }
 
 /// Body of `POST /v1/groups/{name}/certify-fenced`.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct CertifyBody {
     /// The plane on whose hosts nobody acts any more.
@@ -117,7 +117,7 @@ pub struct CertifyBody {
 }
 
 /// The answer where another person has to approve.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
 pub struct AskedBody {
     /// The ask that another person answers.
     pub ask: AskId,
@@ -125,7 +125,7 @@ pub struct AskedBody {
     pub url: String,
 }
 
-#[derive(Debug, Deserialize, JsonSchema)]
+#[derive(Debug, Decode, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub(super) struct ReportBody {
     gateway: GatewayName,
@@ -140,7 +140,7 @@ pub(super) struct ReportBody {
     traffic: SortedMap<GroupName, Traffic>,
 }
 
-#[derive(Debug, Deserialize, JsonSchema)]
+#[derive(Debug, Decode, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub(super) struct HintBody {
     gateway: GatewayName,
@@ -472,7 +472,7 @@ fn accepted(switchover: String, repeated: bool) -> Result<Response, Problem> {
 }
 
 /// It stands in the log, and can be followed there.
-pub(super) fn accepted_at<T: Serialize>(url: &str, body: &T) -> Result<Response, Problem> {
+pub(super) fn accepted_at<T: Encode>(url: &str, body: &T) -> Result<Response, Problem> {
     let location = HeaderValue::from_str(url);
     let mut response = rendered(StatusCode::ACCEPTED, body)?;
     if let Ok(location) = location {
@@ -481,8 +481,8 @@ pub(super) fn accepted_at<T: Serialize>(url: &str, body: &T) -> Result<Response,
     Ok(response)
 }
 
-pub(super) fn rendered<T: Serialize>(status: StatusCode, value: &T) -> Result<Response, Problem> {
-    let json = serde_json::to_vec(value).map_err(|error| {
+pub(super) fn rendered<T: Encode>(status: StatusCode, value: &T) -> Result<Response, Problem> {
+    let json = json::to_vec(value).map_err(|error| {
         Problem::new(ProblemKind::Internal, error.to_string(), "report this with the log")
     })?;
     Ok(json_bytes(status, json.into()))

@@ -6,9 +6,9 @@ use axum::body::Body;
 use axum::extract::State;
 use axum::http::{HeaderMap, HeaderValue, StatusCode, header};
 use axum::response::Response;
+use biplane_wire::{Decode, Encode, json};
 use bytes::Bytes;
 use schemars::JsonSchema;
-use serde::{Deserialize, Serialize};
 use tokio::sync::SemaphorePermit;
 
 use super::ApiState;
@@ -27,7 +27,7 @@ use crate::kernel::ledger::{Cluster, KeptConfig, Ledger};
 pub type ReadConfig = Arc<dyn Fn(&str) -> Result<(Cluster, Vec<String>), String> + Send + Sync>;
 
 /// The answer to a dry run of `PUT /v1/config`.
-#[derive(Debug, Serialize, JsonSchema)]
+#[derive(Debug, Encode, JsonSchema)]
 pub(super) struct ConfigDryRun {
     #[serde(flatten)]
     plan: ConfigPlan,
@@ -37,7 +37,7 @@ pub(super) struct ConfigDryRun {
 }
 
 /// Who put a configuration in force, when and why.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
 pub struct ConfigOrigin {
     /// Who.
     pub by: String,
@@ -48,7 +48,7 @@ pub struct ConfigOrigin {
 }
 
 /// `GET /v1/config` and `GET /v1/config/{version}`.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
 pub struct ConfigBody {
     /// Its number; also in `ETag`.
     pub version: u64,
@@ -65,7 +65,7 @@ pub struct ConfigBody {
 }
 
 /// Body of `PUT /v1/config`.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Encode, Decode, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct ConfigWish {
     /// The whole cluster file.
@@ -79,7 +79,7 @@ pub struct ConfigWish {
 }
 
 /// The answer to a configuration that is in force now.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
 pub struct ConfiguredBody {
     /// Its number; also in `ETag`.
     pub version: u64,
@@ -146,7 +146,7 @@ async fn show(state: &ApiState, seen: Seen, version: u64) -> Result<Response, Pr
         Some(text) => text.clone(),
         None => {
             let json =
-                tokio::task::spawn_blocking(move || serde_json::to_vec(&body_of(&ledger, version)));
+                tokio::task::spawn_blocking(move || json::to_vec(&body_of(&ledger, version)));
             let json = json.await.map_err(|error| internal(&error.to_string()))?;
             let json = json.map_err(|error| internal(&error.to_string()))?;
             let text = state.under_way.counted(Bytes::from(json))?;

@@ -6,8 +6,8 @@ use axum::body::Body;
 use axum::extract::State;
 use axum::http::{HeaderMap, StatusCode};
 use axum::response::Response;
+use biplane_wire::{Decode, Encode};
 use schemars::JsonSchema;
-use serde::{Deserialize, Serialize};
 
 use super::ApiState;
 use super::alarm::ReasonBody;
@@ -23,7 +23,7 @@ use crate::kernel::domain::{DrillId, GroupName, RuleName, SortedSet, whole_ms};
 use crate::kernel::drill::{DrillKind, limits};
 
 /// Body of `POST /v1/drills`.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct DrillBody {
     /// The group.
@@ -51,7 +51,7 @@ pub struct DrillBody {
 }
 
 /// The answer to a drill that stands in the log.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
 pub struct DrillBegun {
     /// The drill. What came of it, a refusal too, stands in its record.
     pub drill: DrillId,

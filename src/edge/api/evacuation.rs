@@ -6,8 +6,8 @@ use axum::body::Body;
 use axum::extract::State;
 use axum::http::{HeaderMap, StatusCode};
 use axum::response::Response;
+use biplane_wire::{Decode, Encode};
 use schemars::JsonSchema;
-use serde::{Deserialize, Serialize};
 
 use super::ApiState;
 use super::alarm::ReasonBody;
@@ -28,7 +28,7 @@ const AT_ONCE: u32 = 10;
 const WARNINGS: usize = 100;
 
 /// Body of `POST /v1/planes/{name}/evacuate`.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Encode, Decode, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct EvacuateBody {
     /// So many groups move at a time: ten when absent, at most 500.
@@ -44,7 +44,7 @@ pub struct EvacuateBody {
 }
 
 /// What an evacuation would do as things are now.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
 pub struct EvacuationPlan {
     /// The plane that would be left, and drained.
     pub plane: PlaneName,
@@ -61,7 +61,7 @@ pub struct EvacuationPlan {
 }
 
 /// The answer to an evacuation that stands in the log.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
 pub struct EvacuationBegun {
     /// Its id.
     pub evacuation: EvacuationId,

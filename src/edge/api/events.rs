@@ -12,10 +12,10 @@ use axum::extract::{FromRequestParts, Query, State};
 use axum::http::HeaderMap;
 use axum::http::request::Parts;
 use axum::response::Response;
+use biplane_wire::{Decode, Encode, json};
 use bytes::Bytes;
 use futures_util::{Stream, stream};
 use schemars::JsonSchema;
-use serde::{Deserialize, Serialize};
 use tokio::sync::watch;
 use tokio::time::{Interval, MissedTickBehavior};
 use tokio_util::sync::CancellationToken;
@@ -36,7 +36,7 @@ pub(super) const GAP: &str = "gap";
 pub(super) const LAST_EVENT_ID: &str = "last-event-id";
 
 /// `GET /v1/events`.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
 pub struct EventsBody {
     /// Oldest first.
     pub events: Vec<LoggedEvent>,
@@ -49,7 +49,7 @@ pub struct EventsBody {
     pub more: bool,
 }
 
-#[derive(Debug, Default, Deserialize)]
+#[derive(Debug, Default, Decode)]
 #[serde(deny_unknown_fields)]
 struct SinceQuery {
     since: Option<String>,
@@ -79,7 +79,7 @@ impl FromRequestParts<Arc<ApiState>> for Since {
 }
 
 /// Which events a list holds.
-#[derive(Debug, Default, Deserialize)]
+#[derive(Debug, Default, Decode)]
 #[serde(default, deny_unknown_fields)]
 pub(super) struct EventFilter {
     since: Option<EventId>,
@@ -251,7 +251,7 @@ impl Watcher {
         }
         for event in events.after(self.last) {
             // JSON by serde_json holds no line break: one data line is enough.
-            let data = serde_json::to_string(&event.shown()).expect("texts and numbers render");
+            let data = json::to_string(&event.shown()).expect("texts and numbers render");
             let (kind, id) = (event.kind.as_str(), event.id);
             self.ready.push_back(Bytes::from(format!("event: {kind}\nid: {id}\ndata: {data}\n\n")));
             self.last = event.id;

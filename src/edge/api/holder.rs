@@ -6,8 +6,8 @@ use axum::body::Body;
 use axum::extract::State;
 use axum::http::HeaderMap;
 use axum::response::Response;
+use biplane_wire::{Decode, Encode};
 use schemars::JsonSchema;
-use serde::{Deserialize, Serialize};
 
 use super::ApiState;
 use super::alarm::ReasonBody;
@@ -24,7 +24,7 @@ use crate::kernel::lease::{Holder, Renewal, Run, Unwell};
 use crate::kernel::ledger::RefusalReason;
 
 /// Body of `PUT /v1/holders/{name}/register`.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct RegisterBody {
     /// Who.
@@ -44,7 +44,7 @@ pub struct RegisterBody {
 }
 
 /// Body of `PUT /v1/holders/{name}/started`.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct StartedBody {
     /// Who.
@@ -58,7 +58,7 @@ pub struct StartedBody {
 }
 
 /// Body of `PUT /v1/holders/{name}/return`.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct ReturnBody {
     /// Who.
@@ -74,7 +74,7 @@ pub struct ReturnBody {
 }
 
 /// Body of `PUT /v1/holders/{name}/renew`.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct RenewBody {
     /// One for each group.
@@ -82,7 +82,7 @@ pub struct RenewBody {
 }
 
 /// The answer to a holder's word about several groups.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Encode, Decode, JsonSchema)]
 pub struct LeasesBody {
     /// The groups for which it was not taken, each with the reason.
     #[serde(default, skip_serializing_if = "SortedMap::is_empty")]

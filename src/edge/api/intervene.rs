@@ -6,8 +6,8 @@ use axum::body::Body;
 use axum::extract::State;
 use axum::http::HeaderMap;
 use axum::response::Response;
+use biplane_wire::{Decode, Encode};
 use schemars::JsonSchema;
-use serde::{Deserialize, Serialize};
 
 use super::ApiState;
 use super::caller::Caller;
@@ -21,7 +21,7 @@ use crate::kernel::domain::SwitchoverId;
 use crate::kernel::switchover::Intervention;
 
 /// Body of `POST /v1/switchovers/{id}/{retry|skip|abort|pause|resume}`.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Encode, Decode, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct InterveneBody {
     /// To skip the wait for a target that is behind: how much may be lost, a whole number with `ms`, `s`, `m` or `h`, or `any`.

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use axum::extract::{FromRequestParts, Query};
 use axum::http::Uri;
 use axum::http::request::Parts;
-use serde::Deserialize;
+use biplane_wire::Decode;
 use serde::de::DeserializeOwned;
 
 use super::ApiState;
@@ -46,7 +46,7 @@ impl<P: Parameters> FromRequestParts<Arc<ApiState>> for Listing<P> {
     }
 }
 
-#[derive(Deserialize)]
+#[derive(Decode)]
 struct Stale {
     #[serde(default)]
     stale: bool,
@@ -58,7 +58,7 @@ fn parse<T: DeserializeOwned>(words: &[&str]) -> Result<T, String> {
 }
 
 /// The newest switchovers, drills or shifts.
-#[derive(Debug, Default, Deserialize)]
+#[derive(Debug, Default, Decode)]
 #[serde(default, deny_unknown_fields)]
 pub(super) struct Newest {
     group: Option<GroupName>,

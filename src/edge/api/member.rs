@@ -6,8 +6,8 @@ use axum::body::Body;
 use axum::extract::State;
 use axum::http::HeaderMap;
 use axum::response::Response;
+use biplane_wire::{Decode, Encode};
 use schemars::JsonSchema;
-use serde::{Deserialize, Serialize};
 
 use super::ApiState;
 use super::alarm::ReasonBody;
@@ -23,7 +23,7 @@ use crate::kernel::domain::MemberId;
 use crate::kernel::ledger::{MemberWish, NewFile};
 
 /// Body of `POST /v1/members/changes`.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Encode, Decode, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct ReplaceBody {
     /// The number of the active configuration.
@@ -45,7 +45,7 @@ pub struct ReplaceBody {
 }
 
 /// Body of `POST /v1/members/move`.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct MoveBody {
     /// The number of the active configuration.

@@ -5,8 +5,8 @@ use std::sync::Arc;
 use axum::extract::State;
 use axum::http::HeaderMap;
 use axum::response::Response;
+use biplane_wire::{Decode, Encode};
 use schemars::JsonSchema;
-use serde::{Deserialize, Serialize};
 
 use super::ApiState;
 use super::admit::{Peer, has_token};
@@ -25,7 +25,7 @@ const NAME_CHARS: usize = 128;
 named! {
     /// What a party is.
     #[derive(
-        Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, JsonSchema,
+        Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Encode, Decode, JsonSchema,
     )]
     pub enum PartyKind {
         /// A controller or a witness.
@@ -42,7 +42,7 @@ named! {
 }
 
 /// A process or a person that connects to controllers.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
 pub struct Party {
     /// What it is.
     pub kind: PartyKind,
@@ -69,7 +69,7 @@ impl Party {
 }
 
 /// `GET /v1/certificates`. A gateway, agent or client may be known to only one controller, so ask each.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
 pub struct PartiesBody {
     /// Controllers, observers, gateways, agents and clients.
     pub parties: Vec<Party>,

@@ -6,9 +6,10 @@ use axum::extract::{FromRequestParts, Query, State};
 use axum::http::request::Parts;
 use axum::http::{HeaderName, HeaderValue, StatusCode, header};
 use axum::response::{IntoResponse as _, Response};
+use biplane_wire::{Decode, Encode, json};
 use bytes::Bytes;
 use schemars::JsonSchema;
-use serde::{Deserialize, Serialize, Serializer as _};
+use serde::Serializer as _;
 
 use super::ApiState;
 use super::admit::sign;
@@ -28,7 +29,7 @@ pub(super) const LAST: &str = "last";
 const STALE: HeaderName = HeaderName::from_static("biplane-stale");
 
 /// A service, and the group it moves with: `GET /v1/services`.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
 pub struct ServiceInGroup {
     /// The group.
     pub group: GroupName,
@@ -37,7 +38,7 @@ pub struct ServiceInGroup {
     pub service: ServiceStatus,
 }
 
-#[derive(Debug, Default, Deserialize)]
+#[derive(Debug, Default, Decode)]
 #[serde(deny_unknown_fields)]
 struct ReadQuery {
     #[serde(default)]
@@ -139,7 +140,7 @@ impl Seen {
     /// Renders apart from the threads that serve sockets: ten thousand groups take their time.
     pub(super) async fn answer<T, F>(self, make: F) -> Result<Response, Problem>
     where
-        T: Serialize,
+        T: Encode,
         F: FnOnce(&dyn Shows, Moment) -> Result<T, Problem> + Send + 'static,
     {
         self.answer_tagged(move |shows, now| make(shows, now).map(|value| (value, None))).await
@@ -148,12 +149,12 @@ impl Seen {
     /// The same, with an entity tag.
     pub(super) async fn answer_tagged<T, F>(self, make: F) -> Result<Response, Problem>
     where
-        T: Serialize,
+        T: Encode,
         F: FnOnce(&dyn Shows, Moment) -> Result<(T, Option<String>), Problem> + Send + 'static,
     {
         self.render(move |shows, now| {
             let (value, tag) = make(shows, now)?;
-            Ok((serde_json::to_vec(&value).map_err(unwritten)?, tag))
+            Ok((json::to_vec(&value).map_err(unwritten)?, tag))
         })
         .await
     }

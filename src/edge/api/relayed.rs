@@ -6,8 +6,8 @@ use axum::Json;
 use axum::body::Body;
 use axum::extract::State;
 use axum::http::HeaderMap;
+use biplane_wire::{Decode, Encode};
 use schemars::JsonSchema;
-use serde::{Deserialize, Serialize};
 
 use super::ApiState;
 use super::extract::json_body;
@@ -16,7 +16,7 @@ use super::problem::Problem;
 use crate::kernel::controller::{NameTable, Offer};
 
 /// Body of `PUT /v1/gateways/{name}/names`.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct NamesBody {
     /// The revision of the table that the gateway has from a controller that is in touch.
@@ -27,7 +27,7 @@ pub struct NamesBody {
 }
 
 /// The answer.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
 pub struct NamesWanted {
     /// Whether this controller is out of touch and knows an older table.
     pub wanted: bool,

@@ -6,8 +6,8 @@ use axum::body::Body;
 use axum::extract::State;
 use axum::http::{HeaderMap, StatusCode};
 use axum::response::Response;
+use biplane_wire::{Decode, Encode};
 use schemars::JsonSchema;
-use serde::{Deserialize, Serialize};
 
 use super::ApiState;
 use super::alarm::ReasonBody;
@@ -24,7 +24,7 @@ use crate::kernel::ledger::Steer;
 use crate::kernel::shift::limits;
 
 /// Body of `POST /v1/shifts`.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct ShiftBody {
     /// The group.
@@ -58,7 +58,7 @@ pub struct ShiftBody {
 }
 
 /// The answer to a shift that stands in the log.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
 pub struct ShiftBegun {
     /// The shift. What came of it, a refusal too, stands in its record.
     pub shift: ShiftId,

@@ -6,8 +6,8 @@ use axum::body::Body;
 use axum::extract::State;
 use axum::http::HeaderMap;
 use axum::response::Response;
+use biplane_wire::{Decode, Encode};
 use schemars::JsonSchema;
-use serde::{Deserialize, Serialize};
 
 use super::ApiState;
 use super::caller::Caller;
@@ -21,7 +21,7 @@ use crate::kernel::domain::{AccessRole, GroupName, PrincipalName, SortedMap, Sor
 use crate::kernel::ledger::{Done, TokenChange, TokenState};
 
 /// One token, as `GET /v1/tokens` shows it.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
 pub struct TokenShown {
     /// What it may do.
     pub role: AccessRole,
@@ -36,7 +36,7 @@ pub struct TokenShown {
 }
 
 /// Body of `POST /v1/tokens`. The token itself never leaves its owner.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct NewToken {
     /// Whose: stands in every record that it makes.

@@ -5,10 +5,10 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
+use biplane_wire::{Decode, Encode};
 use rustls::RootCertStore;
 use rustls::pki_types::{CertificateDer, TrustAnchor, UnixTime};
 use schemars::JsonSchema;
-use serde::{Deserialize, Serialize};
 use sha2::{Digest as _, Sha256};
 use webpki::{EndEntityCert, KeyUsage};
 
@@ -21,7 +21,7 @@ use crate::kernel::domain::bits::hex;
 pub const AUTHORITIES_MAX: usize = 8;
 
 /// Names an authority: the first 16 hex digits of the SHA-256 fingerprint of its certificate.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Encode, Decode, JsonSchema)]
 #[serde(try_from = "String")]
 pub struct Fingerprint(String);
 

@@ -4,6 +4,8 @@ use std::fs::{self, File};
 use std::io::{self, BufReader};
 use std::path::{Path, PathBuf};
 
+use biplane_wire::{binary, json};
+
 use super::block::{self, BlockError, Kind};
 use super::{Beginning, End, Header, JOURNAL_DIR, Turns, limits, read_kernel};
 
@@ -144,17 +146,17 @@ impl SegmentReader {
     }
 
     fn header(&mut self) -> Result<Header, Trouble> {
-        #[derive(serde::Deserialize)]
+        #[derive(biplane_wire::Decode)]
         struct Format {
             format: u32,
         }
         let (at, content) = self.expect(Kind::Header)?;
         let damaged = |error: serde_json::Error| Trouble::Damaged { at, what: error.to_string() };
-        let Format { format } = serde_json::from_slice(&content).map_err(damaged)?;
+        let Format { format } = json::from_slice(&content).map_err(damaged)?;
         if format > limits::FORMAT {
             return Err(Trouble::Newer(format));
         }
-        serde_json::from_slice(&content).map_err(damaged)
+        json::from_slice(&content).map_err(damaged)
     }
 
     fn beginning(&mut self) -> Result<Beginning, Trouble> {
@@ -168,11 +170,11 @@ impl SegmentReader {
         let damaged = |what: String| Trouble::Damaged { at, what };
         match kind {
             Kind::Turns => {
-                let turns = postcard::from_bytes(&content);
+                let turns = binary::from_bytes(&content);
                 turns.map(|turns| Some(Part::Turns(turns))).map_err(|e| damaged(e.to_string()))
             }
             Kind::End => {
-                let end = serde_json::from_slice(&content);
+                let end = json::from_slice(&content);
                 end.map(|end| Some(Part::End(end))).map_err(|error| damaged(error.to_string()))
             }
             Kind::Header | Kind::Beginning => {

@@ -1,15 +1,15 @@
 //! What stands in a segment.
 
-use serde::{Deserialize, Serialize};
+use biplane_wire::{Decode, Encode};
 use serde_json::value::RawValue;
 
 use super::limits;
 use crate::kernel::controller::{Boot, Controller, Input, OutputDigest, OutputKind};
-use crate::kernel::domain::{Incarnation, MemberId, Moment, WallTime, read_json};
+use crate::kernel::domain::{Incarnation, MemberId, Moment, WallTime};
 use crate::kernel::ledger::RULESET;
 
 /// Whose inputs a segment holds, and from when. JSON, so that every version can say what it cannot read.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 pub struct Header {
     /// [`limits::FORMAT`] of the writer.
     pub format: u32,
@@ -34,7 +34,7 @@ pub struct Header {
 }
 
 /// Inputs that the journal does not hold.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 pub struct Gap {
     /// How many.
     pub inputs: u64,
@@ -52,7 +52,7 @@ pub enum Beginning {
 }
 
 /// One input and what came of it.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 pub struct Turn {
     /// Its `now`, in microseconds after the turn before it; of the first one, after the segment's beginning.
     pub after: u64,
@@ -70,7 +70,7 @@ impl Turn {
 }
 
 /// A block of turns. `digest` is that of every output since the segment's beginning.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Encode, Decode)]
 pub struct Turns {
     /// The turns.
     pub turns: Vec<Turn>,
@@ -79,7 +79,7 @@ pub struct Turns {
 }
 
 /// Why a segment ends. A segment without an end is being written, or its writer was killed.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 #[serde(rename_all = "kebab-case")]
 pub enum End {
     /// It was long enough: the next one follows without a gap.
@@ -118,7 +118,7 @@ impl Header {
 }
 
 /// A beginning that is read no further than which of the two it is.
-#[derive(Deserialize)]
+#[derive(serde::Deserialize)]
 enum Unread<'a> {
     #[serde(borrow)]
     Boot(&'a RawValue),
@@ -137,7 +137,8 @@ pub fn write_kernel(beginning: &Beginning) -> Result<Vec<u8>, String> {
 
 /// The other way round. Of bytes that a kernel never was it may panic.
 pub fn read_kernel(bytes: &[u8]) -> Result<Beginning, String> {
-    Ok(match read_json::<Unread<'_>>(bytes)? {
+    let text = std::str::from_utf8(bytes).map_err(|error| error.to_string())?;
+    Ok(match serde_json::from_str(text).map_err(|error| error.to_string())? {
         Unread::Boot(boot) => Beginning::Boot(Box::new(Boot::from_json(boot.get().as_bytes())?)),
         Unread::Kernel(kernel) => {
             Beginning::Kernel(Box::new(Controller::from_json(kernel.get().as_bytes())?))

@@ -4,6 +4,7 @@ use std::ops::RangeInclusive;
 use std::sync::Arc;
 use std::time::Duration;
 
+use biplane_wire::Decode;
 use bytes::Bytes;
 use http_body_util::{BodyExt as _, Empty, LengthLimitError, Limited};
 use hyper::client::conn::http1;
@@ -12,7 +13,6 @@ use hyper::{Request, Uri};
 use hyper_util::rt::TokioIo;
 use rustls::ClientConfig;
 use rustls::pki_types::ServerName;
-use serde::Deserialize;
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::time::Instant;
 use tokio_rustls::TlsConnector;
@@ -30,7 +30,7 @@ const ANSWER: Duration = Duration::from_secs(130);
 const AGENT: &str = concat!("biplane-backtest/", env!("CARGO_PKG_VERSION"));
 
 /// One series of an answer.
-#[derive(Clone, Debug, PartialEq, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Decode)]
 pub struct RangeSeries {
     /// Its labels.
     #[serde(default)]
@@ -40,14 +40,14 @@ pub struct RangeSeries {
     pub values: Vec<(f64, String)>,
 }
 
-#[derive(Deserialize)]
+#[derive(Decode)]
 struct Answer {
     #[serde(default)]
     error: String,
     data: Option<Data>,
 }
 
-#[derive(Deserialize)]
+#[derive(Decode)]
 struct Data {
     result: Vec<RangeSeries>,
 }

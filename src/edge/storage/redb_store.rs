@@ -334,7 +334,7 @@ fn must<T>(found: Option<T>, what: &str) -> Result<T, StoreError> {
     found.ok_or_else(|| StoreError::Corrupt(format!("its record `{what}` is missing")))
 }
 
-fn get<T: serde::de::DeserializeOwned>(
+fn get<T: biplane_wire::Decode>(
     meta: &impl ReadableTable<&'static str, &'static [u8]>,
     key: &str,
 ) -> Result<Option<T>, StoreError> {
@@ -342,7 +342,7 @@ fn get<T: serde::de::DeserializeOwned>(
     found.map(|bytes| record::decode(key, bytes.value())).transpose()
 }
 
-fn put<T: serde::Serialize>(
+fn put<T: biplane_wire::Encode>(
     meta: &mut redb::Table<'_, &'static str, &'static [u8]>,
     key: &'static str,
     value: &T,

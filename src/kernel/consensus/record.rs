@@ -2,13 +2,13 @@
 
 use std::fmt;
 
+use biplane_wire::{Decode, Encode};
 use bytes::Bytes;
-use serde::{Deserialize, Serialize};
 
 use crate::kernel::domain::{Incarnation, SortedSet};
 
 /// Raft's term, vote and commit index (Raft paper, figure 2: persistent state).
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Encode, Decode)]
 pub struct HardState {
     /// The latest term this member has seen.
     pub term: u64,
@@ -19,7 +19,7 @@ pub struct HardState {
 }
 
 /// One entry of the log.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 pub struct LogEntry {
     /// Position, from 1.
     pub index: u64,
@@ -39,7 +39,7 @@ impl LogEntry {
 }
 
 /// Who votes, as of a snapshot. Compared by meaning, never by bytes.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Encode, Decode)]
 pub struct Membership {
     /// Voters.
     pub voters: Vec<u64>,
@@ -105,7 +105,7 @@ impl fmt::Display for Membership {
 }
 
 /// The applied state at an index: what a log below it may be forgotten for.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 pub struct SnapshotRecord {
     /// Index of the last entry in the state.
     pub index: u64,
@@ -153,7 +153,7 @@ impl PersistBatch {
 }
 
 /// What a store holds when a process starts.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Encode, Decode)]
 pub struct Recovered {
     /// Of this start: already raised, durably.
     pub incarnation: Incarnation,

@@ -1,14 +1,14 @@
 //! Who takes part in consensus, and the rhythm.
 
+use biplane_wire::{Decode, Encode};
 use raft::{Config, ReadOnlyOption};
-use serde::{Deserialize, Serialize};
 
 use super::limits;
 use crate::kernel::domain::MemberId;
 use crate::kernel::mutants::{self, Mutant};
 
 /// Who takes part, and the rhythm.
-#[derive(Clone, Debug, Serialize, Deserialize)]
+#[derive(Clone, Debug, Encode, Decode)]
 pub struct ConsensusSettings {
     /// This member.
     pub id: MemberId,

@@ -2,13 +2,13 @@
 
 use std::sync::Arc;
 
-use serde::{Deserialize, Serialize};
+use biplane_wire::{Decode, Encode};
 
 use crate::kernel::domain::{Incarnation, MemberId, Moment, WallTime, whole_ms};
 use crate::kernel::ledger::{Cluster, Ledger, Roster, Timing};
 
 /// Parts receive it by shared reference. Only the controller moves the time and applies entries.
-#[derive(Clone, Debug, Serialize, Deserialize)]
+#[derive(Clone, Debug, Encode, Decode)]
 pub(crate) struct Context {
     pub(crate) me: MemberId,
     pub(crate) incarnation: Incarnation,
@@ -18,7 +18,7 @@ pub(crate) struct Context {
     pub(crate) now: Moment,
     /// The last reading of the wall clock, and when it arrived.
     pub(crate) wall: (WallTime, Moment),
-    #[serde(deserialize_with = "Ledger::deserialize_indexed")]
+    #[serde(with = "crate::kernel::ledger::indexed")]
     pub(crate) ledger: Ledger,
 }
 

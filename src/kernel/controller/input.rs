@@ -2,9 +2,9 @@
 
 use std::sync::Arc;
 
+use biplane_wire::{Decode, Encode};
 use bytes::Bytes;
 use schemars::JsonSchema;
-use serde::{Deserialize, Serialize};
 
 use super::credential_report::CredentialReport;
 use super::ids::RequestId;
@@ -22,7 +22,7 @@ use crate::kernel::switchover::{AcceptedLoss, Intervention};
 use crate::kernel::zone::EpochRecord;
 
 /// One event. `now` is read after the input was taken from the queue, anew for each input.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 pub enum Input {
     /// Time passed: the moment of the last `WaitUntil` has come (or it is called early; no harm).
     TimePassed,
@@ -109,7 +109,7 @@ impl Input {
 }
 
 /// A client's request, authenticated.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 pub struct ClientRequest {
     /// Echoed by the reply.
     pub id: RequestId,
@@ -130,7 +130,7 @@ impl ClientRequest {
 }
 
 /// What a client may ask.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 pub enum Action {
     /// A linearizable read: the reply's view holds everything acknowledged before the request arrived.
     Read,
@@ -313,7 +313,7 @@ pub enum Action {
 }
 
 /// A configuration for the whole cluster.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 pub struct ConfigRequest {
     /// The cluster file, as it was written.
     pub text: String,
@@ -329,7 +329,7 @@ pub struct ConfigRequest {
 }
 
 /// Planned: graceful, prechecked. Forced: the source is given up, prechecks are skipped and listed.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Encode, Decode, JsonSchema)]
 #[serde(rename_all = "lowercase")]
 pub enum SwitchKind {
     /// Stops at any failed precheck.
@@ -340,7 +340,7 @@ pub enum SwitchKind {
 }
 
 /// An operator's switch of one group.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 pub struct SwitchRequest {
     /// The group.
     pub group: GroupName,
@@ -371,7 +371,7 @@ pub struct SwitchRequest {
 }
 
 /// A drill of one group.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 pub struct DrillRequest {
     /// The group.
     pub group: GroupName,
@@ -389,7 +389,7 @@ pub struct DrillRequest {
 }
 
 /// A shift of one group.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 pub struct ShiftRequest {
     /// The group.
     pub group: GroupName,
@@ -410,7 +410,7 @@ pub struct ShiftRequest {
 }
 
 /// A connect failure or a reset that a gateway saw. It asks; it never votes.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
 pub struct DataPlaneHint {
     /// Who saw it.
     pub gateway: GatewayName,
@@ -421,7 +421,7 @@ pub struct DataPlaneHint {
 }
 
 /// What a gateway follows now. Sent on every change and every second.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
 pub struct GatewayReport {
     /// Its name.
     pub gateway: GatewayName,
@@ -440,7 +440,7 @@ pub struct GatewayReport {
 }
 
 /// What came of an effect.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 pub struct Receipt {
     /// Of the order.
     pub id: super::ids::EffectId,
@@ -449,7 +449,7 @@ pub struct Receipt {
 }
 
 /// What an effect saw.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 pub enum ReceiptOutcome {
     /// The epoch record that a DNS server answered.
     Dns(EpochRecord),

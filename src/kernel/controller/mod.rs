@@ -98,6 +98,7 @@ use std::collections::VecDeque;
 use std::sync::Arc;
 use std::time::Duration;
 
+use biplane_wire::{Decode, Encode};
 use compare::part::Comparing;
 use leader::Leader;
 use member::agreement::Agreement;
@@ -110,7 +111,6 @@ use publish_state::Publishing;
 use request::clients::Requests;
 use request::logins::Logins;
 use request::reads::Reads;
-use serde::{Deserialize, Serialize};
 use soft_state::SoftState;
 
 use crate::kernel::consensus::{Consensus, ConsensusSettings, Membership, Recovered};
@@ -118,7 +118,7 @@ use crate::kernel::domain::{MemberId, Moment, Timer, WallTime, packed};
 use crate::kernel::ledger::{Cluster, Ledger};
 
 /// What a controller is started with.
-#[derive(Clone, Debug, Serialize, Deserialize)]
+#[derive(Clone, Debug, Encode, Decode)]
 pub struct Boot {
     /// Who it is.
     pub me: MemberId,
@@ -150,7 +150,7 @@ pub struct Boot {
 }
 
 /// One member of a cluster. It owns the parts, and passes each input to those that it concerns.
-#[derive(Clone, Debug, Serialize, Deserialize)]
+#[derive(Clone, Debug, Encode, Decode)]
 pub struct Controller {
     cx: Context,
     out: Sink,

@@ -261,7 +261,7 @@ impl Controller {
 }
 
 /// Commands of another member: it may speak for itself only.
-fn take_forwarded(out: &mut Sink, from: MemberId, commands: Vec<Vec<u8>>) {
+fn take_forwarded(out: &mut Sink, from: MemberId, commands: Vec<Bytes>) {
     for bytes in commands {
         let Ok(command) = read_json::<Command>(&bytes) else { continue };
         let own = match &command {

@@ -4,9 +4,9 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use biplane_wire::{Decode, Encode};
 use bytes::Bytes;
 use schemars::JsonSchema;
-use serde::{Deserialize, Serialize};
 
 use super::compare::shown::Advice;
 use super::ids::{EffectId, RequestId};
@@ -215,7 +215,7 @@ pub enum Effect {
 }
 
 /// One fence for which a device is asked.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 pub struct FenceOrder {
     /// The group.
     pub group: GroupName,
@@ -289,7 +289,7 @@ pub enum Response {
 }
 
 /// What a dry run shows.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
 pub struct Plan {
     /// The group.
     pub group: GroupName,
@@ -312,7 +312,7 @@ pub struct Plan {
 }
 
 /// What a dry run of a configuration shows.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
 pub struct ConfigPlan {
     /// The number of the configuration that it is compared with: the one in force.
     pub version: u64,
@@ -329,7 +329,7 @@ pub struct ConfigPlan {
 }
 
 /// Why a request was refused, and what to do next.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 pub struct Refusal {
     /// For programs.
     pub kind: RefusalKind,
@@ -340,7 +340,7 @@ pub struct Refusal {
 }
 
 /// Classes of refusal; the API maps each to a status.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode)]
 #[serde(rename_all = "kebab-case")]
 pub enum RefusalKind {
     /// 404: no such group, plane or switchover.

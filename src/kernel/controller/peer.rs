@@ -1,8 +1,8 @@
 //! What members tell each other, as bytes: postcard behind a format number. Commands inside are JSON, so that
 //! an older leader logs what a newer member says without understanding it all.
 
+use biplane_wire::{Decode, Encode, binary, json};
 use bytes::Bytes;
-use serde::{Deserialize, Serialize};
 
 use super::credential_report::CredentialReport;
 use super::input::{DataPlaneHint, GatewayReport};
@@ -22,14 +22,14 @@ const COMMANDS_MAX: usize = 64;
 const BYTES_MAX: usize = 1 << 20;
 
 /// One frame.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 pub(super) enum PeerMessage {
     /// Consensus' own.
-    Raft(#[serde(with = "serde_bytes")] Vec<u8>),
+    Raft(#[serde(with = "biplane_wire::byte_string")] Vec<u8>),
     /// "I live", and whether this member stands apart from consensus: to everybody.
     Heartbeat { incarnation: Incarnation, applied: u64, ruleset: u32, apart: bool },
     /// Commands for the leader to log.
-    Forward(Vec<Vec<u8>>),
+    Forward(Vec<Bytes>),
     /// Something began to speak against (service, plane): to the leader, at once.
     Suspect(Vec<(ServiceName, u8)>),
     /// A gateway's report, passed on to everybody.
@@ -66,7 +66,7 @@ pub(super) enum PeerMessage {
 }
 
 /// What members pass on of a [`GatewayReport`]: what it counted travels by itself, for older members.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 pub(super) struct GatewayWord {
     gateway: GatewayName,
     incarnation: Incarnation,
@@ -97,7 +97,7 @@ impl From<GatewayWord> for GatewayReport {
 }
 
 /// What an observer beside the members says of itself.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode)]
 pub(super) struct Present {
     pub(super) incarnation: Incarnation,
     /// It knows what briefs up to this log index said.
@@ -111,14 +111,14 @@ pub(super) struct Present {
 }
 
 /// What a member tells an observer beside the members, after its own apply.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 pub(super) struct Brief {
     /// The log index of what it says.
     pub(super) index: u64,
     /// The number of the configuration in force.
     pub(super) config: u64,
     /// The settings themselves, as JSON, where the observer works by others.
-    pub(super) settings: Option<Vec<u8>>,
+    pub(super) settings: Option<Bytes>,
     /// What the ledger holds of the observer; absent where that has not changed since what it has taken.
     pub(super) held: Option<Option<ObserverState>>,
     /// Every open question: its services, and the observer's ballot as the ledger holds it.
@@ -126,18 +126,18 @@ pub(super) struct Brief {
 }
 
 /// [`PeerMessage::Raft`] without a copy of what it holds: most frames are of this kind.
-#[derive(Serialize)]
+#[derive(Encode)]
 enum RaftFrame<'a> {
-    Raft(#[serde(with = "serde_bytes")] &'a [u8]),
+    Raft(#[serde(with = "biplane_wire::byte_string")] &'a [u8]),
 }
 
 /// Room for what most frames take.
 const ROOM: usize = 64;
 
-fn written(message: &impl Serialize, room: usize) -> Bytes {
+fn written(message: &impl Encode, room: usize) -> Bytes {
     let mut bytes = Vec::with_capacity(room);
     bytes.push(FORMAT);
-    let bytes = postcard::to_extend(message, bytes)
+    let bytes = binary::to_extend(message, bytes)
         .expect("frames hold numbers, text and lists of known length: postcard takes them all");
     Bytes::from(bytes)
 }
@@ -165,7 +165,7 @@ impl PeerMessage {
         if *format != FORMAT {
             return None;
         }
-        let (message, left) = postcard::take_from_bytes::<Self>(rest).ok()?;
+        let (message, left) = binary::take_from_bytes::<Self>(rest).ok()?;
         left.is_empty().then_some(message)
     }
 
@@ -174,7 +174,7 @@ impl PeerMessage {
         let mut frames = Vec::new();
         let (mut frame, mut size) = (Vec::new(), 0);
         for command in commands {
-            let bytes = serde_json::to_vec(command);
+            let bytes = json::to_vec(command);
             let bytes = bytes.expect("commands hold only text keys: all JSON");
             if !frame.is_empty() && (frame.len() >= COMMANDS_MAX || size + bytes.len() > BYTES_MAX)
             {
@@ -182,7 +182,7 @@ impl PeerMessage {
                 size = 0;
             }
             size += bytes.len();
-            frame.push(bytes);
+            frame.push(bytes.into());
         }
         if !frame.is_empty() {
             frames.push(Self::Forward(frame));
@@ -215,7 +215,7 @@ mod tests {
         Brief {
             index: 401,
             config: 3,
-            settings: Some(b"{}".to_vec()),
+            settings: Some("{}".into()),
             held: Some(Some(held)),
             questions: vec![(QuestionId { term: 2, index: 300 }, vec![web], Some(ballot))],
         }
@@ -254,7 +254,7 @@ mod tests {
         [
             ("raft", PeerMessage::Raft(vec![1, 2, 3])),
             ("heartbeat", heartbeat),
-            ("forward", PeerMessage::Forward(vec![b"{\"tick\":{}}".to_vec()])),
+            ("forward", PeerMessage::Forward(vec!["{\"tick\":{}}".into()])),
             ("suspect", PeerMessage::Suspect(vec![(service.clone(), 1)])),
             ("gateway", PeerMessage::Gateway(report.into())),
             ("hint", PeerMessage::Hint(DataPlaneHint { gateway, route: service, plane })),

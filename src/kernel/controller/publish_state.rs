@@ -2,14 +2,14 @@
 
 use std::sync::Arc;
 
-use serde::{Deserialize, Serialize};
+use biplane_wire::{Decode, Encode};
 
 use crate::kernel::domain::{GroupName, Moment, SortedMap, SortedSet};
 use crate::kernel::ledger::Ledger;
 use crate::kernel::zone::{Zone, render, render_changed};
 
 /// What was published last, and what is new since.
-#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, Encode, Decode)]
 pub(crate) struct Publishing {
     all_zones: bool,
     routed: SortedSet<GroupName>,

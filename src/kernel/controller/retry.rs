@@ -2,13 +2,13 @@
 
 use std::time::Duration;
 
-use serde::{Deserialize, Serialize};
+use biplane_wire::{Decode, Encode};
 
 use super::{Context, Effect, EffectId, Receipt, Sink, limits};
 use crate::kernel::domain::Moment;
 
 /// An effect that is ordered repeatedly, one attempt at a time.
-#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, Encode, Decode)]
 pub(crate) struct Retry {
     /// The current attempt, and when its receipt counts as lost.
     under_way: Option<(EffectId, Moment)>,

@@ -1,5 +1,7 @@
 //! A whole controller as bytes, and back, for a journal. Here, so that the code for all that it holds is made once.
 
+use biplane_wire::json;
+
 use super::{Boot, Controller};
 use crate::kernel::domain::read_json;
 
@@ -10,7 +12,7 @@ impl Boot {
     ///
     /// Says which part cannot be written.
     pub fn to_json(&self) -> Result<Vec<u8>, String> {
-        serde_json::to_vec(self).map_err(|error| error.to_string())
+        json::to_vec(self).map_err(|error| error.to_string())
     }
 
     /// Reads what [`Self::to_json`] wrote.
@@ -30,7 +32,7 @@ impl Controller {
     ///
     /// Says which part cannot be written.
     pub fn to_json(&self) -> Result<Vec<u8>, String> {
-        serde_json::to_vec(self).map_err(|error| error.to_string())
+        json::to_vec(self).map_err(|error| error.to_string())
     }
 
     /// Reads what [`Self::to_json`] wrote. Of bytes that no controller ever was it may panic.

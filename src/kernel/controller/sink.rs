@@ -3,8 +3,8 @@
 use std::collections::VecDeque;
 use std::time::Duration;
 
+use biplane_wire::{Decode, Encode};
 use bytes::Bytes;
-use serde::{Deserialize, Serialize};
 
 use super::peer::PeerMessage;
 use super::{Context, Effect, EffectId, EffectOrder, Event, Level, Output, Traffic, limits};
@@ -20,7 +20,7 @@ pub(crate) enum LeaderAt {
 }
 
 /// Outputs and commands, each in the order in which they were added.
-#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, Encode, Decode)]
 pub(crate) struct Sink {
     #[serde(skip)]
     outputs: VecDeque<Output>,

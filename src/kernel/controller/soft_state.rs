@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use serde::{Deserialize, Serialize};
+use biplane_wire::{Decode, Encode};
 
 use super::compare::part::Comparing;
 use super::gateway::registry::Gateways;
@@ -24,7 +24,7 @@ use crate::kernel::domain::WallTime;
 use crate::kernel::ledger::RULESET;
 
 /// The parts that every member keeps current, because any member may lead next.
-#[derive(Clone, Debug, Serialize, Deserialize)]
+#[derive(Clone, Debug, Encode, Decode)]
 pub(crate) struct SoftState {
     pub(crate) peers: Peers,
     pub(crate) cards: Cards,

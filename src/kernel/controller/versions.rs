@@ -2,12 +2,12 @@
 
 use std::time::Duration;
 
-use serde::{Deserialize, Serialize};
+use biplane_wire::{Decode, Encode};
 
 use crate::kernel::domain::{MemberId, Moment, SortedMap};
 
 /// When a leader raises the ruleset that every member knows.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Encode, Decode)]
 pub enum Raise {
     /// As soon as the last member has said so.
     #[default]

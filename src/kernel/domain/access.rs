@@ -3,16 +3,14 @@
 use std::fmt;
 use std::str::FromStr;
 
+use biplane_wire::{Decode, Encode};
 use schemars::JsonSchema;
-use serde::{Deserialize, Serialize};
 
 use super::{GroupName, PrincipalName};
 use crate::kernel::domain::sorted::SortedSet;
 
 /// What a client may do.
-#[derive(
-    Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize, JsonSchema,
-)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Encode, Decode, JsonSchema)]
 #[serde(rename_all = "lowercase")]
 pub enum AccessRole {
     /// Read everything but tokens, and run dry runs.
@@ -65,7 +63,7 @@ impl FromStr for AccessRole {
 }
 
 /// A client that was let in.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 pub struct Principal {
     /// Who: stands in every record that it makes.
     pub name: PrincipalName,

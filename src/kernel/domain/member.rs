@@ -2,13 +2,11 @@
 
 use std::fmt;
 
+use biplane_wire::{Decode, Encode};
 use schemars::JsonSchema;
-use serde::{Deserialize, Serialize};
 
 /// A member's number: its Raft id, which belongs to one disk for ever. Never zero.
-#[derive(
-    Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize, JsonSchema,
-)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Encode, Decode, JsonSchema)]
 #[serde(transparent)]
 pub struct MemberId(pub u64);
 
@@ -20,18 +18,7 @@ impl fmt::Display for MemberId {
 
 /// A counter that a data directory raises durably at every start of its process.
 #[derive(
-    Clone,
-    Copy,
-    Debug,
-    Default,
-    PartialEq,
-    Eq,
-    PartialOrd,
-    Ord,
-    Hash,
-    Serialize,
-    Deserialize,
-    JsonSchema,
+    Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Encode, Decode, JsonSchema,
 )]
 #[serde(transparent)]
 pub struct Incarnation(pub u64);

@@ -2,16 +2,21 @@
 
 use std::time::Duration;
 
-use serde::{Deserialize, Deserializer, Serialize, Serializer};
+use biplane_wire::{Decode, Decoded, Encode, Sink, Source};
 
 use super::whole_ms;
 
 /// For `#[serde(with)]`.
-pub fn serialize<S: Serializer>(span: &Duration, serializer: S) -> Result<S::Ok, S::Error> {
-    whole_ms(*span).serialize(serializer)
+pub fn encode(span: &Duration, to: Sink<'_>) {
+    whole_ms(*span).encode(to);
 }
 
 /// For `#[serde(with)]`.
-pub fn deserialize<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Duration, D::Error> {
-    u64::deserialize(deserializer).map(Duration::from_millis)
+pub fn decode(from: &mut dyn Source) -> Decoded<Duration> {
+    u64::decode(from).map(Duration::from_millis)
+}
+
+/// Writes the default of a field into its schema.
+pub fn serialize<S: serde::Serializer>(span: &Duration, to: S) -> Result<S::Ok, S::Error> {
+    to.serialize_u64(whole_ms(*span))
 }

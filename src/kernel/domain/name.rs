@@ -4,9 +4,8 @@
 use std::borrow::{Borrow, Cow};
 use std::fmt;
 
+use biplane_wire::{Data, Decode, Decoded, Encode, Sink, Source, impl_serde};
 use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
-use serde::de::{Deserialize, Deserializer, Error, Visitor};
-use serde::{Serialize, Serializer};
 use smol_str::SmolStr;
 
 /// Why a text is not a name.
@@ -67,31 +66,19 @@ macro_rules! names {
             }
         }
 
-        impl Serialize for $name {
-            fn serialize<S: Serializer>(&self, to: S) -> Result<S::Ok, S::Error> {
-                to.serialize_str(&self.0)
+        impl Encode for $name {
+            fn encode(&self, to: Sink<'_>) {
+                to(Data::Text(&self.0));
             }
         }
 
-        impl<'de> Deserialize<'de> for $name {
-            fn deserialize<D: Deserializer<'de>>(from: D) -> Result<Self, D::Error> {
-                struct Text;
-
-                impl Visitor<'_> for Text {
-                    type Value = $name;
-
-                    fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-                        f.write_str("a name")
-                    }
-
-                    fn visit_str<E: Error>(self, text: &str) -> Result<$name, E> {
-                        $name::new(text).map_err(E::custom)
-                    }
-                }
-
-                from.deserialize_str(Text)
+        impl Decode for $name {
+            fn decode(from: &mut dyn Source) -> Decoded<Self> {
+                from.parse("a name", Self::new)
             }
         }
+
+        impl_serde!($name);
 
         impl Borrow<str> for $name {
             fn borrow(&self) -> &str {

@@ -1,33 +1,28 @@
 //! Plain data with many bytes in it, inside JSON: its compact form as hexadecimal text.
 
-use serde::de::{DeserializeOwned, Error as _};
-use serde::ser::Error as _;
-use serde::{Deserialize, Deserializer, Serialize, Serializer};
+use biplane_wire::{Data, Decode, Decoded, Encode, Sink, Source, binary};
 
-const DIGITS: &[u8; 16] = b"0123456789abcdef";
+use super::bits::hex;
 
 /// For `#[serde(with)]`.
-pub fn serialize<T: Serialize, S: Serializer>(value: &T, serializer: S) -> Result<S::Ok, S::Error> {
-    let bytes = postcard::to_stdvec(value).map_err(S::Error::custom)?;
-    let mut text = Vec::with_capacity(2 * bytes.len());
-    for byte in bytes {
-        text.push(DIGITS[usize::from(byte >> 4)]);
-        text.push(DIGITS[usize::from(byte & 15)]);
+pub fn encode(value: &impl Encode, to: Sink<'_>) {
+    match binary::to_vec(value) {
+        Ok(bytes) => to(Data::Text(&hex(&bytes))),
+        Err(error) => to(Data::Error(&error.to_string())),
     }
-    serializer.serialize_str(std::str::from_utf8(&text).map_err(S::Error::custom)?)
 }
 
 /// For `#[serde(with)]`.
-pub fn deserialize<'de, T: DeserializeOwned, D: Deserializer<'de>>(
-    deserializer: D,
-) -> Result<T, D::Error> {
-    let text = String::deserialize(deserializer)?;
+pub fn decode<T: Decode>(from: &mut dyn Source) -> Decoded<T> {
+    let bytes = from.parse("a string", from_hex)?;
+    from.checked(binary::from_bytes(&bytes))
+}
+
+fn from_hex(text: &str) -> Result<Vec<u8>, &'static str> {
     let digit = |byte: u8| char::from(byte).to_digit(16).and_then(|digit| u8::try_from(digit).ok());
     let byte = |pair: &[u8]| match pair {
         [high, low] => Some(digit(*high)? << 4 | digit(*low)?),
         _ => None,
     };
-    let bytes: Option<Vec<u8>> = text.as_bytes().chunks(2).map(byte).collect();
-    let bytes = bytes.ok_or_else(|| D::Error::custom("not hexadecimal"))?;
-    postcard::from_bytes(&bytes).map_err(D::Error::custom)
+    text.as_bytes().chunks(2).map(byte).collect::<Option<_>>().ok_or("not hexadecimal")
 }

@@ -1,23 +1,19 @@
 //! Maps whose keys are not text, inside JSON: lists of pairs.
 
-use serde::{Deserialize, Deserializer, Serialize, Serializer};
+use biplane_wire::{Decode, Decoded, Encode, Sink, Source};
 
 use crate::kernel::domain::sorted::SortedMap;
 
 /// For `#[serde(with)]`.
-pub fn serialize<K: Serialize, V: Serialize, S: Serializer>(
-    map: &SortedMap<K, V>,
-    serializer: S,
-) -> Result<S::Ok, S::Error> {
-    serializer.collect_seq(map)
+pub fn encode<K: Encode, V: Encode>(map: &SortedMap<K, V>, to: Sink<'_>) {
+    let mut pairs: Vec<(&dyn Encode, &dyn Encode)> = Vec::with_capacity(map.len());
+    for (key, value) in map {
+        pairs.push((key, value));
+    }
+    pairs.encode(to);
 }
 
 /// For `#[serde(with)]`.
-pub fn deserialize<'de, K, V, D>(deserializer: D) -> Result<SortedMap<K, V>, D::Error>
-where
-    K: Deserialize<'de> + Ord,
-    V: Deserialize<'de>,
-    D: Deserializer<'de>,
-{
-    Ok(Vec::<(K, V)>::deserialize(deserializer)?.into_iter().collect())
+pub fn decode<K: Decode + Ord, V: Decode>(from: &mut dyn Source) -> Decoded<SortedMap<K, V>> {
+    Some(Vec::<(K, V)>::decode(from)?.into_iter().collect())
 }

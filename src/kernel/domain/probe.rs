@@ -4,13 +4,13 @@ use std::fmt;
 use std::net::IpAddr;
 use std::time::Duration;
 
+use biplane_wire::{Data, Decode, Encode, Sink, impl_serde};
 use schemars::JsonSchema;
-use serde::{Deserialize, Serialize, Serializer};
 
 use super::{Moment, ProbeKind};
 
 /// A host and a port. The host is an address or a DNS name; names are resolved at each probe.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Decode, JsonSchema)]
 #[serde(try_from = "String")]
 #[schemars(into = "String")]
 pub struct Endpoint {
@@ -47,11 +47,13 @@ impl fmt::Display for Endpoint {
     }
 }
 
-impl Serialize for Endpoint {
-    fn serialize<S: Serializer>(&self, to: S) -> Result<S::Ok, S::Error> {
-        to.collect_str(self)
+impl Encode for Endpoint {
+    fn encode(&self, to: Sink<'_>) {
+        to(Data::Display(self));
     }
 }
+
+impl_serde!(Serialize for Endpoint);
 
 impl TryFrom<String> for Endpoint {
     type Error = String;
@@ -74,7 +76,7 @@ impl TryFrom<String> for Endpoint {
 }
 
 /// What is probed: two checks with equal targets are probed once.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Encode, Decode)]
 pub struct ProbeTarget {
     /// Where.
     pub endpoint: Endpoint,
@@ -85,12 +87,12 @@ pub struct ProbeTarget {
 }
 
 /// Numbers the probes that one process started; never reused in a process.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Encode, Decode)]
 #[serde(transparent)]
 pub struct ProbeId(pub u64);
 
 /// "Probe this now."
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 pub struct ProbeOrder {
     /// Echoed by the result.
     pub id: ProbeId,
@@ -99,7 +101,7 @@ pub struct ProbeOrder {
 }
 
 /// Why a probe failed.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 #[serde(rename_all = "kebab-case")]
 pub enum ProbeFault {
     /// Nobody listens there.
@@ -133,7 +135,7 @@ impl fmt::Display for ProbeFault {
 }
 
 /// Where a probe's time went; zero for a stage that was not reached.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Encode, Decode)]
 pub struct ProbeTimings {
     /// Until connected.
     pub connect: Duration,
@@ -146,7 +148,7 @@ pub struct ProbeTimings {
 }
 
 /// What came of a probe.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 pub struct ProbeResult {
     /// Of the order.
     pub id: ProbeId,
@@ -159,7 +161,7 @@ pub struct ProbeResult {
 }
 
 /// One sample of a query's result.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 pub struct MetricSample {
     /// The values of the two labels that were asked for; empty for a label that it lacks.
     pub labels: [String; 2],

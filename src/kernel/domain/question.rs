@@ -1,12 +1,10 @@
 //! Numbers of things that the log creates.
 
 use std::fmt;
-use std::marker::PhantomData;
 use std::str::FromStr;
 
+use biplane_wire::{Data, Decode, Decoded, Encode, Sink, Source, impl_serde};
 use schemars::JsonSchema;
-use serde::de::{Deserialize, Deserializer, Error, Visitor};
-use serde::{Serialize, Serializer};
 
 /// A question: the (term, index) of the log entry that asked it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -78,17 +76,19 @@ macro_rules! numbered {
             }
         }
 
-        impl Serialize for $name {
-            fn serialize<S: Serializer>(&self, to: S) -> Result<S::Ok, S::Error> {
-                write_id(to, ($letter, self.index), ('-', self.nth.into()))
+        impl Encode for $name {
+            fn encode(&self, to: Sink<'_>) {
+                write_id(to, ($letter, self.index), ('-', self.nth.into()));
             }
         }
 
-        impl<'de> Deserialize<'de> for $name {
-            fn deserialize<D: Deserializer<'de>>(from: D) -> Result<Self, D::Error> {
-                from.deserialize_str(Text(PhantomData))
+        impl Decode for $name {
+            fn decode(from: &mut dyn Source) -> Decoded<Self> {
+                from.parse("a string", str::parse)
             }
         }
+
+        impl_serde!($name);
     )*};
 }
 
@@ -122,11 +122,7 @@ fn two_numbers<A: FromStr, B: FromStr>(text: &str, first: char, between: char) -
 }
 
 /// An id as its text, made on the stack: a state holds thousands of them, and is written whole for each of its digests.
-fn write_id<S: Serializer>(
-    to: S,
-    (letter, first): (char, u64),
-    (between, second): (char, u64),
-) -> Result<S::Ok, S::Error> {
+fn write_id(to: Sink<'_>, (letter, first): (char, u64), (between, second): (char, u64)) {
     // Two signs, and two numbers of up to twenty digits.
     let mut text = [0; 42];
     let mut at = text.len();
@@ -142,20 +138,36 @@ fn write_id<S: Serializer>(
         at -= 1;
         text[at] = u8::try_from(sign).unwrap_or(b'?');
     }
-    to.serialize_str(std::str::from_utf8(&text[at..]).unwrap_or_default())
+    to(Data::Text(std::str::from_utf8(&text[at..]).unwrap_or_default()));
 }
 
-impl Serialize for QuestionId {
-    fn serialize<S: Serializer>(&self, to: S) -> Result<S::Ok, S::Error> {
-        write_id(to, ('q', self.term), ('.', self.index))
+impl Encode for QuestionId {
+    fn encode(&self, to: Sink<'_>) {
+        write_id(to, ('q', self.term), ('.', self.index));
     }
 }
 
-impl Serialize for SwitchoverId {
-    fn serialize<S: Serializer>(&self, to: S) -> Result<S::Ok, S::Error> {
-        write_id(to, ('s', self.index), ('-', self.nth.into()))
+impl Decode for QuestionId {
+    fn decode(from: &mut dyn Source) -> Decoded<Self> {
+        from.parse("a string", str::parse)
     }
 }
+
+impl_serde!(QuestionId);
+
+impl Encode for SwitchoverId {
+    fn encode(&self, to: Sink<'_>) {
+        write_id(to, ('s', self.index), ('-', self.nth.into()));
+    }
+}
+
+impl Decode for SwitchoverId {
+    fn decode(from: &mut dyn Source) -> Decoded<Self> {
+        from.parse("a string", str::parse)
+    }
+}
+
+impl_serde!(SwitchoverId);
 
 impl FromStr for QuestionId {
     type Err = IdError;
@@ -176,33 +188,6 @@ impl FromStr for SwitchoverId {
             what: "a switchover",
             example: "s120-0",
         })
-    }
-}
-
-/// Reads an id where its text stands, without a copy of it.
-struct Text<T>(PhantomData<T>);
-
-impl<T: FromStr<Err = IdError>> Visitor<'_> for Text<T> {
-    type Value = T;
-
-    fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("a string")
-    }
-
-    fn visit_str<E: Error>(self, text: &str) -> Result<T, E> {
-        text.parse().map_err(E::custom)
-    }
-}
-
-impl<'de> Deserialize<'de> for QuestionId {
-    fn deserialize<D: Deserializer<'de>>(from: D) -> Result<Self, D::Error> {
-        from.deserialize_str(Text(PhantomData))
-    }
-}
-
-impl<'de> Deserialize<'de> for SwitchoverId {
-    fn deserialize<D: Deserializer<'de>>(from: D) -> Result<Self, D::Error> {
-        from.deserialize_str(Text(PhantomData))
     }
 }
 

@@ -1,12 +1,12 @@
 //! Where a group's users are sent.
 
+use biplane_wire::{Decode, Encode};
 use schemars::JsonSchema;
-use serde::{Deserialize, Serialize};
 
 use super::{Epoch, PlaneName};
 
 /// The route of a group: the plane that serves it, as of an epoch.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
 pub struct Route {
     /// The plane that users are sent to.
     pub plane: PlaneName,

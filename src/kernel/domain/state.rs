@@ -1,25 +1,14 @@
 //! What one observer says of one service on one plane.
 
+use std::convert::Infallible;
 use std::fmt;
 
+use biplane_wire::{Data, Decode, Decoded, Encode, Sink, Source, impl_serde};
 use schemars::JsonSchema;
-use serde::de::{Deserializer, Error, Visitor};
-use serde::{Deserialize, Serialize, Serializer};
 
 /// The state of a (service, plane) as an observer reports it or as its ballot says.
 #[derive(
-    Clone,
-    Copy,
-    Debug,
-    Default,
-    PartialEq,
-    Eq,
-    PartialOrd,
-    Ord,
-    Hash,
-    Serialize,
-    Deserialize,
-    JsonSchema,
+    Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Encode, Decode, JsonSchema,
 )]
 pub enum HealthState {
     /// Not known: cold start, restart, or no probe that answers the question. Counts for nothing.
@@ -76,13 +65,13 @@ impl fmt::Display for HealthState {
 pub struct StatePair(pub [HealthState; 2]);
 
 /// Without a text of its own for each: a state holds thousands.
-impl Serialize for StatePair {
-    fn serialize<S: Serializer>(&self, to: S) -> Result<S::Ok, S::Error> {
+impl Encode for StatePair {
+    fn encode(&self, to: Sink<'_>) {
         let mut letters = [0; 2];
         for (letter, state) in letters.iter_mut().zip(self.0) {
             state.letter().encode_utf8(std::slice::from_mut(letter));
         }
-        to.serialize_str(std::str::from_utf8(&letters).unwrap_or_default())
+        to(Data::Text(std::str::from_utf8(&letters).unwrap_or_default()));
     }
 }
 
@@ -92,25 +81,13 @@ impl From<StatePair> for String {
     }
 }
 
-impl<'de> Deserialize<'de> for StatePair {
-    fn deserialize<D: Deserializer<'de>>(from: D) -> Result<Self, D::Error> {
-        struct Letters;
-
-        impl Visitor<'_> for Letters {
-            type Value = StatePair;
-
-            fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-                f.write_str("a string")
-            }
-
-            fn visit_str<E: Error>(self, text: &str) -> Result<StatePair, E> {
-                Ok(StatePair::from(text))
-            }
-        }
-
-        from.deserialize_str(Letters)
+impl Decode for StatePair {
+    fn decode(from: &mut dyn Source) -> Decoded<Self> {
+        from.parse("a string", |text| Ok::<_, Infallible>(Self::from(text)))
     }
 }
+
+impl_serde!(StatePair);
 
 impl From<&str> for StatePair {
     fn from(text: &str) -> Self {

@@ -5,15 +5,13 @@ use std::fmt;
 use std::ops::Add;
 use std::time::Duration;
 
+use biplane_wire::{Decode, Encode};
 use schemars::JsonSchema;
-use serde::{Deserialize, Serialize};
 
 /// A point on one process's monotonic clock, in microseconds since an arbitrary start.
 ///
 /// Moments of different processes are never compared.
-#[derive(
-    Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize,
-)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Encode, Decode)]
 #[serde(transparent)]
 pub struct Moment(u64);
 
@@ -49,7 +47,7 @@ impl Add<Duration> for Moment {
 }
 
 /// Why a machine wants to be woken: every wake-up carries its reason.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Encode, Decode)]
 #[serde(rename_all = "kebab-case")]
 pub enum Timer {
     /// Consensus counts one tick.
@@ -74,18 +72,7 @@ pub enum Timer {
 
 /// Milliseconds that the log itself carries. It can lag true time, never outrun it beyond drift.
 #[derive(
-    Clone,
-    Copy,
-    Debug,
-    Default,
-    PartialEq,
-    Eq,
-    PartialOrd,
-    Ord,
-    Hash,
-    Serialize,
-    Deserialize,
-    JsonSchema,
+    Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Encode, Decode, JsonSchema,
 )]
 #[serde(transparent)]
 pub struct LedgerTime(pub u64);
@@ -137,18 +124,7 @@ pub fn spoken_span(span: Duration) -> String {
 
 /// Milliseconds since 1970-01-01T00:00:00Z by some member's wall clock: for calendars and display only.
 #[derive(
-    Clone,
-    Copy,
-    Debug,
-    Default,
-    PartialEq,
-    Eq,
-    PartialOrd,
-    Ord,
-    Hash,
-    Serialize,
-    Deserialize,
-    JsonSchema,
+    Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Encode, Decode, JsonSchema,
 )]
 #[serde(transparent)]
 pub struct WallTime(pub u64);

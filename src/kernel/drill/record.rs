@@ -1,7 +1,7 @@
 //! What is known of a drill: kept in the ledger, and shown as it is kept.
 
+use biplane_wire::{Decode, Encode};
 use schemars::JsonSchema;
-use serde::{Deserialize, Serialize};
 
 use super::table::State;
 use crate::kernel::domain::{
@@ -11,7 +11,7 @@ use crate::kernel::domain::{
 
 named! {
     /// What is practised.
-    #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+    #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Encode, Decode, JsonSchema)]
     pub enum DrillKind {
         /// A planned switchover to the other plane, and one home.
         #[default]
@@ -26,7 +26,7 @@ named! {
 }
 
 /// A drill of one group: `GET /v1/drills/{id}`.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
 pub struct Drill {
     /// Its id.
     pub id: DrillId,

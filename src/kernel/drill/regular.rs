@@ -2,14 +2,14 @@
 
 use std::time::Duration;
 
-use serde::{Deserialize, Serialize};
+use biplane_wire::{Decode, Encode};
 
 use super::record::DrillKind;
 use crate::kernel::domain::{RuleName, SortedSet};
 use crate::kernel::schedule::Written;
 
 /// What a group's table `drill` says.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 pub struct RegularDrill {
     /// When.
     pub when: Written,

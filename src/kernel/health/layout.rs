@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use serde::{Deserialize, Serialize};
+use biplane_wire::{Decode, Encode};
 
 use super::{Require, Service, limits};
 use crate::kernel::domain::{
@@ -11,7 +11,7 @@ use crate::kernel::domain::{
 };
 
 /// One target with everything that decides how and how often it is probed and how it is judged.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Encode, Decode)]
 pub(super) struct ProbeSpec {
     pub(super) judged: Judged,
     pub(super) interval: Duration,
@@ -19,7 +19,7 @@ pub(super) struct ProbeSpec {
 }
 
 /// The part of a spec on which the meaning of past results rests: while it stays, they stay.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Encode, Decode)]
 pub(super) struct Judged {
     pub(super) target: Arc<ProbeTarget>,
     pub(super) fall: u32,
@@ -28,7 +28,7 @@ pub(super) struct Judged {
 }
 
 /// A service: its checks by name, each with the number of its target on each plane.
-#[derive(Debug, Serialize, Deserialize)]
+#[derive(Debug, Encode, Decode)]
 pub(super) struct ServiceLayout {
     pub(super) name: ServiceName,
     pub(super) require: Require,
@@ -38,7 +38,7 @@ pub(super) struct ServiceLayout {
 }
 
 /// Never changes once it is made, so that a prober is cheap to clone.
-#[derive(Debug, Default, Serialize, Deserialize)]
+#[derive(Debug, Default, Encode, Decode)]
 pub(super) struct Layout {
     /// In order; a target's number is its place here.
     pub(super) specs: Vec<ProbeSpec>,

@@ -4,7 +4,7 @@ use std::collections::VecDeque;
 use std::sync::Arc;
 use std::time::Duration;
 
-use serde::{Deserialize, Serialize};
+use biplane_wire::{Decode, Encode};
 
 use super::layout::{Judged, Layout};
 use super::seen::CheckSeen;
@@ -34,7 +34,7 @@ pub struct Changes {
 }
 
 /// What was last made known of a (service, plane).
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Encode, Decode)]
 struct Known {
     state: HealthState,
     suspect: bool,
@@ -45,7 +45,7 @@ struct Known {
 /// Equal checks of one endpoint are probed once. One probe of a target is in flight, and at most one more beside it, for
 /// a question that the first cannot answer because it began before. One whose result does not come within its timeout
 /// and [`super::limits::RESULT_GRACE`] is given up and says nothing.
-#[derive(Clone, Debug, Serialize, Deserialize)]
+#[derive(Clone, Debug, Encode, Decode)]
 pub struct Prober {
     seed: u64,
     last_id: u64,

@@ -3,8 +3,8 @@
 use std::collections::VecDeque;
 use std::time::Duration;
 
+use biplane_wire::{Decode, Encode};
 use schemars::JsonSchema;
-use serde::{Deserialize, Serialize};
 
 use super::limits;
 use crate::kernel::domain::{
@@ -12,7 +12,7 @@ use crate::kernel::domain::{
 };
 
 /// One probe that ended.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 pub(super) struct Sample {
     began: Moment,
     took: Duration,
@@ -20,7 +20,7 @@ pub(super) struct Sample {
 }
 
 /// The last probes of one target, oldest first.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Encode, Decode)]
 pub(super) struct Samples(VecDeque<Sample>);
 
 impl Samples {
@@ -43,7 +43,7 @@ impl Samples {
 }
 
 /// One probe that ended, as people read it.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
 pub struct SampleSeen {
     /// Milliseconds since it began.
     pub ago_ms: u64,
@@ -55,7 +55,7 @@ pub struct SampleSeen {
 }
 
 /// What one observer makes of one check on one plane.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
 pub struct CheckSeen {
     /// `unknown`, `up`, `slow`, `down`: after so many results in a row.
     pub state: String,

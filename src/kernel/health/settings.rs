@@ -3,12 +3,12 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use serde::{Deserialize, Serialize};
+use biplane_wire::{Decode, Encode};
 
 use crate::kernel::domain::{CheckName, PlaneName, ProbeKind, ProbeTarget, ServiceName, SortedMap};
 
 /// How many of a service's checks must pass for its expression to hold.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Encode, Decode)]
 #[serde(rename_all = "snake_case")]
 pub enum Require {
     /// Every one.
@@ -21,7 +21,7 @@ pub enum Require {
 }
 
 /// One check of a service, with its target on each plane.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 pub struct Check {
     /// What is probed on each plane; both planes are there.
     pub targets: SortedMap<PlaneName, Arc<ProbeTarget>>,
@@ -39,7 +39,7 @@ pub struct Check {
 }
 
 /// A service.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 pub struct Service {
     /// Whether its outage takes the group out; a supporting service is only shown.
     pub critical: bool,

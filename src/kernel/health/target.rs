@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use serde::{Deserialize, Serialize};
+use biplane_wire::{Decode, Encode};
 
 use super::layout::{Judged, ProbeSpec};
 use super::seen::{CheckSeen, Samples};
@@ -13,7 +13,7 @@ use crate::kernel::domain::{
 };
 
 /// A probe under way.
-#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, Encode, Decode)]
 pub(super) struct Flight {
     pub(super) id: ProbeId,
     began: Moment,
@@ -23,7 +23,7 @@ pub(super) struct Flight {
 
 /// One target's state. Its place in the queue is `due`: the next start, or the moment at which a probe
 /// in flight is given up.
-#[derive(Clone, Debug, Serialize, Deserialize)]
+#[derive(Clone, Debug, Encode, Decode)]
 pub(super) struct Target {
     hash: u64,
     /// How many probes were started.

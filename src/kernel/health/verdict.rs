@@ -1,13 +1,13 @@
 //! The verdict of the quorum on one service on one plane.
 
-use serde::{Deserialize, Serialize};
+use biplane_wire::{Decode, Encode};
 
 use crate::kernel::domain::{HealthState, Quorum, named};
 use crate::kernel::mutants::{self, Mutant};
 
 named! {
     /// What the quorum says.
-    #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+    #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Encode, Decode)]
     pub enum Verdict {
         /// Fewer than a majority say anything that counts.
         NoData = "no-data",

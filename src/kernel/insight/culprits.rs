@@ -2,7 +2,7 @@
 
 use std::cmp::Reverse;
 
-use serde::{Deserialize, Serialize};
+use biplane_wire::{Decode, Encode};
 
 use crate::kernel::domain::{SortedMap, SortedSet};
 
@@ -10,7 +10,7 @@ use crate::kernel::domain::{SortedMap, SortedSet};
 pub const MAX_CULPRITS: usize = 3;
 
 /// Who calls whom, and how often each service is called. The default knows of no calls.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Encode, Decode)]
 pub struct Calls {
     /// Caller and callee.
     edges: SortedSet<(usize, usize)>,
@@ -57,7 +57,7 @@ impl FromIterator<(usize, usize)> for Calls {
 }
 
 /// A likely culprit. Rises have the unit of the signal.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode)]
 pub struct Culprit {
     /// Its index.
     pub service: usize,

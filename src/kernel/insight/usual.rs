@@ -1,6 +1,6 @@
 //! The usual latency of one service on both planes, in one load class.
 
-use serde::{Deserialize, Serialize};
+use biplane_wire::{Decode, Encode};
 
 use super::level::{BUCKET, follow};
 
@@ -8,7 +8,7 @@ use super::level::{BUCKET, follow};
 pub(super) const MEMORY: u16 = 256;
 
 /// Moving means, in levels.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Encode, Decode)]
 pub(super) struct Usual {
     /// Plane 0 minus plane 1.
     difference: i32,

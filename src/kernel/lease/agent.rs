@@ -12,9 +12,9 @@ mod watch;
 use std::collections::VecDeque;
 use std::time::Duration;
 
+use biplane_wire::{Decode, Encode};
 use exchange::AGAIN;
 use held::Held;
-use serde::{Deserialize, Serialize};
 use watch::Watch;
 
 use super::hold::{Phase, Right};
@@ -28,7 +28,7 @@ pub use exchange::{AgentInput, AgentOutput, CheckRule, HookKind};
 const RESIGNING: Duration = Duration::from_secs(2);
 
 /// What is asked of the controllers again and again until it is answered.
-#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, Encode, Decode)]
 struct Asked {
     what: SortedSet<GroupName>,
     again: Option<Moment>,
@@ -42,7 +42,7 @@ enum Heard {
 }
 
 /// The agent of one host.
-#[derive(Clone, Debug, Serialize, Deserialize)]
+#[derive(Clone, Debug, Encode, Decode)]
 pub struct Agent {
     holder: Holder,
     plane: PlaneName,

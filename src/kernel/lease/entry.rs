@@ -2,15 +2,15 @@
 
 use std::time::Duration;
 
+use biplane_wire::{Decode, Encode};
 use schemars::JsonSchema;
-use serde::{Deserialize, Serialize};
 
 use super::tenure::Tenure;
 use super::terms::Terms;
 use crate::kernel::domain::{Epoch, PlaneName, millis};
 
 /// One exclusive group, as its holders follow it.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
 pub struct LeaseEntry {
     /// The plane that may act; nobody may while a fence stands.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -46,7 +46,7 @@ pub struct LeaseEntry {
 }
 
 /// A fence that stands.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
 pub struct FenceEntry {
     /// The entry that fenced: a Return names it.
     pub index: u64,

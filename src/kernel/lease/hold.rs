@@ -3,7 +3,7 @@
 
 use std::time::Duration;
 
-use serde::{Deserialize, Serialize};
+use biplane_wire::{Decode, Encode};
 
 use super::limits::RENEWALS_SENT;
 use super::renewal::{Holder, Renewal};
@@ -12,7 +12,7 @@ use crate::kernel::domain::{Epoch, GroupName, Moment, PlaneName, SortedMap};
 use crate::kernel::mutants::{self, Mutant};
 
 /// Where a holder stands with one group.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Encode, Decode)]
 #[serde(rename_all = "kebab-case")]
 pub enum Phase {
     /// It does not act, and nothing of it runs.
@@ -47,7 +47,7 @@ impl Phase {
 }
 
 /// What it may do.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Encode, Decode)]
 pub struct Right {
     /// At this epoch.
     pub epoch: Epoch,
@@ -56,7 +56,7 @@ pub struct Right {
 }
 
 /// What is to be done now.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Encode, Decode)]
 pub enum Order {
     /// Start to act at this epoch; what does not end before the deadline is killed.
     Start {
@@ -79,7 +79,7 @@ pub enum Order {
     },
 }
 
-#[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Hash, Encode, Decode)]
 struct Sent {
     at: Moment,
     epoch: Epoch,
@@ -89,7 +89,7 @@ struct Sent {
 }
 
 /// A lease that was granted.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Encode, Decode)]
 struct Lease {
     epoch: Epoch,
     /// It has stopped by then; never, where it is kept until a fence.
@@ -99,7 +99,7 @@ struct Lease {
 }
 
 /// One holder and one group.
-#[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Hash, Encode, Decode)]
 pub struct Hold {
     holder: Holder,
     group: GroupName,

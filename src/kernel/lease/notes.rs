@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use serde::{Deserialize, Serialize};
+use biplane_wire::{Decode, Encode};
 
 use super::tenure::{Proof, Tenure};
 use crate::kernel::domain::{GroupName, Moment, SortedMap, pairs};
@@ -12,7 +12,7 @@ use crate::kernel::mutants::{self, Mutant};
 const APPENDED: u64 = u64::MAX;
 
 /// Notes of one process. A process that is started again notes anew when it applies again, which is later and never too early.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Encode, Decode)]
 pub struct Notes(#[serde(with = "pairs")] SortedMap<(GroupName, u64), Moment>);
 
 impl Notes {

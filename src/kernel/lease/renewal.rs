@@ -3,15 +3,13 @@
 use std::fmt;
 use std::time::Duration;
 
+use biplane_wire::{Decode, Encode};
 use schemars::JsonSchema;
-use serde::{Deserialize, Serialize};
 
 use crate::kernel::domain::{Epoch, GroupName, HolderName, PlaneName, millis};
 
 /// The hook `check` of an agent fails.
-#[derive(
-    Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize, JsonSchema,
-)]
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Encode, Decode, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Unwell {
     /// On which plane.
@@ -24,7 +22,7 @@ pub struct Unwell {
 }
 
 /// 128 random bits, drawn when a process starts: no two processes are one holder, whatever they are called.
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Encode, Decode, JsonSchema)]
 #[serde(into = "String", try_from = "String")]
 #[schemars(with = "String", extend("pattern" = "^[0-9a-fA-F]{32}$"))]
 pub struct Run(pub u128);
@@ -66,9 +64,7 @@ impl fmt::Debug for Run {
 }
 
 /// One process of an agent or a gateway.
-#[derive(
-    Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize, JsonSchema,
-)]
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Encode, Decode, JsonSchema)]
 pub struct Holder {
     /// What it is called.
     pub name: HolderName,
@@ -83,9 +79,7 @@ impl fmt::Display for Holder {
 }
 
 /// A holder asks to go on. The grant echoes all of it, so that an answer to another question is never taken for this one's.
-#[derive(
-    Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize, JsonSchema,
-)]
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Encode, Decode, JsonSchema)]
 pub struct Renewal {
     /// Who.
     pub holder: Holder,
@@ -108,17 +102,7 @@ pub struct Renewal {
 
 /// Why a renewal is refused. The holder goes on for as long as it was granted before, and no longer.
 #[derive(
-    Clone,
-    Debug,
-    PartialEq,
-    Eq,
-    PartialOrd,
-    Ord,
-    Hash,
-    Serialize,
-    Deserialize,
-    JsonSchema,
-    thiserror::Error,
+    Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Encode, Decode, JsonSchema, thiserror::Error,
 )]
 pub enum Refusal {
     /// The group has no lease at all.
@@ -156,9 +140,7 @@ pub enum Refusal {
 }
 
 /// What a controller answers.
-#[derive(
-    Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize, JsonSchema,
-)]
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Encode, Decode, JsonSchema)]
 pub enum Answer {
     /// Granted: until D after this renewal was sent.
     Granted(Renewal),

@@ -2,14 +2,14 @@
 
 use std::time::Duration;
 
-use serde::{Deserialize, Serialize};
+use biplane_wire::{Decode, Encode};
 
 use super::terms::Terms;
 use crate::kernel::domain::named;
 
 named! {
     /// What keeps a plane from acting whose lease has ended.
-    #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+    #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Encode, Decode)]
     pub enum Enforcement {
         /// An agent alone: what it watches goes on while the agent is paused.
         Cooperative = "cooperative",
@@ -21,7 +21,7 @@ named! {
 }
 
 /// An exclusive group: one plane may act.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode)]
 pub struct Exclusive {
     /// The terms of its leases.
     pub terms: Terms,

@@ -3,7 +3,7 @@
 
 use std::time::Duration;
 
-use serde::{Deserialize, Serialize};
+use biplane_wire::{Decode, Encode};
 
 use super::fenced_by::Asked;
 use super::limits::{REGISTERED, RUNS_FOLLOWED};
@@ -20,7 +20,7 @@ mod restored;
 pub use restored::RestoredFence;
 
 /// Whether a registered process may still be granted anything.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Encode, Decode)]
 #[serde(rename_all = "kebab-case")]
 pub enum Standing {
     /// It may.
@@ -33,7 +33,7 @@ pub enum Standing {
 }
 
 /// One process as a holder on one plane: a gateway is one on both.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Encode, Decode)]
 pub struct Seat {
     /// On which plane.
     pub plane: PlaneName,
@@ -42,7 +42,7 @@ pub struct Seat {
 }
 
 /// One seat: it may act for the group, or might.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Encode, Decode)]
 pub struct Registration {
     /// On which host: what a fencing device confirms.
     pub host: HostName,
@@ -72,7 +72,7 @@ impl Registration {
 }
 
 /// A fence under way, or done.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Encode, Decode)]
 pub struct Fence {
     /// The entry that fenced: everything that ends it names it.
     pub index: u64,
@@ -91,7 +91,7 @@ pub struct Fence {
 }
 
 /// Why nobody acts on a fenced plane any more.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Encode, Decode)]
 #[serde(rename_all = "kebab-case")]
 pub enum Proof {
     /// Whoever says so has waited W since it applied the fence.
@@ -101,7 +101,7 @@ pub enum Proof {
 }
 
 /// The lease of one group.
-#[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Hash, Encode, Decode)]
 pub struct Tenure {
     /// Which plane may act, and at which epoch.
     active: Option<(PlaneName, Epoch)>,

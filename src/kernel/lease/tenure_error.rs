@@ -2,7 +2,7 @@
 
 use std::fmt;
 
-use serde::{Deserialize, Serialize};
+use biplane_wire::{Decode, Encode};
 
 use super::limits::REGISTERED;
 use crate::kernel::domain::{Epoch, Field, PlaneName, Reason, reasons};
@@ -10,7 +10,7 @@ use crate::kernel::domain::{Epoch, Field, PlaneName, Reason, reasons};
 pub(crate) type Outcome = Result<(), TenureError>;
 
 /// A command that does nothing, and why.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Encode, Decode)]
 pub enum TenureError {
     /// A fence stands.
     Fencing {

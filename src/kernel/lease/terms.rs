@@ -3,7 +3,7 @@
 
 use std::time::Duration;
 
-use serde::{Deserialize, Serialize};
+use biplane_wire::{Decode, Encode};
 
 use super::limits::DRIFT_PPM;
 use crate::kernel::mutants::{self, Mutant};
@@ -11,7 +11,7 @@ use crate::kernel::mutants::{self, Mutant};
 const MILLION: u128 = 1_000_000;
 
 /// The terms of a group's leases. Replicated; D travels in each renewal and grant.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Encode, Decode)]
 pub struct Terms {
     /// D: a holder has stopped so long after it sent the renewal that was granted, on its own clock.
     pub lease: Duration,

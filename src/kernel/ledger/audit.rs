@@ -2,16 +2,16 @@
 
 use std::sync::Arc;
 
+use biplane_wire::{Decode, Encode};
 use bytes::Bytes;
 use schemars::JsonSchema;
-use serde::{Deserialize, Serialize};
 use sha2::{Digest, Sha256};
 
 use super::limits::AUDIT_LINKS;
 use crate::kernel::domain::bits::hex;
 
 /// One link: the entry's place and the chain's head after it.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 pub struct AuditLink {
     /// Raft index.
     pub index: u64,
@@ -20,7 +20,7 @@ pub struct AuditLink {
 }
 
 /// The chain's head, its length and its last links.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 pub struct Audit {
     /// Entries chained so far.
     pub count: u64,
@@ -87,7 +87,7 @@ impl AuditRecord {
 }
 
 /// One line of the audit trail.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
 pub struct AuditLine {
     /// Raft index of the entry.
     pub index: u64,
@@ -118,7 +118,7 @@ impl AuditLine {
 }
 
 /// Lines of one node's archive: `GET /v1/audit`.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
 pub struct AuditPage {
     /// The first entry that this node still has, if it has any.
     pub oldest: Option<u64>,
@@ -129,7 +129,7 @@ pub struct AuditPage {
 }
 
 /// Where the chain stands: `GET /v1/audit/head`. Who notes it down can see later whether anything up to here was changed.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
 pub struct AuditHead {
     /// Entries chained so far.
     pub count: u64,

@@ -1,7 +1,7 @@
 //! What can be logged. Commands are self-describing JSON: unknown fields are kept in the bytes and ignored,
 //! an unknown command is refused with a reason.
 
-use serde::{Deserialize, Serialize};
+use biplane_wire::{Decode, Encode};
 
 use super::access::token::TokenChange;
 use super::author::RequestKey;
@@ -24,7 +24,7 @@ use crate::kernel::shift::Compared;
 use crate::kernel::switchover::Event;
 
 /// A configuration takes the place of the one in force.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 pub struct ConfigCommand {
     /// Which request.
     pub request: RequestKey,
@@ -42,7 +42,7 @@ pub struct ConfigCommand {
 }
 
 /// A command.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 #[serde(rename_all = "kebab-case")]
 pub enum Command {
     /// The cluster's settings: configuration 1 by the first leader.

@@ -1,6 +1,6 @@
 //! One log entry: a batch of commands with its time stamps.
 
-use serde::{Deserialize, Serialize};
+use biplane_wire::{Decode, Encode, json};
 use serde_json::value::RawValue;
 
 use super::command::Command;
@@ -18,7 +18,7 @@ pub const RULESET: u32 = 11;
 const HEAD: &[u8] = b"{\"format\":";
 
 /// What one log entry holds.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 pub struct Envelope {
     /// [`FORMAT`] of the writer.
     pub format: u32,
@@ -33,7 +33,7 @@ pub struct Envelope {
 }
 
 /// An envelope whose commands are read one by one, because one of them is not known here.
-#[derive(Deserialize)]
+#[derive(serde::Deserialize)]
 struct Loose<'a> {
     format: u32,
     at: LedgerTime,
@@ -46,7 +46,7 @@ struct Loose<'a> {
 impl Envelope {
     /// The bytes that are logged.
     pub fn encode(&self) -> Vec<u8> {
-        serde_json::to_vec(self).expect("commands hold only text keys, numbers and text: all JSON")
+        json::to_vec(self).expect("commands hold only text keys, numbers and text: all JSON")
     }
 
     /// The format of logged bytes, if they begin as every format does.
@@ -62,7 +62,8 @@ impl Envelope {
         if let Ok(envelope) = read_json::<Self>(bytes) {
             return Ok((envelope, Vec::new()));
         }
-        let loose: Loose<'_> = read_json(bytes)?;
+        let text = std::str::from_utf8(bytes).map_err(|error| error.to_string())?;
+        let loose: Loose<'_> = serde_json::from_str(text).map_err(|error| error.to_string())?;
         let mut commands = Vec::new();
         let mut unknown = Vec::new();
         for (place, value) in loose.commands.into_iter().enumerate() {

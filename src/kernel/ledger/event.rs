@@ -3,8 +3,8 @@
 use std::collections::VecDeque;
 use std::sync::Arc;
 
+use biplane_wire::{Decode, Encode};
 use schemars::JsonSchema;
-use serde::{Deserialize, Serialize};
 
 use super::event_about::About;
 use super::limits;
@@ -13,7 +13,7 @@ use crate::kernel::domain::{EventId, GroupName, Reason, Reasons, WallTime, named
 
 named! {
     /// What kind of thing happened.
-    #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+    #[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
     pub enum EventKind {
         /// Another configuration is in force.
         Configured = "configured",
@@ -51,7 +51,7 @@ named! {
 }
 
 /// One thing that happened.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
 pub struct LoggedEvent {
     /// Its number; grows from event to event, with gaps.
     pub id: EventId,
@@ -83,7 +83,7 @@ impl LoggedEvent {
 }
 
 /// The newest events.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Encode, Decode)]
 pub struct Events {
     /// Oldest first.
     pub kept: VecDeque<Arc<LoggedEvent>>,

@@ -1,12 +1,12 @@
 //! Who and what an event is about, for programs that filter and link events.
 
+use biplane_wire::{Decode, Encode};
 use schemars::JsonSchema;
-use serde::{Deserialize, Serialize};
 
 use crate::kernel::domain::{AlarmId, AskId, DrillId, EvacuationId, Reason, ShiftId, SwitchoverId};
 
 /// The names and ids in an event. Events stored below ruleset 9 have none.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Encode, Decode, JsonSchema)]
 #[serde(default)]
 pub struct About {
     /// Who did it: the name of a token, or a part of Biplane.

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use serde::{Deserialize, Serialize};
+use biplane_wire::{Decode, Encode};
 
 use super::Cluster;
 use super::approval::ask::ApprovalKey;
@@ -21,7 +21,7 @@ use crate::kernel::shift::Tried;
 use crate::kernel::switchover::KnownLag;
 
 /// What the cluster has agreed of one group, beside its route.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Encode, Decode)]
 pub struct GroupState {
     /// The open question about it.
     pub question: Option<QuestionId>,

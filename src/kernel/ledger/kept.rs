@@ -2,12 +2,12 @@
 
 use std::sync::Arc;
 
-use serde::{Deserialize, Serialize};
+use biplane_wire::{Decode, Encode};
 
 use crate::kernel::domain::{GroupName, SortedMap};
 
 /// Records by id, oldest first. At most one runs for each group.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 pub struct Kept<Id: Ord, T> {
     /// Those that go on, and the newest of the others.
     pub kept: SortedMap<Id, Arc<T>>,

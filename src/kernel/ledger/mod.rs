@@ -116,7 +116,7 @@ pub use since::{
     LEASES_SINCE, MEMBERS_SINCE, MONTHS_SINCE, PROPOSER_SINCE, REASONS_SINCE, RECONFIGURE_SINCE,
     RESTORE_SINCE, TOKENS_SINCE, WATCHED_SINCE,
 };
-pub use snapshot::SnapshotError;
+pub use snapshot::{SnapshotError, indexed};
 pub use state::Ledger;
 pub use state_digest::Look;
 pub use switchover::admit::{By, against_switch, takes_two};

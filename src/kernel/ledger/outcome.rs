@@ -3,7 +3,7 @@
 use std::fmt;
 use std::sync::Arc;
 
-use serde::{Deserialize, Serialize};
+use biplane_wire::{Decode, Encode};
 
 use super::{Phase, RequestKey, limits};
 use crate::kernel::domain::{
@@ -18,7 +18,7 @@ use crate::kernel::shift;
 use crate::kernel::switchover::{Event, Hook, State};
 
 /// What came of a request.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 #[serde(rename_all = "kebab-case")]
 pub enum Outcome {
     /// The switchover stands in the ledger; `true` when an earlier request made it.
@@ -86,7 +86,7 @@ impl<T: Into<Self>> From<Result<T, RefusalReason>> for Outcome {
 }
 
 /// Why a command was refused.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 #[serde(rename_all = "kebab-case")]
 pub enum RefusalReason {
     /// This version does not know the command.

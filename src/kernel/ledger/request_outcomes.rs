@@ -1,6 +1,6 @@
 //! Requests that were settled, so that a repetition is not done twice; bounded in number and in time.
 
-use serde::{Deserialize, Serialize};
+use biplane_wire::{Decode, Encode};
 
 use super::{ClientKey, Outcome, RefusalReason, RequestKey, limits};
 use crate::kernel::domain::{
@@ -12,7 +12,7 @@ use crate::kernel::mutants::{self, Mutant};
 type GivenKey = (String, String);
 
 /// What came of requests, by what names them.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Encode, Decode)]
 #[serde(from = "Written")]
 pub(super) struct Settled {
     #[serde(with = "pairs")]
@@ -28,7 +28,7 @@ pub(super) struct Settled {
 }
 
 /// As it stands in a snapshot.
-#[derive(Deserialize)]
+#[derive(Decode)]
 struct Written {
     #[serde(with = "pairs")]
     requests: SortedMap<RequestKey, (LedgerTime, Outcome)>,

@@ -1,9 +1,9 @@
 //! The whole state as bytes: self-describing JSON with a format number.
 
-use std::io::{BufWriter, Read as _, Write};
+use std::io::{Read as _, Write};
 
+use biplane_wire::{Decode, Decoded, Encode, Sink, Source, json};
 use lz4_flex::frame::{FrameDecoder, FrameEncoder, FrameInfo};
-use serde::{Deserialize, Deserializer, Serialize};
 use sha2::{Digest, Sha256};
 
 use super::Ledger;
@@ -26,18 +26,18 @@ pub enum SnapshotError {
     Unreadable(String),
 }
 
-#[derive(Serialize)]
+#[derive(Encode)]
 struct Written<'a> {
     format: u32,
     ledger: &'a Ledger,
 }
 
-#[derive(Deserialize)]
+#[derive(Decode)]
 struct Format {
     format: u32,
 }
 
-#[derive(Deserialize)]
+#[derive(Decode)]
 struct Read {
     ledger: Ledger,
 }
@@ -81,13 +81,6 @@ impl Ledger {
         from_json(bytes)
     }
 
-    /// Reads a state that stands in another structure.
-    pub fn deserialize_indexed<'de, D: Deserializer<'de>>(from: D) -> Result<Self, D::Error> {
-        let mut ledger = Self::deserialize(from)?;
-        index_all(&mut ledger);
-        Ok(ledger)
-    }
-
     /// Hex of SHA-256 over [`Self::to_bytes`]: equal on all nodes at equal index.
     pub fn digest(&self) -> String {
         let mut sum = Sha256::new();
@@ -96,13 +89,27 @@ impl Ledger {
     }
 }
 
-/// All goes through one kind of writer, so that the code for it is made once. The JSON comes in bits of a few bytes, and
-/// for thousands of groups it would be tens of megabytes at once.
+/// For `#[serde(with)]`: a state that stands in another structure.
+pub mod indexed {
+    use super::{Decode, Decoded, Encode, Ledger, Sink, Source, index_all};
+
+    /// Writes it.
+    pub fn encode(ledger: &Ledger, to: Sink<'_>) {
+        ledger.encode(to);
+    }
+
+    /// Reads it, and rebuilds its derived fields.
+    pub fn decode(from: &mut dyn Source) -> Decoded<Ledger> {
+        let mut ledger = Ledger::decode(from)?;
+        index_all(&mut ledger);
+        Some(ledger)
+    }
+}
+
+/// In pieces: for thousands of groups, the JSON would be tens of megabytes at once.
 fn write_json(ledger: &Ledger, to: &mut dyn Write) {
-    let mut to = BufWriter::with_capacity(16 << 10, to);
-    serde_json::to_writer(&mut to, &Written { format: FORMAT, ledger })
+    json::to_writer(to, &Written { format: FORMAT, ledger })
         .expect("the state's maps have text and number keys: all JSON; and memory takes all");
-    to.flush().expect("memory takes all");
 }
 
 fn from_json(bytes: &[u8]) -> Result<Ledger, SnapshotError> {

@@ -3,17 +3,17 @@
 use std::any::Any;
 use std::sync::Arc;
 
-use serde::Serialize;
+use biplane_wire::Encode;
 
 use super::Ledger;
 
 /// Looks at a state.
 pub trait Look {
     /// A part that states share until it changes. Each has a place of its own.
-    fn shared<T: Serialize + Any + Send + Sync>(&mut self, place: usize, part: &Arc<T>);
+    fn shared<T: Encode + Any + Send + Sync>(&mut self, place: usize, part: &Arc<T>);
 
     /// A part that is small, or changes with every entry.
-    fn own(&mut self, part: &impl Serialize);
+    fn own(&mut self, part: &impl Encode);
 }
 
 impl Ledger {
@@ -84,7 +84,7 @@ mod tests {
     }
 
     impl Look for Seen {
-        fn shared<T: Serialize + Any + Send + Sync>(&mut self, place: usize, part: &Arc<T>) {
+        fn shared<T: Encode + Any + Send + Sync>(&mut self, place: usize, part: &Arc<T>) {
             let known = self.parts.get(place - 1);
             let same = known.is_some_and(|known| std::ptr::addr_eq(&**known, &**part));
             self.same += usize::from(same);
@@ -94,8 +94,8 @@ mod tests {
             self.own(part);
         }
 
-        fn own(&mut self, part: &impl Serialize) {
-            self.bytes += serde_json::to_vec(part).expect("all of a state is JSON").len();
+        fn own(&mut self, part: &impl Encode) {
+            self.bytes += biplane_wire::json::to_vec(part).expect("all of a state is JSON").len();
         }
     }
 

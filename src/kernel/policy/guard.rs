@@ -4,7 +4,7 @@
 use std::fmt;
 use std::time::Duration;
 
-use serde::{Deserialize, Serialize};
+use biplane_wire::{Decode, Encode};
 
 use super::settings::{Budget, Mode, OutWhen, Policy};
 use super::sum::PlaneSum;
@@ -74,7 +74,7 @@ impl Facts<'_> {
 }
 
 /// Why an automatic switch is held.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 #[serde(rename_all = "kebab-case")]
 pub enum Hold {
     /// A switchover of the group is under way.

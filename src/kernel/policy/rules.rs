@@ -3,14 +3,14 @@
 //! They bind whoever moves a group that is well where it is. Nobody is kept on a plane that is out but the groups that a rule names
 //! as those that give way.
 
-use serde::{Deserialize, Serialize};
+use biplane_wire::{Decode, Encode};
 
 use crate::kernel::domain::{
     GroupName, PlaneName, Reason, RuleName, SortedMap, SortedSet, reasons,
 };
 
 /// What a rule wants of its groups.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 #[serde(rename_all = "kebab-case")]
 pub enum Demand {
     /// At least so many stay on the plane.
@@ -39,7 +39,7 @@ pub enum Demand {
 }
 
 /// A safety rule.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 pub struct Rule {
     /// What it wants.
     pub demand: Demand,

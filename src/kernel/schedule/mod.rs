@@ -8,11 +8,11 @@ mod cron;
 #[cfg(test)]
 mod tests;
 
+use biplane_wire::{Decode, Encode};
 use jiff::civil::{Date, DateTime};
 use jiff::tz::{TimeZone, TimeZoneDatabase};
 use jiff::{Timestamp, ToSpan as _};
 use schemars::JsonSchema;
-use serde::{Deserialize, Serialize};
 
 use crate::kernel::domain::{Reason, WallTime, reasons};
 use cron::Cron;
@@ -21,7 +21,7 @@ use cron::Cron;
 const DAYS_AHEAD: usize = 9 * 366;
 
 /// A part of the calendar, by the clocks of the schedule's time zone: `2026-12-20`, or `2026-12-20T18:00`.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Encode, Decode, JsonSchema)]
 pub struct Window {
     /// From here on.
     pub from: String,
@@ -30,7 +30,7 @@ pub struct Window {
 }
 
 /// When, as a person wrote it.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Encode, Decode)]
 pub struct Written {
     /// `MINUTE HOUR DAY MONTH WEEKDAY`.
     pub at: String,

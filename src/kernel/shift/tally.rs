@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
+use biplane_wire::{Decode, Encode};
 use schemars::JsonSchema;
-use serde::{Deserialize, Serialize};
 
 use crate::kernel::domain::{Epoch, PlaneName, SortedMap};
 
@@ -15,7 +15,7 @@ const EIGHTHS: [u128; 8] = [1_024, 1_117, 1_218, 1_328, 1_448, 1_579, 1_722, 1_8
 pub const BUCKETS: u8 = 200;
 
 /// How long a plane took to answer: connections by bucket. Each bucket begins 9 % later than the one before it.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Encode, Decode, JsonSchema)]
 #[serde(transparent)]
 pub struct Waits(SortedMap<u8, u64>);
 
@@ -72,7 +72,7 @@ fn begin(bucket: u8) -> u128 {
 }
 
 /// What became of a group's connections to one plane.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Encode, Decode, JsonSchema)]
 pub struct Tally {
     /// The plane answered them.
     pub answered: u64,
@@ -110,7 +110,7 @@ impl Tally {
 }
 
 /// What one gateway counted of a group since its route has an epoch.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
 pub struct Traffic {
     /// Which epoch.
     pub epoch: Epoch,

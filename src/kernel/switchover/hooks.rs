@@ -4,8 +4,8 @@ use std::fmt;
 use std::str::FromStr;
 use std::time::Duration;
 
+use biplane_wire::{Decode, Encode};
 use schemars::JsonSchema;
-use serde::{Deserialize, Serialize};
 
 use crate::kernel::domain::{LedgerTime, PlaneName, SortedMap, WallTime, millis, named};
 use crate::kernel::domain::{Reason, lag_in_words};
@@ -13,7 +13,7 @@ use crate::kernel::domain::{Reason, lag_in_words};
 named! {
     /// Which.
     #[derive(
-        Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize, JsonSchema,
+        Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Encode, Decode, JsonSchema,
     )]
     pub enum Hook {
         /// Before anything is changed. Of a planned switchover only; one that does not end well ends it.
@@ -26,7 +26,7 @@ named! {
 }
 
 /// A program, and how long it may take.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 pub struct HookProgram {
     /// An absolute path and arguments; no shell reads them. It runs only on nodes that allow its directory.
     pub program: Vec<String>,
@@ -38,7 +38,7 @@ pub struct HookProgram {
 pub const LAGGED: &str = "replication lag";
 
 /// How far behind a target may be when it is opened.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 pub struct Replication {
     /// Says how far.
     pub program: HookProgram,
@@ -51,7 +51,7 @@ pub struct Replication {
 }
 
 /// The programs of a group.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Encode, Decode)]
 pub struct Hooks {
     /// Before a planned switchover changes anything.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -81,7 +81,7 @@ impl Hooks {
 }
 
 /// What came of one, as the record keeps it: of several attempts the last.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 pub struct HookNote {
     /// Whether it ended well.
     pub passed: bool,
@@ -103,7 +103,7 @@ pub struct HookNote {
 }
 
 /// How far a plane's data was behind that of the plane that acts, as it was said last between switchovers.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 pub struct KnownLag {
     /// The plane that is behind.
     pub plane: PlaneName,
@@ -119,7 +119,7 @@ pub struct KnownLag {
 pub type HookNotes = SortedMap<Hook, HookNote>;
 
 /// How much of what the source wrote a person is ready to lose.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode)]
 #[serde(rename_all = "kebab-case")]
 pub enum AcceptedLoss {
     /// What was written in so many milliseconds at the most.
@@ -177,7 +177,7 @@ pub fn parse_lag(text: &str) -> Option<u64> {
 
 named! {
     /// What an operator does to a switchover.
-    #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize, JsonSchema)]
+    #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Encode, Decode, JsonSchema)]
     pub enum Intervention {
         /// The step at which it is stuck is done again.
         Retry = "retry",

@@ -2,8 +2,8 @@
 
 use std::sync::Arc;
 
+use biplane_wire::{Decode, Encode};
 use schemars::JsonSchema;
-use serde::{Deserialize, Serialize};
 
 use super::guards::Guards;
 use super::hooks::{AcceptedLoss, HookNotes, KnownLag};
@@ -17,7 +17,7 @@ use crate::kernel::lease::{Enforcement, FencedBy};
 
 named! {
     /// Who set it off, and how much is checked first.
-    #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+    #[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode)]
     pub enum Kind {
         /// By an operator, with every precheck.
         Planned = "planned",
@@ -38,7 +38,7 @@ impl Kind {
 }
 
 /// When something was done.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 pub struct StepTime {
     /// `detected`, `decided`, `fenced`, `routed`, `verified`, or an event of the table.
     pub step: String,
@@ -51,7 +51,7 @@ pub struct StepTime {
 }
 
 /// One attempt to make sure that a host acts no more.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 pub struct Fencing {
     /// Which host.
     pub host: HostName,
@@ -67,7 +67,7 @@ pub struct Fencing {
 }
 
 /// What kept a group on a plane that was out.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
 pub struct Delay {
     /// In words, as they were when it began.
     pub why: Reason,
@@ -88,7 +88,7 @@ impl Delay {
 }
 
 /// One move of one group.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 pub struct Switchover {
     /// Its id.
     pub id: SwitchoverId,
@@ -152,7 +152,7 @@ pub struct Switchover {
 }
 
 /// How a switchover hands the service over: enforcement, hooks and replication lag.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Encode, Decode)]
 pub struct Handover {
     /// What keeps a plane of an exclusive group from acting after its lease, as the settings said when it was decided.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -172,7 +172,7 @@ pub struct Handover {
 }
 
 /// What a switchover cost its users.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Encode, Decode)]
 pub struct Impact {
     /// How many connections gateways lost for it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -186,7 +186,7 @@ pub struct Impact {
 }
 
 /// A plane that did worse than usual, compared with the other.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 pub struct WorsePlane {
     /// Which.
     pub plane: PlaneName,

@@ -2,7 +2,7 @@
 
 use std::net::{Ipv4Addr, Ipv6Addr};
 
-use serde::{Deserialize, Serialize};
+use biplane_wire::{Decode, Encode};
 
 use crate::kernel::domain::SortedMap;
 
@@ -14,7 +14,7 @@ pub type DomainName = String;
 pub const FIXED_TTL: u32 = 3600;
 
 /// What of a zone follows no group.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 pub struct Fixed {
     /// TTL in seconds of NS, SOA, the name servers' addresses, and of records without one of their own.
     #[serde(default = "usual_ttl", skip_serializing_if = "is_usual_ttl")]
@@ -47,7 +47,7 @@ const fn is_usual_ttl(ttl: &u32) -> bool {
 }
 
 /// The records of one type at one name.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 pub struct FixedSet {
     /// Their TTL in seconds; [`Fixed::ttl`] when absent.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -57,7 +57,7 @@ pub struct FixedSet {
 }
 
 /// Records of one type, never none of them. Names are full names; an empty one is the root (`.`), "no host".
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 #[serde(rename_all = "lowercase")]
 pub enum FixedData {
     /// IPv4 addresses.
@@ -79,7 +79,7 @@ pub enum FixedData {
 }
 
 /// A mail exchanger (RFC 1035, section 3.3.9).
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 pub struct Mx {
     /// The lowest is tried first.
     pub preference: u16,
@@ -88,7 +88,7 @@ pub struct Mx {
 }
 
 /// A certification authority's authorisation (RFC 8659).
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 pub struct Caa {
     /// 128: an authority that does not know the tag must not issue.
     pub flags: u8,
@@ -99,7 +99,7 @@ pub struct Caa {
 }
 
 /// Where a service is (RFC 2782).
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 pub struct Srv {
     /// The lowest is tried first.
     pub priority: u16,

@@ -3,7 +3,7 @@
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 use std::sync::Arc;
 
-use serde::{Deserialize, Serialize};
+use biplane_wire::{Decode, Encode};
 
 use super::EPOCH_LABEL;
 use super::records::{DomainName, FIXED_TTL, FixedData, FixedSet};
@@ -12,7 +12,7 @@ use crate::kernel::domain::{Epoch, GroupName, PlaneName, Route, SortedMap, Sorte
 use crate::kernel::mutants::{self, Mutant};
 
 /// The records of one name.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Encode, Decode)]
 pub struct RecordSet {
     /// A records.
     pub a: Vec<Ipv4Addr>,
@@ -34,7 +34,7 @@ pub struct RecordSet {
 }
 
 /// While a group is shifted: the records that some of those who ask for a name are answered instead.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 pub struct Share {
     /// So many of a hundred.
     pub percent: u8,
@@ -43,7 +43,7 @@ pub struct Share {
 }
 
 /// Which route a name shows: served as TXT at `_biplane.NAME`.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 pub struct EpochRecord {
     /// The group.
     pub group: GroupName,
@@ -74,7 +74,7 @@ impl EpochRecord {
 }
 
 /// A zone as it is served: equal serial ⇒ equal content, on every node.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 pub struct Zone {
     /// The apex.
     pub origin: DomainName,

@@ -3,13 +3,13 @@
 use std::net::IpAddr;
 use std::time::Duration;
 
-use serde::{Deserialize, Serialize};
+use biplane_wire::{Decode, Encode};
 
 use super::records::{DomainName, Fixed};
 use crate::kernel::domain::{GroupName, PlaneName, SortedMap};
 
 /// What a node answers for a zone after it has been cut off from the quorum for longer than a bound.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode)]
 #[serde(rename_all = "kebab-case")]
 pub enum CutOff {
     /// Go on with the last known records (RFC 8767 in spirit).
@@ -19,7 +19,7 @@ pub enum CutOff {
 }
 
 /// The fields of the SOA record that an operator chooses (RFC 1035, section 3.3.13).
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 pub struct Soa {
     /// Primary name server.
     pub mname: DomainName,
@@ -36,7 +36,7 @@ pub struct Soa {
 }
 
 /// A name server of the zone.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 pub struct NameServer {
     /// Its name.
     pub name: DomainName,
@@ -45,7 +45,7 @@ pub struct NameServer {
 }
 
 /// A name that follows a group's route: on each plane it has addresses, or another name that it stands for.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 pub struct ZoneName {
     /// The full name; `*.NAME` for all names below NAME that there are not.
     pub name: DomainName,
@@ -66,7 +66,7 @@ impl ZoneName {
 }
 
 /// A zone that every controller serves with authority.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 pub struct ZoneSettings {
     /// The apex.
     pub origin: DomainName,

@@ -2,7 +2,7 @@
 
 use std::ops::Range;
 
-use serde::Serialize;
+use biplane_wire::Encode;
 
 use super::ONE;
 use crate::sim::rng::Rng;
@@ -11,7 +11,7 @@ use crate::sim::rng::Rng;
 const EPISODES: usize = 4;
 
 /// What happens in an episode.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Encode)]
 #[serde(rename_all = "snake_case")]
 pub enum Kind {
     /// One service on one plane works 2 to 10 times slower.

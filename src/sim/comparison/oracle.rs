@@ -1,13 +1,13 @@
 //! Judges the comparison's results against the faults that were injected.
 
-use serde::Serialize;
+use biplane_wire::Encode;
 
 use super::faults::{Episode, Kind};
 use crate::kernel::domain::SortedMap;
 use crate::kernel::insight::{Assessment, Signal, WINDOW_SECONDS};
 
 /// A plane that was named although it had no fault of its own.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Encode)]
 pub struct Mistake {
     /// The seed of the run.
     pub seed: u64,

@@ -4,6 +4,8 @@ use super::source::Source;
 
 /// The floors from the bottom. Neighbours on one floor are strangers.
 const FLOORS: &[&[&str]] = &[
+    &["derive"],
+    &["wire"],
     &["kernel::enums"],
     // Planted faults, off in every build that is shipped: whoever carries one asks whether it is on.
     &["kernel::mutants"],

@@ -2,7 +2,7 @@
 
 use std::sync::{Arc, PoisonError};
 
-use serde::de::IgnoredAny;
+use serde_json::Value;
 
 use super::{Access, ApiClient, ApiError};
 use crate::edge::api::PartyKind;
@@ -45,7 +45,7 @@ impl ApiClient {
             return Ok(());
         }
         let trial = Self { names: self.names.clone(), ..Self::with_access(Access::clone(&new)) };
-        trial.with_times(self.times).get_json::<IgnoredAny>("/v1/routes?stale=true").await.map(drop)
+        trial.with_times(self.times).get_json::<Value>("/v1/routes?stale=true").await.map(drop)
     }
 
     /// From the next connection on, this client uses the controllers, authorities and token of `other`. If authorities or token

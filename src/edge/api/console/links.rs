@@ -7,8 +7,8 @@ use std::time::Instant;
 use axum::extract::State;
 use axum::http::{HeaderMap, StatusCode};
 use axum::response::Response;
+use biplane_wire::{Decode, Encode};
 use schemars::JsonSchema;
-use serde::{Deserialize, Serialize};
 
 use crate::edge::api::ApiState;
 use crate::edge::api::admit::bearer;
@@ -20,7 +20,7 @@ use crate::edge::identity::token_hash;
 use crate::kernel::domain::bits::hex;
 
 /// The answer of `POST /v1/login/links`.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
 pub struct LoginLink {
     /// For `POST /v1/login`.
     pub code: String,

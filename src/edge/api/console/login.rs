@@ -8,8 +8,8 @@ use axum::body::Body;
 use axum::extract::State;
 use axum::http::{HeaderMap, StatusCode, header};
 use axum::response::{IntoResponse as _, Response};
+use biplane_wire::{Decode, Encode};
 use schemars::JsonSchema;
-use serde::{Deserialize, Serialize};
 
 use super::cookie;
 use crate::edge::api::ApiState;
@@ -22,7 +22,7 @@ use crate::edge::api::site::refuse_foreign;
 use crate::kernel::domain::{AccessRole, GroupName, Principal, PrincipalName, SortedSet, WallTime};
 
 /// Body of `POST /v1/login`.
-#[derive(Deserialize, JsonSchema)]
+#[derive(Decode, JsonSchema)]
 #[serde(deny_unknown_fields, rename_all = "lowercase")]
 pub(in crate::edge::api) enum LoginBody {
     /// An API token of a viewer, proposer, operator or admin.
@@ -32,7 +32,7 @@ pub(in crate::edge::api) enum LoginBody {
 }
 
 /// `GET /v1/whoami`.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
 pub struct Whoami {
     /// The name in records and events.
     pub name: PrincipalName,

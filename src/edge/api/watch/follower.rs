@@ -3,8 +3,8 @@
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use biplane_wire::{Encode, json};
 use bytes::Bytes;
-use serde::Serialize;
 use tokio::sync::{broadcast, watch};
 use tokio_util::sync::CancellationToken;
 
@@ -161,8 +161,8 @@ fn with_names(routes: Bytes, names: &NameTable) -> Bytes {
     [routes, event(NAMES, names.revision, names)].concat().into()
 }
 
-fn event<T: Serialize>(name: &str, id: u64, data: &T) -> Bytes {
+fn event<T: Encode>(name: &str, id: u64, data: &T) -> Bytes {
     // JSON by serde_json holds no line break: one data line is enough.
-    let data = serde_json::to_string(data).expect("maps with text keys always render as JSON");
+    let data = json::to_string(data).expect("maps with text keys always render as JSON");
     Bytes::from(format!("event: {name}\nid: {id}\ndata: {data}\n\n"))
 }

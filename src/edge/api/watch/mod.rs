@@ -13,9 +13,9 @@ use axum::body::Body;
 use axum::extract::State;
 use axum::http::{HeaderValue, header};
 use axum::response::{IntoResponse as _, Response};
+use biplane_wire::{Decode, Encode};
 use bytes::Bytes;
 use futures_util::{Stream, stream};
-use serde::{Deserialize, Serialize};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, broadcast, watch};
 use tokio::time::{Interval, MissedTickBehavior};
 use tokio_util::sync::CancellationToken;
@@ -44,7 +44,7 @@ const FIRST_TABLE: Duration = Duration::from_secs(1);
 pub(super) const KEEP_ALIVE: Bytes = Bytes::from_static(b": alive\n\n");
 
 /// One changed route, as an event carries it.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 pub struct RouteChange {
     /// The route's name.
     pub name: ServiceName,

@@ -17,11 +17,9 @@
 
 use std::collections::VecDeque;
 
+use biplane_wire::{Data, Decode, Decoded, Encode, Sink, Source};
 use raft::eraftpb as pb;
 use raft::{Inflights, Progress, ProgressState, Raft, RawNode, StateRole};
-use serde::de::Error as _;
-use serde::ser::Error as _;
-use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
 use super::Consensus;
 use crate::kernel::consensus::ConsensusSettings;
@@ -31,7 +29,7 @@ use crate::kernel::consensus::record::LogEntry;
 use crate::kernel::domain::{Incarnation, SortedMap, packed};
 
 /// All of it.
-#[derive(Serialize, Deserialize)]
+#[derive(Encode, Decode)]
 struct Saved {
     settings: ConsensusSettings,
     incarnation: Incarnation,
@@ -46,7 +44,7 @@ struct Saved {
 }
 
 /// What raft holds beside its log.
-#[derive(Serialize, Deserialize)]
+#[derive(Encode, Decode)]
 struct SavedRaft {
     term: u64,
     vote: u64,
@@ -67,7 +65,7 @@ struct SavedRaft {
     reads: Vec<SavedRead>,
 }
 
-#[derive(Serialize, Deserialize)]
+#[derive(Encode, Decode)]
 struct SavedProgress {
     matched: u64,
     next: u64,
@@ -82,7 +80,7 @@ struct SavedProgress {
 }
 
 /// A read round that waits for a quorum.
-#[derive(Serialize, Deserialize)]
+#[derive(Encode, Decode)]
 struct SavedRead {
     from: u64,
     entries: Vec<LogEntry>,
@@ -362,16 +360,18 @@ impl Clone for Consensus {
     }
 }
 
-impl Serialize for Consensus {
-    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        let saved =
-            self.save().ok_or_else(|| S::Error::custom("something of raft's is under way"))?;
-        packed::serialize(&saved, serializer)
+impl Encode for Consensus {
+    fn encode(&self, to: Sink<'_>) {
+        match self.save() {
+            Some(saved) => packed::encode(&saved, to),
+            None => to(Data::Error("something of raft's is under way")),
+        }
     }
 }
 
-impl<'de> Deserialize<'de> for Consensus {
-    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        Self::resume(packed::deserialize(deserializer)?).map_err(D::Error::custom)
+impl Decode for Consensus {
+    fn decode(from: &mut dyn Source) -> Decoded<Self> {
+        let saved = packed::decode(from)?;
+        from.checked(Self::resume(saved))
     }
 }

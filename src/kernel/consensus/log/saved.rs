@@ -1,12 +1,12 @@
 //! The log in memory as plain data, and back.
 
-use serde::{Deserialize, Serialize};
+use biplane_wire::{Decode, Encode};
 
 use super::{MemoryLog, from_entry, to_entry};
 use crate::kernel::consensus::record::{HardState, LogEntry, Membership, SnapshotRecord};
 
 /// Everything that a [`MemoryLog`] holds.
-#[derive(Serialize, Deserialize)]
+#[derive(Encode, Decode)]
 pub(in crate::kernel::consensus) struct SavedLog {
     hard_state: HardState,
     membership: Membership,

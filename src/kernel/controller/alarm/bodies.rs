@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use serde::Serialize;
+use biplane_wire::{Encode, json};
 
 use crate::kernel::controller::Context;
 use crate::kernel::domain::{
@@ -11,7 +11,7 @@ use crate::kernel::domain::{
 use crate::kernel::ledger::{Alarm, AlarmKind, Cluster, Done, Notice, Phase};
 
 /// What is sent of a notice.
-#[derive(Serialize)]
+#[derive(Encode)]
 struct Message<'a> {
     /// Who receives it twice knows it by this; an alarm that is said to stand still has none.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -62,7 +62,7 @@ impl<'a> Message<'a> {
 }
 
 /// The sign that the cluster has a leader.
-#[derive(Serialize)]
+#[derive(Encode)]
 struct Alive<'a> {
     cluster: &'a MemberName,
     phase: &'static str,
@@ -72,15 +72,15 @@ struct Alive<'a> {
 }
 
 /// What becomes another format than Biplane's own.
-#[derive(Serialize)]
+#[derive(Encode)]
 struct Bundle<'a> {
     messages: Vec<Message<'a>>,
     #[serde(skip_serializing_if = "Option::is_none")]
     alive: Option<Alive<'a>>,
 }
 
-fn json(value: &impl Serialize) -> String {
-    serde_json::to_string(value).expect("names, numbers and text are all JSON")
+fn json(value: &impl Encode) -> String {
+    json::to_string(value).expect("names, numbers and text are all JSON")
 }
 
 /// A notice by itself.

@@ -5,7 +5,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use serde::{Deserialize, Serialize};
+use biplane_wire::{Decode, Encode};
 
 use super::conditions::{About, Conditions};
 use crate::kernel::controller::{Context, limits};
@@ -16,7 +16,7 @@ use crate::kernel::ledger::{Alarm, AlarmKind, Condition, Ledger, limits as ledge
 type LeftOut = SortedMap<AlarmKind, usize>;
 
 /// Since when the leader has seen what.
-#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, Encode, Decode)]
 pub(crate) struct Alarming {
     /// When to look again.
     due: Moment,

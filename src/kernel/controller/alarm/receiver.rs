@@ -4,7 +4,7 @@ use std::ops::Bound;
 use std::sync::Arc;
 use std::time::Duration;
 
-use serde::{Deserialize, Serialize};
+use biplane_wire::{Decode, Encode};
 
 use super::bodies::{alive, bundle, message, still_open};
 use crate::kernel::controller::retry::backoff;
@@ -21,7 +21,7 @@ type News = Option<(Level, String)>;
 type Letter = (Option<EventId>, String, bool);
 
 /// A message that a receiver will never take.
-#[derive(Clone, Debug, Serialize, Deserialize)]
+#[derive(Clone, Debug, Encode, Decode)]
 struct PassedOver {
     at: Moment,
     /// What it was about, and the receiver's words.
@@ -31,7 +31,7 @@ struct PassedOver {
 }
 
 /// The state of delivery to one receiver.
-#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, Encode, Decode)]
 pub(crate) struct Receiver {
     /// What is on its way: a notice, or a sign of life.
     under_way: Option<(EffectId, Option<EventId>, Moment)>,

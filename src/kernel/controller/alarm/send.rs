@@ -2,14 +2,14 @@
 //! receipt, and logs that. A new leader goes on where the log stands, so a notice may come twice; its id says so. What a
 //! receiver refuses for good is passed over, so that it keeps nobody from hearing the next.
 
-use serde::{Deserialize, Serialize};
+use biplane_wire::{Decode, Encode};
 
 use super::receiver::Receiver;
 use crate::kernel::controller::{Context, Receipt, Sink};
 use crate::kernel::domain::{Moment, NotifyName, Reason, SortedMap};
 
 /// Delivers notices to every configured receiver.
-#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, Encode, Decode)]
 pub(crate) struct Notifying {
     by_name: SortedMap<NotifyName, Receiver>,
     /// The entry with which all of them were looked at last.

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use serde::{Deserialize, Serialize};
+use biplane_wire::{Decode, Encode};
 
 use super::group::Traffic;
 use crate::kernel::controller::{Context, limits};
@@ -11,7 +11,7 @@ use crate::kernel::insight::Reading;
 use crate::kernel::shift::{self, Tally};
 
 /// What one gateway had counted of a group at one moment, by plane.
-#[derive(Clone, Debug, Serialize, Deserialize)]
+#[derive(Clone, Debug, Encode, Decode)]
 struct Counts {
     at: Moment,
     epoch: Epoch,
@@ -27,14 +27,14 @@ impl Counts {
 }
 
 /// One gateway's counts at the start of the window, and its latest.
-#[derive(Clone, Debug, Serialize, Deserialize)]
+#[derive(Clone, Debug, Encode, Decode)]
 struct Feed {
     first: Counts,
     last: Counts,
 }
 
 /// The feeds of all groups.
-#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, Encode, Decode)]
 pub(super) struct GatewayFeeds(SortedMap<GroupName, SortedMap<GatewayName, Feed>>);
 
 impl GatewayFeeds {

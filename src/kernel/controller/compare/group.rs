@@ -2,7 +2,7 @@
 
 use std::hash::{DefaultHasher, Hash as _, Hasher as _};
 
-use serde::{Deserialize, Serialize};
+use biplane_wire::{Decode, Encode};
 
 use super::load::{Carried, Load, Unit};
 use super::shown::{MeasuredBy, Measurement};
@@ -21,7 +21,7 @@ pub(super) fn compared_services(group: &Group) -> impl Iterator<Item = &ServiceN
 }
 
 /// What users sent to both planes in one window.
-#[derive(Clone, Copy, Debug, Default, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, Default, Encode, Decode)]
 pub(super) struct Traffic {
     /// Thousandths a second.
     pub(super) rates: [u64; 2],
@@ -46,7 +46,7 @@ pub(super) struct Observed {
 }
 
 /// A reading in twelve bytes: microseconds or zero, requests, failures.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Encode, Decode)]
 struct Last([u32; 3]);
 
 impl Last {
@@ -66,7 +66,7 @@ impl Last {
 }
 
 /// The comparison by one source, and its last readings.
-#[derive(Clone, Debug, Serialize, Deserialize)]
+#[derive(Clone, Debug, Encode, Decode)]
 struct Source {
     by: MeasuredBy,
     comparison: Comparison,
@@ -130,7 +130,7 @@ pub(super) struct Found<'a> {
 }
 
 /// One group.
-#[derive(Clone, Debug, Serialize, Deserialize)]
+#[derive(Clone, Debug, Encode, Decode)]
 pub(super) struct Compared {
     pub(super) name: GroupName,
     /// A hash of the settings that the measurements depend on.

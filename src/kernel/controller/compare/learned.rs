@@ -3,7 +3,7 @@
 use std::hash::{DefaultHasher, Hash as _, Hasher as _};
 use std::sync::Arc;
 
-use serde::{Deserialize, Serialize};
+use biplane_wire::{Decode, Encode, json};
 
 use super::group::Compared;
 use crate::kernel::domain::PlaneName;
@@ -15,7 +15,7 @@ use crate::kernel::ledger::{Cluster, Ledger};
 const LEAST_LOAD: u64 = 1_000;
 
 /// The usual differences between the planes, the ranges of 28 days, and the loads that each plane has served.
-#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, Encode, Decode)]
 pub struct Learned {
     /// In the order of their names.
     pub(super) groups: Vec<Arc<Compared>>,
@@ -36,7 +36,7 @@ impl Learned {
 
     /// For a file.
     pub fn to_json(&self) -> Vec<u8> {
-        serde_json::to_vec(self).expect("names, numbers and lists are all JSON")
+        json::to_vec(self).expect("names, numbers and lists are all JSON")
     }
 
     /// Reads what [`Self::to_json`] wrote. Its findings do not count until the next window confirms them.

@@ -2,7 +2,7 @@
 
 use std::collections::VecDeque;
 
-use serde::{Deserialize, Serialize};
+use biplane_wire::{Decode, Encode};
 
 use crate::kernel::insight::{Capacity, Range, Room, Unusual};
 
@@ -10,7 +10,7 @@ use crate::kernel::insight::{Capacity, Range, Room, Unusual};
 const STEADY_WINDOWS: usize = 5;
 
 /// What a load counts.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode)]
 pub(super) enum Unit {
     /// Requests, from a query.
     Requests,
@@ -28,7 +28,7 @@ impl Unit {
 }
 
 /// One window, by plane.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode)]
 pub(super) struct Carried {
     /// Thousandths a second.
     pub(super) rates: [u64; 2],
@@ -43,7 +43,7 @@ impl Carried {
 }
 
 /// Rates are in thousandths a second.
-#[derive(Clone, Debug, Serialize, Deserialize)]
+#[derive(Clone, Debug, Encode, Decode)]
 pub(super) struct Load {
     unit: Unit,
     recent: VecDeque<Carried>,

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use serde::{Deserialize, Serialize};
+use biplane_wire::{Decode, Encode};
 
 use super::gateways::GatewayFeeds;
 use super::group::{Observed, Traffic, compared_services};
@@ -19,7 +19,7 @@ use crate::kernel::ledger::{self, Cluster, Group};
 use crate::kernel::shift;
 
 /// A window that has ended, and whose groups are judged a few at a time.
-#[derive(Clone, Debug, Serialize, Deserialize)]
+#[derive(Clone, Debug, Encode, Decode)]
 struct Closed {
     checks: SortedMap<ServiceName, [Reading; 2]>,
     queries: Results,
@@ -29,7 +29,7 @@ struct Closed {
 }
 
 /// This controller's comparison of the planes.
-#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, Encode, Decode)]
 pub(crate) struct Comparing {
     learned: Arc<Learned>,
     /// What an earlier process has learned. It is kept until the first window ends: a start applies old configurations again.

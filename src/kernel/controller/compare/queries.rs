@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use serde::{Deserialize, Serialize};
+use biplane_wire::{Decode, Encode};
 
 use super::group::Traffic;
 use crate::kernel::controller::{Effect, EffectId, Receipt, ReceiptOutcome, Sink};
@@ -11,7 +11,7 @@ use crate::kernel::insight::Reading;
 use crate::kernel::ledger::{Cluster, Metric, MetricSource};
 
 /// A query that is under way.
-#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, Encode, Decode)]
 struct Asked {
     effect: EffectId,
     metric: Metric,
@@ -20,7 +20,7 @@ struct Asked {
 }
 
 /// One service on one plane, in millionths: of a second, and of requests a second.
-#[derive(Clone, Copy, Debug, Default, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, Default, Encode, Decode)]
 struct Values {
     latency: Option<u64>,
     requests: Option<u64>,
@@ -28,7 +28,7 @@ struct Values {
 }
 
 /// The results of one window.
-#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, Encode, Decode)]
 pub(super) struct Results {
     values: SortedMap<ServiceName, [Values; 2]>,
     /// By plane: whether the query for failures was answered. A service without a sample then has none.
@@ -67,7 +67,7 @@ impl Results {
 }
 
 /// The queries of the open window.
-#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, Encode, Decode)]
 pub(super) struct Queries {
     /// None until they are ordered.
     asked: Option<Vec<Asked>>,

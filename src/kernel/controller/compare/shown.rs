@@ -1,14 +1,14 @@
 //! The comparison of the planes as the API serves it.
 
+use biplane_wire::{Decode, Encode};
 use schemars::JsonSchema;
-use serde::{Deserialize, Serialize};
 
 use crate::kernel::domain::{
     GroupName, PlaneName, Reasons, ServiceName, SortedMap, WallTime, named,
 };
 
 /// What the comparison says about a group.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
 #[serde(rename_all = "kebab-case")]
 pub enum ComparisonResult {
     /// The usual difference between the planes is not known yet.
@@ -31,7 +31,7 @@ impl ComparisonResult {
 }
 
 /// Whether a switchover would help the users.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
 pub struct Advice {
     /// Absent if that is not known.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -44,7 +44,7 @@ pub struct Advice {
 }
 
 /// The result for one group. It has more than `result` if that is unusual, or if many requests of users fail.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
 pub struct ComparisonSummary {
     /// What the controller that answered has found.
     pub result: ComparisonResult,
@@ -89,7 +89,7 @@ impl ComparisonSummary {
 named! {
     /// Where measurements come from.
     #[derive(
-        Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, JsonSchema,
+        Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Encode, Decode, JsonSchema,
     )]
     pub enum MeasuredBy {
         /// The health checks of the controller.
@@ -102,7 +102,7 @@ named! {
 }
 
 /// One service on one plane in the last window.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
 pub struct Measurement {
     /// The median response time in microseconds; absent without a successful response.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -114,7 +114,7 @@ pub struct Measurement {
 }
 
 /// One service on both planes.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
 pub struct ServiceMeasured {
     /// The service. Gateways measure a group as a whole, under the name of its first service.
     pub service: ServiceName,
@@ -125,7 +125,7 @@ pub struct ServiceMeasured {
 }
 
 /// Whether the standby plane can carry a group for the next hour.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
 pub struct Capacity {
     /// `requests` with a query for them, else `connections` at gateways. The figures count thousandths of these a second.
     pub unit: String,
@@ -140,7 +140,7 @@ pub struct Capacity {
 }
 
 /// Everything that the comparison knows about one group: `GET /v1/comparison/{name}`.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
 pub struct GroupComparison {
     /// The group.
     pub group: GroupName,

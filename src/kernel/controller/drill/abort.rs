@@ -2,7 +2,7 @@
 
 use std::collections::VecDeque;
 
-use serde::{Deserialize, Serialize};
+use biplane_wire::{Decode, Encode};
 
 use crate::kernel::controller::retry::Retry;
 use crate::kernel::controller::shift::compare::Shifting;
@@ -13,7 +13,7 @@ use crate::kernel::drill::{AbortRule, State};
 use crate::kernel::ledger::Command;
 
 /// What a leader remembers of one drill that is away.
-#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, Encode, Decode)]
 struct Watched {
     /// What gateways had lost of its group when it was first seen there.
     lost: u64,
@@ -45,7 +45,7 @@ impl Watched {
 }
 
 /// The drills that are away and have abort conditions.
-#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, Encode, Decode)]
 pub(crate) struct Watching(SortedMap<DrillId, Watched>);
 
 impl Watching {

@@ -1,7 +1,7 @@
 //! When a schedule is next due.
 
+use biplane_wire::{Decode, Encode};
 use schemars::JsonSchema;
-use serde::{Deserialize, Serialize};
 
 use crate::kernel::domain::{FreezeName, GroupName, WallTime};
 use crate::kernel::ledger::Ledger;
@@ -11,7 +11,7 @@ use crate::kernel::schedule::{Schedule, Written};
 pub(crate) const BARRED_LOOKED_AT: usize = 1_000;
 
 /// When the next drill of a group is due by its schedule.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
 pub struct NextDrill {
     /// When.
     pub at: WallTime,

@@ -2,8 +2,8 @@
 
 use std::sync::Arc;
 
+use biplane_wire::{Decode, Encode};
 use schemars::JsonSchema;
-use serde::{Deserialize, Serialize};
 
 use crate::kernel::controller::{Context, SwitchoverRecord, View};
 use crate::kernel::domain::{
@@ -15,7 +15,7 @@ use crate::kernel::ledger::{self, Group, Ledger, Mode};
 use crate::kernel::switchover::Switchover;
 
 /// What a drill would do now.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
 pub struct DrillPlan {
     /// The group.
     pub group: GroupName,
@@ -35,7 +35,7 @@ pub struct DrillPlan {
 }
 
 /// A drill with the records of its switchovers: `GET /v1/drills/{id}`.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
 pub struct DrillReport {
     /// The drill.
     #[serde(flatten)]

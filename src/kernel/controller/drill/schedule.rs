@@ -3,7 +3,7 @@
 
 use std::time::Duration;
 
-use serde::{Deserialize, Serialize};
+use biplane_wire::{Decode, Encode};
 
 use crate::kernel::controller::member::health::Cards;
 use crate::kernel::controller::{Context, Sink, limits};
@@ -17,7 +17,7 @@ use crate::kernel::schedule::Schedule;
 /// What was proposed and has not come into the log by then is proposed again.
 const AGAIN: Duration = Duration::from_secs(5);
 
-#[derive(Clone, Debug, Serialize, Deserialize)]
+#[derive(Clone, Debug, Encode, Decode)]
 struct Due {
     /// Of this configuration, after this time.
     of: (u64, WallTime),
@@ -28,7 +28,7 @@ struct Due {
 }
 
 /// What a leader remembers of schedules: to read a calendar every second would cost more than it tells.
-#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, Encode, Decode)]
 pub(crate) struct Schedules {
     groups: SortedMap<GroupName, Due>,
     freezes: SortedMap<FreezeName, Due>,

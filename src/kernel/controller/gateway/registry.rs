@@ -2,14 +2,14 @@
 
 use std::sync::Arc;
 
-use serde::{Deserialize, Serialize};
+use biplane_wire::{Decode, Encode};
 
 use crate::kernel::controller::{Context, GatewayReport, GatewaysShown, Level, Sink, limits};
 use crate::kernel::domain::{Epoch, GatewayName, GroupName, Moment, SortedMap, SortedSet};
 use crate::kernel::ledger::{AlarmKind, Ledger};
 
 /// That a gateway follows older routes than those in force.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 pub(crate) struct Behind {
     /// Of how many groups.
     pub(crate) groups: usize,
@@ -20,7 +20,7 @@ pub(crate) struct Behind {
 }
 
 /// A gateway's last word, and when it was heard.
-#[derive(Clone, Debug, Serialize, Deserialize)]
+#[derive(Clone, Debug, Encode, Decode)]
 pub(crate) struct GatewayHeard {
     pub(crate) report: GatewayReport,
     pub(crate) at: Moment,
@@ -33,7 +33,7 @@ pub(crate) struct GatewayHeard {
 }
 
 /// That a gateway follows a newer epoch than the route has.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 pub(crate) struct Newer {
     /// Of how many groups.
     pub(crate) groups: usize,
@@ -43,7 +43,7 @@ pub(crate) struct Newer {
 }
 
 /// The gateways that this member has heard, directly or through another member.
-#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, Encode, Decode)]
 pub(crate) struct Gateways {
     heard: SortedMap<GatewayName, GatewayHeard>,
     /// Gateways that an alarm names, and that have signed off since.

@@ -1,13 +1,13 @@
 //! The first configuration of a new cluster: the leader logs its own cluster file, and then the file's text.
 
-use serde::{Deserialize, Serialize};
+use biplane_wire::{Decode, Encode};
 
 use crate::kernel::controller::member::cluster_file::ClusterFile;
 use crate::kernel::controller::{Context, Level, Sink, limits};
 use crate::kernel::domain::Moment;
 use crate::kernel::ledger::{Command, RECONFIGURE_SINCE};
 
-#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, Encode, Decode)]
 pub(super) struct Bootstrap {
     /// Whether the wait for the other members was logged.
     waits_for_all: bool,

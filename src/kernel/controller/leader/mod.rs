@@ -6,7 +6,7 @@ mod on_applied;
 
 use std::sync::Arc;
 
-use serde::{Deserialize, Serialize};
+use biplane_wire::{Decode, Encode};
 
 use super::alarm::raise::Alarming;
 use super::alarm::send::Notifying;
@@ -44,7 +44,7 @@ use bootstrap::Bootstrap;
 use office::Office;
 
 /// Passes time, receipts and applied entries to the parts that only a leader runs.
-#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, Encode, Decode)]
 pub(crate) struct Leader {
     office: Office,
     liveness: Liveness,

@@ -1,6 +1,6 @@
 //! The leader's hold on the log: it stamps entries with ledger time, and keeps that time moving while something waits for it.
 
-use serde::{Deserialize, Serialize};
+use biplane_wire::{Decode, Encode};
 
 use crate::kernel::consensus::{Consensus, Membership, NotProposed};
 use crate::kernel::controller::lease::waits::LeaseWaits;
@@ -9,7 +9,7 @@ use crate::kernel::controller::{Context, Level, Measure, Output, Sink, limits};
 use crate::kernel::domain::{LedgerTime, Moment};
 use crate::kernel::ledger::{self, Command, Envelope, FORMAT, Ledger};
 
-#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, Encode, Decode)]
 pub(super) struct Office {
     /// When this leader took office, and the ledger's time then. `None` while it does not lead.
     base: Option<(Moment, LedgerTime)>,

@@ -3,7 +3,7 @@
 
 use std::sync::Arc;
 
-use serde::{Deserialize, Serialize};
+use biplane_wire::{Decode, Encode};
 
 use super::waits::LeaseWaits;
 use crate::kernel::controller::question::standby::is_up_by_reports;
@@ -25,7 +25,7 @@ type Fences = SortedMap<GroupName, u64>;
 type Key = (DeviceName, HostName);
 
 /// How far a request is.
-#[derive(Clone, Copy, Debug, Default, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, Default, Encode, Decode)]
 enum Stage {
     /// Nothing is under way.
     #[default]
@@ -43,7 +43,7 @@ enum Stage {
 }
 
 /// One host that a device is to cut off.
-#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, Encode, Decode)]
 struct Request {
     fences: Fences,
     stage: Stage,
@@ -53,7 +53,7 @@ struct Request {
 }
 
 /// The leader's requests to fencing devices.
-#[derive(Clone, Debug, Serialize, Deserialize)]
+#[derive(Clone, Debug, Encode, Decode)]
 pub(crate) struct Devices {
     #[serde(with = "pairs")]
     by_host: SortedMap<Key, Request>,

@@ -1,6 +1,6 @@
 //! The leader's timers for exclusive groups: switchovers that wait for holders, and seats that wait to be freed.
 
-use serde::{Deserialize, Serialize};
+use biplane_wire::{Decode, Encode};
 
 use super::waits::LeaseWaits;
 use crate::kernel::controller::switchover::steps::Steps;
@@ -13,7 +13,7 @@ use crate::kernel::mutants::{self, Mutant};
 use crate::kernel::switchover::State;
 
 /// What each switchover of an exclusive group waits for.
-#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, Encode, Decode)]
 pub(crate) struct Fencing {
     /// Switchovers of this leader that wait for a time to come, and which.
     waiting: SortedMap<SwitchoverId, Moment>,
@@ -87,7 +87,7 @@ impl Fencing {
 }
 
 /// Frees the seats of removed holders, and the names of removed groups.
-#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, Encode, Decode)]
 pub(crate) struct SeatRelease {
     look_at: Moment,
     /// Groups with a command that was proposed and is not applied.

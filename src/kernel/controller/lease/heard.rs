@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use serde::{Deserialize, Serialize};
+use biplane_wire::{Decode, Encode};
 
 use crate::kernel::controller::limits;
 use crate::kernel::domain::{Moment, SortedMap, pairs};
@@ -10,7 +10,7 @@ use crate::kernel::lease::limits::STANDS_BY;
 use crate::kernel::lease::{Holder, Seat, Tenure};
 
 /// When holders were heard last: what this process heard, and what others told it.
-#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, Encode, Decode)]
 pub struct HoldersHeard(#[serde(with = "pairs")] pub(crate) SortedMap<Holder, Moment>);
 
 /// Who judges by that whether an agent is silent, and when.

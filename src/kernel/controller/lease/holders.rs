@@ -3,7 +3,7 @@
 
 use std::sync::Arc;
 
-use serde::{Deserialize, Serialize};
+use biplane_wire::{Decode, Encode};
 
 use super::heard::Listener;
 use crate::kernel::controller::member::peers::Peers;
@@ -18,7 +18,7 @@ use crate::kernel::lease::{
 use crate::kernel::ledger::{DRILLS_SINCE, Ledger};
 
 /// The holders that were heard, and those of them that the other members have yet to learn of.
-#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, Encode, Decode)]
 pub(crate) struct Holders {
     heard: Arc<HoldersHeard>,
     untold: SortedSet<Holder>,

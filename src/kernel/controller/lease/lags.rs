@@ -1,7 +1,7 @@
 //! How far the other plane of an exclusive group is behind, asked while no switchover is under way: when the source has died
 //! nobody may be able to say it any more, and what was said last is all that a person has to go by.
 
-use serde::{Deserialize, Serialize};
+use biplane_wire::{Decode, Encode};
 
 use crate::kernel::controller::retry::Retry;
 use crate::kernel::controller::switchover::hooks::receipt_of;
@@ -11,7 +11,7 @@ use crate::kernel::ledger::{self, Command, Ledger};
 use crate::kernel::switchover::{Hook, Replication};
 
 /// What a leader remembers of one group.
-#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, Encode, Decode)]
 struct Asked {
     retry: Retry,
     /// The plane that the current run asks about.
@@ -21,7 +21,7 @@ struct Asked {
 }
 
 /// Polls the replication lag of each group that has a program for it.
-#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, Encode, Decode)]
 pub(crate) struct Lags {
     by_group: SortedMap<GroupName, Asked>,
     look_at: Moment,

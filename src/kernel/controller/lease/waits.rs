@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use serde::{Deserialize, Serialize};
+use biplane_wire::{Decode, Encode};
 
 use crate::kernel::controller::{Context, limits};
 use crate::kernel::domain::{GroupName, Moment, Reason, SortedSet, reasons};
@@ -12,7 +12,7 @@ use crate::kernel::mutants::{self, Mutant};
 use crate::kernel::switchover::Event;
 
 /// Every member keeps these times, so that a new leader need not wait from the start.
-#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, Encode, Decode)]
 pub(crate) struct LeaseWaits(Notes);
 
 impl LeaseWaits {

@@ -4,7 +4,7 @@
 //! digest of it now and then; one that stands alone against a majority has a fault (of memory, of disk, of its build) and
 //! leaves consensus before it can lead. A log that this version cannot apply as others do makes it leave too.
 
-use serde::{Deserialize, Serialize};
+use biplane_wire::{Decode, Encode};
 
 use super::peers::Peers;
 use crate::kernel::controller::peer::PeerMessage;
@@ -13,7 +13,7 @@ use crate::kernel::domain::{MemberId, Moment, SortedMap};
 use crate::kernel::ledger::{Command, Envelope, FORMAT, Ledger};
 
 /// Compares digests and rulesets. An error from any method says why this member must leave consensus.
-#[derive(Clone, Debug, Serialize, Deserialize)]
+#[derive(Clone, Debug, Encode, Decode)]
 pub(crate) struct Agreement {
     /// By log index and member: hex of the state's digest there.
     digests: SortedMap<u64, SortedMap<MemberId, String>>,

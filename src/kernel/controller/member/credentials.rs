@@ -1,7 +1,7 @@
 //! Alarms about the certificates and tokens that controllers see. Only the leader raises alarms, and a client may use any
 //! controller, so each controller sends what it sees to the others.
 
-use serde::{Deserialize, Serialize};
+use biplane_wire::{Decode, Encode};
 
 use super::peers::Peers;
 use crate::kernel::controller::alarm::conditions::Conditions;
@@ -16,7 +16,7 @@ const REPORTS_SINCE: u32 = 9;
 const DAY_MS: u64 = 86_400_000;
 
 /// The reports of all controllers.
-#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, Encode, Decode)]
 pub(crate) struct Credentials {
     own: CredentialReport,
     /// The report of each other controller, and when it arrived.

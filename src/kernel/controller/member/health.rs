@@ -4,7 +4,7 @@
 use std::collections::VecDeque;
 use std::sync::Arc;
 
-use serde::{Deserialize, Serialize};
+use biplane_wire::{Decode, Encode};
 
 use super::peers::Peers;
 use crate::kernel::controller::peer::PeerMessage;
@@ -15,7 +15,7 @@ use crate::kernel::domain::{MemberId, MemberName, Moment, Reason, SortedMap, Wal
 const CARDS_SINCE: u32 = 2;
 
 /// What one member told of itself.
-#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, Encode, Decode)]
 struct Told {
     /// The smallest difference of clocks in each of the last spans of time, and when the span began.
     clocks: VecDeque<(Moment, i64)>,
@@ -49,7 +49,7 @@ impl Told {
 }
 
 /// What was told, and when to tell next.
-#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, Encode, Decode)]
 pub(crate) struct Cards {
     /// When this member's own certificate expires.
     certificate_until: Option<WallTime>,

@@ -10,7 +10,7 @@
 use std::collections::VecDeque;
 use std::time::Duration;
 
-use serde::{Deserialize, Serialize};
+use biplane_wire::{Decode, Encode};
 
 use crate::kernel::controller::{Context, Level, Sink};
 use crate::kernel::domain::Moment;
@@ -27,13 +27,13 @@ pub(crate) const BEHIND: &str =
     "this node receives messages, but no log entries: it shows what it last knew";
 
 /// How far another member was when it was ahead of this node.
-#[derive(Clone, Copy, Debug, Default, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, Default, Encode, Decode)]
 struct FurthestMember {
     index: u64,
     since: Moment,
 }
 
-#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, Encode, Decode)]
 pub(crate) struct Participation {
     /// Writes under way: their numbers, and when they were ordered.
     persists: VecDeque<(u64, Moment)>,

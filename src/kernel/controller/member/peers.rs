@@ -1,12 +1,12 @@
 //! What the other members and observers last said of themselves.
 
+use biplane_wire::{Decode, Encode};
 use bytes::Bytes;
-use serde::{Deserialize, Serialize};
 
 use crate::kernel::controller::{Context, Level, Sink};
 use crate::kernel::domain::{MemberId, Moment, SortedMap, SortedSet};
 
-#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, Encode, Decode)]
 pub(crate) struct Peers {
     heard: SortedMap<MemberId, Moment>,
     apart: SortedSet<MemberId>,

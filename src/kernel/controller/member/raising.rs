@@ -3,7 +3,7 @@
 //! The wait is not in the log, whose bytes older members must understand. Each member counts for itself, and a restart counts
 //! from the beginning. So the wait can only be longer than it was set.
 
-use serde::{Deserialize, Serialize};
+use biplane_wire::{Decode, Encode};
 
 use super::peers::Peers;
 use crate::kernel::controller::alarm::conditions::Conditions;
@@ -19,7 +19,7 @@ pub(crate) const fn newest_ruleset() -> u32 {
 }
 
 /// This member's setting, and what it has seen of the versions of all.
-#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, Encode, Decode)]
 pub(crate) struct Raising {
     raise: Raise,
     /// A ruleset above the one in force that every member knows, and since when.

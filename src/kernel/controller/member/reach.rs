@@ -1,14 +1,14 @@
 //! Members that are heard and take no part in consensus: nothing that the leader sends gets to them, or they stay behind the log.
 //! They look alive, and the loss of one more member may end the quorum.
 
-use serde::{Deserialize, Serialize};
+use biplane_wire::{Decode, Encode};
 
 use super::peers::Peers;
 use crate::kernel::controller::{Context, limits};
 use crate::kernel::domain::{MemberId, Moment, Reason, SortedMap, reasons};
 
 /// What the leader remembers of a member that it hears.
-#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, Encode, Decode)]
 struct Reached {
     /// When it last answered a message of consensus.
     answered: Moment,
@@ -17,7 +17,7 @@ struct Reached {
 }
 
 /// The progress of each member that the leader hears.
-#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, Encode, Decode)]
 pub(crate) struct Reach(SortedMap<MemberId, Reached>);
 
 impl Reach {

@@ -1,6 +1,6 @@
 //! The leader takes a replacement from step to step. Everything that matters is in the ledger, so any leader can go on.
 
-use serde::{Deserialize, Serialize};
+use biplane_wire::{Decode, Encode};
 
 use super::health::card_warnings;
 use super::peers::Peers;
@@ -98,7 +98,7 @@ pub(crate) enum Due {
 }
 
 /// How the learner keeps up, as this leader sees it.
-#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, Encode, Decode)]
 struct Steady {
     plan: u64,
     since: Moment,
@@ -106,7 +106,7 @@ struct Steady {
     mark: (u64, Moment),
 }
 
-#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, Encode, Decode)]
 pub(crate) struct Replacing {
     steady: Option<Steady>,
     /// Since when this leader has tried to hand over.

@@ -1,6 +1,6 @@
 //! Alarms about backups and restores. Only the leader raises alarms, so each controller sends its report to the others.
 
-use serde::{Deserialize, Serialize};
+use biplane_wire::{Decode, Encode};
 
 use super::peers::Peers;
 use crate::kernel::controller::alarm::conditions::Conditions;
@@ -11,7 +11,7 @@ use crate::kernel::domain::{MemberId, Moment, Reason, SortedMap, reasons};
 use crate::kernel::ledger::{AlarmKind, RESTORE_SINCE, TOKENS_RESTORED};
 
 /// The reports of all controllers.
-#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, Encode, Decode)]
 pub(crate) struct Upkeep {
     own: UpkeepReport,
     /// The report of each other controller, and when it arrived.

@@ -3,7 +3,7 @@
 
 use std::sync::Arc;
 
-use serde::{Deserialize, Serialize};
+use biplane_wire::{Decode, Encode, json};
 
 use super::turn::LocalObserver;
 use crate::kernel::controller::member::peers::Peers;
@@ -14,7 +14,7 @@ use crate::kernel::health::Seen;
 use crate::kernel::ledger::{ALARMS_SINCE, votes_on_health};
 
 /// One group that is being explained.
-#[derive(Clone, Debug, Serialize, Deserialize)]
+#[derive(Clone, Debug, Encode, Decode)]
 struct Wanted {
     request: RequestId,
     waiting: SortedSet<MemberId>,
@@ -24,7 +24,7 @@ struct Wanted {
 }
 
 /// Requests for an explanation that wait for other observers.
-#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, Encode, Decode)]
 pub(crate) struct Explaining {
     counter: u64,
     wanted: SortedMap<u64, Wanted>,
@@ -72,7 +72,7 @@ impl Explaining {
             return;
         }
         // A newer version may tell more than this one reads; what it cannot read at all is left out.
-        if let Ok(seen) = serde_json::from_str::<Seen>(seen) {
+        if let Ok(seen) = json::from_str::<Seen>(seen) {
             wanted.seen.insert(from, Arc::new(seen));
         }
     }

@@ -1,12 +1,12 @@
 //! The leader takes the votes from observers that fall silent.
 
-use serde::{Deserialize, Serialize};
+use biplane_wire::{Decode, Encode};
 
 use crate::kernel::controller::{Context, Sink};
 use crate::kernel::domain::{MemberId, Moment, SortedMap};
 use crate::kernel::ledger::Command;
 
-#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, Encode, Decode)]
 pub(crate) struct Liveness {
     heard: SortedMap<MemberId, Moment>,
     /// At this log index, no observer can fall silent before this time.

@@ -1,7 +1,7 @@
 //! What one observer has to say, and what of it the ledger lacks. The same for a controller, which compares with its own
 //! ledger, and for an observer beside the members, which compares with what they tell it.
 
-use serde::{Deserialize, Serialize};
+use biplane_wire::{Decode, Encode};
 
 use super::retransmit::Outgoing;
 use crate::kernel::domain::{
@@ -38,7 +38,7 @@ impl ObserverView<'_> {
 }
 
 /// One open question at this observer.
-#[derive(Clone, Debug, Serialize, Deserialize)]
+#[derive(Clone, Debug, Encode, Decode)]
 struct Asked {
     /// When this process learned of it: probes begun later answer it.
     seen: Moment,
@@ -47,7 +47,7 @@ struct Asked {
 }
 
 /// What an observer remembers.
-#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, Encode, Decode)]
 pub(crate) struct OwnReports {
     seq: u64,
     asked: SortedMap<QuestionId, Asked>,

@@ -4,8 +4,8 @@
 //! the ledger holds of the observer's reports, which may be large and is left out while the observer knows it. Briefs
 //! that were lost are sent again: an observer says in every sign of life what it has taken.
 
+use biplane_wire::{Decode, Encode, json};
 use bytes::Bytes;
-use serde::{Deserialize, Serialize};
 
 use super::turn::services_of;
 use crate::kernel::controller::member::peers::Peers;
@@ -15,7 +15,7 @@ use crate::kernel::domain::{MemberId, Moment, SortedMap, read_json};
 use crate::kernel::ledger::{Command, Ledger};
 
 /// One standalone observer.
-#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, Encode, Decode)]
 struct RemoteObserver {
     /// What it last said of itself.
     present: Option<Present>,
@@ -42,7 +42,7 @@ impl RemoteObserver {
 }
 
 /// Keeps the configured standalone observers up to date.
-#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, Encode, Decode)]
 pub(crate) struct Briefs {
     visitors: SortedMap<MemberId, RemoteObserver>,
 }
@@ -91,7 +91,7 @@ impl Briefs {
     }
 
     /// It may report and vote, for itself.
-    pub(crate) fn on_words(&mut self, out: &mut Sink, from: MemberId, commands: &[Vec<u8>]) {
+    pub(crate) fn on_words(&mut self, out: &mut Sink, from: MemberId, commands: &[Bytes]) {
         for bytes in commands {
             match read_json::<Command>(bytes) {
                 Ok(
@@ -154,7 +154,7 @@ impl Briefs {
         let settings = (present.config != config && !on_its_way).then(|| {
             visitor.settings_sent = Some((config, now));
             let settings = cx.ledger.config().map(AsRef::as_ref);
-            serde_json::to_vec(&settings).expect("settings hold only text keys: all JSON")
+            json::to_vec(&settings).expect("settings hold only text keys: all JSON").into()
         });
         let news = visitor.reported > present.taken || present.taken == 0;
         let held = news.then(|| cx.ledger.observers().get(&id).cloned());

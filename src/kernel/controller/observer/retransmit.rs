@@ -3,13 +3,13 @@
 
 use std::time::Duration;
 
-use serde::{Deserialize, Serialize};
+use biplane_wire::{Decode, Encode};
 
 use crate::kernel::controller::limits;
 use crate::kernel::domain::{Moment, ServiceName, SortedMap, SortedSet, StatePair};
 
 /// States on their way to the ledger.
-#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, Encode, Decode)]
 pub(crate) struct Outgoing {
     /// Services that may differ from what the ledger holds.
     pub(crate) pending: SortedSet<ServiceName>,

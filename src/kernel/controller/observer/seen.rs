@@ -1,5 +1,6 @@
 //! What an observer has seen of services, to be told to others.
 
+use biplane_wire::json;
 use bytes::Bytes;
 
 use crate::kernel::controller::limits;
@@ -41,6 +42,6 @@ pub(crate) fn seen_of(prober: &Prober, config: &Cluster, group: &GroupName, now:
 
 /// The answer to a member that wants to know.
 pub(crate) fn seen_frame(ask: u64, seen: &Seen) -> Bytes {
-    let seen = serde_json::to_string(seen).expect("names, numbers and words are all JSON");
+    let seen = json::to_string(seen).expect("names, numbers and words are all JSON");
     PeerMessage::Seen { ask, seen }.encode()
 }

@@ -3,7 +3,7 @@
 
 use std::sync::Arc;
 
-use serde::{Deserialize, Serialize};
+use biplane_wire::{Decode, Encode};
 
 use super::own_reports::{ObserverView, OwnReports};
 use super::seen::seen_of;
@@ -17,7 +17,7 @@ use crate::kernel::ledger::{Cluster, Command, Ledger, Member};
 use crate::kernel::mutants::{self, Mutant};
 
 /// This member as an observer: its health checks, and what the ledger lacks of their results.
-#[derive(Clone, Debug, Serialize, Deserialize)]
+#[derive(Clone, Debug, Encode, Decode)]
 pub(crate) struct LocalObserver {
     prober: Prober,
     reports: OwnReports,

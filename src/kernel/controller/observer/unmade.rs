@@ -3,8 +3,8 @@
 
 use std::sync::Arc;
 
+use biplane_wire::{Decode, Encode, json};
 use bytes::Bytes;
-use serde::{Deserialize, Serialize};
 
 use super::seen::{seen_frame, unmade_of};
 use super::turn::LocalObserver;
@@ -22,7 +22,7 @@ use crate::kernel::ledger::{ALARMS_SINCE, AlarmKind, Cluster, Ledger};
 pub(crate) const UNASKED: u64 = 0;
 
 /// When an observer tells it.
-#[derive(Clone, Copy, Debug, Default, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, Default, Encode, Decode)]
 pub(crate) struct Telling {
     due: Moment,
     /// Whether something could not be made when it was told last.
@@ -60,7 +60,7 @@ struct Gathered {
 }
 
 /// What the observers told.
-#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, Encode, Decode)]
 pub(crate) struct Unmade {
     #[serde(with = "crate::kernel::domain::as_text")]
     told: SortedMap<MemberId, (Moment, Arc<Seen>)>,
@@ -84,7 +84,7 @@ impl Unmade {
     /// Another observer tells which of its checks it cannot make.
     pub(crate) fn on_told(&mut self, cx: &Context, out: &mut Sink, from: MemberId, seen: &str) {
         // What a newer version tells and this one cannot read is left out.
-        let Ok(seen) = serde_json::from_str::<Seen>(seen) else { return };
+        let Ok(seen) = json::from_str::<Seen>(seen) else { return };
         out.view_changed();
         if seen.is_empty() {
             self.told.remove(&from);

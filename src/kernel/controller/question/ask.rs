@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use serde::{Deserialize, Serialize};
+use biplane_wire::{Decode, Encode};
 
 use super::times::AskTimes;
 use crate::kernel::controller::{Context, Sink, limits};
@@ -12,7 +12,7 @@ use crate::kernel::domain::{
 use crate::kernel::ledger::{self, Command, Evidence, Ledger};
 
 /// Pauses between questions about one group.
-#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, Encode, Decode)]
 pub(crate) struct Backoff {
     /// When the last question closed.
     closed: Moment,
@@ -21,7 +21,7 @@ pub(crate) struct Backoff {
 }
 
 /// Which groups the leader asks the observers about, and when.
-#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, Encode, Decode)]
 pub(crate) struct Questions {
     ask_at: AskTimes,
     backoff: SortedMap<GroupName, Backoff>,

@@ -1,11 +1,11 @@
 //! Groups that could not fail over now, because their other plane is down.
 
-use serde::{Deserialize, Serialize};
+use biplane_wire::{Decode, Encode};
 
 use crate::kernel::domain::{GroupName, PlaneName, Reason, SortedSet, reasons};
 use crate::kernel::ledger::{Evidence, Ledger};
 
-#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, Encode, Decode)]
 pub(crate) struct Standby(SortedSet<GroupName>);
 
 impl Standby {

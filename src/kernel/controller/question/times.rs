@@ -1,12 +1,12 @@
 //! Groups to be asked about, and when: looked up by name, and taken in the order of time. A leader looks for what is due in
 //! every turn, and ten thousand groups may wait.
 
-use serde::{Deserialize, Serialize};
+use biplane_wire::{Decode, Encode};
 
 use crate::kernel::domain::{GroupName, Moment, SortedMap, SortedSet};
 
 /// Each group stands in both, with the same time.
-#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, Encode, Decode)]
 pub(crate) struct AskTimes {
     of: SortedMap<GroupName, Moment>,
     order: SortedSet<(Moment, GroupName)>,

@@ -3,7 +3,7 @@
 
 use std::ops::ControlFlow;
 
-use serde::{Deserialize, Serialize};
+use biplane_wire::{Decode, Encode, json};
 use sha2::{Digest as _, Sha256};
 
 use super::configure::{configure_command, resend_after};
@@ -25,7 +25,7 @@ use crate::kernel::ledger::{
 use crate::kernel::switchover::Kind;
 
 /// One request under way.
-#[derive(Clone, Debug, Serialize, Deserialize)]
+#[derive(Clone, Debug, Encode, Decode)]
 struct Pending {
     principal: String,
     action: Action,
@@ -39,7 +39,7 @@ struct Pending {
 }
 
 /// The requests that wait for their answer.
-#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, Encode, Decode)]
 pub(crate) struct Requests {
     counter: u64,
     pending: SortedMap<RequestId, Pending>,
@@ -294,8 +294,8 @@ fn client_key(ledger: &Ledger, request: &ClientRequest) -> Option<ClientKey> {
         }
         Action::Configure(wish) if wish.dry_run => return None,
         // As for a switch, what a request is based on is not what it asks for.
-        Action::Configure(wish) => serde_json::to_vec(&(&wish.text, &wish.reason)),
-        action => serde_json::to_vec(action),
+        Action::Configure(wish) => json::to_vec(&(&wish.text, &wish.reason)),
+        action => json::to_vec(action),
     };
     Some(ClientKey::new(&request.principal, key, &body.expect("names and words are all JSON")))
 }
@@ -388,9 +388,9 @@ fn body_hash(switch: &SwitchRequest) -> String {
     let SwitchRequest { group, to, kind, reason, accept_loss, overrides, .. } = switch;
     let overrides = overrides.as_ref();
     let body = match (accept_loss, overrides.is_empty()) {
-        (None, true) => serde_json::to_vec(&(group, to, kind, reason)),
-        (Some(loss), true) => serde_json::to_vec(&(group, to, kind, reason, loss)),
-        (loss, false) => serde_json::to_vec(&(group, to, kind, reason, loss, overrides)),
+        (None, true) => json::to_vec(&(group, to, kind, reason)),
+        (Some(loss), true) => json::to_vec(&(group, to, kind, reason, loss)),
+        (loss, false) => json::to_vec(&(group, to, kind, reason, loss, overrides)),
     };
     let body = body.expect("names and words are all JSON");
     hex(&Sha256::digest(body))

@@ -1,7 +1,7 @@
 //! Failed logins: each node tells the leader how many its API turned away, now and then, so that they stand in the audit
 //! chain and wake somebody.
 
-use serde::{Deserialize, Serialize};
+use biplane_wire::{Decode, Encode};
 
 use crate::kernel::controller::alarm::conditions::Conditions;
 use crate::kernel::controller::sink::LeaderAt;
@@ -12,7 +12,7 @@ use crate::kernel::ledger::{self, ALARMS_SINCE, AlarmKind, Command};
 const DAY_MS: u64 = 86_400_000;
 
 /// What is not in the log yet.
-#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, Encode, Decode)]
 pub(crate) struct Logins {
     count: u64,
     from: String,

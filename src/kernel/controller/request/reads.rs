@@ -3,7 +3,7 @@
 
 use std::time::Duration;
 
-use serde::{Deserialize, Serialize};
+use biplane_wire::{Decode, Encode};
 
 use crate::kernel::consensus::ReadContext;
 use crate::kernel::controller::{Context, RequestId, limits};
@@ -13,7 +13,7 @@ use crate::kernel::mutants::{self, Mutant};
 /// A round without an answer may have been dropped: it is tried anew, under a new context.
 const ROUND_TIMEOUT: Duration = Duration::from_millis(300);
 
-#[derive(Clone, Debug, Serialize, Deserialize)]
+#[derive(Clone, Debug, Encode, Decode)]
 struct Round {
     context: ReadContext,
     began: Moment,
@@ -21,7 +21,7 @@ struct Round {
 }
 
 /// Rounds of reads.
-#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, Encode, Decode)]
 pub(crate) struct Reads {
     counter: u64,
     /// For the next round.

@@ -3,7 +3,7 @@
 //! Gateways count anew for each epoch of a route, and say all that they counted: so every member knows as much, and a new leader goes on
 //! where the old one was.
 
-use serde::{Deserialize, Serialize};
+use biplane_wire::{Decode, Encode};
 
 use crate::kernel::controller::peer::PeerMessage;
 use crate::kernel::controller::{Context, GatewayReport, Sink, SoFar, limits};
@@ -22,7 +22,7 @@ use crate::kernel::shift::{
 type Heard = SortedMap<GatewayName, SortedMap<GroupName, Traffic>>;
 
 /// The windows of one step.
-#[derive(Clone, Debug, Serialize, Deserialize)]
+#[derive(Clone, Debug, Encode, Decode)]
 struct Sampled {
     epoch: Epoch,
     /// When the last window ended.
@@ -53,7 +53,7 @@ impl Sampled {
 }
 
 /// What is known of the traffic of shifted groups.
-#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, Encode, Decode)]
 pub(crate) struct Shifting {
     heard: Heard,
     /// Of which step this leader has said how the planes compare, and when.

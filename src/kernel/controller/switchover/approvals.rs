@@ -3,14 +3,14 @@
 use std::ops::Bound;
 use std::sync::Arc;
 
-use serde::{Deserialize, Serialize};
+use biplane_wire::{Decode, Encode};
 
 use crate::kernel::controller::question::ask::Questions;
 use crate::kernel::controller::{Context, Sink, limits};
 use crate::kernel::domain::{AskId, Reason, reasons};
 use crate::kernel::ledger::{Ask, AskState, Command, Evidence, Ledger};
 
-#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, Encode, Decode)]
 pub(crate) struct Approvals {
     /// The next look continues after this request.
     looked_at: Option<AskId>,

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use serde::{Deserialize, Serialize};
+use biplane_wire::{Decode, Encode};
 
 use crate::kernel::controller::peer::PeerMessage;
 use crate::kernel::controller::{Context, Sink, limits};
@@ -13,7 +13,7 @@ use crate::kernel::ledger::HEALTH_SINCE;
 pub(crate) type AwaitedShown = SortedMap<SwitchoverId, Vec<String>>;
 
 /// What the leader said last.
-#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, Encode, Decode)]
 pub(crate) struct Awaited {
     shown: Arc<AwaitedShown>,
     next_look: Moment,

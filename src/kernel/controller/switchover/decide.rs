@@ -1,6 +1,6 @@
 //! When the leader decides: ballots changed, or time passed for a decision that is held.
 
-use serde::{Deserialize, Serialize};
+use biplane_wire::{Decode, Encode};
 
 use super::steps::Steps;
 use crate::kernel::controller::{Level, Sink, limits};
@@ -11,7 +11,7 @@ use crate::kernel::ledger::{self, ALARMS_SINCE, Command, Evidence, Ledger, Move}
 use crate::kernel::policy::{Decision, Hold};
 
 /// A decision that is held.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 pub(crate) enum Held {
     /// Ballots are on their way: only they, or the end of the time for them, change anything.
     Voting(LedgerTime),
@@ -20,7 +20,7 @@ pub(crate) enum Held {
 }
 
 /// Turns ballots into moves, approval requests or holds.
-#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, Encode, Decode)]
 pub(crate) struct Decisions {
     /// Groups whose ballots changed.
     dirty: SortedSet<GroupName>,

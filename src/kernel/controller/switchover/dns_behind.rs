@@ -1,7 +1,7 @@
 //! DNS servers that had not followed a switch when it was done. The leader asks each of them until it shows the route, and
 //! people are told of it meanwhile. The record of the switchover names them, so the next leader goes on.
 
-use serde::{Deserialize, Serialize};
+use biplane_wire::{Decode, Encode};
 
 use crate::kernel::controller::retry::Retry;
 use crate::kernel::controller::{Context, Effect, Receipt, ReceiptOutcome, Sink, limits};
@@ -11,7 +11,7 @@ use crate::kernel::domain::{
 use crate::kernel::ledger::{Ledger, WATCHED_SINCE};
 
 /// What a server said last.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 enum DnsAnswer {
     /// It was not asked yet.
     Nothing,
@@ -24,7 +24,7 @@ enum DnsAnswer {
 }
 
 /// One server.
-#[derive(Clone, Debug, Serialize, Deserialize)]
+#[derive(Clone, Debug, Encode, Decode)]
 struct Late {
     /// Of the newest of the switchovers that it had not followed.
     switchover: SwitchoverId,
@@ -34,7 +34,7 @@ struct Late {
 }
 
 /// The DNS servers that the leader keeps asking.
-#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, Encode, Decode)]
 pub(crate) struct DnsBehind {
     late: SortedMap<MemberId, Late>,
     /// Whether this leader has looked at the switchovers of those before it.

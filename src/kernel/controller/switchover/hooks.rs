@@ -3,7 +3,7 @@
 
 use std::sync::Arc;
 
-use serde::{Deserialize, Serialize};
+use biplane_wire::{Decode, Encode};
 
 use super::steps::Steps;
 use crate::kernel::controller::lease::waits::LeaseWaits;
@@ -15,7 +15,7 @@ use crate::kernel::ledger::{self, Command, HookReceipt, Ledger};
 use crate::kernel::switchover::{Hook, Replication, State, Switchover, parse_lag};
 
 /// One that runs, or was tried.
-#[derive(Clone, Debug, Serialize, Deserialize)]
+#[derive(Clone, Debug, Encode, Decode)]
 struct Running {
     hook: Hook,
     /// Of `replication`: the entry that fenced.
@@ -40,7 +40,7 @@ pub(crate) enum CatchUp {
 }
 
 /// The current hook of each switchover.
-#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, Encode, Decode)]
 pub(crate) struct RunningHooks {
     by_switchover: SortedMap<SwitchoverId, Running>,
 }

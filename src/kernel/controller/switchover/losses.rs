@@ -5,7 +5,7 @@
 
 use std::collections::VecDeque;
 
-use serde::{Deserialize, Serialize};
+use biplane_wire::{Decode, Encode};
 
 use crate::kernel::controller::gateway::registry::Gateways;
 use crate::kernel::controller::peer::PeerMessage;
@@ -17,7 +17,7 @@ use crate::kernel::ledger::{Command, DRILLS_SINCE, Ledger};
 type Counts = VecDeque<(Moment, u64)>;
 
 /// A switchover whose losses are not in the ledger yet.
-#[derive(Clone, Debug, Serialize, Deserialize)]
+#[derive(Clone, Debug, Encode, Decode)]
 struct Open {
     group: GroupName,
     /// What was lost before it.
@@ -29,14 +29,14 @@ struct Open {
 }
 
 /// What a gateway said last.
-#[derive(Clone, Debug, Serialize, Deserialize)]
+#[derive(Clone, Debug, Encode, Decode)]
 struct Said {
     incarnation: Incarnation,
     lost: SortedMap<GroupName, u64>,
 }
 
 /// What gateways lost, and for whom it is counted.
-#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, Encode, Decode)]
 pub(crate) struct Losses {
     said: SortedMap<GatewayName, Said>,
     counts: SortedMap<GroupName, Counts>,

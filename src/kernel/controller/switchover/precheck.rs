@@ -1,6 +1,6 @@
 //! Prechecks: fresh ballots must confirm the target before a switchover moves users.
 
-use serde::{Deserialize, Serialize};
+use biplane_wire::{Decode, Encode};
 
 use crate::kernel::controller::Sink;
 use crate::kernel::controller::question::ask::Questions;
@@ -16,7 +16,7 @@ pub(crate) enum Precheck {
     Failed(Reason),
 }
 
-#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, Encode, Decode)]
 pub(crate) struct Prechecks {
     /// Switchovers for which this leader has asked.
     asked: SortedSet<SwitchoverId>,

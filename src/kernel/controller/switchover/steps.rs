@@ -1,6 +1,6 @@
 //! The work queue of switchovers. Each step is proposed once, until it is applied or refused.
 
-use serde::{Deserialize, Serialize};
+use biplane_wire::{Decode, Encode};
 
 use crate::kernel::controller::Sink;
 use crate::kernel::domain::{GroupName, QuestionId, Reason, SortedMap, SortedSet, SwitchoverId};
@@ -8,7 +8,7 @@ use crate::kernel::ledger::{Command, FenceProof, Ledger};
 
 use crate::kernel::switchover::Event;
 
-#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, Encode, Decode)]
 pub(crate) struct Steps {
     /// Switchovers to drive in the next turn.
     due: SortedSet<SwitchoverId>,

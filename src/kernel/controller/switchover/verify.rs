@@ -12,7 +12,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use serde::{Deserialize, Serialize};
+use biplane_wire::{Decode, Encode};
 
 use super::awaited::AwaitedShown;
 use super::followers::{Followers, followers};
@@ -30,14 +30,14 @@ use crate::kernel::mutants::{self, Mutant};
 use crate::kernel::switchover::{Event, Switchover};
 
 /// One thing to be asked.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Encode, Decode)]
 enum Vantage {
     Dns(MemberId, String),
     FrontDoor(Endpoint),
 }
 
 /// One switchover that is being verified.
-#[derive(Clone, Debug, Serialize, Deserialize)]
+#[derive(Clone, Debug, Encode, Decode)]
 struct Verification {
     /// The leader had applied so much when it began: with that the route, whatever was decided before.
     since: u64,
@@ -58,7 +58,7 @@ struct Verification {
 }
 
 /// The switchovers that are being verified.
-#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, Encode, Decode)]
 pub(crate) struct Verifying {
     running: SortedMap<SwitchoverId, Verification>,
     /// Of them, those that something came for.

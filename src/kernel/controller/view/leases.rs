@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
+use biplane_wire::{Decode, Encode};
 use schemars::JsonSchema;
-use serde::{Deserialize, Serialize};
 
 use crate::kernel::domain::{
     DeviceName, Epoch, GroupName, HolderName, HostName, PlaneName, Reason, Reasons, WallTime,
@@ -54,7 +54,7 @@ impl Trouble {
 }
 
 /// The lease of an exclusive group: in `GET /v1/groups/{name}`.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
 pub struct LeaseStatus {
     /// What keeps a plane from acting after its lease: `cooperative`, `bounded`, `strong`.
     pub enforcement: String,
@@ -76,7 +76,7 @@ pub struct LeaseStatus {
 }
 
 /// An agent that never said that it had stopped.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
 pub struct UnreturnedStatus {
     /// What it is called.
     pub name: HolderName,
@@ -87,7 +87,7 @@ pub struct UnreturnedStatus {
 }
 
 /// A fence that stands.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
 pub struct FenceStatus {
     /// The plane that may act no more.
     pub plane: PlaneName,
@@ -101,7 +101,7 @@ pub struct FenceStatus {
 }
 
 /// A process with a seat.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
 pub struct HolderStatus {
     /// What it is called.
     pub name: HolderName,
@@ -129,7 +129,7 @@ pub struct HolderStatus {
 }
 
 /// One attempt to make sure that nobody acts any more on a host of the plane that was fenced: in a switchover's record.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
 pub struct FencingRecord {
     /// Which host.
     pub host: HostName,

@@ -1,7 +1,7 @@
 //! The replacement of a controller, for people.
 
+use biplane_wire::{Decode, Encode};
 use schemars::JsonSchema;
-use serde::{Deserialize, Serialize};
 
 use super::published::View;
 use crate::kernel::controller::member::replacing::Heard;
@@ -11,7 +11,7 @@ use crate::kernel::domain::{
 use crate::kernel::ledger::{ReplacementStep, Retired};
 
 /// `GET /v1/members/changes`.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
 pub struct MemberChanges {
     /// The id that the next new controller needs.
     pub next_id: MemberId,
@@ -28,7 +28,7 @@ pub struct MemberChanges {
 }
 
 /// A replacement under way.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
 pub struct ReplacementStatus {
     /// The id of the controller that leaves.
     pub replaces: MemberId,

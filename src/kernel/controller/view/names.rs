@@ -1,13 +1,13 @@
 //! What the names of all zones follow, as one controller tells another: enough to answer DNS as the teller does.
 
+use biplane_wire::{Decode, Encode};
 use schemars::JsonSchema;
-use serde::{Deserialize, Serialize};
 
 use super::published::View;
 use crate::kernel::domain::{GroupName, Route, SortedMap, SortedSet};
 
 /// The routes of all groups that have names, and the serials of the zones. The event `names` of `GET /v1/watch`.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Encode, Decode, JsonSchema)]
 pub struct NameTable {
     /// The log index of the last change of a route or the settings. The same number means the same table on every node.
     pub revision: u64,

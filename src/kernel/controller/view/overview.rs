@@ -2,8 +2,8 @@
 //!
 //! Nothing in it counts time, so two overviews are equal unless something has happened.
 
+use biplane_wire::{Decode, Encode};
 use schemars::JsonSchema;
-use serde::{Deserialize, Serialize};
 
 use super::status::{MemberStatus, PlaneStatus, SwitchoverRecord};
 use super::waiting::{AlarmStatus, AskStatus};
@@ -16,7 +16,7 @@ use crate::kernel::domain::{
 use crate::kernel::ledger::{LoggedEvent, Mode, PlacedBy};
 
 /// The state of the cluster on one screen.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
 pub struct Overview {
     /// The cluster's name.
     pub cluster: String,
@@ -51,7 +51,7 @@ pub struct Overview {
 }
 
 /// The `[goals]` of the configuration, in milliseconds from the start of a failure.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Encode, Decode, JsonSchema)]
 pub struct GoalsShown {
     /// Until the failure is detected.
     pub detect_ms: u64,
@@ -62,7 +62,7 @@ pub struct GoalsShown {
 }
 
 /// Totals of the whole cluster.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Encode, Decode, JsonSchema)]
 pub struct Counts {
     /// Groups.
     pub groups: usize,
@@ -88,7 +88,7 @@ pub struct Counts {
 }
 
 /// An approval request that waits for an answer.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
 pub struct OpenAsk {
     /// The request, without `left_ms`.
     pub ask: AskStatus,
@@ -99,7 +99,7 @@ pub struct OpenAsk {
 }
 
 /// How a gateway follows the routes.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
 pub struct GatewayRow {
     /// Its name.
     pub name: GatewayName,
@@ -110,7 +110,7 @@ pub struct GatewayRow {
 }
 
 /// A group in one line. Fields that `GET /v1/groups/{name}` has too mean the same.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
 pub struct GroupRow {
     /// Its name.
     pub name: GroupName,
@@ -154,7 +154,7 @@ pub struct GroupRow {
 }
 
 /// The critical services of a group on one plane.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
 pub struct PlaneHealth {
     /// The worst of their verdicts: `down`, `degraded`, `partial`, `no-data` or `up`.
     pub verdict: String,
@@ -171,7 +171,7 @@ pub struct PlaneHealth {
 }
 
 /// Which groups an overview lists.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Decode)]
 #[serde(default, deny_unknown_fields)]
 pub struct GroupPage {
     /// Only those whose name contains this text, in any case. A group with exactly this name comes first.
@@ -183,7 +183,7 @@ pub struct GroupPage {
 }
 
 /// An order of groups. Equal ones are sorted by name.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Deserialize)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Decode)]
 #[serde(rename_all = "lowercase")]
 pub enum GroupOrder {
     /// First those that wait for a person, then unhealthy ones, moving ones, those without a standby, and frozen ones.

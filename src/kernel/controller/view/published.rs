@@ -2,8 +2,8 @@
 
 use std::sync::Arc;
 
+use biplane_wire::{Decode, Encode};
 use schemars::JsonSchema;
-use serde::{Deserialize, Serialize};
 
 use crate::kernel::controller::compare::learned::Learned;
 use crate::kernel::controller::lease::heard::HoldersHeard;
@@ -78,7 +78,7 @@ pub struct View {
 }
 
 /// What changes too often to be published.
-#[derive(Clone, Debug, Serialize)]
+#[derive(Clone, Debug, Encode)]
 pub struct ReadDetails {
     /// This node's probes.
     pub prober: Prober,
@@ -87,7 +87,7 @@ pub struct ReadDetails {
 }
 
 /// What a member told of itself.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode)]
 pub struct MemberCard {
     /// By how much its wall clock is ahead of that of the node that shows it, as it seemed last; its message may have been
     /// late.
@@ -101,7 +101,7 @@ pub struct MemberCard {
 }
 
 /// What gateways follow: `GET /v1/routes`, and each event of `GET /v1/watch`.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Encode, Decode, JsonSchema)]
 pub struct RouteTable {
     /// Grows whenever the table changes; the same number means the same table on every node.
     pub revision: u64,
@@ -113,7 +113,7 @@ pub struct RouteTable {
 }
 
 /// One route that gateways carry.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
 pub struct RouteEntry {
     /// The group it follows.
     pub group: GroupName,

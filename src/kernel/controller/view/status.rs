@@ -1,7 +1,7 @@
 //! `status` and `explain` as data: the API serves these as they are, the command line prints them.
 
+use biplane_wire::{Decode, Encode};
 use schemars::JsonSchema;
-use serde::{Deserialize, Serialize};
 
 use super::leases::{FencingRecord, LeaseStatus};
 use crate::kernel::controller::compare::shown::{Advice, ComparisonSummary, GroupComparison};
@@ -17,7 +17,7 @@ use crate::kernel::shift::Tried;
 use crate::kernel::switchover::{Delay, Hook, KnownLag};
 
 /// `GET /v1/status`.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
 pub struct Status {
     /// The cluster's name.
     pub cluster: String,
@@ -61,7 +61,7 @@ pub struct Status {
 }
 
 /// One plane.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
 pub struct PlaneStatus {
     /// Its name.
     pub name: PlaneName,
@@ -78,7 +78,7 @@ pub struct PlaneStatus {
 }
 
 /// One member, or one observer beside the members.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
 pub struct MemberStatus {
     /// Raft id.
     pub id: MemberId,
@@ -113,7 +113,7 @@ pub struct MemberStatus {
 }
 
 /// One group.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
 pub struct GroupStatus {
     /// Its name.
     pub name: GroupName,
@@ -172,7 +172,7 @@ pub struct GroupStatus {
 }
 
 /// How far a plane's data is behind that of the plane that acts.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
 pub struct LagStatus {
     /// The plane that is behind.
     pub plane: PlaneName,
@@ -192,7 +192,7 @@ impl From<&KnownLag> for LagStatus {
 }
 
 /// One service.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
 pub struct ServiceStatus {
     /// Its name.
     pub name: ServiceName,
@@ -203,7 +203,7 @@ pub struct ServiceStatus {
 }
 
 /// One service on one plane.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
 pub struct ServiceOnPlane {
     /// What the quorum says: `up`, `degraded`, `down`, `partial`, `no-data`.
     pub verdict: String,
@@ -215,7 +215,7 @@ pub struct ServiceOnPlane {
 }
 
 /// One gateway.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
 pub struct GatewayStatus {
     /// Its name.
     pub name: GatewayName,
@@ -226,7 +226,7 @@ pub struct GatewayStatus {
 }
 
 /// One switchover, whole: `GET /v1/switchovers/{id}`.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
 pub struct SwitchoverRecord {
     /// Its id.
     pub id: String,
@@ -292,7 +292,7 @@ pub struct SwitchoverRecord {
 }
 
 /// The rules and conditions under which a switchover was decided.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Encode, Decode, JsonSchema)]
 pub struct DecisionRecord {
     /// The rules by which it was decided; absent in records of rulesets below 3, like the two that follow.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -306,7 +306,7 @@ pub struct DecisionRecord {
 }
 
 /// How a switchover hands the service over: enforcement, hooks and replication lag.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Encode, Decode, JsonSchema)]
 pub struct HandoverRecord {
     /// `cooperative`, `bounded` or `strong`: what keeps a plane of an exclusive group from acting after its lease, as the settings
     /// said when it was decided; absent for a shared group.
@@ -327,7 +327,7 @@ pub struct HandoverRecord {
 }
 
 /// What a switchover cost its users.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Encode, Decode, JsonSchema)]
 pub struct ImpactRecord {
     /// Connections that gateways lost for it, from 10 s before it began until 3 s after it ended; absent until then, and where no
     /// gateway carries the group.
@@ -345,7 +345,7 @@ pub struct ImpactRecord {
 }
 
 /// What came of a program of a switchover.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
 pub struct HookRecord {
     /// `before`, `replication` or `after`.
     pub hook: Hook,
@@ -369,7 +369,7 @@ pub struct HookRecord {
 }
 
 /// One step of a switchover.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
 pub struct StepRecord {
     /// `detected`, `decided`, `routed`, `verified`, …
     pub step: String,
@@ -380,7 +380,7 @@ pub struct StepRecord {
 }
 
 /// `GET /v1/explain/{group}`: why the group is where it is, and what would have to be true for another answer.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
 pub struct Explanation {
     /// The group, as in `status`.
     pub group: GroupStatus,
@@ -407,7 +407,7 @@ pub struct Explanation {
 }
 
 /// One guard.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
 pub struct GuardStatus {
     /// `source`, `target`, `drain`, `flap`, `freeze`, `dwell`, `budget`, `in-flight`, `sites`, `mode`, `rules`, `trial`.
     pub guard: String,
@@ -421,7 +421,7 @@ pub struct GuardStatus {
 }
 
 /// A question to the observers.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
 pub struct QuestionStatus {
     /// Its id.
     pub id: String,
@@ -435,7 +435,7 @@ pub struct QuestionStatus {
 }
 
 /// One observer, in an explanation.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
 pub struct ObserverExplained {
     /// Where it stands.
     pub site: SiteName,

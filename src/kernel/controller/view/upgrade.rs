@@ -2,15 +2,15 @@
 
 use std::time::Duration;
 
+use biplane_wire::{Decode, Encode};
 use schemars::JsonSchema;
-use serde::{Deserialize, Serialize};
 
 use super::published::View;
 use crate::kernel::controller::versions::{Raise, UpgradeShown};
 use crate::kernel::domain::{MemberName, Moment, SortedMap, spoken_span, whole_ms};
 
 /// `GET /v1/upgrade`.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
 pub struct UpgradeStatus {
     /// The ruleset in force.
     pub ruleset: u32,

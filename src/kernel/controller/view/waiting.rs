@@ -1,7 +1,7 @@
 //! The view as lists of what waits for a person.
 
+use biplane_wire::{Decode, Encode};
 use schemars::JsonSchema;
-use serde::{Deserialize, Serialize};
 
 use super::published::View;
 use crate::kernel::controller::compare::advice;
@@ -13,7 +13,7 @@ use crate::kernel::domain::{
 use crate::kernel::ledger::{Alarm, AlarmKind, Ask, AskState, Certifies, Done, Proposal};
 
 /// One ask: `GET /v1/asks`.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
 pub struct AskStatus {
     /// Its id.
     pub id: AskId,
@@ -62,7 +62,7 @@ pub struct AskStatus {
 }
 
 /// The options of a proposed switch, as in the body of `POST /v1/groups/{name}/propose`.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
 pub struct ProposalStatus {
     /// `planned` or `forced`.
     pub kind: String,
@@ -75,7 +75,7 @@ pub struct ProposalStatus {
 }
 
 /// That nobody acts any more on any host of a plane that is fenced.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
 pub struct CertifiesStatus {
     /// Who says so.
     pub by: String,
@@ -86,7 +86,7 @@ pub struct CertifiesStatus {
 }
 
 /// One open alarm: `GET /v1/alarms`.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
 pub struct AlarmStatus {
     /// Its id.
     pub id: AlarmId,

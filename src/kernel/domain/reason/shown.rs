@@ -2,15 +2,15 @@
 
 use std::borrow::Cow;
 
+use biplane_wire::{Decode, Encode};
 use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
-use serde::{Deserialize, Serialize};
 
 use super::field::Field;
 use super::value::Reason;
 use crate::kernel::domain::sorted::SortedMap;
 
 /// The structured form of an object's text fields, by field name. It is always empty in the replicated state.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Encode, Decode)]
 #[serde(transparent)]
 pub struct Reasons(SortedMap<String, Reason>);
 

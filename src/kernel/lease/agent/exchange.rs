@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use serde::{Deserialize, Serialize};
+use biplane_wire::{Decode, Encode};
 
 use super::super::entry::LeaseEntry;
 use super::super::renewal::{Answer, Renewal};
@@ -14,7 +14,7 @@ pub(super) const AGAIN: Duration = Duration::from_millis(500);
 
 named! {
     /// What a hook is run for.
-    #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+    #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Encode, Decode)]
     pub enum HookKind {
         /// Act from now on.
         Activate = "activate",
@@ -28,7 +28,7 @@ named! {
 }
 
 /// When what acts is looked at.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode)]
 pub struct CheckRule {
     /// Between the starts of two checks; one that takes longer is killed, and has failed.
     pub every: Duration,
@@ -37,7 +37,7 @@ pub struct CheckRule {
 }
 
 /// What can happen to an agent.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 pub enum AgentInput {
     /// Time passed.
     TimePassed,

@@ -3,7 +3,7 @@
 use std::collections::VecDeque;
 use std::time::Duration;
 
-use serde::{Deserialize, Serialize};
+use biplane_wire::{Decode, Encode};
 
 use super::super::entry::LeaseEntry;
 use super::super::hold::{Hold, Order, Phase};
@@ -16,7 +16,7 @@ use crate::kernel::domain::{Epoch, GroupName, Moment, PlaneName};
 use crate::kernel::lease::renewal::Unwell;
 
 /// One group.
-#[derive(Clone, Debug, Serialize, Deserialize)]
+#[derive(Clone, Debug, Encode, Decode)]
 pub(super) struct Held {
     pub(super) hold: Hold,
     pub(super) entry: Option<LeaseEntry>,

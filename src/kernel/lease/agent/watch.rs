@@ -6,7 +6,7 @@
 use std::collections::VecDeque;
 use std::time::Duration;
 
-use serde::{Deserialize, Serialize};
+use biplane_wire::{Decode, Encode};
 
 use super::super::entry::LeaseEntry;
 use super::super::hold::{Hold, Phase};
@@ -14,7 +14,7 @@ use super::exchange::AgentOutput;
 use crate::kernel::domain::Moment;
 
 /// The device, as the machine knows it.
-#[derive(Clone, Debug, Serialize, Deserialize)]
+#[derive(Clone, Debug, Encode, Decode)]
 pub(super) struct Watch {
     timeout: Duration,
     /// Whether it counts.

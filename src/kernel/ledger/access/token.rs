@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use serde::{Deserialize, Serialize};
+use biplane_wire::{Decode, Encode};
 
 use crate::kernel::domain::{
     AccessRole, GroupName, Incarnation, MemberId, PrincipalName, SortedMap, SortedSet, WallTime,
@@ -11,7 +11,7 @@ use crate::kernel::ledger::store::store;
 use crate::kernel::ledger::{Done, RefusalReason, limits};
 
 /// A token, without the token.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 pub struct TokenState {
     /// What it may do.
     pub role: AccessRole,
@@ -31,7 +31,7 @@ pub struct TokenState {
 }
 
 /// What happens to a token.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 #[serde(rename_all = "kebab-case")]
 pub enum TokenChange {
     /// It is made. The token itself stays with who made it.

@@ -1,9 +1,9 @@
 //! What the body of a message looks like.
 
-use serde::{Deserialize, Serialize};
+use biplane_wire::{Decode, Encode};
 
 /// What the body of a webhook looks like.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 #[serde(rename_all = "kebab-case")]
 pub enum Format {
     /// Biplane's own JSON, signed.

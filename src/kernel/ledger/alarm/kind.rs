@@ -1,14 +1,14 @@
 //! What an alarm can be about, and for which it wakes somebody.
 
+use biplane_wire::{Decode, Encode};
 use schemars::JsonSchema;
-use serde::{Deserialize, Serialize};
 
 use crate::kernel::domain::named;
 use crate::kernel::ledger::{INSIGHT_SINCE, RESTORE_SINCE, WATCHED_SINCE};
 
 named! {
     /// What an alarm is about.
-    #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, JsonSchema)]
+    #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Encode, Decode, JsonSchema)]
     pub enum AlarmKind {
         /// A person is asked whether a group may be moved.
         Ask = "ask",

@@ -3,8 +3,8 @@
 use std::collections::VecDeque;
 use std::sync::Arc;
 
+use biplane_wire::{Decode, Encode};
 use schemars::JsonSchema;
-use serde::{Deserialize, Serialize};
 
 use super::kind::AlarmKind;
 use crate::kernel::domain::{
@@ -16,7 +16,7 @@ use crate::kernel::ledger::{Cluster, limits};
 use crate::kernel::switchover::WorsePlane;
 
 /// What an alarm is raised for.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 pub struct Condition {
     /// What kind of thing.
     pub kind: AlarmKind,
@@ -33,7 +33,7 @@ pub struct Condition {
 }
 
 /// An open alarm.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 pub struct Alarm {
     /// Its id.
     pub id: AlarmId,
@@ -49,7 +49,7 @@ pub struct Alarm {
 
 named! {
     /// What happened to an alarm.
-    #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+    #[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
     pub enum Phase {
         /// It was raised.
         Raised = "raised",
@@ -61,7 +61,7 @@ named! {
 }
 
 /// What somebody is told.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 pub struct Notice {
     /// The id of the event that says the same. Who is told twice knows it by this.
     pub id: EventId,
@@ -74,7 +74,7 @@ pub struct Notice {
 }
 
 /// Open alarms, and what others are still to be told.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Encode, Decode)]
 pub struct Alarms {
     /// By id.
     pub open: SortedMap<AlarmId, Arc<Alarm>>,

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use serde::{Deserialize, Serialize};
+use biplane_wire::{Decode, Encode};
 
 use crate::kernel::domain::{
     AskId, Epoch, GroupName, LedgerTime, PlaneName, Reason, SortedMap, SwitchoverId, WallTime,
@@ -12,7 +12,7 @@ use crate::kernel::ledger::store::store;
 use crate::kernel::ledger::{Done, Proposal, SwitchCommand, limits};
 
 /// Where an ask stands.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 #[serde(rename_all = "kebab-case")]
 pub enum AskState {
     /// Nobody answered yet.
@@ -67,7 +67,7 @@ impl AskState {
 
 /// What a person certifies: that nobody acts any more on any host of a plane that is fenced. It counts when another one
 /// approves of it, while that fence stands.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 pub struct Certifies {
     /// Who.
     pub by: String,
@@ -78,7 +78,7 @@ pub struct Certifies {
 }
 
 /// A question to a person.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 pub struct Ask {
     /// Its id.
     pub id: AskId,

@@ -1,6 +1,6 @@
 //! Commands that begin drills.
 
-use serde::{Deserialize, Serialize};
+use biplane_wire::{Decode, Encode};
 
 use crate::kernel::domain::{GroupName, RuleName, SortedSet, WallTime};
 use crate::kernel::drill::DrillKind;
@@ -20,7 +20,7 @@ pub(crate) struct Wanted {
 }
 
 /// A drill that somebody wants.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 pub struct DrillCommand {
     /// Which request.
     pub request: RequestKey,

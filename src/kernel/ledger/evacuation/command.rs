@@ -2,8 +2,8 @@
 
 use std::sync::Arc;
 
+use biplane_wire::{Decode, Encode};
 use schemars::JsonSchema;
-use serde::{Deserialize, Serialize};
 
 use crate::kernel::domain::{
     EvacuationId, GroupName, PlaneName, Reason, Reasons, SortedMap, SortedSet, Stamp, SwitchoverId,
@@ -12,7 +12,7 @@ use crate::kernel::ledger::RequestKey;
 use crate::kernel::ledger::store::store;
 
 /// Somebody wants a plane to be left by all groups.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 pub struct EvacuateCommand {
     /// Which request.
     pub request: RequestKey,
@@ -28,7 +28,7 @@ pub struct EvacuateCommand {
 }
 
 /// No further group is to leave the plane that is being left.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 pub struct AbortEvacuationCommand {
     /// Which request.
     pub request: RequestKey,
@@ -40,7 +40,7 @@ pub struct AbortEvacuationCommand {
 }
 
 /// A plane that is left by all groups: `GET /v1/evacuations/{id}`.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
 pub struct Evacuation {
     /// Its id.
     pub id: EvacuationId,

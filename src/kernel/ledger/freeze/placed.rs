@@ -1,7 +1,7 @@
 //! A freeze or a drain that somebody placed.
 
+use biplane_wire::{Decode, Encode};
 use schemars::JsonSchema;
-use serde::{Deserialize, Serialize};
 
 use crate::kernel::domain::{FreezeName, LedgerTime, PlaneName, Reason, SortedMap, WallTime};
 use crate::kernel::ledger::store::store;
@@ -10,7 +10,7 @@ use crate::kernel::ledger::store::store;
 pub const CALENDAR: &str = "calendar";
 
 /// Who put a freeze or a drain in place, and until when.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 pub struct Placed {
     /// Who.
     pub by: String,
@@ -25,7 +25,7 @@ pub struct Placed {
 }
 
 /// The same, for those who read `status`.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
 pub struct PlacedBy {
     /// Who.
     pub by: String,

@@ -2,8 +2,8 @@
 
 use std::sync::Arc;
 
+use biplane_wire::{Decode, Encode};
 use schemars::JsonSchema;
-use serde::{Deserialize, Serialize};
 
 use crate::kernel::consensus::Membership;
 use crate::kernel::domain::{
@@ -15,7 +15,7 @@ use crate::kernel::ledger::store::store;
 
 named! {
     /// How far a replacement has come.
-    #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+    #[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
     pub enum ReplacementStep {
         /// The new controller may connect. It counts for nothing.
         Planned = "planned",
@@ -29,7 +29,7 @@ named! {
 }
 
 /// One controller takes the place of another.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 pub struct Replacement {
     /// The log index of the request.
     pub plan: u64,
@@ -56,7 +56,7 @@ pub struct Replacement {
 }
 
 /// A controller that was replaced, or whose admission was cancelled. Its id never returns.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
 pub struct Retired {
     /// Its name.
     pub name: MemberName,
@@ -67,7 +67,7 @@ pub struct Retired {
 }
 
 /// What the ledger holds about the controllers, beside the configuration.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Encode, Decode)]
 pub struct Members {
     /// The highest id that a replacement has used; 0 before the first.
     pub(super) highest_id: u64,

@@ -2,14 +2,14 @@
 
 use std::sync::Arc;
 
+use biplane_wire::{Decode, Encode};
 use schemars::JsonSchema;
-use serde::{Deserialize, Serialize};
 
 use crate::kernel::domain::{PlaneName, SortedMap, Stamp};
 use crate::kernel::ledger::store::store;
 
 /// The outages of a month: `GET /v1/months`.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Encode, Decode, JsonSchema)]
 pub struct Month {
     /// How often the plane of a group was out, whether the group was moved or not.
     pub outages: u64,
@@ -32,7 +32,7 @@ pub struct Month {
 }
 
 /// The outage times of a group that are still running. Since ruleset 11.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Encode, Decode)]
 pub struct Downtime {
     /// When the outage was detected that its users are in.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -50,7 +50,7 @@ impl Downtime {
 }
 
 /// A plane that failed for a group and is not healthy yet.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 pub(super) struct FailedPlane {
     pub(super) plane: PlaneName,
     pub(super) detected: Stamp,

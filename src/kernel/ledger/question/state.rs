@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use serde::{Deserialize, Serialize};
+use biplane_wire::{Decode, Encode};
 
 use crate::kernel::domain::{
     GroupName, Incarnation, LedgerTime, MemberId, QuestionId, Reason, ServiceName, SortedMap,
@@ -14,7 +14,7 @@ use crate::kernel::ledger::{Cluster, limits};
 use crate::kernel::mutants::{self, Mutant};
 
 /// What the cluster has heard of one observer.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Encode, Decode)]
 pub struct ObserverState {
     /// Its process.
     pub incarnation: Incarnation,
@@ -29,7 +29,7 @@ pub struct ObserverState {
 }
 
 /// One observer's answer to one question.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Encode, Decode)]
 pub struct Ballot {
     /// Its process.
     pub incarnation: Incarnation,
@@ -42,7 +42,7 @@ pub struct Ballot {
 }
 
 /// A question and its ballots.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 pub struct Question {
     /// About which groups.
     pub groups: Arc<SortedSet<GroupName>>,
@@ -64,7 +64,7 @@ pub struct Question {
 }
 
 /// The verdict on one service on one plane, as the last entry left it.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode)]
 pub(crate) struct Standing {
     pub(super) is: Verdict,
     /// Absent if it is older than the ruleset that records it.

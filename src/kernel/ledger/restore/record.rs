@@ -1,6 +1,6 @@
 //! What the state records of a restore.
 
-use serde::{Deserialize, Serialize};
+use biplane_wire::{Decode, Encode};
 
 use crate::kernel::domain::{
     GroupName, Lineage, MemberId, MemberName, PlaneName, SortedMap, WallTime,
@@ -10,7 +10,7 @@ use crate::kernel::domain::{
 pub const TOKENS_RESTORED: &str = "tokens";
 
 /// One restore.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 pub struct Restored {
     /// The lineage that it began.
     pub lineage: Lineage,

@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
+use biplane_wire::{Decode, Encode};
 use schemars::JsonSchema;
-use serde::{Deserialize, Serialize};
 
 use super::comparison::ComparisonSettings;
 use crate::kernel::domain::{
@@ -25,7 +25,7 @@ use crate::kernel::switchover::Hooks;
 use crate::kernel::zone::ZoneSettings;
 
 /// The check that a route names for its front door.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 pub struct DoorCheck {
     /// What is asked there, and what is demanded.
     pub kind: ProbeKind,
@@ -34,7 +34,7 @@ pub struct DoorCheck {
 }
 
 /// One of the two planes.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 pub struct Plane {
     /// Its name.
     pub name: PlaneName,
@@ -44,7 +44,7 @@ pub struct Plane {
 
 named! {
     /// What a member does.
-    #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+    #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Encode, Decode)]
     pub enum Role {
         /// Votes, probes, serves DNS and the API.
         #[default]
@@ -55,7 +55,7 @@ named! {
 }
 
 /// A member of the control cluster.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 pub struct Member {
     /// Raft id.
     pub id: MemberId,
@@ -77,7 +77,7 @@ pub struct Member {
 }
 
 /// A process that probes, reports and answers questions, beside the members. It has no vote in consensus.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 pub struct Observer {
     /// Its number, from the same numbers as the members'.
     pub id: MemberId,
@@ -88,7 +88,7 @@ pub struct Observer {
 }
 
 /// What a gateway does with connections to the old plane.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Encode, Decode, JsonSchema)]
 #[serde(rename_all = "lowercase")]
 pub enum OnSwitch {
     /// They go on until they end (planned), or are cut (forced: the plane is out).
@@ -99,7 +99,7 @@ pub enum OnSwitch {
 }
 
 /// A group of services that move together.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 pub struct Group {
     /// Its services; never empty, and a service belongs to one group.
     pub services: Vec<ServiceName>,
@@ -132,7 +132,7 @@ pub struct Group {
 }
 
 /// A version of the PROXY protocol: a header before the first byte of a connection that tells whose it is.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
 #[serde(rename_all = "kebab-case")]
 pub enum ProxyProtocol {
     /// A line of text.
@@ -142,7 +142,7 @@ pub enum ProxyProtocol {
 }
 
 /// Traffic that gateways carry: a name, the group it follows, and where each plane takes it.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 pub struct GatewayRoute {
     /// The group.
     pub group: GroupName,
@@ -160,7 +160,7 @@ pub struct GatewayRoute {
 }
 
 /// How somebody is told of alarms.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 #[serde(rename_all = "kebab-case")]
 pub enum NotifyKind {
     /// A signed POST to this address. The secret that signs it is each member's own.
@@ -173,7 +173,7 @@ pub enum NotifyKind {
 }
 
 /// Somebody who is told of alarms.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 pub struct Notify {
     /// How.
     pub kind: NotifyKind,
@@ -188,7 +188,7 @@ pub struct Notify {
 }
 
 /// A fencing device: it cuts off hosts, so that whoever ran there acts no more. Its program is each member's own.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 pub struct Device {
     /// Which hosts, as their holders call them.
     pub hosts: SortedSet<HostName>,
@@ -209,7 +209,7 @@ impl Device {
 }
 
 /// Times at which nothing moves groups by itself.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 pub struct FreezeWindow {
     /// When each begins.
     pub when: Written,
@@ -221,7 +221,7 @@ pub struct FreezeWindow {
 }
 
 /// Times of the cluster.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 pub struct Timing {
     /// Consensus counts time in this unit.
     pub tick: Duration,
@@ -244,7 +244,7 @@ pub struct Timing {
 }
 
 /// How soon an outage is to be detected, located, and over for its users. Reports judge by it.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode)]
 pub struct Goals {
     /// From the fault on.
     pub detect: Duration,
@@ -272,7 +272,7 @@ impl Goals {
 }
 
 /// The whole cluster file, checked.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 pub struct Cluster {
     /// The cluster's name; members of another cluster are refused.
     pub name: MemberName,

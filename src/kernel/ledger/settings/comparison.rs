@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use serde::{Deserialize, Serialize};
+use biplane_wire::{Decode, Encode};
 
 use crate::kernel::domain::{
     Endpoint, GroupName, PlaneName, ProbeKind, ProbeTarget, PrometheusProbe, SortedMap, SortedSet,
@@ -10,7 +10,7 @@ use crate::kernel::domain::{
 use crate::kernel::insight::{LEARNING_WINDOWS, WINDOW_SECONDS};
 
 /// How the planes are compared.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 pub struct ComparisonSettings {
     /// The shortest time over which responses are summed up.
     pub window: Duration,
@@ -47,7 +47,7 @@ impl Default for ComparisonSettings {
 }
 
 /// What a query measures.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Encode, Decode)]
 #[serde(rename_all = "lowercase")]
 pub enum Metric {
     /// The median response time in seconds, by service and plane.
@@ -76,7 +76,7 @@ impl Metric {
 }
 
 /// The labels of query results that name services and planes.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 pub struct MetricLabels {
     /// The service that was measured.
     pub service: String,
@@ -89,7 +89,7 @@ pub struct MetricLabels {
 }
 
 /// Servers with the query API of Prometheus, and what to ask them.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 pub struct MetricSource {
     /// The server for each plane. One server may know both.
     pub endpoints: SortedMap<PlaneName, Endpoint>,

@@ -1,7 +1,7 @@
 //! What differs between two configurations, in the words of the cluster file: keys, each with what was and what is.
 
+use biplane_wire::{Decode, Encode};
 use schemars::JsonSchema;
-use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
 
 use super::apply::with_addresses_of;
@@ -15,7 +15,7 @@ const IN_ORDER: &str = "args";
 
 /// One difference. Values are JSON of what the cluster file says: times are texts like `5s`, endpoints `HOST:PORT`,
 /// tables are objects. With neither `was` nor `is` only the order changes in which things stand there.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Encode, Decode, JsonSchema)]
 pub struct Change {
     /// The key as the cluster file writes it: for example `services.web.checks.page.fall`, or
     /// `zones."shop.example".ttl`.

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use serde::{Deserialize, Serialize};
+use biplane_wire::{Decode, Encode};
 
 use super::cluster::{Cluster, Goals, Group};
 use crate::kernel::domain::{GroupName, PlaneName, Reason, ServiceName, SortedMap, WallTime};
@@ -10,7 +10,7 @@ use crate::kernel::ledger::limits;
 use crate::kernel::ledger::store::store;
 
 /// The text of a configuration, as a person wrote it, and who put it in force.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 pub struct KeptConfig {
     /// The cluster file.
     pub text: String,

@@ -1,13 +1,13 @@
 //! Commands that begin and steer shifts.
 
+use biplane_wire::{Decode, Encode};
 use schemars::JsonSchema;
-use serde::{Deserialize, Serialize};
 
 use crate::kernel::domain::{GroupName, ShiftId, named};
 use crate::kernel::ledger::RequestKey;
 
 /// A shift that somebody wants.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 pub struct ShiftCommand {
     /// Which request.
     pub request: RequestKey,
@@ -33,7 +33,7 @@ pub struct ShiftCommand {
 }
 
 /// A person pauses a shift, lets it go on, or ends it early.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 pub struct SteerCommand {
     /// Which request.
     pub request: RequestKey,
@@ -50,7 +50,7 @@ pub struct SteerCommand {
 
 named! {
     /// What a person does to a shift.
-    #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+    #[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
     pub enum Steer {
         /// It stays where it is.
         Pause = "pause",

@@ -1,6 +1,6 @@
 //! What is said of switches in the log.
 
-use serde::{Deserialize, Serialize};
+use biplane_wire::{Decode, Encode};
 
 use crate::kernel::domain::{
     Epoch, GroupName, PlaneName, Reason, RuleName, SortedSet, SwitchoverId,
@@ -9,7 +9,7 @@ use crate::kernel::ledger::author::RequestKey;
 use crate::kernel::switchover::{AcceptedLoss, Hook, Intervention, Kind};
 
 /// What a person wants, and what it rests on.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 pub struct Proposal {
     /// The switch.
     pub switch: SwitchCommand,
@@ -18,7 +18,7 @@ pub struct Proposal {
 }
 
 /// What a leader says of a program that it ran.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 pub struct HookReceipt {
     /// Which.
     pub hook: Hook,
@@ -35,7 +35,7 @@ pub struct HookReceipt {
 }
 
 /// What an operator does to a switchover.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 pub struct InterveneCommand {
     /// Which request.
     pub request: RequestKey,
@@ -54,7 +54,7 @@ pub struct InterveneCommand {
 }
 
 /// One group to move.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 pub struct Move {
     /// The group.
     pub group: GroupName,
@@ -65,7 +65,7 @@ pub struct Move {
 }
 
 /// An operator's switch.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 pub struct SwitchCommand {
     /// Which request.
     pub request: RequestKey,

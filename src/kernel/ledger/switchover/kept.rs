@@ -1,7 +1,7 @@
 //! What a group remembers between its switchovers.
 
+use biplane_wire::{Decode, Encode};
 use schemars::JsonSchema;
-use serde::{Deserialize, Serialize};
 
 use crate::kernel::domain::{LedgerTime, PlaneName, Reason, Stamp, WallTime};
 
@@ -9,7 +9,7 @@ use crate::kernel::domain::{LedgerTime, PlaneName, Reason, Stamp, WallTime};
 pub const FAILBACK: &str = "failback";
 
 /// The home of a group is well, and the group is away.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode)]
 pub struct HomeWell {
     /// Since when, without a break.
     pub since: Stamp,
@@ -18,7 +18,7 @@ pub struct HomeWell {
 }
 
 /// A group that goes home by itself, if nothing comes in between.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
 pub struct GoesHome {
     /// To this plane.
     pub plane: PlaneName,
@@ -29,7 +29,7 @@ pub struct GoesHome {
 }
 
 /// One reason for which a group is not moved.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 pub struct KeptBack {
     /// In words, as they were at first.
     pub why: Reason,

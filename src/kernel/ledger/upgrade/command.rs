@@ -1,12 +1,12 @@
 //! What is logged when a person finishes an upgrade.
 
-use serde::{Deserialize, Serialize};
+use biplane_wire::{Decode, Encode};
 
 use crate::kernel::domain::{MemberName, SortedSet};
 use crate::kernel::ledger::RequestKey;
 
 /// A person wants a ruleset in force now. The leader logs `Raise` first, which every version understands.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 pub struct UpgradeCommand {
     /// Which request.
     pub request: RequestKey,
