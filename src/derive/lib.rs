@@ -20,6 +20,12 @@ pub fn derive_decode(input: TokenStream) -> TokenStream {
     derive(input, decode::implement)
 }
 
+/// Stands for `JsonSchema` in builds without schemas: it accepts the same attributes, and generates nothing.
+#[proc_macro_derive(NoSchema, attributes(serde, schemars))]
+pub fn derive_no_schema(_: TokenStream) -> TokenStream {
+    TokenStream::new()
+}
+
 fn derive(input: TokenStream, implement: fn(&Item) -> proc_macro2::TokenStream) -> TokenStream {
     match syn::parse(input).and_then(Item::read) {
         Ok(item) => implement(&item).into(),

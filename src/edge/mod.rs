@@ -22,6 +22,7 @@ pub mod orphans;
 pub mod probe;
 mod program;
 pub mod pull;
+mod schema;
 pub mod storage;
 pub mod telemetry;
 pub mod transport;

@@ -5,6 +5,7 @@
 
 pub mod domain;
 pub mod mutants;
+mod schema;
 
 pub mod consensus;
 pub mod health;

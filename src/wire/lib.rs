@@ -27,7 +27,7 @@ mod standard;
 #[cfg(test)]
 mod tests;
 
-pub use biplane_derive::{Decode, Encode};
+pub use biplane_derive::{Decode, Encode, NoSchema};
 pub use decode::{Decode, Decoded, Source};
 pub use deserializer::deserialize;
 pub use encode::{Data, Encode, Sink};
@@ -35,6 +35,11 @@ pub use flatten::read_flattened;
 #[doc(hidden)]
 pub use serde;
 pub use standard::byte_string;
+
+/// Stands for `JsonSchema` in builds without schemas.
+pub trait NoSchema {}
+
+impl<T> NoSchema for T {}
 
 /// Implements `Serialize` and `Deserialize` for a type whose [`Encode`] and [`Decode`] are written by hand.
 #[macro_export]

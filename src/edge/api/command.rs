@@ -7,7 +7,6 @@ use axum::extract::State;
 use axum::http::{HeaderMap, HeaderValue, StatusCode, header};
 use axum::response::{IntoResponse as _, Response};
 use biplane_wire::{Decode, Encode, json};
-use schemars::JsonSchema;
 
 use super::ApiState;
 use super::alarm::ReasonBody;
@@ -19,6 +18,7 @@ use super::holder::LeasesBody;
 use super::limits::{BODY_BYTES, REPORT_BYTES, SPAN_MAX_MS};
 use super::problem::{Problem, ProblemKind};
 use super::read::{json_bytes, no_such_group, no_such_plane};
+use crate::edge::schema::JsonSchema;
 use crate::kernel::controller::{
     Action, DataPlaneHint, GatewayReport, Response as Reply, SwitchKind, SwitchRequest,
 };

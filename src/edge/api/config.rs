@@ -8,7 +8,6 @@ use axum::http::{HeaderMap, HeaderValue, StatusCode, header};
 use axum::response::Response;
 use biplane_wire::{Decode, Encode, json};
 use bytes::Bytes;
-use schemars::JsonSchema;
 use tokio::sync::SemaphorePermit;
 
 use super::ApiState;
@@ -19,6 +18,7 @@ use super::limits::CONFIG_BYTES;
 use super::problem::{Problem, ProblemKind};
 use super::read::{Seen, internal, no_such};
 use super::response_memory::Shared;
+use crate::edge::schema::JsonSchema;
 use crate::kernel::controller::{Action, ConfigPlan, ConfigRequest, Response as Reply};
 use crate::kernel::domain::{SortedMap, WallTime};
 use crate::kernel::ledger::{Cluster, KeptConfig, Ledger};

@@ -7,7 +7,6 @@ use axum::extract::State;
 use axum::http::{HeaderMap, StatusCode};
 use axum::response::Response;
 use biplane_wire::{Decode, Encode};
-use schemars::JsonSchema;
 
 use super::ApiState;
 use super::alarm::ReasonBody;
@@ -18,6 +17,7 @@ use super::limits::{BODY_BYTES, SPAN_MAX_MS};
 use super::listing::{Listing, Newest};
 use super::problem::Problem;
 use super::read::{LAST, Seen, confirmed, no_such, no_such_group};
+use crate::edge::schema::JsonSchema;
 use crate::kernel::controller::{Action, DrillRequest};
 use crate::kernel::domain::{DrillId, GroupName, RuleName, SortedSet, whole_ms};
 use crate::kernel::drill::{DrillKind, limits};

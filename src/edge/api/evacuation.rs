@@ -7,7 +7,6 @@ use axum::extract::State;
 use axum::http::{HeaderMap, StatusCode};
 use axum::response::Response;
 use biplane_wire::{Decode, Encode};
-use schemars::JsonSchema;
 
 use super::ApiState;
 use super::alarm::ReasonBody;
@@ -17,6 +16,7 @@ use super::extract::{Named, json_body, reason, within};
 use super::limits::BODY_BYTES;
 use super::problem::Problem;
 use super::read::{LAST, Seen, confirmed, no_such, no_such_plane};
+use crate::edge::schema::JsonSchema;
 use crate::kernel::controller::{Action, View};
 use crate::kernel::domain::{EvacuationId, GroupName, PlaneName, SortedMap, SortedSet};
 use crate::kernel::ledger::{self, RefusalReason};

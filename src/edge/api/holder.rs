@@ -7,7 +7,6 @@ use axum::extract::State;
 use axum::http::HeaderMap;
 use axum::response::Response;
 use biplane_wire::{Decode, Encode};
-use schemars::JsonSchema;
 
 use super::ApiState;
 use super::alarm::ReasonBody;
@@ -16,6 +15,7 @@ use super::command::{command, reaches};
 use super::extract::{Named, json_body, reason};
 use super::limits::{BODY_BYTES, REPORT_BYTES};
 use super::problem::{Problem, ProblemKind};
+use crate::edge::schema::JsonSchema;
 use crate::kernel::controller::Action;
 use crate::kernel::domain::{
     Epoch, GroupName, HolderName, HostName, PlaneName, SortedMap, SortedSet,

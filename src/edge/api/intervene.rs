@@ -7,7 +7,6 @@ use axum::extract::State;
 use axum::http::HeaderMap;
 use axum::response::Response;
 use biplane_wire::{Decode, Encode};
-use schemars::JsonSchema;
 
 use super::ApiState;
 use super::caller::Caller;
@@ -16,6 +15,7 @@ use super::extract::{Named, json_body, reason};
 use super::limits::BODY_BYTES;
 use super::problem::{Problem, ProblemKind};
 use super::read::no_such;
+use crate::edge::schema::JsonSchema;
 use crate::kernel::controller::Action;
 use crate::kernel::domain::SwitchoverId;
 use crate::kernel::switchover::Intervention;

@@ -7,7 +7,6 @@ use axum::extract::State;
 use axum::http::{HeaderMap, HeaderValue, header};
 use axum::response::Response;
 use biplane_wire::{Decode, Encode};
-use schemars::JsonSchema;
 
 use super::ApiState;
 use super::caller::Caller;
@@ -16,6 +15,7 @@ use super::extract::json_body;
 use super::limits::BODY_BYTES;
 use super::problem::{Problem, ProblemKind};
 use super::read::{Seen, internal};
+use crate::edge::schema::JsonSchema;
 use crate::kernel::controller::Action;
 use crate::kernel::domain::{MemberName, SortedSet};
 use crate::kernel::ledger::{Backup, Ledger};

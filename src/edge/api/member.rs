@@ -7,7 +7,6 @@ use axum::extract::State;
 use axum::http::HeaderMap;
 use axum::response::Response;
 use biplane_wire::{Decode, Encode};
-use schemars::JsonSchema;
 
 use super::ApiState;
 use super::alarm::ReasonBody;
@@ -18,6 +17,7 @@ use super::extract::{json_body, reason};
 use super::limits::{BODY_BYTES, CONFIG_BYTES};
 use super::problem::{Problem, ProblemKind};
 use super::read::Seen;
+use crate::edge::schema::JsonSchema;
 use crate::kernel::controller::Action;
 use crate::kernel::domain::MemberId;
 use crate::kernel::ledger::{MemberWish, NewFile};

@@ -27,6 +27,7 @@ pub mod limits;
 mod listing;
 mod login_rate;
 mod member;
+#[cfg(test)]
 mod openapi;
 mod parties;
 mod problem;
@@ -68,7 +69,6 @@ pub use intervene::InterveneBody;
 pub use lifecycle::FinishBody;
 pub use limits::Limits;
 pub use member::{MoveBody, ReplaceBody};
-pub use openapi::text as openapi_text;
 pub use parties::{PartiesBody, Party, PartyKind, Visit};
 pub use problem::{Problem, ProblemKind};
 pub use read::ServiceInGroup;

@@ -1,9 +1,5 @@
-//! The API told to programs: OpenAPI 3.1, served at `/v1/openapi.json`, committed, and compared by a test.
+//! Writes `docs/reference/openapi.json` from the routes, and checks that the committed file is current.
 
-use std::sync::LazyLock;
-
-use axum::http::{StatusCode, header};
-use axum::response::{IntoResponse as _, Response};
 use schemars::generate::{SchemaGenerator, SchemaSettings};
 use serde_json::{Map, Value, json};
 
@@ -84,7 +80,7 @@ fn operation(row: &Route, generator: &mut SchemaGenerator) -> Value {
     for (status, meaning, body) in &row.answers {
         let mut answer = json!({ "description": meaning });
         if let Some(body) = body {
-            let schema = body(generator);
+            let schema = (body.schema)(generator);
             answer["content"] = json!({ "application/json": { "schema": schema } });
         } else if let Some(kind) = plain_kind(row.path).filter(|_| *status == 200) {
             let shape = if kind == "application/json" { "object" } else { "string" };
@@ -106,7 +102,7 @@ fn operation(row: &Route, generator: &mut SchemaGenerator) -> Value {
         operation["parameters"] = Value::Array(parameters);
     }
     if let Some((shape, required)) = row.body {
-        let schema = shape(generator);
+        let schema = (shape.schema)(generator);
         let content = json!({ "application/json": { "schema": schema } });
         operation["requestBody"] = json!({ "required": required, "content": content });
     }
@@ -226,16 +222,10 @@ fn parameters(row: &Route) -> Vec<Value> {
 }
 
 /// The document as it is served and committed.
-pub fn text() -> String {
+fn text() -> String {
     let mut text = serde_json::to_string_pretty(&document()).expect("a JSON value renders");
     text.push('\n');
     text
-}
-
-/// `GET /v1/openapi.json`.
-pub(super) async fn serve() -> Response {
-    static TEXT: LazyLock<String> = LazyLock::new(text);
-    (StatusCode::OK, [(header::CONTENT_TYPE, "application/json")], TEXT.as_str()).into_response()
 }
 
 #[cfg(test)]

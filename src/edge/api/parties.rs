@@ -6,13 +6,13 @@ use axum::extract::State;
 use axum::http::HeaderMap;
 use axum::response::Response;
 use biplane_wire::{Decode, Encode};
-use schemars::JsonSchema;
 
 use super::ApiState;
 use super::admit::{Peer, has_token};
 use super::problem::Problem;
 use super::read::Seen;
 use crate::edge::identity::{AUTHORITIES_MAX, Fingerprint};
+use crate::edge::schema::JsonSchema;
 use crate::kernel::domain::{AccessRole, Principal, PrincipalName, WallTime, named};
 
 /// The request header in which a client lists the authorities that it trusts, separated by commas.

@@ -6,8 +6,8 @@ use std::fmt;
 use axum::http::{HeaderValue, StatusCode, header};
 use axum::response::{IntoResponse, Response};
 use biplane_wire::{Decode, Encode, json};
-use schemars::JsonSchema;
 
+use crate::edge::schema::JsonSchema;
 use crate::kernel::controller::{Refusal, RefusalKind};
 use crate::kernel::domain::Reasons;
 

@@ -8,7 +8,6 @@ use axum::http::{HeaderName, HeaderValue, StatusCode, header};
 use axum::response::{IntoResponse as _, Response};
 use biplane_wire::{Decode, Encode, json};
 use bytes::Bytes;
-use schemars::JsonSchema;
 use serde::Serializer as _;
 
 use super::ApiState;
@@ -17,6 +16,7 @@ use super::backend::Shows;
 use super::extract::Named;
 use super::listing::{Listing, Newest};
 use super::problem::{Problem, ProblemKind};
+use crate::edge::schema::JsonSchema;
 use crate::kernel::controller::{
     Action, Explanation, Response as Reply, ServiceStatus, SwitchoverRecord, View,
 };
@@ -288,6 +288,11 @@ pub(super) async fn service(Named(name): Named, seen: Seen) -> Result<Response, 
         })
     })
     .await
+}
+
+pub(super) async fn openapi() -> Response {
+    let document = include_str!("../../../docs/reference/openapi.json");
+    ([(header::CONTENT_TYPE, "application/json")], document).into_response()
 }
 
 pub(super) async fn months(seen: Seen) -> Result<Response, Problem> {

@@ -7,12 +7,12 @@ use axum::body::Body;
 use axum::extract::State;
 use axum::http::HeaderMap;
 use biplane_wire::{Decode, Encode};
-use schemars::JsonSchema;
 
 use super::ApiState;
 use super::extract::json_body;
 use super::limits::REPORT_BYTES;
 use super::problem::Problem;
+use crate::edge::schema::JsonSchema;
 use crate::kernel::controller::{NameTable, Offer};
 
 /// Body of `PUT /v1/gateways/{name}/names`.

@@ -5,16 +5,28 @@ use std::sync::Arc;
 
 use axum::handler::Handler;
 use axum::routing::{self, MethodRouter};
-use schemars::generate::SchemaGenerator;
-use schemars::{JsonSchema, Schema};
 
 use super::ApiState;
+use crate::edge::schema::JsonSchema;
 use crate::kernel::domain::AccessRole;
 
 /// Makes the schema of a body.
-type Shape = fn(&mut SchemaGenerator) -> Schema;
+#[derive(Clone, Copy)]
+pub(super) struct Shape {
+    #[cfg(test)]
+    pub(super) schema: fn(&mut schemars::SchemaGenerator) -> schemars::Schema,
+}
+
+#[cfg_attr(not(test), expect(clippy::extra_unused_type_parameters, reason = "no schemas"))]
+const fn shape<T: JsonSchema>() -> Shape {
+    Shape {
+        #[cfg(test)]
+        schema: schemars::SchemaGenerator::subschema_for::<T>,
+    }
+}
 
 /// A method and a path.
+#[cfg_attr(not(test), expect(dead_code, reason = "a test writes the document"))]
 pub struct Route {
     /// The method; `GET` stands for `HEAD` too.
     pub method: &'static str,
@@ -70,17 +82,17 @@ impl Route {
 
     /// It needs this JSON body.
     pub(super) fn takes<T: JsonSchema>(self) -> Self {
-        Self { body: Some((SchemaGenerator::subschema_for::<T>, true)), ..self }
+        Self { body: Some((shape::<T>(), true)), ..self }
     }
 
     /// It takes this JSON body, or none.
     pub(super) fn may_take<T: JsonSchema>(self) -> Self {
-        Self { body: Some((SchemaGenerator::subschema_for::<T>, false)), ..self }
+        Self { body: Some((shape::<T>(), false)), ..self }
     }
 
     /// An answer with this JSON body.
     pub(super) fn gives<T: JsonSchema>(mut self, status: u16, meaning: &'static str) -> Self {
-        self.answers.push((status, meaning, Some(SchemaGenerator::subschema_for::<T>)));
+        self.answers.push((status, meaning, Some(shape::<T>())));
         self
     }
 

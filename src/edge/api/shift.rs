@@ -7,7 +7,6 @@ use axum::extract::State;
 use axum::http::{HeaderMap, StatusCode};
 use axum::response::Response;
 use biplane_wire::{Decode, Encode};
-use schemars::JsonSchema;
 
 use super::ApiState;
 use super::alarm::ReasonBody;
@@ -18,6 +17,7 @@ use super::limits::BODY_BYTES;
 use super::listing::{Listing, Newest};
 use super::problem::{Problem, ProblemKind};
 use super::read::{LAST, Seen, confirmed, no_such, no_such_group};
+use crate::edge::schema::JsonSchema;
 use crate::kernel::controller::{Action, ShiftRequest};
 use crate::kernel::domain::{GroupName, ShiftId, whole_ms};
 use crate::kernel::ledger::Steer;

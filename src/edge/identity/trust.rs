@@ -8,12 +8,12 @@ use std::time::Duration;
 use biplane_wire::{Decode, Encode};
 use rustls::RootCertStore;
 use rustls::pki_types::{CertificateDer, TrustAnchor, UnixTime};
-use schemars::JsonSchema;
 use sha2::{Digest as _, Sha256};
 use webpki::{EndEntityCert, KeyUsage};
 
 use super::IdentityError;
 use super::pem::{certificate_ends, certificates_in, file, read};
+use crate::edge::schema::JsonSchema;
 use crate::kernel::domain::WallTime;
 use crate::kernel::domain::bits::hex;
 

@@ -4,7 +4,6 @@ use std::sync::Arc;
 
 use biplane_wire::{Decode, Encode};
 use bytes::Bytes;
-use schemars::JsonSchema;
 
 use super::credential_report::CredentialReport;
 use super::ids::RequestId;
@@ -17,6 +16,7 @@ use crate::kernel::domain::{
 use crate::kernel::drill::DrillKind;
 use crate::kernel::lease::{Holder, Renewal, Run, Unwell};
 use crate::kernel::ledger::{Cluster, MemberWish, Steer, TokenChange};
+use crate::kernel::schema::JsonSchema;
 use crate::kernel::shift::Traffic;
 use crate::kernel::switchover::{AcceptedLoss, Intervention};
 use crate::kernel::zone::EpochRecord;

@@ -6,7 +6,6 @@ use std::time::Duration;
 
 use biplane_wire::{Decode, Encode};
 use bytes::Bytes;
-use schemars::JsonSchema;
 
 use super::compare::shown::Advice;
 use super::ids::{EffectId, RequestId};
@@ -19,6 +18,7 @@ use crate::kernel::domain::{
 };
 use crate::kernel::lease::Answer;
 use crate::kernel::ledger::{AuditRecord, Change, Notify, RefusalReason};
+use crate::kernel::schema::JsonSchema;
 use crate::kernel::switchover::Hook;
 
 /// What a program is told of the switchover that runs it.

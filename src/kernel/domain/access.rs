@@ -4,10 +4,10 @@ use std::fmt;
 use std::str::FromStr;
 
 use biplane_wire::{Decode, Encode};
-use schemars::JsonSchema;
 
 use super::{GroupName, PrincipalName};
 use crate::kernel::domain::sorted::SortedSet;
+use crate::kernel::schema::JsonSchema;
 
 /// What a client may do.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Encode, Decode, JsonSchema)]

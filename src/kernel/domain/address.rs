@@ -4,9 +4,9 @@ use std::fmt;
 use std::net::SocketAddr;
 
 use biplane_wire::{Data, Decode, Encode, Sink, impl_serde};
-use schemars::JsonSchema;
 
 use super::Endpoint;
+use crate::kernel::schema::JsonSchema;
 
 /// An IP address or a DNS name, and a port. A name is looked up for each new connection, so that a process may come back at another
 /// address.

@@ -4,7 +4,8 @@ use std::fmt;
 use std::str::FromStr;
 
 use biplane_wire::{Decode, Encode};
-use schemars::JsonSchema;
+
+use crate::kernel::schema::JsonSchema;
 
 /// (ledger generation, counter): grows with every change of a group's route, never reused for a name,
 /// carried into every actuator. Written `generation.counter`.

@@ -3,7 +3,8 @@
 use std::fmt;
 
 use biplane_wire::{Decode, Encode};
-use schemars::JsonSchema;
+
+use crate::kernel::schema::JsonSchema;
 
 /// A member's number: its Raft id, which belongs to one disk for ever. Never zero.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Encode, Decode, JsonSchema)]

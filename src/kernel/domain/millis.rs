@@ -17,6 +17,7 @@ pub fn decode(from: &mut dyn Source) -> Decoded<Duration> {
 }
 
 /// Writes the default of a field into its schema.
+#[cfg(feature = "schemas")]
 pub fn serialize<S: serde::Serializer>(span: &Duration, to: S) -> Result<S::Ok, S::Error> {
     to.serialize_u64(whole_ms(*span))
 }

@@ -23,6 +23,8 @@ mod question;
 mod reason;
 mod request;
 mod route;
+#[cfg(feature = "schemas")]
+mod schemas;
 pub mod sorted;
 mod state;
 mod time;

@@ -1,10 +1,11 @@
 //! Names of things. A name is 1–63 characters of `a–z 0–9 -`, starting and ending with a letter or
 //! digit, so that it fits a DNS label (RFC 1035, section 2.3.1, digits first allowed by RFC 1123).
 
-use std::borrow::{Borrow, Cow};
+use std::borrow::Borrow;
 use std::fmt;
 
 use biplane_wire::{Data, Decode, Decoded, Encode, Sink, Source, impl_serde};
+#[cfg(feature = "schemas")]
 use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
 use smol_str::SmolStr;
 
@@ -56,9 +57,10 @@ macro_rules! names {
             }
         }
 
+        #[cfg(feature = "schemas")]
         impl JsonSchema for $name {
-            fn schema_name() -> Cow<'static, str> {
-                Cow::Borrowed(stringify!($name))
+            fn schema_name() -> std::borrow::Cow<'static, str> {
+                stringify!($name).into()
             }
 
             fn json_schema(_: &mut SchemaGenerator) -> Schema {

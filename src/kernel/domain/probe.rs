@@ -5,9 +5,9 @@ use std::net::IpAddr;
 use std::time::Duration;
 
 use biplane_wire::{Data, Decode, Encode, Sink, impl_serde};
-use schemars::JsonSchema;
 
 use super::{Moment, ProbeKind};
+use crate::kernel::schema::JsonSchema;
 
 /// A host and a port. The host is an address or a DNS name; names are resolved at each probe.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Decode, JsonSchema)]

@@ -4,7 +4,8 @@ use std::fmt;
 use std::str::FromStr;
 
 use biplane_wire::{Data, Decode, Decoded, Encode, Sink, Source, impl_serde};
-use schemars::JsonSchema;
+
+use crate::kernel::schema::JsonSchema;
 
 /// A question: the (term, index) of the log entry that asked it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]

@@ -1,9 +1,9 @@
 //! Where a group's users are sent.
 
 use biplane_wire::{Decode, Encode};
-use schemars::JsonSchema;
 
 use super::{Epoch, PlaneName};
+use crate::kernel::schema::JsonSchema;
 
 /// The route of a group: the plane that serves it, as of an epoch.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]

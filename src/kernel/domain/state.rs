@@ -4,7 +4,8 @@ use std::convert::Infallible;
 use std::fmt;
 
 use biplane_wire::{Data, Decode, Decoded, Encode, Sink, Source, impl_serde};
-use schemars::JsonSchema;
+
+use crate::kernel::schema::JsonSchema;
 
 /// The state of a (service, plane) as an observer reports it or as its ballot says.
 #[derive(

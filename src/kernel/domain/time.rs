@@ -6,7 +6,8 @@ use std::ops::Add;
 use std::time::Duration;
 
 use biplane_wire::{Decode, Encode};
-use schemars::JsonSchema;
+
+use crate::kernel::schema::JsonSchema;
 
 /// A point on one process's monotonic clock, in microseconds since an arbitrary start.
 ///

@@ -1,9 +1,9 @@
 //! What came of what people began, and when.
 
 use biplane_wire::{Decode, Encode};
-use schemars::JsonSchema;
 
 use super::{LedgerTime, WallTime, named};
+use crate::kernel::schema::JsonSchema;
 
 named! {
     /// What came of a drill, or of a shift.

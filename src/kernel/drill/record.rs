@@ -1,13 +1,13 @@
 //! What is known of a drill: kept in the ledger, and shown as it is kept.
 
 use biplane_wire::{Decode, Encode};
-use schemars::JsonSchema;
 
 use super::table::State;
 use crate::kernel::domain::{
     DrillId, GroupName, LedgerTime, PlaneName, Reason, Reasons, RuleName, SortedSet, Stamp,
     SwitchoverId, Verdict, WallTime, named, reasons,
 };
+use crate::kernel::schema::JsonSchema;
 
 named! {
     /// What is practised.

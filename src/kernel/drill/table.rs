@@ -1,9 +1,9 @@
 //! The state machine of a drill. The picture in `docs/reference/drill.dot` is made from the table and compared by a test.
 
 use biplane_wire::{Decode, Encode};
-use schemars::JsonSchema;
 
 use crate::kernel::domain::{named, transitions};
+use crate::kernel::schema::JsonSchema;
 
 named! {
     /// Where a drill stands.

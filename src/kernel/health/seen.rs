@@ -4,12 +4,12 @@ use std::collections::VecDeque;
 use std::time::Duration;
 
 use biplane_wire::{Decode, Encode};
-use schemars::JsonSchema;
 
 use super::limits;
 use crate::kernel::domain::{
     CheckName, Moment, PlaneName, ProbeFault, ProbeResult, ServiceName, SortedMap, whole_ms,
 };
+use crate::kernel::schema::JsonSchema;
 
 /// One probe that ended.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]

@@ -3,11 +3,11 @@
 use std::time::Duration;
 
 use biplane_wire::{Decode, Encode};
-use schemars::JsonSchema;
 
 use super::tenure::Tenure;
 use super::terms::Terms;
 use crate::kernel::domain::{Epoch, PlaneName, millis};
+use crate::kernel::schema::JsonSchema;
 
 /// One exclusive group, as its holders follow it.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]

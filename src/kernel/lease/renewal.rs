@@ -4,9 +4,9 @@ use std::fmt;
 use std::time::Duration;
 
 use biplane_wire::{Decode, Encode};
-use schemars::JsonSchema;
 
 use crate::kernel::domain::{Epoch, GroupName, HolderName, PlaneName, millis};
+use crate::kernel::schema::JsonSchema;
 
 /// The hook `check` of an agent fails.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Encode, Decode, JsonSchema)]

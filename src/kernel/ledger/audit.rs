@@ -4,11 +4,11 @@ use std::sync::Arc;
 
 use biplane_wire::{Decode, Encode};
 use bytes::Bytes;
-use schemars::JsonSchema;
 use sha2::{Digest, Sha256};
 
 use super::limits::AUDIT_LINKS;
 use crate::kernel::domain::bits::hex;
+use crate::kernel::schema::JsonSchema;
 
 /// One link: the entry's place and the chain's head after it.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]

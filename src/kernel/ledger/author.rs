@@ -1,11 +1,11 @@
 //! Who wanted something, and in which words.
 
 use biplane_wire::{Decode, Encode};
-use schemars::JsonSchema;
 use sha2::{Digest as _, Sha256};
 
 use super::limits;
 use crate::kernel::domain::{Incarnation, MemberId, Reason, WallTime};
+use crate::kernel::schema::JsonSchema;
 
 /// What a person wants of a freeze or a drain.
 #[derive(Debug)]

@@ -4,12 +4,12 @@ use std::collections::VecDeque;
 use std::sync::Arc;
 
 use biplane_wire::{Decode, Encode};
-use schemars::JsonSchema;
 
 use super::event_about::About;
 use super::limits;
 use super::store::store;
 use crate::kernel::domain::{EventId, GroupName, Reason, Reasons, WallTime, named};
+use crate::kernel::schema::JsonSchema;
 
 named! {
     /// What kind of thing happened.

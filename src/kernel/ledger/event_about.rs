@@ -1,9 +1,9 @@
 //! Who and what an event is about, for programs that filter and link events.
 
 use biplane_wire::{Decode, Encode};
-use schemars::JsonSchema;
 
 use crate::kernel::domain::{AlarmId, AskId, DrillId, EvacuationId, Reason, ShiftId, SwitchoverId};
+use crate::kernel::schema::JsonSchema;
 
 /// The names and ids in an event. Events stored below ruleset 9 have none.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Encode, Decode, JsonSchema)]

@@ -3,9 +3,9 @@
 use std::time::Duration;
 
 use biplane_wire::{Decode, Encode};
-use schemars::JsonSchema;
 
 use crate::kernel::domain::named;
+use crate::kernel::schema::JsonSchema;
 
 named! {
     /// Who decides.

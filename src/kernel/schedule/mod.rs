@@ -12,9 +12,9 @@ use biplane_wire::{Decode, Encode};
 use jiff::civil::{Date, DateTime};
 use jiff::tz::{TimeZone, TimeZoneDatabase};
 use jiff::{Timestamp, ToSpan as _};
-use schemars::JsonSchema;
 
 use crate::kernel::domain::{Reason, WallTime, reasons};
+use crate::kernel::schema::JsonSchema;
 use cron::Cron;
 
 /// So far ahead the next time is looked for: the 29th of February may be eight years away.

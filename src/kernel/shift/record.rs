@@ -1,7 +1,6 @@
 //! What is known of a shift: kept in the ledger, and shown as it is kept.
 
 use biplane_wire::{Decode, Encode};
-use schemars::JsonSchema;
 
 use super::table::State;
 use super::tally::Tally;
@@ -9,6 +8,7 @@ use crate::kernel::domain::{
     Epoch, GroupName, LedgerTime, PlaneName, Reason, Reasons, ShiftId, Stamp, SwitchoverId,
     Verdict, WallTime,
 };
+use crate::kernel::schema::JsonSchema;
 
 /// What the leader found when it compared the planes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]

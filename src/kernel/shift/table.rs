@@ -1,9 +1,9 @@
 //! The state machine of a shift. The picture in `docs/reference/shift.dot` is made from the table and compared by a test.
 
 use biplane_wire::{Decode, Encode};
-use schemars::JsonSchema;
 
 use crate::kernel::domain::{named, transitions};
+use crate::kernel::schema::JsonSchema;
 
 named! {
     /// Where a shift stands.

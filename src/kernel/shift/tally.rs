@@ -3,9 +3,9 @@
 use std::time::Duration;
 
 use biplane_wire::{Decode, Encode};
-use schemars::JsonSchema;
 
 use crate::kernel::domain::{Epoch, PlaneName, SortedMap};
+use crate::kernel::schema::JsonSchema;
 
 /// The finest wait that is told from others.
 const FIRST: u128 = 64;

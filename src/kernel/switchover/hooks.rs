@@ -5,10 +5,10 @@ use std::str::FromStr;
 use std::time::Duration;
 
 use biplane_wire::{Decode, Encode};
-use schemars::JsonSchema;
 
 use crate::kernel::domain::{LedgerTime, PlaneName, SortedMap, WallTime, millis, named};
 use crate::kernel::domain::{Reason, lag_in_words};
+use crate::kernel::schema::JsonSchema;
 
 named! {
     /// Which.

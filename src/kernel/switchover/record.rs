@@ -3,7 +3,6 @@
 use std::sync::Arc;
 
 use biplane_wire::{Decode, Encode};
-use schemars::JsonSchema;
 
 use super::guards::Guards;
 use super::hooks::{AcceptedLoss, HookNotes, KnownLag};
@@ -14,6 +13,7 @@ use crate::kernel::domain::{
     WallTime, named,
 };
 use crate::kernel::lease::{Enforcement, FencedBy};
+use crate::kernel::schema::JsonSchema;
 
 named! {
     /// Who set it off, and how much is checked first.

@@ -6,7 +6,7 @@ use super::source::Source;
 const FLOORS: &[&[&str]] = &[
     &["derive"],
     &["wire"],
-    &["kernel::enums"],
+    &["kernel::enums", "kernel::schema"],
     // Planted faults, off in every build that is shipped: whoever carries one asks whether it is on.
     &["kernel::mutants"],
     &["kernel::domain"],
@@ -21,6 +21,7 @@ const FLOORS: &[&[&str]] = &[
     &["kernel::drill", "kernel::policy", "kernel::shift", "kernel::switchover"],
     &["kernel::ledger"],
     &["kernel::controller"],
+    &["edge::schema"],
     // One way to resolve a name, to run a program and to check a certificate, for every other part of the edge.
     &["edge::identity", "edge::names", "edge::program"],
     &[

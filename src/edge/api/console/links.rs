@@ -8,7 +8,6 @@ use axum::extract::State;
 use axum::http::{HeaderMap, StatusCode};
 use axum::response::Response;
 use biplane_wire::{Decode, Encode};
-use schemars::JsonSchema;
 
 use crate::edge::api::ApiState;
 use crate::edge::api::admit::bearer;
@@ -17,6 +16,7 @@ use crate::edge::api::limits::{LOGIN_LINK_LASTS, LOGIN_LINKS};
 use crate::edge::api::problem::{Problem, ProblemKind};
 use crate::edge::api::read::internal;
 use crate::edge::identity::token_hash;
+use crate::edge::schema::JsonSchema;
 use crate::kernel::domain::bits::hex;
 
 /// The answer of `POST /v1/login/links`.

@@ -9,7 +9,6 @@ use axum::extract::State;
 use axum::http::{HeaderMap, StatusCode, header};
 use axum::response::{IntoResponse as _, Response};
 use biplane_wire::{Decode, Encode};
-use schemars::JsonSchema;
 
 use super::cookie;
 use crate::edge::api::ApiState;
@@ -19,6 +18,7 @@ use crate::edge::api::extract::json_body;
 use crate::edge::api::limits::LOGIN_BYTES;
 use crate::edge::api::problem::{Problem, ProblemKind};
 use crate::edge::api::site::refuse_foreign;
+use crate::edge::schema::JsonSchema;
 use crate::kernel::domain::{AccessRole, GroupName, Principal, PrincipalName, SortedSet, WallTime};
 
 /// Body of `POST /v1/login`.

@@ -1,7 +1,5 @@
 //! The routes that are about the cluster itself.
 
-use schemars::JsonSchema;
-
 use super::{ADMIN, COMMAND, FOLLOW, OPEN, OPERATE, READ, TELL};
 use crate::edge::api::alarm::{self, ReasonBody};
 use crate::edge::api::command::{self, HintBody, ReportBody};
@@ -17,6 +15,7 @@ use crate::edge::api::relayed::{self, NamesBody, NamesWanted};
 use crate::edge::api::route::{Route, delete, get, post, put};
 use crate::edge::api::token::{self, NewToken, TokenShown};
 use crate::edge::api::{audit, watch};
+use crate::edge::schema::JsonSchema;
 use crate::kernel::controller::{
     AlarmStatus, Explanation, GatewayStatus, MemberChanges, MemberStatus, Overview, RouteTable,
     UpgradeStatus,

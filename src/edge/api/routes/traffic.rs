@@ -5,6 +5,7 @@ use crate::edge::api::alarm::{self, ReasonBody};
 use crate::edge::api::command::{
     self, AcceptedBody, AskedBody, CertifyBody, DrainBody, FreezeBody, SwitchBody,
 };
+use crate::edge::api::comparison;
 use crate::edge::api::drill::{self, DrillBegun, DrillBody};
 use crate::edge::api::evacuation::{self, EvacuateBody, EvacuationBegun, EvacuationPlan};
 use crate::edge::api::holder::{
@@ -14,7 +15,6 @@ use crate::edge::api::intervene::{self, InterveneBody};
 use crate::edge::api::read::{self, ServiceInGroup};
 use crate::edge::api::route::{Route, get, post, put};
 use crate::edge::api::shift::{self, ShiftBegun, ShiftBody};
-use crate::edge::api::{comparison, openapi};
 use crate::kernel::controller::{
     AskStatus, DrillPlan, DrillReport, GroupComparison, GroupStatus, Plan, PlaneStatus, ShiftPlan,
     ShiftReport, Status, SwitchoverRecord,
@@ -31,7 +31,7 @@ const REJECTED: &str = "The groups for which the report was rejected.";
 /// The cluster, its groups and its planes.
 pub(super) fn groups() -> Vec<Route> {
     vec![
-        get("/v1/openapi.json", FOLLOW, openapi::serve)
+        get("/v1/openapi.json", FOLLOW, read::openapi)
             .about("This document")
             .answers(200, "OpenAPI 3.1."),
         get("/v1/status", READ, read::status)

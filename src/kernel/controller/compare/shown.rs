@@ -1,11 +1,11 @@
 //! The comparison of the planes as the API serves it.
 
 use biplane_wire::{Decode, Encode};
-use schemars::JsonSchema;
 
 use crate::kernel::domain::{
     GroupName, PlaneName, Reasons, ServiceName, SortedMap, WallTime, named,
 };
+use crate::kernel::schema::JsonSchema;
 
 /// What the comparison says about a group.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]

@@ -1,11 +1,11 @@
 //! When a schedule is next due.
 
 use biplane_wire::{Decode, Encode};
-use schemars::JsonSchema;
 
 use crate::kernel::domain::{FreezeName, GroupName, WallTime};
 use crate::kernel::ledger::Ledger;
 use crate::kernel::schedule::{Schedule, Written};
+use crate::kernel::schema::JsonSchema;
 
 /// Times that the calendar bars one after the other, until nobody looks on for the next that it does not.
 pub(crate) const BARRED_LOOKED_AT: usize = 1_000;

@@ -3,7 +3,6 @@
 use std::sync::Arc;
 
 use biplane_wire::{Decode, Encode};
-use schemars::JsonSchema;
 
 use crate::kernel::controller::{Context, SwitchoverRecord, View};
 use crate::kernel::domain::{
@@ -12,6 +11,7 @@ use crate::kernel::domain::{
 };
 use crate::kernel::drill::{Drill, DrillKind, State};
 use crate::kernel::ledger::{self, Group, Ledger, Mode};
+use crate::kernel::schema::JsonSchema;
 use crate::kernel::switchover::Switchover;
 
 /// What a drill would do now.

@@ -1,9 +1,9 @@
 //! Shifts, as people see them.
 
 use biplane_wire::{Decode, Encode};
-use schemars::JsonSchema;
 
 use crate::kernel::domain::{GroupName, PlaneName};
+use crate::kernel::schema::JsonSchema;
 use crate::kernel::shift::{Seen, Shift};
 
 /// What a shift would do now.

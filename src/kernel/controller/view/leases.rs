@@ -3,7 +3,6 @@
 use std::time::Duration;
 
 use biplane_wire::{Decode, Encode};
-use schemars::JsonSchema;
 
 use crate::kernel::domain::{
     DeviceName, Epoch, GroupName, HolderName, HostName, PlaneName, Reason, Reasons, WallTime,
@@ -11,6 +10,7 @@ use crate::kernel::domain::{
 };
 use crate::kernel::lease::{Exclusive, FencedBy, Registration, Seat, Standing, Tenure};
 use crate::kernel::ledger::Cluster;
+use crate::kernel::schema::JsonSchema;
 use crate::kernel::switchover::Fencing;
 
 /// What a person has to know of an agent.

@@ -1,7 +1,6 @@
 //! The replacement of a controller, for people.
 
 use biplane_wire::{Decode, Encode};
-use schemars::JsonSchema;
 
 use super::published::View;
 use crate::kernel::controller::member::replacing::Heard;
@@ -9,6 +8,7 @@ use crate::kernel::domain::{
     Address, Lineage, MemberId, MemberName, Moment, SiteName, SortedMap, WallTime,
 };
 use crate::kernel::ledger::{ReplacementStep, Retired};
+use crate::kernel::schema::JsonSchema;
 
 /// `GET /v1/members/changes`.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]

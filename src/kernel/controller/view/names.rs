@@ -1,10 +1,10 @@
 //! What the names of all zones follow, as one controller tells another: enough to answer DNS as the teller does.
 
 use biplane_wire::{Decode, Encode};
-use schemars::JsonSchema;
 
 use super::published::View;
 use crate::kernel::domain::{GroupName, Route, SortedMap, SortedSet};
+use crate::kernel::schema::JsonSchema;
 
 /// The routes of all groups that have names, and the serials of the zones. The event `names` of `GET /v1/watch`.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Encode, Decode, JsonSchema)]

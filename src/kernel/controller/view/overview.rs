@@ -3,7 +3,6 @@
 //! Nothing in it counts time, so two overviews are equal unless something has happened.
 
 use biplane_wire::{Decode, Encode};
-use schemars::JsonSchema;
 
 use super::status::{MemberStatus, PlaneStatus, SwitchoverRecord};
 use super::waiting::{AlarmStatus, AskStatus};
@@ -14,6 +13,7 @@ use crate::kernel::domain::{
     WallTime,
 };
 use crate::kernel::ledger::{LoggedEvent, Mode, PlacedBy};
+use crate::kernel::schema::JsonSchema;
 
 /// The state of the cluster on one screen.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]

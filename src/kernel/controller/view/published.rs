@@ -3,7 +3,6 @@
 use std::sync::Arc;
 
 use biplane_wire::{Decode, Encode};
-use schemars::JsonSchema;
 
 use crate::kernel::controller::compare::learned::Learned;
 use crate::kernel::controller::lease::heard::HoldersHeard;
@@ -16,6 +15,7 @@ use crate::kernel::domain::{
 use crate::kernel::health::{Prober, Seen};
 use crate::kernel::lease::LeaseEntry;
 use crate::kernel::ledger::{Cluster, Ledger, OnSwitch, ProxyProtocol};
+use crate::kernel::schema::JsonSchema;
 use crate::kernel::zone::Zone;
 
 /// Gateways: which epoch of each group each follows, and when it said so.

@@ -1,7 +1,6 @@
 //! `status` and `explain` as data: the API serves these as they are, the command line prints them.
 
 use biplane_wire::{Decode, Encode};
-use schemars::JsonSchema;
 
 use super::leases::{FencingRecord, LeaseStatus};
 use crate::kernel::controller::compare::shown::{Advice, ComparisonSummary, GroupComparison};
@@ -13,6 +12,7 @@ use crate::kernel::domain::{
 };
 use crate::kernel::health::Seen;
 use crate::kernel::ledger::{GoesHome, Mode, PlacedBy};
+use crate::kernel::schema::JsonSchema;
 use crate::kernel::shift::Tried;
 use crate::kernel::switchover::{Delay, Hook, KnownLag};
 

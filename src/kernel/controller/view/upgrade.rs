@@ -3,11 +3,11 @@
 use std::time::Duration;
 
 use biplane_wire::{Decode, Encode};
-use schemars::JsonSchema;
 
 use super::published::View;
 use crate::kernel::controller::versions::{Raise, UpgradeShown};
 use crate::kernel::domain::{MemberName, Moment, SortedMap, spoken_span, whole_ms};
+use crate::kernel::schema::JsonSchema;
 
 /// `GET /v1/upgrade`.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]

@@ -1,7 +1,6 @@
 //! The view as lists of what waits for a person.
 
 use biplane_wire::{Decode, Encode};
-use schemars::JsonSchema;
 
 use super::published::View;
 use crate::kernel::controller::compare::advice;
@@ -11,6 +10,7 @@ use crate::kernel::domain::{
     WallTime,
 };
 use crate::kernel::ledger::{Alarm, AlarmKind, Ask, AskState, Certifies, Done, Proposal};
+use crate::kernel::schema::JsonSchema;
 
 /// One ask: `GET /v1/asks`.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]

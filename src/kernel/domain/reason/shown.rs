@@ -1,9 +1,6 @@
 //! Reasons in the API: each text field is a string, and `reasons` beside it holds the structured form.
 
-use std::borrow::Cow;
-
 use biplane_wire::{Decode, Encode};
-use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
 
 use super::field::Field;
 use super::value::Reason;
@@ -50,47 +47,5 @@ impl Reasons {
     /// Whether every field is plain text.
     pub fn is_empty(&self) -> bool {
         self.0.is_empty()
-    }
-}
-
-/// The API shows a field of this type only after [`Reasons::render`].
-impl JsonSchema for Reason {
-    fn inline_schema() -> bool {
-        true
-    }
-
-    fn schema_name() -> Cow<'static, str> {
-        String::schema_name()
-    }
-
-    fn json_schema(generator: &mut SchemaGenerator) -> Schema {
-        String::json_schema(generator)
-    }
-}
-
-impl JsonSchema for Reasons {
-    fn schema_name() -> Cow<'static, str> {
-        "Reasons".into()
-    }
-
-    fn json_schema(_: &mut SchemaGenerator) -> Schema {
-        let reason = json_schema!({
-            "type": "object",
-            "required": ["kind", "fields"],
-            "properties": {
-                "kind": { "type": "string", "description": "A stable name. Later versions add kinds." },
-                "fields": {
-                    "type": "object",
-                    "description": "Each is a string, a number, a list or another reason. Empty fields are left out.",
-                },
-            },
-        });
-        json_schema!({
-            "type": "object",
-            "description": "The structured form of text fields, by field name. Plain text has no entry. A list of texts has a list in the same order.",
-            "additionalProperties": {
-                "anyOf": [reason, { "type": "array", "items": { "anyOf": [reason, { "type": "string" }] } }],
-            },
-        })
     }
 }

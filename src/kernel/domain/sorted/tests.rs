@@ -199,6 +199,7 @@ fn stored_forms_and_schemas_are_those_of_b_trees() {
     let bytes = postcard::to_stdvec(&standard).unwrap();
     assert_eq!(postcard::to_stdvec(&ours).unwrap(), bytes);
     assert_eq!(postcard::from_bytes::<Ours>(&bytes).unwrap(), ours);
+    #[cfg(feature = "schemas")]
     assert_eq!(schemars::schema_for!(Ours), schemars::schema_for!(Standard));
     for wrong in ["[]", r#"{"east":{}}"#] {
         let refusal = serde_json::from_str::<Standard>(wrong).unwrap_err().to_string();

@@ -1,12 +1,8 @@
-//! Sorted maps and sets in logs, snapshots and the API: the same bytes and schemas as the standard B-trees.
-
-use std::borrow::Cow;
-use std::collections as standard;
+//! Sorted maps and sets in logs, snapshots and the API: the same bytes as the standard B-trees.
 
 use biplane_wire::decode::{Slot, Want};
 use biplane_wire::encode::Items;
 use biplane_wire::{Data, Decode, Decoded, Encode, Sink, Source};
-use schemars::{JsonSchema, Schema, SchemaGenerator};
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
 use super::map::SortedMap;
@@ -98,29 +94,3 @@ impl<'de, T: Decode + Ord> Deserialize<'de> for SortedSet<T> {
         biplane_wire::deserialize(from)
     }
 }
-
-macro_rules! schema_of {
-    ($ours:ident as $theirs:ident<$($parameter:ident),+>) => {
-        #[allow(clippy::disallowed_types, reason = "only its schema is used")]
-        impl<$($parameter: JsonSchema),+> JsonSchema for $ours<$($parameter),+> {
-            fn inline_schema() -> bool {
-                standard::$theirs::<$($parameter),+>::inline_schema()
-            }
-
-            fn schema_name() -> Cow<'static, str> {
-                standard::$theirs::<$($parameter),+>::schema_name()
-            }
-
-            fn schema_id() -> Cow<'static, str> {
-                standard::$theirs::<$($parameter),+>::schema_id()
-            }
-
-            fn json_schema(generator: &mut SchemaGenerator) -> Schema {
-                standard::$theirs::<$($parameter),+>::json_schema(generator)
-            }
-        }
-    };
-}
-
-schema_of!(SortedMap as BTreeMap<K, V>);
-schema_of!(SortedSet as BTreeSet<T>);

@@ -1,10 +1,10 @@
 //! What an alarm can be about, and for which it wakes somebody.
 
 use biplane_wire::{Decode, Encode};
-use schemars::JsonSchema;
 
 use crate::kernel::domain::named;
 use crate::kernel::ledger::{INSIGHT_SINCE, RESTORE_SINCE, WATCHED_SINCE};
+use crate::kernel::schema::JsonSchema;
 
 named! {
     /// What an alarm is about.

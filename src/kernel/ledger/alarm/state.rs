@@ -4,7 +4,6 @@ use std::collections::VecDeque;
 use std::sync::Arc;
 
 use biplane_wire::{Decode, Encode};
-use schemars::JsonSchema;
 
 use super::kind::AlarmKind;
 use crate::kernel::domain::{
@@ -13,6 +12,7 @@ use crate::kernel::domain::{
 use crate::kernel::ledger::author::{Done, shortened};
 use crate::kernel::ledger::store::store;
 use crate::kernel::ledger::{Cluster, limits};
+use crate::kernel::schema::JsonSchema;
 use crate::kernel::switchover::WorsePlane;
 
 /// What an alarm is raised for.

@@ -3,13 +3,13 @@
 use std::sync::Arc;
 
 use biplane_wire::{Decode, Encode};
-use schemars::JsonSchema;
 
 use crate::kernel::domain::{
     EvacuationId, GroupName, PlaneName, Reason, Reasons, SortedMap, SortedSet, Stamp, SwitchoverId,
 };
 use crate::kernel::ledger::RequestKey;
 use crate::kernel::ledger::store::store;
+use crate::kernel::schema::JsonSchema;
 
 /// Somebody wants a plane to be left by all groups.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]

@@ -1,10 +1,10 @@
 //! A freeze or a drain that somebody placed.
 
 use biplane_wire::{Decode, Encode};
-use schemars::JsonSchema;
 
 use crate::kernel::domain::{FreezeName, LedgerTime, PlaneName, Reason, SortedMap, WallTime};
 use crate::kernel::ledger::store::store;
+use crate::kernel::schema::JsonSchema;
 
 /// Who freezes then, as `status` says.
 pub const CALENDAR: &str = "calendar";

@@ -3,7 +3,6 @@
 use std::sync::Arc;
 
 use biplane_wire::{Decode, Encode};
-use schemars::JsonSchema;
 
 use crate::kernel::consensus::Membership;
 use crate::kernel::domain::{
@@ -12,6 +11,7 @@ use crate::kernel::domain::{
 use crate::kernel::ledger::limits;
 use crate::kernel::ledger::settings::cluster::{Cluster, Member};
 use crate::kernel::ledger::store::store;
+use crate::kernel::schema::JsonSchema;
 
 named! {
     /// How far a replacement has come.

@@ -3,10 +3,10 @@
 use std::sync::Arc;
 
 use biplane_wire::{Decode, Encode};
-use schemars::JsonSchema;
 
 use crate::kernel::domain::{PlaneName, SortedMap, Stamp};
 use crate::kernel::ledger::store::store;
+use crate::kernel::schema::JsonSchema;
 
 /// The outages of a month: `GET /v1/months`.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Encode, Decode, JsonSchema)]

@@ -3,7 +3,6 @@
 use std::time::Duration;
 
 use biplane_wire::{Decode, Encode};
-use schemars::JsonSchema;
 
 use super::comparison::ComparisonSettings;
 use crate::kernel::domain::{
@@ -21,6 +20,7 @@ use crate::kernel::ledger::since::{
 };
 use crate::kernel::policy::{ASK_EXPIRES, OutWhen, Policy, Rule};
 use crate::kernel::schedule::Written;
+use crate::kernel::schema::JsonSchema;
 use crate::kernel::switchover::Hooks;
 use crate::kernel::zone::ZoneSettings;
 

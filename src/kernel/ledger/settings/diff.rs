@@ -1,7 +1,6 @@
 //! What differs between two configurations, in the words of the cluster file: keys, each with what was and what is.
 
 use biplane_wire::{Decode, Encode};
-use schemars::JsonSchema;
 use serde_json::{Map, Value};
 
 use super::apply::with_addresses_of;
@@ -9,6 +8,7 @@ use super::cluster::Cluster;
 use super::words::{as_written, key_as_written};
 use crate::kernel::domain::SortedSet;
 use crate::kernel::ledger::limits::CHANGES_SHOWN;
+use crate::kernel::schema::JsonSchema;
 
 /// A list whose order is its meaning: it changes as a whole.
 const IN_ORDER: &str = "args";

@@ -1,10 +1,10 @@
 //! Commands that begin and steer shifts.
 
 use biplane_wire::{Decode, Encode};
-use schemars::JsonSchema;
 
 use crate::kernel::domain::{GroupName, ShiftId, named};
 use crate::kernel::ledger::RequestKey;
+use crate::kernel::schema::JsonSchema;
 
 /// A shift that somebody wants.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]

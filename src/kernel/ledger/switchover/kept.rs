@@ -1,9 +1,9 @@
 //! What a group remembers between its switchovers.
 
 use biplane_wire::{Decode, Encode};
-use schemars::JsonSchema;
 
 use crate::kernel::domain::{LedgerTime, PlaneName, Reason, Stamp, WallTime};
+use crate::kernel::schema::JsonSchema;
 
 /// Who sends groups home, as the record says.
 pub const FAILBACK: &str = "failback";
