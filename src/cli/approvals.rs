@@ -11,6 +11,7 @@ use super::{Context, block_on, print, print_json, switch};
 use crate::edge::api::ReasonBody;
 use crate::edge::api::client::{Answer, ApiError};
 use crate::kernel::controller::{AlarmStatus, AskStatus};
+use crate::kernel::domain::Order as _;
 use crate::kernel::domain::{AlarmId, AskId, nearest};
 use crate::kernel::ledger::AlarmKind;
 
@@ -115,7 +116,7 @@ async fn find(reach: &Reach, which: &str) -> Result<AskStatus, Failure> {
         .filter(|ask| ask.group.as_str().eq_ignore_ascii_case(which.trim()))
         .collect();
     // Failovers come before switchovers that a person proposed.
-    of_group.sort_by_key(|ask| ask.proposed_by.is_some());
+    of_group.order_by_key(|ask| ask.proposed_by.is_some());
     let of_group = || of_group.first().copied();
     let meant = nearest(&which.to_lowercase(), asks.iter().map(|ask| ask.group.as_str()));
     let meant = meant.filter(|meant| !which.eq_ignore_ascii_case(meant));

@@ -69,6 +69,7 @@ use std::path::PathBuf;
 use std::process::ExitCode;
 
 use clap::{CommandFactory as _, FromArgMatches as _, Parser, Subcommand};
+use futures_util::future::{FutureExt as _, LocalBoxFuture};
 use serde::Serialize;
 
 use crate::kernel::domain::legible;
@@ -360,11 +361,19 @@ fn say_bugs_plainly() {
 
 /// A runtime for commands that talk to controllers.
 fn block_on<F: Future>(future: F) -> Result<F::Output, Failure> {
+    let mut output = None;
+    run_to_end(Box::pin(future.map(|it| output = Some(it))))?;
+    Ok(output.expect("the future has ended"))
+}
+
+/// Not generic, so that the runtime's code is compiled once.
+fn run_to_end(future: LocalBoxFuture<'_, ()>) -> Result<(), Failure> {
     let runtime = tokio::runtime::Builder::new_current_thread()
         .enable_all()
         .build()
         .map_err(|error| Failure::failed(format!("cannot start the async runtime: {error}"), ""))?;
-    Ok(runtime.block_on(future))
+    runtime.block_on(future);
+    Ok(())
 }
 
 /// The first error of standard output, if there was one.

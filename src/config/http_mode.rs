@@ -9,6 +9,7 @@ use super::limits::{self, NumberLimit};
 use super::reader::{Placed, Section};
 use crate::edge::identity::CompanyFiles;
 use crate::gateway::{HostPattern, HttpMode, Listen, Rule, UpstreamSettings, UpstreamTls};
+use crate::kernel::domain::Order as _;
 use crate::kernel::domain::{ServiceName, SortedMap};
 
 /// The settings of an `http` listener, without its upstreams; none for a `tcp` one.
@@ -212,7 +213,7 @@ fn read_statuses(section: &Section<'_>) -> Vec<u16> {
     };
     let mut statuses: Vec<u16> =
         section.scalars("retry_statuses", write).into_iter().filter_map(status).collect();
-    statuses.sort_unstable();
+    statuses.order();
     statuses.dedup();
     statuses
 }

@@ -13,6 +13,7 @@ use super::duration::duration;
 use super::fault::{Fault, Faults};
 use super::limits::{NumberLimit, TimeLimit, words};
 use super::syntax;
+use crate::kernel::domain::Order as _;
 use crate::kernel::domain::nearest;
 use crate::kernel::domain::{Decimal, SortedSet};
 
@@ -374,7 +375,7 @@ impl<'a> Section<'a> {
             .keys()
             .map(|key| Placed { value: key.get_ref().to_string(), place: key.span() })
             .collect();
-        keys.sort_by_key(|key| key.place.start);
+        keys.order_by_key(|key| key.place.start);
         keys
     }
 

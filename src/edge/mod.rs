@@ -24,5 +24,6 @@ mod program;
 pub mod pull;
 mod schema;
 pub mod storage;
+pub mod task;
 pub mod telemetry;
 pub mod transport;

@@ -18,6 +18,7 @@ use tokio::time::Instant;
 use super::lane::Lane;
 use super::limits;
 use super::shared::{RoutesFrom, Shared};
+use crate::edge::task;
 use crate::kernel::domain::{Epoch, GatewayName, GroupName, PlaneName, ServiceName, SortedMap};
 use crate::kernel::ledger::OnSwitch;
 use crate::kernel::shift::Tally;
@@ -128,7 +129,7 @@ async fn accept(
         };
         let Ok(permit) = Arc::clone(&room).try_acquire_owned() else { continue };
         let answer = Arc::clone(&answer);
-        tokio::spawn(async move {
+        task::spawn(async move {
             let service = service_fn(|request| {
                 let answer = refusal(&request).unwrap_or_else(|| answer(request.uri().path()));
                 async { Ok::<_, Infallible>(answer) }

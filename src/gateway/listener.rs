@@ -18,6 +18,7 @@ use super::shared::Shared;
 use super::sockets::{Bind, Sockets, bind, share};
 use super::upstream::{abort, settle};
 use super::when_woken::WhenWoken;
+use crate::edge::task;
 use crate::kernel::domain::ServiceName;
 
 /// One address that is listened on.
@@ -103,7 +104,7 @@ impl Doors {
             let http = Front::start(shared, &door.listen, &door.tls, over.clone());
             let entry = Arc::new(Entry { route, listen: door.listen.clone(), http });
             let accepting = accept(Arc::clone(shared), entry, Arc::clone(&door.socket), over);
-            shared.accepting.spawn(accepting);
+            shared.accepting.spawn(task::boxed(accepting));
         }
     }
 
@@ -220,11 +221,11 @@ fn take(shared: &Arc<Shared>, entry: &Arc<Entry>, client: Accepted) {
     };
     let entry = Arc::clone(entry);
     match entry.http.clone() {
-        None => tokio::spawn(async move {
+        None => task::spawn(async move {
             carry(&place.shared, (&entry.route, &entry.listen), client).await;
             drop(place);
         }),
-        Some(front) => tokio::spawn(async move {
+        Some(front) => task::spawn(async move {
             http::serve(front, (&entry.route, &entry.listen), client, place).await;
         }),
     };

@@ -21,6 +21,7 @@ use super::settings::{GatewayError, GatewaySettings};
 use super::shared::{RoutesFrom, Shared, Upstreams};
 use super::sockets::{Bind, Sockets, bind};
 use crate::edge::names::Names;
+use crate::edge::task;
 use crate::kernel::controller::{DataPlaneHint, GatewayReport, RouteTable};
 use crate::kernel::domain::{GroupName, Moment, PlaneName, ServiceName, SortedMap, SortedSet};
 
@@ -97,7 +98,7 @@ impl Gateway {
             settings: ArcSwap::from_pointee(settings),
         });
         shared.listen_for(&shared.settings.load().listeners);
-        tokio::spawn(follow(Arc::clone(&shared), table));
+        task::spawn(follow(Arc::clone(&shared), table));
         Ok(Self { shared, doors, admin: Mutex::new(admin), _stop_on_drop: stop.drop_guard() })
     }
 
@@ -110,7 +111,7 @@ impl Gateway {
     pub fn begin(&self) {
         self.doors.begin(&self.shared);
         if let Some(socket) = self.admin_socket() {
-            tokio::spawn(admin::serve(Arc::clone(&self.shared), socket));
+            task::spawn(admin::serve(Arc::clone(&self.shared), socket));
         }
     }
 

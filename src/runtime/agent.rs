@@ -24,6 +24,7 @@ use crate::edge::agent::{Kept, KeptError, NoCgroup, WatchdogError};
 use crate::edge::api::client::{NewestLog, Watch, WatchEvent};
 use crate::edge::identity::IdentityError;
 use crate::edge::kernel_gate::{GateError, KernelGate};
+use crate::edge::task;
 use crate::edge::telemetry::Metrics;
 use crate::kernel::domain::{Epoch, GroupName, HolderName, Moment, SortedMap, SortedSet};
 use crate::kernel::lease::{Agent, AgentInput, AgentOutput, Holder, HookKind, Run};
@@ -174,9 +175,9 @@ impl RunningAgent {
         let earlier = Arc::new(Earlier::new(Arc::clone(&kept), after.clone()));
         let groups = settings.groups.keys().cloned().collect();
         let followed = follow(follows.watch(), into.clone(), (groups, Arc::clone(&unheld)));
-        tasks.spawn(end.clone().run_until_cancelled_owned(followed));
+        tasks.spawn(task::boxed(end.clone().run_until_cancelled_owned(followed)));
         let reloaded = access::keep_current(Arc::clone(&settings), [follows, Arc::clone(&speaks)]);
-        tasks.spawn(end.clone().run_until_cancelled_owned(reloaded));
+        tasks.spawn(task::boxed(end.clone().run_until_cancelled_owned(reloaded)));
         tracing::info!(holder = %holder, plane = %settings.plane, "the agent has started: it runs the fence hooks first");
         Ok(Self {
             speaker: Arc::new(Speaker {
@@ -309,7 +310,7 @@ impl RunningAgent {
         if let (Some(gate), HookKind::Activate) = (&self.gate, hook) {
             gate.starts(&way, epoch);
         }
-        self.tasks.spawn(async move {
+        self.tasks.spawn(task::boxed(async move {
             // One that there is not has nothing to tell.
             let order = HookOrder { group, hook, epoch, reason, by };
             let well = !none && hands.run(order, kill).await.well;
@@ -320,18 +321,18 @@ impl RunningAgent {
                     None => true,
                 };
             let _ = into.send(AgentInput::HookEnded { group: name, hook, well }).await;
-        });
+        }));
     }
 
     /// Until it is written it is tried again: before that nobody hears that it has stopped.
     fn keep(&self, group: GroupName, epoch: Epoch) {
         let (kept, into) = (Arc::clone(&self.kept), self.into.clone());
         let end = self.end.clone();
-        self.tasks.spawn(end.run_until_cancelled_owned(async move {
+        self.tasks.spawn(task::boxed(end.run_until_cancelled_owned(async move {
             loop {
                 let (kept, name) = (Arc::clone(&kept), group.clone());
                 let write = move || locked(&kept).keep(&name, epoch);
-                match tokio::task::spawn_blocking(write).await {
+                match task::spawn_blocking(write).await {
                     Ok(Ok(())) => break,
                     Ok(Err(error)) => {
                         tracing::error!(%group, "cannot save which epoch was fenced: {error}; trying again")
@@ -341,21 +342,21 @@ impl RunningAgent {
                 tokio::time::sleep(AGENT_ANSWER).await;
             }
             let _ = into.send(AgentInput::Kept { group, epoch }).await;
-        }));
+        })));
     }
 
     /// Says something to the controllers. What is not answered is said again by the machine.
     fn say(&self, said: AgentOutput) {
         let (speaker, into, end) = (Arc::clone(&self.speaker), self.into.clone(), self.end.clone());
         let (settings, earlier) = (Arc::clone(&self.settings), Arc::clone(&self.earlier));
-        self.tasks.spawn(end.run_until_cancelled_owned(async move {
+        self.tasks.spawn(task::boxed(end.run_until_cancelled_owned(async move {
             let plane = &settings.plane;
             if let Some(input) = speaker.say(plane, said).await {
                 let seats = settings.groups.keys().map(|group| (plane.clone(), group.clone()));
                 earlier.heard(plane, &input, &seats.collect()).await;
                 let _ = into.send(input).await;
             }
-        }));
+        })));
     }
 }
 

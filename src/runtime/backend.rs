@@ -16,6 +16,7 @@ use super::parties::Parties;
 use super::replies::Replies;
 use crate::edge::api::{Backend, Party, Visit};
 use crate::edge::audit::page;
+use crate::edge::task;
 use crate::edge::telemetry::Metrics;
 use crate::kernel::controller::{
     Action, ClientRequest, DataPlaneHint, GatewayReport, NameTable, Offer, Refusal, RefusalKind,
@@ -123,7 +124,7 @@ impl Backend for NodeBackend {
         });
         let asked = asked.shared();
         // It ends though whoever asked first has gone: its answer must not wait for the next one to come.
-        tokio::spawn(asked.clone());
+        task::spawn(asked.clone());
         Box::pin(under_way.insert(asked).clone())
     }
 
@@ -156,7 +157,7 @@ impl Backend for NodeBackend {
         Box::pin(async move {
             let dir = dir.ok_or("this node keeps no audit log")?;
             let _place = places.acquire().await.map_err(|error| error.to_string())?;
-            let read = tokio::task::spawn_blocking(move || page(&dir, from)).await;
+            let read = task::spawn_blocking(move || page(&dir, from)).await;
             let read = read.map_err(|error| error.to_string())?;
             read.map_err(|error| error.to_string())
         })

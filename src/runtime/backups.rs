@@ -7,16 +7,16 @@ use std::path::PathBuf;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
-use tokio::task::spawn_blocking;
-
 use super::backend::NodeBackend;
 use super::clock::Clock;
 use super::limits::{BACKUP_AGAIN, BACKUP_GRACE};
 use crate::config::BackupSettings;
 use crate::edge::api::Backend as _;
 use crate::edge::storage::write_whole;
+use crate::edge::task;
 use crate::edge::telemetry::names::{BACKUP_AGE, BACKUP_FAILURES};
 use crate::kernel::controller::{Action, BackupTrouble, Response};
+use crate::kernel::domain::Order as _;
 use crate::kernel::domain::{WallTime, whole_ms};
 use crate::kernel::ledger::{Backup, Ledger};
 
@@ -51,7 +51,7 @@ impl Backups {
     pub(super) async fn run(self: Arc<Self>, kernel: NodeBackend) {
         metrics::counter!(BACKUP_FAILURES).increment(0);
         let this = Arc::clone(&self);
-        let found = spawn_blocking(move || this.age_on_disk()).await.ok().flatten();
+        let found = task::spawn_blocking(move || this.age_on_disk()).await.ok().flatten();
         self.last().made = found.map(|age| (Instant::now(), age));
         let interval = self.settings.interval;
         loop {
@@ -71,7 +71,8 @@ impl Backups {
     async fn make(self: &Arc<Self>, ledger: Ledger) -> bool {
         let Some(backup) = Backup::of(ledger, Clock.wall()) else { return false };
         let this = Arc::clone(self);
-        let written = spawn_blocking(move || this.write(&backup.to_bytes(), backup.header.made_at));
+        let written =
+            task::spawn_blocking(move || this.write(&backup.to_bytes(), backup.header.made_at));
         let written = written.await.unwrap_or_else(|panic| Err(io::Error::other(panic)));
         let failure =
             written.err().map(|why| format!("{}: {why}", self.settings.directory.display()));
@@ -116,7 +117,7 @@ impl Backups {
                 files.push(entry.path());
             }
         }
-        files.sort();
+        files.order();
         Ok(files)
     }
 

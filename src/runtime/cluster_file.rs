@@ -13,6 +13,7 @@ use tokio::sync::watch;
 use super::inbox::Inbox;
 use super::limits::CLUSTER_FILE_EVERY;
 use crate::config::{parse_cluster, text_of};
+use crate::edge::task;
 use crate::kernel::controller::View;
 use crate::kernel::ledger::{Cluster, Ledger};
 
@@ -50,7 +51,7 @@ pub(super) async fn watch(file: PathBuf, inbox: Inbox, views: Views) {
         }
         last = now;
         let path = file.clone();
-        let found = tokio::task::spawn_blocking(move || look(&path, &ledger)).await;
+        let found = task::spawn_blocking(move || look(&path, &ledger)).await;
         let shown = file.display();
         match found {
             Ok(Ok(Found::Says(cluster))) => inbox.cluster_file(cluster),

@@ -25,6 +25,7 @@ use crate::edge::actuate::{
 };
 use crate::edge::api::client::{ApiClient, Watch, WatchEvent};
 use crate::edge::names::Names;
+use crate::edge::task;
 use crate::edge::telemetry::Metrics;
 use crate::gateway::serve_pages;
 use crate::kernel::controller::{GatewayReport, RouteEntry, RouteTable};
@@ -69,16 +70,23 @@ async fn run_until_stopped(
         let wanted = routes.entry(target.route.clone()).or_default().subscribe();
         let (status, shown) = watch::channel(Status::default());
         let (driver, own) = (target.open(&settings.data_dir, &names), target.clone());
-        tasks.spawn(async move { drive(&own.name, &*driver, own.timing, wanted, status).await });
-        tasks.spawn(report(Arc::clone(client), target.gateway.clone(), incarnation, shown.clone()));
+        tasks.spawn(task::boxed(async move {
+            drive(&own.name, &*driver, own.timing, wanted, status).await
+        }));
+        tasks.spawn(task::boxed(report(
+            Arc::clone(client),
+            target.gateway.clone(),
+            incarnation,
+            shown.clone(),
+        )));
         statuses.push(shown);
     }
-    tasks.spawn(follow(clients[0].watch(), settings.owner.to_string(), routes));
-    tasks.spawn(access::keep_current(Arc::clone(&settings), clients));
-    tasks.spawn(upkeep(Some(metrics.clone())));
-    tasks.spawn(names.keep_in(settings.data_dir.clone()));
+    tasks.spawn(task::boxed(follow(clients[0].watch(), settings.owner.to_string(), routes)));
+    tasks.spawn(task::boxed(access::keep_current(Arc::clone(&settings), clients)));
+    tasks.spawn(task::boxed(upkeep(Some(metrics.clone()))));
+    tasks.spawn(task::boxed(names.keep_in(settings.data_dir.clone())));
     let pages = admin::Pages { settings: Arc::clone(&settings), statuses, metrics };
-    tasks.spawn(serve_pages(listener, move |path| pages.page(path)));
+    tasks.spawn(task::boxed(serve_pages(listener, move |path| pages.page(path))));
     tracing::info!(driver = %settings.name, targets = settings.targets.len(), "driver started");
     service::ready();
     let ended = loop {

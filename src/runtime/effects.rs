@@ -19,6 +19,7 @@ use crate::edge::dns::NOTHING_LISTENS;
 use crate::edge::names::Names;
 use crate::edge::notify::{NotTold, Notifier, Told};
 use crate::edge::probe::Programs;
+use crate::edge::task;
 use crate::edge::telemetry::names::QUEUE_DROPPED;
 use crate::kernel::controller::{Effect, EffectOrder, HookOrder, Receipt, ReceiptOutcome};
 use crate::kernel::domain::{MetricSample, ProbeTarget};
@@ -83,7 +84,7 @@ impl Effects {
     /// Starts to carry out orders on `handle`'s runtime, until every copy of this is dropped.
     pub fn start(handle: &Handle, inbox: Inbox, tools: Tools) -> Self {
         let (orders, queue) = mpsc::channel(EFFECT_ORDERS);
-        handle.spawn(perform_all(queue, inbox.clone(), tools));
+        handle.spawn(task::boxed(perform_all(queue, inbox.clone(), tools)));
         Self { orders, inbox }
     }
 
@@ -112,7 +113,7 @@ async fn perform_all(
             _ => Some(Arc::clone(&places).acquire_owned().await),
         };
         let (inbox, tools) = (inbox.clone(), tools.clone());
-        tokio::spawn(async move {
+        task::spawn(async move {
             let EffectOrder { id, effect, timeout } = order;
             // What cuts off hosts keeps its own time, and says then how far it came. So do checks of a front door.
             let keeps_time =

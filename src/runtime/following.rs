@@ -20,6 +20,7 @@ use crate::edge::api::client::{ApiClient, ClientTimes, WatchEvent};
 use crate::edge::dns::{Published, Pulse, Withheld, ask_serial};
 use crate::edge::identity::Current;
 use crate::edge::names::Names;
+use crate::edge::task;
 use crate::kernel::controller::{Following, NameTable, Offer, SerialQuestion, Served, View};
 use crate::kernel::domain::{Address, MemberId, Moment};
 
@@ -179,7 +180,7 @@ impl Follower {
             if idle && now >= ask_at && !questions.is_empty() {
                 ask_at = now + FOLLOW_ASK_EVERY;
                 let asked = ask(now, self.names.clone(), questions, sender.clone());
-                asking = Some(AbortOnDropHandle::new(tokio::spawn(asked)));
+                asking = Some(AbortOnDropHandle::new(task::spawn(asked)));
             }
         }
     }
@@ -247,7 +248,7 @@ impl Follower {
         };
         let client = ApiClient::new(vec![api], Some(self.tls.get()), String::new());
         let client = Arc::new(client.with_times(times));
-        AbortOnDropHandle::new(tokio::spawn(async move {
+        AbortOnDropHandle::new(task::spawn(async move {
             let mut watch = client.watch();
             while let Some(event) = watch.next().await {
                 if news.send(News::Told(member, event)).await.is_err() {

@@ -22,6 +22,7 @@ use super::{gateway_stored, kernel_gate, service};
 use crate::edge::agent::KeptError;
 use crate::edge::api::client::{ApiClient, ClientTimes, NewestLog};
 use crate::edge::kernel_gate::{GateError, KernelGate};
+use crate::edge::task;
 use crate::gateway::{Gateway, GatewayError, Sockets, Successor};
 use crate::kernel::controller::RouteTable;
 use crate::kernel::domain::{GroupName, Incarnation, SortedSet};
@@ -98,16 +99,20 @@ impl RunningGateway {
 
         let (stop, tasks) = (CancellationToken::new(), TaskTracker::new());
         if let Some(dir) = parts.data_dir.clone() {
-            tasks.spawn(stop.clone().run_until_cancelled_owned(gateway.names().keep_in(dir)));
+            tasks.spawn(task::boxed(
+                stop.clone().run_until_cancelled_owned(gateway.names().keep_in(dir)),
+            ));
         }
         let (relay, names) = Relay::new();
         let following = Ties::start(follow(watching.watch(), table, Arc::clone(&gateway), relay));
         let telling = tell_each(&reports, &parts, &names);
         let report = report(Arc::clone(&gateway), Arc::clone(&reports), path);
-        tasks.spawn(stop.clone().run_until_cancelled_owned(report));
+        tasks.spawn(task::boxed(stop.clone().run_until_cancelled_owned(report)));
         let pass_on = pass_on(hint_queue, Arc::clone(&hints));
-        tasks.spawn(stop.clone().run_until_cancelled_owned(pass_on));
-        tasks.spawn(stop.clone().run_until_cancelled_owned(upkeep(parts.metrics.clone())));
+        tasks.spawn(task::boxed(stop.clone().run_until_cancelled_owned(pass_on)));
+        tasks.spawn(task::boxed(
+            stop.clone().run_until_cancelled_owned(upkeep(parts.metrics.clone())),
+        ));
         let clients = vec![reports, watching, hints, leases];
         let (stored, speaker) = (None, None);
         Ok(Self {
@@ -150,7 +155,7 @@ impl RunningGateway {
         }
         self.speaker = Some(leases.speaker());
         let run = leases.run(self.followed.clone());
-        self.tasks.spawn(self.stop.clone().run_until_cancelled_owned(run));
+        self.tasks.spawn(task::boxed(self.stop.clone().run_until_cancelled_owned(run)));
         self.keep_routes();
         Ok(())
     }
@@ -259,7 +264,7 @@ impl RunningGateway {
         self.gateway.close().await;
         // Before the other one says that it is ready: the service manager believes its main process alone.
         service::successor(pid);
-        let told = tokio::task::spawn_blocking(move || successor.go()).await;
+        let told = task::spawn_blocking(move || successor.go()).await;
         if let Ok(Err(error)) = told {
             tracing::error!(pid, "the process that takes over is gone: {error}");
         }

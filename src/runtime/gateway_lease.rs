@@ -16,6 +16,7 @@ use super::previous_runs::{Earlier, Place};
 use crate::edge::agent::{Kept, KeptError};
 use crate::edge::api::client::ApiClient;
 use crate::edge::kernel_gate::{GateSettings, KernelGate};
+use crate::edge::task;
 use crate::gateway::Gateway;
 use crate::kernel::controller::RouteTable;
 use crate::kernel::domain::{
@@ -201,7 +202,7 @@ impl GatewayLeases {
 
     fn hear(&self, plane: PlaneName, input: AgentInput) {
         let into = self.into.clone();
-        self.tasks.spawn(async move { into.send((plane, input)).await });
+        self.tasks.spawn(task::boxed(async move { into.send((plane, input)).await }));
     }
 
     /// To act is to let pass, which begins with the right to it; to stop is to have nobody inside.
@@ -218,7 +219,7 @@ impl GatewayLeases {
         let what = if empty.is_some() { "connections are refused" } else { "connections pass" };
         let reason = if reason == "the agent starts" { "the gateway starts" } else { reason };
         tracing::info!(%group, %plane, "{what}: {reason}");
-        self.tasks.spawn(async move {
+        self.tasks.spawn(task::boxed(async move {
             let well = match empty {
                 Some(empty) => kill.run_until_cancelled(empty).await.is_some(),
                 None => true,
@@ -231,7 +232,7 @@ impl GatewayLeases {
                     None => true,
                 };
             let _ = into.send((plane, AgentInput::HookEnded { group, hook, well })).await;
-        });
+        }));
     }
 
     /// Where it takes seats.
@@ -247,13 +248,13 @@ impl GatewayLeases {
     fn say(&self, plane: PlaneName, said: AgentOutput) {
         let (speaker, into) = (Arc::clone(&self.speaker), self.into.clone());
         let (earlier, seats) = (self.earlier.clone(), self.seats());
-        self.tasks.spawn(async move {
+        self.tasks.spawn(task::boxed(async move {
             if let Some(input) = speaker.say(&plane, said).await {
                 if let Some(earlier) = earlier {
                     earlier.heard(&plane, &input, &seats).await;
                 }
                 let _ = into.send((plane, input)).await;
             }
-        });
+        }));
     }
 }

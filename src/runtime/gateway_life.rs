@@ -18,6 +18,7 @@ use super::limits::{
 use super::{descriptors, service};
 use crate::config::{self, parse_gateway, text_of};
 use crate::edge::agent::KeptError;
+use crate::edge::task;
 use crate::edge::telemetry::Metrics;
 use crate::gateway::{
     Gateway, HttpMode, Predecessor, Sockets, Successor, TakeoverDesk, TakeoverFault, hand_over,
@@ -115,7 +116,7 @@ async fn ask(parts: &GatewayParts) -> Result<Option<(Predecessor, Sockets)>, Gat
 async fn blocking<T: Send + 'static>(
     work: impl FnOnce() -> Result<T, TakeoverFault> + Send + 'static,
 ) -> Result<T, TakeoverFault> {
-    let done = tokio::task::spawn_blocking(work).await;
+    let done = task::spawn_blocking(work).await;
     done.unwrap_or_else(|error| Err(io::Error::other(error).into()))
 }
 
@@ -195,7 +196,7 @@ async fn stamps(files: &[PathBuf]) -> Vec<Stamp> {
         Some((found.modified().ok()?, found.len()))
     };
     let files = files.to_vec();
-    let stamps = tokio::task::spawn_blocking(move || files.iter().map(stamp).collect());
+    let stamps = task::spawn_blocking(move || files.iter().map(stamp).collect());
     stamps.await.unwrap_or_default()
 }
 
@@ -276,7 +277,7 @@ impl Life {
                 }
                 Some(()) = signals.replace.recv() => self.start_next(),
                 Some(stream) = visitor(desk.as_ref()) => {
-                    tokio::spawn(give(self.running.gateway_handle(), stream, ready.clone()));
+                    task::spawn(give(self.running.gateway_handle(), stream, ready.clone()));
                 }
                 Some(successor) = successors.recv() => {
                     // Its file is that of the other process now.
@@ -295,7 +296,7 @@ impl Life {
     /// Goes by what the file says now. A faulty one changes nothing.
     async fn reload(&mut self) {
         let (file, metrics) = (self.file.clone(), self.metrics.clone());
-        let read = tokio::task::spawn_blocking(move || read(&file, metrics)).await;
+        let read = task::spawn_blocking(move || read(&file, metrics)).await;
         let read =
             read.unwrap_or_else(|error| Err(format!("reading it ended in a panic: {error}")));
         let told = std::mem::take(&mut self.distrusted);
@@ -365,7 +366,7 @@ impl Life {
         };
         match successor(program).spawn() {
             Ok(mut next) => {
-                tokio::spawn(async move {
+                task::spawn(async move {
                     match next.wait().await {
                         // It had taken over, and another one has after it.
                         Ok(ended) if ended.success() => {}

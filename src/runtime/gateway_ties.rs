@@ -12,6 +12,7 @@ use super::limits::REPORT_EVERY;
 use super::relay::Relay;
 use crate::edge::api::client::{ApiClient, Watch, WatchEvent};
 use crate::edge::kernel_gate::KernelGate;
+use crate::edge::task;
 use crate::edge::telemetry::names::GATEWAY_ROUTES_AGE;
 use crate::edge::telemetry::{Metrics, UPKEEP_INTERVAL};
 use crate::gateway::{Gateway, RoutesFrom};
@@ -25,7 +26,7 @@ impl Ties {
     /// Runs it until it is ended.
     pub(super) fn start(task: impl Future<Output = ()> + Send + 'static) -> Self {
         let stop = CancellationToken::new();
-        Self(stop.clone(), tokio::spawn(stop.run_until_cancelled_owned(task)))
+        Self(stop.clone(), task::spawn(stop.run_until_cancelled_owned(task)))
     }
 
     /// Ends it. Nothing that it held is held any more.

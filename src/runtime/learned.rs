@@ -11,6 +11,7 @@ use tokio::time::{Instant, MissedTickBehavior, interval};
 
 use super::limits::{GAUGES_EVERY, LEARNED_BYTES, LEARNED_SAVED_EVERY};
 use crate::edge::storage::write_whole;
+use crate::edge::task;
 use crate::edge::telemetry::{LABELLED_GROUPS, record_comparison};
 use crate::kernel::controller::{Learned, View};
 
@@ -49,7 +50,7 @@ pub(super) async fn save(data_dir: &Path, learned: Arc<Learned>) {
         }
     };
     // It reports its own failure.
-    let _ = tokio::task::spawn_blocking(write).await;
+    let _ = task::spawn_blocking(write).await;
 }
 
 /// Updates the gauges after each window, and saves from time to time, until it is dropped.

@@ -39,6 +39,7 @@ use crate::edge::names::Names;
 use crate::edge::probe::ProbeRunner;
 use crate::edge::probe::Programs;
 use crate::edge::storage::{RedbStore, Store, StoreError};
+use crate::edge::task;
 use crate::edge::telemetry::Metrics;
 use crate::edge::transport::{Transport, TransportSettings};
 use crate::kernel::controller::View;
@@ -151,7 +152,7 @@ async fn run_until_stopped(
     }
     let parts = NodeParts { text, ..NodeParts::read(settings, cluster, metrics)? };
     let (data_dir, certificates) = (parts.data_dir.clone(), parts.certificates.clone());
-    let console = parts.console.clone().map(|it| tokio::spawn(it.keep_current()));
+    let console = parts.console.clone().map(|it| task::spawn(it.keep_current()));
     let _console = console.map(AbortOnDropHandle::new);
     let node = match Node::start(parts).await {
         Err(NodeError::Store(error)) if error.is_full() => {
@@ -163,17 +164,17 @@ async fn run_until_stopped(
     };
     let views = node.shell.backend().view();
     let file = cluster_file::watch(settings.cluster.clone(), node.shell.inbox(), views);
-    let _file = AbortOnDropHandle::new(tokio::spawn(file));
+    let _file = AbortOnDropHandle::new(task::spawn(file));
     let told = credentials::tell_kernel(
         certificates.clone(),
         Arc::clone(&node.parties),
         node.shell.backend(),
     );
     let _certificates =
-        [tokio::spawn(certificates.keep_current()), tokio::spawn(told)].map(AbortOnDropHandle::new);
+        [task::spawn(certificates.keep_current()), task::spawn(told)].map(AbortOnDropHandle::new);
     service::ready();
     let alive = service::watch(Arc::new(node.shell.backend()));
-    let alive = AbortOnDropHandle::new(tokio::spawn(alive));
+    let alive = AbortOnDropHandle::new(task::spawn(alive));
     let room = disk_room::again(&data_dir, node.full.clone());
     let rosters = node.shell.transport().rosters();
     let ended = tokio::select! {
@@ -215,7 +216,7 @@ impl Node {
             start_transport(&parts, store.lineage()?, Arc::clone(&in_force)).await?;
         let (results, probed) = mpsc::channel(PROBED);
         let (names, settings) = (Names::of_system(), parts.probes.clone());
-        let keeps = tokio::spawn(names.clone().keep_in(parts.data_dir.clone()));
+        let keeps = task::spawn(names.clone().keep_in(parts.data_dir.clone()));
         let runner = ProbeRunner::new(settings, move || clock.now(), results, names.clone());
         let tools = tools(&parts, &runner, &names);
         let incarnation = recovered.incarnation;
@@ -234,10 +235,10 @@ impl Node {
             audit: (parts.audit_mib > 0).then(|| (parts.data_dir.clone(), parts.audit_mib << 20)),
             journal: JournalSettings::new(&parts.data_dir, parts.journal_mib),
         })?;
-        let asks = tokio::spawn(known_names::keep(names.clone(), shell.backend().view()));
+        let asks = task::spawn(known_names::keep(names.clone(), shell.backend().view()));
         let rosters = shell.transport().rosters();
         let links = roster::follow(shell.view(), Arc::clone(&parts.cluster), joins, rosters);
-        let keeps = [keeps, asks, tokio::spawn(links)].map(AbortOnDropHandle::new).into_iter();
+        let keeps = [keeps, asks, task::spawn(links)].map(AbortOnDropHandle::new).into_iter();
         let keeps = keeps.chain(upkeep::start(&parts, &shell)).collect();
         let stop = CancellationToken::new();
         let follower = Follower {
@@ -246,7 +247,7 @@ impl Node {
             tls: parts.certificates.follow.clone(),
             names: names.clone(),
         };
-        let follower = dns.is_some().then(|| AbortOnDropHandle::new(tokio::spawn(follower.run())));
+        let follower = dns.is_some().then(|| AbortOnDropHandle::new(task::spawn(follower.run())));
         let parties = Arc::new(Parties::new(&parts, shell.transport().guests()));
         let serve = async {
             let pull = node_pull::start(&parts, &shell, names)?;
@@ -261,7 +262,7 @@ impl Node {
             }
         };
         if let Some(dns) = &dns {
-            tokio::spawn(dns_gauges::write(Arc::downgrade(dns)));
+            task::spawn(dns_gauges::write(Arc::downgrade(dns)));
         }
         let node =
             Self { shell, dns, api, pull, stop, parties, full, _follower: follower, _keeps: keeps };

@@ -2,13 +2,12 @@
 
 use std::sync::Arc;
 
-use tokio::task::spawn_blocking;
-
 use super::clock::Clock;
 use super::learned;
 use super::node::NodeError;
 use super::node_parts::NodeParts;
 use crate::edge::storage::{Identity, RedbStore, STORE_FILE, Store as _, StoreError, open_dir};
+use crate::edge::task;
 use crate::kernel::consensus::Recovered;
 use crate::kernel::controller::Boot;
 use crate::kernel::controller::limits::LOG_ENTRIES;
@@ -35,7 +34,7 @@ pub(super) async fn open_store(
         }
         Ok::<_, StoreError>((store, recovered, founders))
     };
-    let opened = spawn_blocking(open).await;
+    let opened = task::spawn_blocking(open).await;
     let opened = opened.map_err(|panic| StoreError::Corrupt(format!("reading it failed: {panic}")));
     Ok(opened.and_then(|opened| opened).map_err(|error| error.at(&file))?)
 }

@@ -4,7 +4,6 @@ use std::net::IpAddr;
 use std::sync::Arc;
 
 use arc_swap::ArcSwap;
-use tokio::task::spawn_blocking;
 
 use super::clock::Clock;
 use super::node::{Listener, NodeError};
@@ -13,6 +12,7 @@ use crate::config::{NodeSettings, SecondarySettings};
 use crate::edge::dns::{
     DnsServer, Identity as DnsIdentity, Published, Secondary, Transfers, TsigKey,
 };
+use crate::edge::task;
 
 /// Reads the keys of the secondaries. Nothing if the node has none.
 ///
@@ -59,6 +59,6 @@ pub(super) fn start_dns(
 pub(super) async fn stop_dns(dns: Option<Arc<DnsServer>>) {
     if let Some(dns) = dns.and_then(Arc::into_inner) {
         // It tells of its own threads' panics.
-        let _ = spawn_blocking(move || dns.stop()).await;
+        let _ = task::spawn_blocking(move || dns.stop()).await;
     }
 }

@@ -12,6 +12,7 @@ use super::node_routes::RouteFeed;
 use super::shell::Shell;
 use crate::edge::names::Names;
 use crate::edge::pull::{Interfaces, bind};
+use crate::edge::task;
 
 /// The running interfaces. They end soon after this is dropped.
 #[derive(Debug)]
@@ -40,10 +41,10 @@ pub(super) fn start(
         bind(address).map_err(|error| NodeError::Listen { listener, address, error })
     };
     if let Some(address) = settings.http {
-        tokio::spawn(Arc::clone(&interfaces).serve_http(listen(Listener::PULL_HTTP, address)?));
+        task::spawn(Arc::clone(&interfaces).serve_http(listen(Listener::PULL_HTTP, address)?));
     }
     if let Some(address) = settings.agent_check {
-        tokio::spawn(interfaces.serve_agent_check(listen(Listener::AGENT_CHECK, address)?));
+        task::spawn(interfaces.serve_agent_check(listen(Listener::AGENT_CHECK, address)?));
     }
     drop(entered);
     tracing::info!(
@@ -51,5 +52,5 @@ pub(super) fn start(
         agent_check = settings.agent_check.map(tracing::field::display),
         "pull interfaces started"
     );
-    Ok(Some(Pull { _threads: threads, _feed: AbortOnDropHandle::new(tokio::spawn(feed.run())) }))
+    Ok(Some(Pull { _threads: threads, _feed: AbortOnDropHandle::new(task::spawn(feed.run())) }))
 }

@@ -20,6 +20,7 @@ use crate::edge::api::Backend as _;
 use crate::edge::api::client::{ApiClient, ApiError, ClientTimes};
 use crate::edge::identity::Current;
 use crate::edge::pull::{Contact, Lease, Placement, Snapshot, Standing, Table};
+use crate::edge::task;
 use crate::edge::telemetry::names::PULL_CURRENT;
 use crate::kernel::controller::{Action, GroupStatus, Response, RouteTable, View};
 use crate::kernel::domain::{
@@ -147,8 +148,8 @@ impl RouteFeed {
         let others = cluster.serving().filter(|member| member.id != view.member);
         let others = others.filter_map(|member| member.api_address.clone());
         let others =
-            others.map(|api| tokio::spawn(read_elsewhere(api, Arc::clone(tls), to.clone())));
-        let own = tokio::spawn(read_here(Arc::clone(&self.backend), to.clone()));
+            others.map(|api| task::spawn(read_elsewhere(api, Arc::clone(tls), to.clone())));
+        let own = task::spawn(read_here(Arc::clone(&self.backend), to.clone()));
         let _tasks = others.chain([own]).map(AbortOnDropHandle::new).collect();
         Readers { cluster: Arc::clone(cluster), tls: Arc::clone(tls), _tasks }
     }

@@ -21,6 +21,7 @@ use crate::edge::identity::{
 use crate::edge::names::Names;
 use crate::edge::probe::{ProbeRunner, ProbeSettings};
 use crate::edge::storage::{Incarnations, StoreError, raise_incarnation};
+use crate::edge::task;
 use crate::edge::transport::{Incoming, Roster, TransportSettings, Visits};
 use crate::kernel::controller::{
     Event, Level, Observer, ObserverBoot, ObserverInput, ObserverOutput,
@@ -81,7 +82,7 @@ async fn run_until_stopped(
     };
     let machine = Observer::start(Clock.now(), boot);
     let reloads = certificates.own.changes();
-    let _reload = AbortOnDropHandle::new(tokio::spawn(certificates.keep_current()));
+    let _reload = AbortOnDropHandle::new(task::spawn(certificates.keep_current()));
     let (sender, incoming) = mpsc::channel(INCOMING);
     let visits = Visits::start(visiting, sender);
     let (results, probed) = mpsc::channel(PROBED);
@@ -92,7 +93,7 @@ async fn run_until_stopped(
         ..ProbeSettings::default()
     };
     let names = Names::of_system();
-    let keeps = tokio::spawn(names.clone().keep_in(settings.data_dir.clone()));
+    let keeps = task::spawn(names.clone().keep_in(settings.data_dir.clone()));
     let _keeps = AbortOnDropHandle::new(keeps);
     let runner = ProbeRunner::new(probes, move || Clock.now(), results, names);
     tracing::info!(

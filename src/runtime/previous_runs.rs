@@ -4,6 +4,7 @@
 use std::sync::{Arc, Mutex, PoisonError};
 
 use crate::edge::agent::Kept;
+use crate::edge::task;
 use crate::kernel::domain::{GroupName, PlaneName, SortedSet};
 use crate::kernel::lease::{AgentInput, Run};
 
@@ -37,7 +38,7 @@ impl Earlier {
         }
         let (kept, runs) = (Arc::clone(&self.kept), self.runs.clone());
         let write = move || kept.lock().unwrap_or_else(PoisonError::into_inner).answered(&runs);
-        if let Ok(Err(error)) = tokio::task::spawn_blocking(write).await {
+        if let Ok(Err(error)) = task::spawn_blocking(write).await {
             tracing::warn!(
                 "cannot record that earlier runs were reported, so the next process reports them again: {error}"
             );

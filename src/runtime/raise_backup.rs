@@ -7,6 +7,7 @@ use tokio::sync::watch;
 
 use super::clock::Clock;
 use crate::edge::storage::{read_backup, write_whole};
+use crate::edge::task;
 use crate::kernel::controller::View;
 use crate::kernel::ledger::{Backup, Ledger};
 
@@ -31,7 +32,7 @@ pub(super) async fn keep(data_dir: PathBuf, mut views: watch::Receiver<Option<Ar
         };
         let file = data_dir.join(format!("before-ruleset-{next}.backup"));
         // It reports its own failure.
-        let _ = tokio::task::spawn_blocking(move || write(&file, Ledger::clone(&ledger))).await;
+        let _ = task::spawn_blocking(move || write(&file, Ledger::clone(&ledger))).await;
     }
 }
 

@@ -25,6 +25,7 @@ use super::outputs::{NodeHands, Prober, Publish};
 use super::persist_thread::PersistThread;
 use super::replies::Replies;
 use super::shutdown::handed_over;
+use crate::edge::task;
 use crate::edge::telemetry::Metrics;
 use crate::edge::transport::{Incoming, Transport};
 use crate::kernel::consensus::PersistBatch;
@@ -143,9 +144,9 @@ impl Shell {
             inbox: inbox.clone(),
             metrics: metrics.clone(),
         };
-        tasks.spawn(gauges.run(stop.clone()));
+        tasks.spawn(task::boxed(gauges.run(stop.clone())));
         let until_stop = |task: BoxFuture<'static, ()>| {
-            tasks.spawn(stop.clone().run_until_cancelled_owned(task));
+            tasks.spawn(task::boxed(stop.clone().run_until_cancelled_owned(task)));
         };
         until_stop(Box::pin(carry(incoming, inbox.clone())));
         until_stop(Box::pin(carry_results(probed, inbox.clone())));
@@ -225,7 +226,7 @@ impl Shell {
             }
         };
         // The threads end their process themselves if they fail.
-        let _ = tokio::task::spawn_blocking(threads).await;
+        let _ = task::spawn_blocking(threads).await;
     }
 }
 

@@ -8,6 +8,7 @@ use tokio::signal::unix::{SignalKind, signal};
 use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 
+use crate::edge::task;
 use crate::kernel::controller::View;
 
 /// A token that is cancelled by the first SIGTERM or SIGINT. Needs a tokio runtime.
@@ -16,7 +17,7 @@ pub fn stop_on_signals() -> io::Result<CancellationToken> {
     let mut terminate = signal(SignalKind::terminate())?;
     let mut interrupt = signal(SignalKind::interrupt())?;
     let stopped = stop.clone();
-    tokio::spawn(async move {
+    task::spawn(async move {
         let name = tokio::select! {
             _ = terminate.recv() => "SIGTERM",
             _ = interrupt.recv() => "SIGINT",
@@ -30,7 +31,7 @@ pub fn stop_on_signals() -> io::Result<CancellationToken> {
 /// SIGHUP ends nothing from now on: the log says `what` this process does instead. Needs a tokio runtime.
 pub fn outlive_hangups(what: &'static str) -> io::Result<()> {
     let mut hangup = signal(SignalKind::hangup())?;
-    tokio::spawn(async move {
+    task::spawn(async move {
         while hangup.recv().await.is_some() {
             tracing::info!(signal = "SIGHUP", "{what}");
         }

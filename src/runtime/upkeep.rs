@@ -10,6 +10,7 @@ use super::limits::UPKEEP_EVERY;
 use super::node_parts::NodeParts;
 use super::raise_backup;
 use super::shell::Shell;
+use crate::edge::task;
 use crate::edge::telemetry::names::{RULESET as IN_FORCE, RULESET_KNOWN};
 use crate::kernel::controller::UpkeepReport;
 use crate::kernel::ledger::RULESET;
@@ -18,11 +19,11 @@ use crate::kernel::ledger::RULESET;
 pub(super) fn start(parts: &NodeParts, shell: &Shell) -> Vec<AbortOnDropHandle<()>> {
     let (cluster, member) = (parts.cluster.name.as_str(), parts.member.name.as_str());
     let backups = parts.backup.clone().map(|it| Arc::new(Backups::new(it, cluster, member)));
-    let schedule = backups.clone().map(|backups| tokio::spawn(backups.run(shell.backend())));
-    let before_raise = tokio::spawn(raise_backup::keep(parts.data_dir.clone(), shell.view()));
-    let compared = tokio::spawn(learned::keep(parts.data_dir.clone(), shell.view()));
+    let schedule = backups.clone().map(|backups| task::spawn(backups.run(shell.backend())));
+    let before_raise = task::spawn(raise_backup::keep(parts.data_dir.clone(), shell.view()));
+    let compared = task::spawn(learned::keep(parts.data_dir.clone(), shell.view()));
     let (inbox, views, lineages) = (shell.inbox(), shell.view(), shell.transport().lineages());
-    let tell = tokio::spawn(async move {
+    let tell = task::spawn(async move {
         metrics::gauge!(RULESET_KNOWN).set(RULESET);
         let mut told = UpkeepReport::default();
         loop {

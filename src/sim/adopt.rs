@@ -5,6 +5,7 @@ use std::net::IpAddr;
 use std::sync::Arc;
 
 use super::cluster::FIRST_OBSERVER;
+use crate::kernel::domain::Order as _;
 use crate::kernel::domain::{Endpoint, MemberId, SortedMap};
 use crate::kernel::ledger::{Cluster, Observer, Role};
 use crate::kernel::zone::{Fixed, NameServer, ZoneName};
@@ -61,7 +62,7 @@ fn give_names(cluster: &mut Cluster) {
     let planes = cluster.planes.clone().map(|plane| plane.name);
     for zone in cluster.zones.values_mut() {
         let mut groups: Vec<_> = zone.names.iter().map(|name| name.group.clone()).collect();
-        groups.sort();
+        groups.order();
         groups.dedup();
         let name = |group| ZoneName {
             name: format!("{group}.{}", zone.origin),

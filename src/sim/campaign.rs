@@ -9,6 +9,7 @@ use super::queue::{Micros, SECOND};
 use super::scenario::{Report, Scenario};
 use super::swarm::{Plan, Profile};
 use super::world::Violation;
+use crate::kernel::domain::Order as _;
 use crate::kernel::ledger::Cluster;
 
 /// A campaign this long must have seen every class.
@@ -143,7 +144,7 @@ pub fn spread<T: Send>(
         }
     });
     let mut results = results.into_inner().unwrap_or_default();
-    results.sort_by_key(|(seed, _)| *seed);
+    results.order_by_key(|(seed, _)| *seed);
     results.into_iter().map(|(_, result)| result).collect()
 }
 

@@ -5,6 +5,7 @@ use serde::Serialize;
 use super::coverage::Silences;
 use super::words::{Second, count, detail, number, paragraph, quoted};
 use crate::cli::exit::Failure;
+use crate::kernel::domain::Order as _;
 use crate::kernel::domain::{SortedMap, SortedSet};
 use crate::kernel::insight::{Assessment, Calls, Comparison, Finding, Reading, Signal};
 
@@ -35,7 +36,7 @@ struct Feed(Points);
 impl Feed {
     fn new(mut points: Points) -> Self {
         points.retain(|(_, value)| value.is_finite() && *value >= 0.0);
-        points.sort_by(|a, b| b.0.total_cmp(&a.0).then(a.1.total_cmp(&b.1)));
+        points.order_by(|a, b| b.0.total_cmp(&a.0).then(a.1.total_cmp(&b.1)));
         points.dedup_by(|a, b| a.0 == b.0);
         Self(points)
     }
@@ -344,7 +345,7 @@ impl Episode {
 impl Report {
     pub(super) fn text(&self) -> String {
         let mut episodes: Vec<&Episode> = self.alarms.iter().chain(&self.shared).collect();
-        episodes.sort_by(|a, b| a.second.0.total_cmp(&b.second.0));
+        episodes.order_by(|a, b| a.second.0.total_cmp(&b.second.0));
         let summary = format!(
             "{} on one plane and {} shared, in {} of {}.",
             count(self.alarms.len(), "problem"),

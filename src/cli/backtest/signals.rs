@@ -4,6 +4,7 @@ use serde::Serialize;
 
 use super::scale::Scale;
 use super::words::{Second, count, detail, number, paragraph};
+use crate::kernel::domain::Order as _;
 use crate::kernel::insight::{Range, Side};
 
 const WEEK: f64 = 7.0 * 86_400.0;
@@ -60,7 +61,7 @@ impl Labels {
             return None;
         }
         let mut anomalies = self.anomalies.clone();
-        anomalies.sort_by(|a, b| a.0.total_cmp(&b.0));
+        anomalies.order_by(|a, b| a.0.total_cmp(&b.0));
         let (mut found, mut inside, mut counted) = (0, 0, 0);
         for (from, to) in anomalies {
             let first = alarms.partition_point(|alarm| alarm.second.0 < from);
@@ -114,12 +115,12 @@ pub(super) fn judge(all: Vec<Series>, labels: &Labels, notes: &mut Vec<String>) 
     for mut series in all {
         missing += series.points.extract_if(.., |(_, value)| !value.is_finite()).count();
         // Sorted by value too, so that the order of the lines never matters.
-        series.points.sort_by(|a, b| a.0.total_cmp(&b.0).then(a.1.total_cmp(&b.1)));
+        series.points.order_by(|a, b| a.0.total_cmp(&b.0).then(a.1.total_cmp(&b.1)));
         series.points.dedup();
         longest = longest.max(span(series.points.iter().map(|(second, _)| *second)));
         report.add(&series, labels.judged_from.unwrap_or(f64::NEG_INFINITY));
     }
-    report.alarms.sort_by(|a, b| a.second.0.total_cmp(&b.second.0));
+    report.alarms.order_by(|a, b| a.second.0.total_cmp(&b.second.0));
     report.score = labels.score(&report.alarms);
     if missing > 0 {
         notes.push(format!("{} left out.", count(missing, "missing value")));

@@ -11,6 +11,7 @@ use tokio_util::task::AbortOnDropHandle;
 use super::super::reach::Reach;
 use super::log::ClientLog;
 use super::story::GROUP;
+use crate::edge::task;
 use crate::kernel::controller::{Explanation, GroupStatus};
 use crate::kernel::domain::{HealthState, whole_ms};
 
@@ -112,7 +113,7 @@ pub(super) struct Onlooker {
 impl Onlooker {
     /// Begins to look, through a client of its own.
     pub(super) fn start(reach: Reach, log: Arc<ClientLog>) -> Self {
-        let task = tokio::spawn(async move {
+        let task = task::spawn(async move {
             let path = format!("/v1/explain/{GROUP}");
             loop {
                 let sent = log.now();

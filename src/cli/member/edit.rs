@@ -5,6 +5,7 @@ use std::ops::Range;
 use toml::de::DeTable;
 
 use crate::kernel::domain::Address;
+use crate::kernel::domain::Order as _;
 use crate::kernel::ledger::{Member, key_as_written};
 
 /// The text with `new` in the place of `old`. Nothing if it has no such controller. The caller checks the result: a name that is
@@ -33,7 +34,7 @@ pub(crate) fn exchanged(text: &str, old: &Member, new: &Member) -> Option<String
     if new.name != old.name {
         edits.push((name.span(), key_as_written(new.name.as_str())));
     }
-    edits.sort_by_key(|(span, _)| std::cmp::Reverse(span.start));
+    edits.order_by_key(|(span, _)| std::cmp::Reverse(span.start));
     let mut text = text.to_owned();
     for (span, value) in edits {
         text.replace_range(span, &value);

@@ -10,6 +10,7 @@ use crate::cli::config::lines;
 use crate::cli::exit::{Exit, Failure};
 use crate::cli::render::{Table, millis, printable, wrapped};
 use crate::cli::{print, print_json};
+use crate::kernel::domain::Order as _;
 use crate::kernel::domain::WallTime;
 use crate::twin::what_if::{Comparison, Course, Error, Recording, compare};
 
@@ -146,7 +147,7 @@ fn timeline(course: &Course, one_day: bool) -> String {
         .iter()
         .map(|it| (it.at, format!("held for {}: {}", millis(it.ms), printable(&it.why))));
     events.extend(held);
-    events.sort_by_key(|(at, _)| *at);
+    events.order_by_key(|(at, _)| *at);
     let mut text = String::new();
     for (at, event) in events.iter().take(EVENTS_SHOWN) {
         // `19:32:20.5`, after the date if the journal has several days.

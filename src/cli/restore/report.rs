@@ -6,6 +6,7 @@ use super::Plan;
 use crate::cli::exit::{Exit, Failure};
 use crate::cli::render::Table;
 use crate::cli::{Context, print, print_json};
+use crate::kernel::domain::Order as _;
 use crate::kernel::domain::spoken_span;
 use crate::kernel::ledger::Ledger;
 use crate::runtime::clock::Clock;
@@ -53,7 +54,7 @@ fn valid_tokens(ledger: &Ledger) -> Vec<(u64, String, &'static str)> {
     let valid = ledger.tokens().iter().filter(|(_, token)| token.revoked.is_none());
     let mut all: Vec<_> =
         valid.map(|(name, it)| (it.made.at.0, name.to_string(), it.role.as_str())).collect();
-    all.sort();
+    all.order();
     all
 }
 

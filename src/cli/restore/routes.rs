@@ -9,6 +9,7 @@ use crate::cli::render::Table;
 use crate::cli::{Context, block_on, print};
 use crate::edge::api::client::ApiClient;
 use crate::edge::storage::{STORE_FILE, Survivor};
+use crate::kernel::domain::Order as _;
 use crate::kernel::domain::{Address, Epoch, GroupName, PlaneName, SortedMap, SortedSet};
 use crate::kernel::ledger::{Ledger, replay_store};
 
@@ -73,7 +74,7 @@ impl RouteArgs {
             .filter(|group| looked.iter().all(|routes| !routes.contains_key(*group)))
             .collect();
         // The wrong plane costs an exclusive group its last writes.
-        groups.sort_by_key(|group| !backup.is_exclusive(group));
+        groups.order_by_key(|group| !backup.is_exclusive(group));
         let first = *groups.first()?;
         let mut names: Vec<_> = groups.iter().take(NAMED).map(ToString::to_string).collect();
         if groups.len() > NAMED {

@@ -5,6 +5,7 @@ use crate::cli::render::{Table, micros, printable, wrapped};
 use crate::kernel::controller::{
     Advice, ComparisonResult, ComparisonSummary, GroupComparison, GroupStatus, Measurement,
 };
+use crate::kernel::domain::Order as _;
 use crate::kernel::domain::{GroupName, ServiceName};
 
 /// The most groups whose findings `status` shows in full.
@@ -56,7 +57,7 @@ fn summary(group: &GroupName, summary: &ComparisonSummary) -> String {
 pub(super) fn findings(groups: &[GroupStatus]) -> String {
     let all = groups.iter().filter_map(|group| Some((&group.name, group.comparison.as_ref()?)));
     let mut unusual: Vec<_> = all.filter(|(_, it)| it.finding.is_some()).collect();
-    unusual.sort_by_key(|(_, it)| it.result == ComparisonResult::StandbyWorse);
+    unusual.order_by_key(|(_, it)| it.result == ComparisonResult::StandbyWorse);
     let mut text = String::new();
     for (group, compared) in unusual.iter().take(FINDINGS) {
         text.push('\n');

@@ -7,6 +7,7 @@ use super::super::reader::{Placed, Section};
 use super::record_text::{caa, mx, srv, target, txt};
 use super::zone_rules::{Entry, Has};
 use super::zones::{entry, name_inside};
+use crate::kernel::domain::Order as _;
 use crate::kernel::domain::{SortedMap, nearest};
 use crate::kernel::zone::{DomainName, FixedData, FixedSet, RECORD_TYPES};
 
@@ -86,7 +87,7 @@ fn read_name(
         let write = format!("write one of {}, or remove the name", RECORD_TYPES.join(", "));
         section.fault(&section.place.clone(), "", "has no record".to_owned(), &write);
     }
-    sets.sort_by_key(|set| RECORD_TYPES.iter().position(|kind| *kind == set.data.kind()));
+    sets.order_by_key(|set| RECORD_TYPES.iter().position(|kind| *kind == set.data.kind()));
     sets
 }
 

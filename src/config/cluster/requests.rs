@@ -7,6 +7,7 @@ use rustls::pki_types::pem::PemObject as _;
 use super::super::limits;
 use super::super::reader::{Placed, Section};
 use super::checks::{absolute, one_line};
+use crate::kernel::domain::Order as _;
 use crate::kernel::domain::{BasicAuth, FieldValue, RequestFields, SortedMap};
 
 /// Where a secret stands, to be copied.
@@ -237,7 +238,7 @@ pub(super) fn read_statuses(section: &Section<'_>) -> Option<(Statuses, Vec<Stat
         }
         return (!section.has("status")).then(|| ((200, 299), Vec::new()));
     }
-    ranges.sort_unstable();
+    ranges.order();
     let mut merged: Vec<(u16, u16)> = Vec::new();
     for (low, high) in ranges {
         match merged.last_mut() {

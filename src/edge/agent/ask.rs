@@ -20,6 +20,7 @@ use tokio_util::sync::CancellationToken;
 
 use super::limits::{ASK_BYTES, ASK_PATIENCE, ASKERS};
 use super::watchdog::WatchdogState;
+use crate::edge::task;
 use crate::kernel::domain::{Epoch, GroupName, HolderName, PlaneName};
 
 const PLAIN: &str = "text/plain; charset=utf-8";
@@ -149,7 +150,7 @@ where
 {
     let Ok(permit) = Arc::clone(room).try_acquire_owned() else { return };
     let asked = Arc::clone(asked);
-    tokio::spawn(async move {
+    task::spawn(async move {
         let service = service_fn(|request| {
             let answer = answer(asked.as_ref(), &request);
             async { Ok::<_, Infallible>(answer) }

@@ -15,6 +15,7 @@ use super::cgroup::HookCgroup;
 use super::limits::{HOOK_GRACE, HOOK_WORDS};
 use super::process;
 use crate::edge::program::{Tail, command, describe};
+use crate::edge::task;
 use crate::kernel::lease::HookKind;
 
 /// Waits for a word, then becomes the hook; where none comes, the agent has ended, and it does too. What the shell adds to its
@@ -145,7 +146,7 @@ impl WaitingHook {
             // One that hangs in the kernel does nothing more, for it is killed: nobody waits for it, least of all a fence.
             let mut gone = Box::pin(async move { child.wait().await });
             if tokio::time::timeout(HOOK_GRACE, &mut gone).await.is_err() {
-                tokio::spawn(gone);
+                task::spawn(gone);
             }
         }
         HookEnd { said: output.text(HOOK_GRACE).await, ..end }

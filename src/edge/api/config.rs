@@ -19,6 +19,7 @@ use super::problem::{Problem, ProblemKind};
 use super::read::{Seen, internal, no_such};
 use super::response_memory::Shared;
 use crate::edge::schema::JsonSchema;
+use crate::edge::task;
 use crate::kernel::controller::{Action, ConfigPlan, ConfigRequest, Response as Reply};
 use crate::kernel::domain::{SortedMap, WallTime};
 use crate::kernel::ledger::{Cluster, KeptConfig, Ledger};
@@ -145,8 +146,7 @@ async fn show(state: &ApiState, seen: Seen, version: u64) -> Result<Response, Pr
     let text = match shown.texts.get(&version) {
         Some(text) => text.clone(),
         None => {
-            let json =
-                tokio::task::spawn_blocking(move || json::to_vec(&body_of(&ledger, version)));
+            let json = task::spawn_blocking(move || json::to_vec(&body_of(&ledger, version)));
             let json = json.await.map_err(|error| internal(&error.to_string()))?;
             let json = json.map_err(|error| internal(&error.to_string()))?;
             let text = state.under_way.counted(Bytes::from(json))?;
@@ -219,7 +219,7 @@ pub(super) async fn checked(
     text: String,
 ) -> Result<(String, (Cluster, Vec<String>)), Problem> {
     let read = Arc::clone(&state.read_config);
-    let checked = tokio::task::spawn_blocking(move || read(&text).map(|cluster| (text, cluster)));
+    let checked = task::spawn_blocking(move || read(&text).map(|cluster| (text, cluster)));
     let checked = checked.await.map_err(|error| {
         Problem::new(ProblemKind::Internal, error.to_string(), "report this with the log")
     })?;

@@ -16,6 +16,7 @@ use super::limits::BODY_BYTES;
 use super::problem::{Problem, ProblemKind};
 use super::read::{Seen, internal};
 use crate::edge::schema::JsonSchema;
+use crate::edge::task;
 use crate::kernel::controller::Action;
 use crate::kernel::domain::{MemberName, SortedSet};
 use crate::kernel::ledger::{Backup, Ledger};
@@ -41,7 +42,7 @@ pub(super) async fn backup(
         let next = "start a majority of the controllers, and try again";
         Problem::new(ProblemKind::Unavailable, "the cluster has no configuration yet", next)
     })?;
-    let packed = tokio::task::spawn_blocking(move || backup.to_bytes()).await;
+    let packed = task::spawn_blocking(move || backup.to_bytes()).await;
     let mut response = seen.with(packed.map_err(|error| internal(&error.to_string()))?, None);
     let binary = HeaderValue::from_static("application/octet-stream");
     response.headers_mut().insert(header::CONTENT_TYPE, binary);

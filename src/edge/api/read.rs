@@ -17,6 +17,7 @@ use super::extract::Named;
 use super::listing::{Listing, Newest};
 use super::problem::{Problem, ProblemKind};
 use crate::edge::schema::JsonSchema;
+use crate::edge::task;
 use crate::kernel::controller::{
     Action, Explanation, Response as Reply, ServiceStatus, SwitchoverRecord, View,
 };
@@ -44,6 +45,9 @@ struct ReadQuery {
     #[serde(default)]
     stale: bool,
 }
+
+/// Makes a body and its entity tag.
+type Render = dyn FnOnce(&dyn Shows, Moment) -> Result<(Vec<u8>, Option<String>), Problem> + Send;
 
 /// The state that a read is answered from.
 pub(super) struct Seen {
@@ -152,22 +156,17 @@ impl Seen {
         T: Encode,
         F: FnOnce(&dyn Shows, Moment) -> Result<(T, Option<String>), Problem> + Send + 'static,
     {
-        self.render(move |shows, now| {
+        self.render(Box::new(move |shows, now| {
             let (value, tag) = make(shows, now)?;
             Ok((json::to_vec(&value).map_err(unwritten)?, tag))
-        })
+        }))
         .await
     }
 
     /// The same, for what is made while it is written.
-    async fn render<F>(self, write: F) -> Result<Response, Problem>
-    where
-        F: FnOnce(&dyn Shows, Moment) -> Result<(Vec<u8>, Option<String>), Problem>
-            + Send
-            + 'static,
-    {
+    async fn render(self, write: Box<Render>) -> Result<Response, Problem> {
         let (shows, now) = (Arc::clone(&self.shows), self.now);
-        let rendered = tokio::task::spawn_blocking(move || write(shows.as_ref(), now));
+        let rendered = task::spawn_blocking(move || write(shows.as_ref(), now));
         let (json, tag) = rendered.await.map_err(|error| internal(&error.to_string()))??;
         Ok(self.with(json, tag))
     }
@@ -303,13 +302,13 @@ pub(super) async fn months(seen: Seen) -> Result<Response, Problem> {
 pub(super) async fn switchovers(
     Listing(newest, seen): Listing<Newest>,
 ) -> Result<Response, Problem> {
-    seen.render(|shows, _| {
+    seen.render(Box::new(|shows, _| {
         let mut json = Vec::new();
         serde_json::Serializer::new(&mut json)
             .collect_seq(newest.of(shows.switchovers(), |record| &record.group))
             .map_err(unwritten)?;
         Ok((json, None))
-    })
+    }))
     .await
 }
 

@@ -30,6 +30,7 @@ use super::problem::{Problem, ProblemKind};
 use super::stall::StallGuard;
 use super::{ApiSettings, ApiState, CheckCertificate, router};
 use crate::edge::identity::{ApiTls, CompanyTls, Current};
+use crate::edge::task;
 
 /// Listens and serves until `shutdown`; then connections get a short time to end.
 ///
@@ -61,7 +62,7 @@ pub(super) fn serve_on(
     let most = limits.console_connections;
     let consoles = Arc::new(Room::new(most, most.div_ceil(2)));
     let door = Door { tls, company, check_certificate, state, router, consoles, limits, shutdown };
-    tokio::spawn(door.run(listener))
+    task::spawn(door.run(listener))
 }
 
 #[derive(Clone)]
@@ -99,7 +100,11 @@ impl Door {
                 }
             };
             let Some(seat) = room.enter(from.ip()) else { continue };
-            connections.spawn(self.clone().connection(stream, from.ip(), Seating::new(seat)));
+            connections.spawn(task::boxed(self.clone().connection(
+                stream,
+                from.ip(),
+                Seating::new(seat),
+            )));
         }
         drop(listener);
         let ended = async { while connections.join_next().await.is_some() {} };

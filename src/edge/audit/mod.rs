@@ -25,6 +25,7 @@ use std::io::{self, Write as _};
 use std::os::unix::fs::{DirBuilderExt as _, OpenOptionsExt as _, PermissionsExt as _};
 use std::path::{Path, PathBuf};
 
+use crate::kernel::domain::Order as _;
 use crate::kernel::ledger::AuditRecord;
 
 /// The directory of the archive in a node's data directory.
@@ -180,7 +181,7 @@ fn segments(dir: &Path) -> io::Result<Vec<(PathBuf, u64)>> {
             all.push((path, entry.metadata()?.len()));
         }
     }
-    all.sort();
+    all.order();
     Ok(all)
 }
 

@@ -16,6 +16,7 @@ use super::limits::{
 };
 use super::server::Shared;
 use super::transfer::answer_tcp;
+use crate::edge::task;
 use crate::kernel::domain::SortedMap;
 
 /// One for each connection, and one in [`Seats`].
@@ -70,7 +71,7 @@ pub(super) async fn serve(listener: TcpListener, shared: Arc<Shared>) {
             Ok((stream, peer)) => match seats.take(peer.ip().to_canonical()) {
                 Some(taken) => {
                     shared.tally.tcp_accepted.up();
-                    connections.spawn(converse(stream, taken, Arc::clone(&shared)));
+                    connections.spawn(task::boxed(converse(stream, taken, Arc::clone(&shared))));
                 }
                 None => {
                     shared.tally.tcp_turned_away.up();

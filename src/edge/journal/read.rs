@@ -8,6 +8,7 @@ use biplane_wire::{binary, json};
 
 use super::block::{self, BlockError, Kind};
 use super::{Beginning, End, Header, JOURNAL_DIR, Turns, limits, read_kernel};
+use crate::kernel::domain::Order as _;
 
 /// A directory with a journal in it.
 #[derive(Debug, PartialEq, Eq)]
@@ -38,7 +39,7 @@ pub(super) fn list(dir: &Path) -> io::Result<Vec<PathBuf>> {
             segments.push(path);
         }
     }
-    segments.sort();
+    segments.order();
     Ok(segments)
 }
 

@@ -10,6 +10,7 @@ use super::pass::{GateSettings, Pass, Protocol, Way};
 use super::program::Nft;
 use super::slots::Slots;
 use super::text::{self, Number};
+use crate::edge::task;
 use crate::kernel::domain::{Epoch, Moment, SortedMap, SortedSet, labelled};
 use crate::kernel::lease::{Holder, Renewal};
 
@@ -105,7 +106,7 @@ impl KernelGate {
             ways: Arc::clone(&ways),
             clock: Arc::clone(&clock),
         };
-        tokio::spawn(worker.run(queue));
+        task::spawn(worker.run(queue));
         Self { orders, ways, clock }
     }
 

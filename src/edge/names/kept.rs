@@ -9,6 +9,7 @@ use tokio::time::{MissedTickBehavior, interval};
 
 use super::Names;
 use super::limits;
+use crate::edge::task;
 
 /// Each name with its addresses.
 pub(super) type Known = Vec<(String, Vec<IpAddr>)>;
@@ -38,7 +39,7 @@ impl Names {
             if known != kept {
                 let (file, text) = (file.clone(), written(&known));
                 // A full disk has room again some day.
-                let done = tokio::task::spawn_blocking(move || write(&file, &text)).await;
+                let done = task::spawn_blocking(move || write(&file, &text)).await;
                 if matches!(done, Ok(Ok(()))) {
                     kept = known;
                 }

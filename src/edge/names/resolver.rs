@@ -16,6 +16,7 @@ use super::kept::Known;
 use super::limits;
 use super::lookup::{Answer, look_up};
 use super::sources;
+use crate::edge::task;
 use crate::kernel::domain::{Address, Endpoint};
 
 /// Why a name gives no address.
@@ -126,7 +127,7 @@ impl Names {
     /// Asks for a name that will be needed: the first connection has little time, and name servers may be gone by then.
     pub fn prepare(&self, endpoint: &Endpoint) {
         let (names, endpoint) = (self.clone(), endpoint.clone());
-        tokio::spawn(async move { names.addresses(&endpoint, Instant::now()).await });
+        task::spawn(async move { names.addresses(&endpoint, Instant::now()).await });
     }
 
     /// Every name with its last known addresses.
@@ -239,7 +240,7 @@ impl Names {
     fn start(&self, setup: Arc<Setup>, name: String) -> Awaited {
         let (told, awaited) = watch::channel(None);
         let shared = Arc::clone(&self.0);
-        tokio::spawn(async move {
+        task::spawn(async move {
             // Never closed.
             let Ok(place) = Arc::clone(&shared.places).acquire_owned().await else { return };
             let asked = Instant::now();

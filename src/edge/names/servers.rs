@@ -17,6 +17,7 @@ use tokio::time::{Instant, sleep_until, timeout};
 use super::exchange::{self, Octets, exchange};
 use super::limits;
 use super::resolv::ResolvConf;
+use crate::edge::task;
 use crate::kernel::domain::SortedMap;
 
 /// Asked in the order of the file; one that was silent comes last, until it answers again.
@@ -81,7 +82,7 @@ impl Servers {
             }
             // Goes on when another one was faster, to know whether this one answers.
             let place = Arc::clone(place);
-            let asked = tokio::spawn(async move {
+            let asked = task::spawn(async move {
                 let said = server.ask(&query, by_tcp).await;
                 server.answered(!matches!(said, Said::Unknown { silent: true, .. }));
                 drop(place);

@@ -16,6 +16,7 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use super::fault::short;
 use super::limits;
 use crate::edge::program::{Group, command, describe};
+use crate::edge::task;
 use crate::kernel::domain::{Endpoint, ExecProbe, ProbeFault};
 
 /// What may be run, and how many at once.
@@ -101,7 +102,7 @@ impl Programs {
             let group = Group::spawn(&mut command).map_err(|error| cannot_run(&program, &error))?;
             Ok(Running { group, _room: room })
         };
-        let started = tokio::task::spawn_blocking(start).await;
+        let started = task::spawn_blocking(start).await;
         started.map_err(|error| ProbeFault::NotProbed(short(error)))?
     }
 }

@@ -10,6 +10,7 @@ use tokio::time::Instant;
 
 use super::fault::short;
 use super::limits;
+use crate::edge::task;
 use crate::kernel::domain::{ProbeFault, SortedMap};
 
 /// What a file is read for.
@@ -68,7 +69,7 @@ impl Files {
         if known.looked.is_none_or(|looked| looked.elapsed() >= limits::FILE_AGE) {
             let (dirs, path, stamp) = (Arc::clone(&self.dirs), path.to_owned(), known.stamp);
             let look = move || look(kind, &dirs, Path::new(&path), stamp);
-            let found = tokio::task::spawn_blocking(look).await;
+            let found = task::spawn_blocking(look).await;
             match found.map_err(|error| ProbeFault::NotProbed(short(error)))? {
                 Ok(None) => {}
                 Ok(Some((stamp, content))) => {

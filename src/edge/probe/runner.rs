@@ -14,6 +14,7 @@ use super::files::Files;
 use super::rate::Rate;
 use super::tls::Tls;
 use super::{fault, limits};
+use crate::edge::task;
 use tokio::time::Instant;
 
 use crate::edge::names::Names;
@@ -126,7 +127,7 @@ impl ProbeRunner {
         }
         let world = Arc::clone(&self.world);
         let stop = self.stop.clone();
-        self.runtime.spawn(async move {
+        self.runtime.spawn(task::boxed(async move {
             let probe = async {
                 let result = world.senses.probe(order.id, &order.target, Taken::IsEnough).await;
                 count(&order.target, &result);
@@ -135,7 +136,7 @@ impl ProbeRunner {
             };
             stop.run_until_cancelled(probe).await;
             drop(permit);
-        });
+        }));
     }
 
     /// What runs a check by itself.

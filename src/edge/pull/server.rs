@@ -20,6 +20,7 @@ use super::standing::Standing;
 use super::table::Table;
 use super::{agent, http};
 use crate::edge::names::Names;
+use crate::edge::task;
 use crate::kernel::domain::SortedMap;
 
 /// Whether a client with this address may connect.
@@ -125,11 +126,11 @@ impl Interfaces {
                 continue;
             }
             let conversation = timeout(CONNECTION_LIFE, converse(Arc::clone(&self), stream));
-            connections.spawn(async move {
+            connections.spawn(task::boxed(async move {
                 // A client that is too slow sees its connection end.
                 let _ = conversation.await;
                 drop(open);
-            });
+            }));
         }
     }
 

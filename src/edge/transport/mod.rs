@@ -46,6 +46,7 @@ pub use roster::{Gone, Roster, Rosters};
 
 use crate::edge::identity::{Current, MemberTls};
 use crate::edge::names::Names;
+use crate::edge::task;
 use crate::kernel::controller::Traffic;
 use crate::kernel::domain::{Address, Lineage, MemberId, SortedMap};
 use hello::Lane;
@@ -235,7 +236,7 @@ impl Transport {
         let address = listener.local_addr()?;
         let shared = Arc::new(Shared::new(settings, incoming, Lane::Normal));
         roster::adjust(&shared, None);
-        shared.tasks.spawn(accept::run(listener, Arc::clone(&shared)));
+        shared.tasks.spawn(task::boxed(accept::run(listener, Arc::clone(&shared))));
         shared.tasks.close();
         Ok(Self { shared, address })
     }

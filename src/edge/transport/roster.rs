@@ -12,6 +12,7 @@ use super::limits::UNKNOWN_MEMBERS;
 use super::link::Link;
 use super::{Peer, Shared, bulk};
 use crate::edge::identity::member_server_name;
+use crate::edge::task;
 use crate::kernel::domain::{Address, MemberId, MemberName, SortedMap};
 
 /// The members, as this process knows them.
@@ -164,9 +165,9 @@ pub(super) fn adjust(shared: &Arc<Shared>, newcomer: Option<(MemberId, Peer)>) {
 
 fn open(shared: &Arc<Shared>, id: MemberId, peer: Peer) -> Arc<Link> {
     let link = Arc::new(Link::new(id, peer, shared.lane));
-    shared.tasks.spawn(Arc::clone(&link).run_normal(Arc::clone(shared)));
+    shared.tasks.spawn(task::boxed(Arc::clone(&link).run_normal(Arc::clone(shared))));
     if shared.lane != Lane::Observer {
-        shared.tasks.spawn(bulk::run(Arc::clone(&link), Arc::clone(shared)));
+        shared.tasks.spawn(task::boxed(bulk::run(Arc::clone(&link), Arc::clone(shared))));
     }
     link
 }

@@ -11,10 +11,12 @@ use super::pool::Pool;
 use super::rules::Rule;
 use super::settings::UpstreamSettings;
 use super::tls::{PlaneTls, Tls};
+use crate::edge::task;
 use crate::gateway::client::Told;
 use crate::gateway::route::CarriedRoute;
 use crate::gateway::settings::Listen;
 use crate::gateway::shared::Shared;
+use crate::kernel::domain::Order as _;
 use crate::kernel::domain::SortedMap;
 
 /// One route of a listener.
@@ -63,8 +65,8 @@ impl Front {
         let backends: SortedMap<_, _> = listen.routes().map(backend).collect();
         let rule = |rule: &Rule| (rule.clone(), Arc::clone(&backends[&rule.route]));
         let mut rules: Vec<_> = mode.rules.iter().map(rule).collect();
-        rules.sort_by_key(|(rule, _)| rule.rank());
-        tokio::spawn(close_idle(backends.values().map(|it| Arc::downgrade(&it.pool)).collect()));
+        rules.order_by_key(|(rule, _)| rule.rank());
+        task::spawn(close_idle(backends.values().map(|it| Arc::downgrade(&it.pool)).collect()));
         Some(Arc::new(Self {
             rules,
             default: Arc::clone(&backends[&listen.route]),

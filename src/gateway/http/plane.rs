@@ -20,6 +20,7 @@ use tokio_util::sync::CancellationToken;
 use super::front::Backend;
 use super::pool::{Connection, Sender, Tasks};
 use super::session::Session;
+use crate::edge::task;
 use crate::gateway::lane::{Lane, OpenGuard};
 use crate::gateway::link::{self, Link, Right, Unlinked};
 use crate::gateway::shared::Shared;
@@ -166,12 +167,12 @@ pub(super) async fn connect(
     let held = Arc::new(held);
     let socket = Socket { stream, held: Arc::clone(&held), ended: (false, false), broken: false };
     let (watched, epoch) = (Arc::clone(route), entry.epoch);
-    tasks.tracker.spawn(async move {
+    tasks.tracker.spawn(task::boxed(async move {
         let revoked = link::revoked(&held.slot.0, &watched, (&held.lane.plane, epoch), &held.right);
         if held.closed.run_until_cancelled(revoked).await.is_some() {
             held.cut.cancel();
         }
-    });
+    }));
 
     let host = entry.upstream.get(plane).map_or("", |endpoint| &endpoint.host);
     let patience = shared.settings.load().connect_timeout * limits::UPSTREAM_HANDSHAKE;

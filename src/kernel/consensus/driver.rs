@@ -23,6 +23,7 @@ use super::{
     ConsensusError, ConsensusOutput, ConsensusSettings, NotProposed, ReadContext, WireError, admit,
     codec, election, limits,
 };
+use crate::kernel::domain::Order as _;
 use crate::kernel::domain::{Incarnation, MemberId, SortedMap};
 use crate::kernel::mutants::{self, Mutant};
 
@@ -391,7 +392,7 @@ impl Consensus {
 
     /// Messages in a fixed order of receivers: raft's own order is that of a hash map.
     fn send(&mut self, mut messages: Vec<pb::Message>) {
-        messages.sort_by_key(|message| message.to);
+        messages.order_by_key(|message| message.to);
         // A read that a member forwards for another one would arrive under a false name: it is lost, as reads may.
         messages.retain(|message| message.from == self.settings.id.0);
         for message in messages {

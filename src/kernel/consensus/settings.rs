@@ -5,6 +5,7 @@ use raft::{Config, ReadOnlyOption};
 
 use super::limits;
 use crate::kernel::domain::MemberId;
+use crate::kernel::domain::Order as _;
 use crate::kernel::mutants::{self, Mutant};
 
 /// Who takes part, and the rhythm.
@@ -41,7 +42,7 @@ impl ConsensusSettings {
     /// Raft's configuration. Safe reads always: the other kind served stale ones to cut off clients.
     pub(super) fn raft_config(&self, applied: u64) -> Result<Config, ConsensusError> {
         let mut distinct = self.voters.clone();
-        distinct.sort_unstable();
+        distinct.order();
         distinct.dedup();
         if distinct.len() != self.voters.len() || distinct.len() > limits::MEMBERS {
             let why = format!("the voters {:?} must be distinct and few", self.voters);

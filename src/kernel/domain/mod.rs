@@ -61,7 +61,7 @@ pub(crate) use reason::text_fields;
 pub use reason::{Field, Form, Reason, Reasons, catalogue as reasons};
 pub use request::{BasicAuth, FieldValue, RequestFields};
 pub use route::Route;
-pub use sorted::{SortedMap, SortedSet};
+pub use sorted::{Order, SortedMap, SortedSet};
 pub use state::{HealthState, StatePair};
 pub use time::{
     LedgerTime, Moment, Timer, WallTime, lag_in_words, span_words, spoken_span, whole_ms,

@@ -6,6 +6,7 @@ use std::time::Duration;
 use biplane_wire::{Decode, Encode};
 
 use super::{Require, Service, limits};
+use crate::kernel::domain::Order as _;
 use crate::kernel::domain::{
     CheckName, Endpoint, PlaneName, ProbeKind, ProbeTarget, ServiceName, SortedMap,
 };
@@ -92,12 +93,12 @@ impl Layout {
             })
             .collect();
         for list in &mut users {
-            list.sort_unstable();
+            list.order();
             list.dedup();
         }
         let mut references: Vec<usize> =
             references.iter().filter_map(|spec| numbers.get(spec).copied()).collect();
-        references.sort_unstable();
+        references.order();
         references.dedup();
         Self { specs: numbers.into_keys().collect(), users, services, references }
     }

@@ -4,6 +4,7 @@ use std::cmp::Reverse;
 
 use biplane_wire::{Decode, Encode};
 
+use crate::kernel::domain::Order as _;
 use crate::kernel::domain::{SortedMap, SortedSet};
 
 /// Likely culprits that are named.
@@ -88,7 +89,7 @@ pub fn culprits(rises: &[Option<i64>], calls: &Calls) -> Vec<Culprit> {
         })
         .filter(|(Reverse(own), service)| *own > 0 && !calls.exempt.contains(service))
         .collect();
-    ranked.sort_unstable();
+    ranked.order();
     ranked
         .into_iter()
         .take(MAX_CULPRITS)

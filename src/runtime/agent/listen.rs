@@ -12,6 +12,7 @@ use super::AgentError;
 use super::teller::Teller;
 use crate::config::AgentSettings;
 use crate::edge::agent::{Asked, serve_tcp, serve_unix};
+use crate::edge::task;
 
 pub(super) async fn listen(
     settings: &AgentSettings,
@@ -24,14 +25,18 @@ pub(super) async fn listen(
             let (at, next) = (address.to_string(), next_for_address(&why));
             AgentError::Listen { at, why, next }
         })?;
-        tasks.spawn(serve_tcp(Arc::clone(&told) as Arc<dyn Asked>, listener, end.clone()));
+        tasks.spawn(task::boxed(serve_tcp(
+            Arc::clone(&told) as Arc<dyn Asked>,
+            listener,
+            end.clone(),
+        )));
     }
     if let Some(path) = &settings.socket {
         let listener = bind_unix(path).map_err(|why| {
             let (at, next) = (path.display().to_string(), next_for_socket(path, &why));
             AgentError::Listen { at, why, next }
         })?;
-        tasks.spawn(serve_unix(told, listener, end.clone()));
+        tasks.spawn(task::boxed(serve_unix(told, listener, end.clone())));
     }
     Ok(())
 }

@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use super::group;
+use crate::kernel::domain::Order as _;
 use crate::kernel::domain::{ServiceName, whole_ms};
 use crate::kernel::ledger::{Budget, Cluster, Mode};
 use crate::kernel::switchover::Hooks;
@@ -95,6 +96,6 @@ fn apart(cluster: &mut Cluster) {
         name.name = format!("{extra}.{}", zone.origin);
         name.group = extra.clone();
         zone.names.push(name);
-        zone.names.sort_by(|one, other| one.name.cmp(&other.name));
+        zone.names.order_by(|one, other| one.name.cmp(&other.name));
     }
 }

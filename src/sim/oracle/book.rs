@@ -6,6 +6,7 @@ use std::sync::Arc;
 
 use super::{Memberships, Reports, Settings};
 use crate::kernel::consensus::{PersistBatch, Recovered};
+use crate::kernel::domain::Order as _;
 use crate::kernel::domain::{GroupName, Incarnation, MemberId, SortedMap, WallTime};
 use crate::kernel::ledger::{Cluster, Command, Envelope, FAILBACK, Ledger};
 use crate::kernel::switchover::Switchover;
@@ -326,7 +327,7 @@ impl Book {
         let falls = self.sleeps.iter().map(|(from, _)| (*from, 1_i32));
         let wakes = self.sleeps.iter().map(|(_, until)| (*until, -1));
         let mut turns: Vec<(Micros, i32)> = falls.chain(wakes).collect();
-        turns.sort_unstable();
+        turns.order();
         let (mut asleep, mut since, mut slept) = (0, 0, 0);
         for (at, change) in turns {
             if 2 * asleep > i32::try_from(self.nodes.len()).unwrap_or(i32::MAX) {

@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use super::{Book, Committed, End, Finding, Oracle, majority};
 use crate::kernel::controller::View;
+use crate::kernel::domain::Order as _;
 use crate::kernel::domain::SortedMap;
 use crate::kernel::ledger::{
     AbortEvacuationCommand, Cluster, Command, DrillCommand, EvacuateCommand, InterveneCommand,
@@ -124,7 +125,7 @@ impl Oracle for Durable {
             events.push((op.asked, false, place, number));
             events.push((answered, true, place, number));
         }
-        events.sort_unstable();
+        events.order();
         let mut highest = 0;
         for (_, answer, place, number) in events {
             if !answer {

@@ -3,6 +3,7 @@
 //! 1993) and Lowe ("Testing for linearizability", 2017): what is under way is put in order only when an answer
 //! demands it, and no situation is looked at twice.
 
+use crate::kernel::domain::Order as _;
 use crate::kernel::domain::{SortedSet, SwitchoverId};
 use crate::sim::queue::Micros;
 
@@ -119,7 +120,7 @@ fn search_within(spans: &[Span], exclusive: bool, most: usize) -> Verdict {
         events.push((span.from, false, place));
         events.extend(span.until.map(|until| (until.max(span.from), true, place)));
     }
-    events.sort_unstable();
+    events.order();
     let mut situations =
         SortedSet::from([(Model { exclusive, ..Model::default() }, SortedSet::new())]);
     let mut under_way: SortedSet<usize> = SortedSet::new();
@@ -208,7 +209,7 @@ fn with(
         // Of equal deeds the one that has to be done first is done first: any order in which it is not is as good the other way round.
         let mut tried: Vec<Deed> = Vec::new();
         let mut rest: Vec<usize> = under_way.difference(&done).copied().collect();
-        rest.sort_by_key(|place| spans[*place].until.unwrap_or(Micros::MAX));
+        rest.order_by_key(|place| spans[*place].until.unwrap_or(Micros::MAX));
         for place in &rest {
             let Span { deed, until, .. } = &spans[*place];
             let deed = *deed;

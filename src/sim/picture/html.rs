@@ -6,6 +6,7 @@ use sha2::{Digest as _, Sha256};
 
 use super::jsonl::FORMAT;
 use super::model::{Head, Picture};
+use crate::kernel::domain::Order as _;
 use crate::kernel::domain::{SortedMap, base64};
 use crate::sim::queue::Micros;
 
@@ -172,7 +173,7 @@ impl<'a> Data<'a> {
             (message.sent, [message.ended - message.sent, sort])
         }));
         let mut in_order: Vec<_> = sorts.into_iter().collect();
-        in_order.sort_by_key(|(_, place)| *place);
+        in_order.order_by_key(|(_, place)| *place);
         Self {
             format: FORMAT,
             title: &head.title,

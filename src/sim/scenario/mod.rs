@@ -24,6 +24,7 @@ use super::queue::{Micros, SECOND};
 use super::rest;
 use super::trace::panic_words;
 use super::world::{Mark, Params, Violation, World, watching};
+use crate::kernel::domain::Order as _;
 use crate::kernel::domain::SortedMap;
 use crate::kernel::ledger::ReplacementStep;
 
@@ -298,7 +299,7 @@ impl Scenario {
         let done = done.map(|(at, action)| (at, 0, format!("> {}", verb::write(action))));
         let seen = world.watch().told(world.cluster()).map(|(at, told)| (at, 1, told));
         let mut lines: Vec<(Micros, u8, String)> = done.chain(seen).collect();
-        lines.sort_by_key(|(at, rank, _)| (*at, *rank));
+        lines.order_by_key(|(at, rank, _)| (*at, *rank));
         lines.into_iter().map(|(at, _, told)| watching::line(at, &told)).collect()
     }
 

@@ -5,6 +5,7 @@ use std::fmt;
 use super::expect::Expectation;
 use super::words::{member, micros, number, time};
 use super::{Scenario, Trigger, sense, settings, verb};
+use crate::kernel::domain::Order as _;
 use crate::kernel::domain::SortedSet;
 use crate::sim::action::Action;
 use crate::sim::queue::Micros;
@@ -61,7 +62,7 @@ pub(super) fn parse(text: &str) -> Result<Scenario, Vec<ScenarioError>> {
         on.extend((scenario.triggers.len() > before.1).then_some(number));
     }
     errors.extend(sense::missing(&scenario, &lines, &on));
-    errors.sort_by_key(|error| error.line);
+    errors.order_by_key(|error| error.line);
     let end = scenario.length;
     errors.extend(times.into_iter().filter(|(_, at)| *at > end).map(|(line, _)| {
         let what = format!("the run is over after {}: it needs a longer `run TIME`", time(end));

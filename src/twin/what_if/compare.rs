@@ -9,6 +9,7 @@ use super::report::{Comparison, Course, Error, GroupComparison, Moved, Outage};
 use super::rerun::rerun;
 use super::sight::Sight;
 use super::spans::Spans;
+use crate::kernel::domain::Order as _;
 use crate::kernel::domain::{
     GroupName, PlaneName, SortedMap, SortedSet, WallTime, spoken_span, whole_ms,
 };
@@ -134,7 +135,7 @@ fn extend(course: &mut Course, track: &Track, stretch: &Stretch, down: &[(&Plane
             course.outages.push(Outage { at: WallTime(from), ms: to - from, plane, ongoing });
         }
     }
-    course.outages.sort_by_key(|outage| outage.at);
+    course.outages.order_by_key(|outage| outage.at);
     course.moves.extend(track.moves.iter().cloned());
     course.holds.extend(track.holds.iter().cloned());
 }

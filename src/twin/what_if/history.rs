@@ -4,6 +4,7 @@
 use super::limits;
 use super::report::{Held, Moved};
 use super::spans::Spans;
+use crate::kernel::domain::Order as _;
 use crate::kernel::domain::{Field, GroupName, PlaneName, Reason, SortedMap, WallTime, whole_ms};
 use crate::kernel::ledger::{Evidence, FAILBACK, GroupState, Ledger};
 use crate::kernel::policy::{Decision, Hold};
@@ -123,7 +124,7 @@ impl History {
     pub(super) fn end(&mut self, at: u64) {
         for track in self.groups.values_mut() {
             track.held_by(at, Vec::new());
-            track.holds.sort_by_key(|held| held.at);
+            track.holds.order_by_key(|held| held.at);
         }
     }
 }

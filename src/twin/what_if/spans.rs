@@ -1,5 +1,7 @@
 //! Sets of time spans.
 
+use crate::kernel::domain::Order as _;
+
 /// Half-open spans `from..to` in milliseconds: sorted, not empty, and apart from each other.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(super) struct Spans(Vec<(u64, u64)>);
@@ -8,7 +10,7 @@ impl FromIterator<(u64, u64)> for Spans {
     /// The union of spans in any order.
     fn from_iter<I: IntoIterator<Item = (u64, u64)>>(spans: I) -> Self {
         let mut all: Vec<_> = spans.into_iter().filter(|(from, to)| from < to).collect();
-        all.sort_unstable();
+        all.order();
         let mut merged: Vec<(u64, u64)> = Vec::new();
         for (from, to) in all {
             match merged.last_mut() {
@@ -36,7 +38,7 @@ impl Spans {
     pub(super) fn in_at_least<'a>(count: usize, sets: impl IntoIterator<Item = &'a Self>) -> Self {
         let edges = sets.into_iter().flat_map(Self::iter);
         let mut edges: Vec<_> = edges.flat_map(|(from, to)| [(from, true), (to, false)]).collect();
-        edges.sort_unstable();
+        edges.order();
         let (mut found, mut depth) = (Self::default(), 0_usize);
         for (at, begins) in edges {
             depth = if begins { depth + 1 } else { depth - 1 };

@@ -16,6 +16,7 @@ use tokio_rustls::TlsConnector;
 use tokio_util::task::AbortOnDropHandle;
 
 use crate::edge::names::Names;
+use crate::edge::task;
 use crate::kernel::domain::Address;
 
 /// Bytes of an answer's status line and headers together; an answer with more is refused.
@@ -146,7 +147,7 @@ impl Connection {
             .handshake(TokioIo::new(stream))
             .await
             .map_err(|error| error.to_string())?;
-        let task = tokio::spawn(async move {
+        let task = task::spawn(async move {
             let error = connection.await.err()?;
             tracing::debug!(%error, "a connection to a controller broke");
             refused_certificate(&error)

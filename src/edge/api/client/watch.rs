@@ -11,6 +11,7 @@ use super::super::watch::{NAMES, ROUTE, RouteChange, TABLE};
 use super::ApiClient;
 use super::sse::SseEvent;
 use super::stream::Stream;
+use crate::edge::task;
 use crate::kernel::controller::{NameTable, RouteEntry, RouteTable};
 use crate::kernel::domain::{Address, ServiceName};
 
@@ -54,7 +55,7 @@ impl Watch {
     pub(super) fn start(client: Arc<ApiClient>) -> Self {
         let (sender, events) = mpsc::channel(EVENTS);
         let follower = Follower { client, sender, revision: None, failures: 0 };
-        Self { events, _task: AbortOnDropHandle::new(tokio::spawn(follower.run())) }
+        Self { events, _task: AbortOnDropHandle::new(task::spawn(follower.run())) }
     }
 
     /// The next event. Cancel-safe. `None` only when the runtime stops.

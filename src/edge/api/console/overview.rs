@@ -17,6 +17,7 @@ use crate::edge::api::listing::{COUNT, Listing, Parameter, Parameters};
 use crate::edge::api::problem::{Problem, ProblemKind};
 use crate::edge::api::watch::event_stream;
 use crate::edge::api::{ApiState, Backend, Limits};
+use crate::edge::task;
 use crate::kernel::controller::{Action, GroupPage, Response as Reply, View};
 
 /// The gauge of open consoles.
@@ -65,7 +66,7 @@ impl Overviews {
         let (frames, wanted) = (watch::Sender::default(), Arc::new(Notify::new()));
         metrics::gauge!(CONSOLES).increment(0.0);
         let renderer = Renderer { backend, limits, frames: frames.clone(), number: 0 };
-        tokio::spawn(end.clone().run_until_cancelled_owned(renderer.run(Arc::clone(&wanted))));
+        task::spawn(end.clone().run_until_cancelled_owned(renderer.run(Arc::clone(&wanted))));
         Self { frames, wanted, places: Arc::new(Semaphore::new(limits.consoles)), end }
     }
 }
@@ -119,7 +120,7 @@ impl Renderer {
         let tick =
             serde_json::json!({ "now": view.wall, "applied": view.applied, "cut_off_ms": cut_off });
         let json = move || serde_json::to_string(&view.overview(view.made, &GroupPage::default()));
-        let Ok(Ok(json)) = tokio::task::spawn_blocking(json).await else {
+        let Ok(Ok(json)) = task::spawn_blocking(json).await else {
             return tracing::error!("the overview could not be rendered: this is a bug");
         };
         // JSON by serde_json holds no line break: one data line is enough.

@@ -11,6 +11,7 @@ use tokio_util::sync::CancellationToken;
 use super::super::backend::Backend;
 use super::super::limits::{Limits, ROUTE_EVENTS};
 use super::{Current, Frame, NAMES, ROUTE, RouteChange, TABLE};
+use crate::edge::task;
 use crate::kernel::controller::{NameTable, RouteTable, View};
 use crate::kernel::domain::SortedMap;
 
@@ -84,7 +85,7 @@ impl Follower {
             return;
         }
         let last = self.last.take();
-        let rendered = tokio::task::spawn_blocking(move || {
+        let rendered = task::spawn_blocking(move || {
             let (table, names) = (shows.route_table(), shows.names());
             let news = last.as_ref().is_none_or(|(last, _)| *last != table).then(|| {
                 let whole = event(TABLE, table.revision, &table);

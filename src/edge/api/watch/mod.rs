@@ -24,6 +24,7 @@ use super::ApiState;
 use super::backend::Backend;
 use super::limits::Limits;
 use super::problem::{Problem, ProblemKind};
+use crate::edge::task;
 use crate::kernel::controller::RouteEntry;
 use crate::kernel::domain::ServiceName;
 use follower::Follower;
@@ -87,7 +88,7 @@ impl Hub {
         let (serving_tx, serving) = watch::channel(true);
         let (frames, _) = broadcast::channel(limits.watch_backlog.max(1));
         let follower = Follower::new(backend, limits, current_tx, serving_tx, frames.clone());
-        tokio::spawn(follower.run(shutdown.clone()));
+        task::spawn(follower.run(shutdown.clone()));
         let watchers = Arc::new(Semaphore::new(limits.watchers));
         Self { current, serving, frames, watchers, shutdown }
     }

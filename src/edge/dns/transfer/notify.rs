@@ -14,7 +14,7 @@ use futures_util::StreamExt as _;
 use futures_util::stream::iter;
 use tokio::net::UdpSocket;
 use tokio::sync::watch;
-use tokio::task::{JoinSet, spawn_blocking};
+use tokio::task::JoinSet;
 use tokio::time::timeout;
 
 use super::super::Published;
@@ -25,6 +25,7 @@ use super::super::records::wire;
 use super::history::History;
 use super::listing::soa;
 use super::{Secondary, Transfers, Zones};
+use crate::edge::task;
 use crate::kernel::domain::SortedMap;
 use crate::kernel::zone::Zone;
 
@@ -40,11 +41,11 @@ pub(in crate::edge::dns) async fn announce(
     for (index, secondary) in transfers.secondaries.iter().enumerate() {
         for &to in &secondary.notify {
             let (transfers, versions) = (Arc::clone(&transfers), versions.subscribe());
-            tasks.spawn(async move {
+            tasks.spawn(task::boxed(async move {
                 Target { secondary: &transfers.secondaries[index], source, to }
                     .follow(versions)
                     .await;
-            });
+            }));
         }
     }
     loop {
@@ -56,7 +57,7 @@ pub(in crate::edge::dns) async fn announce(
             versions.send_replace(Arc::clone(&zones));
             let transfers = Arc::clone(&transfers);
             // After a panic, secondaries get whole zones.
-            let _ = spawn_blocking(move || remember(&transfers, &served, &zones)).await;
+            let _ = task::spawn_blocking(move || remember(&transfers, &served, &zones)).await;
         }
         // Routes from other controllers, and the end of withholding, come without a signal.
         let _ = timeout(TICK, transfers.changed.notified()).await;

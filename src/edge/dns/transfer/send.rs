@@ -7,7 +7,7 @@ use std::sync::Arc;
 use domain::base::iana::Rcode;
 use domain::base::message_builder::AnswerBuilder;
 use tokio::io::{AsyncWrite, AsyncWriteExt as _};
-use tokio::task::{spawn_blocking, yield_now};
+use tokio::task::yield_now;
 use tokio::time::timeout;
 
 use super::super::Published;
@@ -17,6 +17,7 @@ use super::history::{Change, History};
 use super::listing::{Record, at, soa};
 use super::reply::Reply;
 use super::request::{Decision, Granted, Wanted, count};
+use crate::edge::task;
 use crate::kernel::zone::{Zone, is_newer};
 
 /// The answer to a message by UDP; none if it is an ordinary query. IXFR gets only the SOA record, which tells the secondary
@@ -131,7 +132,7 @@ async fn changes_since(
         history.advance(&zone);
         history.between(serial, zone.serial)
     };
-    spawn_blocking(look_up).await.ok().flatten()
+    task::spawn_blocking(look_up).await.ok().flatten()
 }
 
 /// Packs records into messages. Only one message is in memory at a time.

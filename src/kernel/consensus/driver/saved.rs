@@ -26,6 +26,7 @@ use crate::kernel::consensus::ConsensusSettings;
 use crate::kernel::consensus::limits::INFLIGHT_MESSAGES;
 use crate::kernel::consensus::log::{MemoryLog, SavedLog, from_entry, to_entry};
 use crate::kernel::consensus::record::LogEntry;
+use crate::kernel::domain::Order as _;
 use crate::kernel::domain::{Incarnation, SortedMap, packed};
 
 /// All of it.
@@ -223,7 +224,7 @@ fn save_reads(raw: &RawNode<MemoryLog>) -> Vec<SavedRead> {
     let waiting = reads.read_index_queue.iter().filter_map(|key| reads.pending_read_index.get(key));
     let save = waiting.map(|read| {
         let mut acks: Vec<u64> = read.acks.iter().copied().collect();
-        acks.sort_unstable();
+        acks.order();
         let entries = read.req.entries.iter().map(from_entry).collect();
         SavedRead { from: read.req.from, entries, index: read.index, acks }
     });

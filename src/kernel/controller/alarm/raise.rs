@@ -9,6 +9,7 @@ use biplane_wire::{Decode, Encode};
 
 use super::conditions::{About, Conditions};
 use crate::kernel::controller::{Context, limits};
+use crate::kernel::domain::Order as _;
 use crate::kernel::domain::{AlarmId, MemberId, Moment, SortedMap, SortedSet, pairs, reasons};
 use crate::kernel::ledger::{Alarm, AlarmKind, Condition, Ledger, limits as ledger_limits};
 
@@ -131,7 +132,7 @@ impl Alarming {
                 ripe.push((since, condition));
             }
         }
-        ripe.sort_by_key(|(since, _)| *since);
+        ripe.order_by_key(|(since, _)| *since);
         ripe
     }
 

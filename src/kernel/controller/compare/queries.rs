@@ -6,6 +6,7 @@ use biplane_wire::{Decode, Encode};
 
 use super::group::Traffic;
 use crate::kernel::controller::{Effect, EffectId, Receipt, ReceiptOutcome, Sink};
+use crate::kernel::domain::Order as _;
 use crate::kernel::domain::{MetricSample, ServiceName, SortedMap, SortedSet};
 use crate::kernel::insight::Reading;
 use crate::kernel::ledger::{Cluster, Metric, MetricSource};
@@ -191,7 +192,7 @@ impl Queries {
             self.note(config, late, "was not answered within half a window");
         }
         let mut results = std::mem::take(&mut self.results);
-        results.problems.sort_unstable();
+        results.problems.order();
         results
     }
 }

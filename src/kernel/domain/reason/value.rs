@@ -4,6 +4,8 @@ use std::sync::Arc;
 
 use smol_str::SmolStr;
 
+use crate::kernel::domain::sorted::Order as _;
+
 /// Why something happened: plain text, or a kind with fields. A clone shares its memory.
 ///
 /// Plain text comes from a person, from another program, or from a ruleset below 9. `Display` renders the wording for people.
@@ -46,7 +48,7 @@ impl From<String> for Reason {
 impl Reason {
     pub(super) fn of_kind(kind: SmolStr, mut fields: Vec<(SmolStr, Self)>) -> Self {
         fields.retain(|(_, value)| !value.is_empty());
-        fields.sort_by(|one, other| one.0.cmp(&other.0));
+        fields.order_by(|one, other| one.0.cmp(&other.0));
         Self(Value::Kind(Arc::new(Node { kind, fields: fields.into() })))
     }
 

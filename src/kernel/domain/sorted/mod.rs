@@ -7,12 +7,14 @@
 mod entry;
 pub mod iter;
 mod map;
+mod order;
 mod runs;
 mod set;
 mod wire;
 
 pub use entry::Entry;
 pub use map::SortedMap;
+pub use order::Order;
 pub use set::SortedSet;
 
 #[cfg(test)]

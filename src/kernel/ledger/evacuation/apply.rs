@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use super::command::{AbortEvacuationCommand, EvacuateCommand, Evacuation};
 use super::leaving::{Moved, against_evacuation, groups_of, has_guests, keeps_guests, leaves};
+use crate::kernel::domain::Order as _;
 use crate::kernel::domain::{
     EvacuationId, Form, GroupName, Reasons, SortedMap, SortedSet, SwitchoverId, reasons,
 };
@@ -133,7 +134,7 @@ fn next_to_leave(ledger: &Ledger, evacuation: &Evacuation, free: usize) -> Vec<G
     };
     let mut next: Vec<&GroupName> = waiting.iter().filter(next).collect();
     // Those that give way take no place that another one needs.
-    next.sort_by_key(|group| to.is_some_and(|to| gives_way(ledger, group, to)));
+    next.order_by_key(|group| to.is_some_and(|to| gives_way(ledger, group, to)));
     next.into_iter().take(free).cloned().collect()
 }
 

@@ -1,5 +1,6 @@
 //! Who leaves a plane, and who stays: judged alike for an evacuation and for its dry run. Read-only, the same on every node.
 
+use crate::kernel::domain::Order as _;
 use crate::kernel::domain::{
     Field, GroupName, PlaneName, Reason, SortedMap, SortedSet, SwitchoverId, reasons,
 };
@@ -88,7 +89,7 @@ pub fn evacuation_plan(ledger: &Ledger, plane: &PlaneName) -> SortedMap<GroupNam
     let Some(to) = to else { return SortedMap::new() };
     let mut then = ledger.clone();
     let mut there: Vec<GroupName> = groups_of(ledger, plane).into_iter().collect();
-    there.sort_by_key(|group| gives_way(ledger, group, &to));
+    there.order_by_key(|group| gives_way(ledger, group, &to));
     let mut plan = SortedMap::new();
     while !there.is_empty() {
         let goes = there.clone();

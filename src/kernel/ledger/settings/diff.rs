@@ -6,6 +6,7 @@ use serde_json::{Map, Value};
 use super::apply::with_addresses_of;
 use super::cluster::Cluster;
 use super::words::{as_written, key_as_written};
+use crate::kernel::domain::Order as _;
 use crate::kernel::domain::SortedSet;
 use crate::kernel::ledger::limits::CHANGES_SHOWN;
 use crate::kernel::schema::JsonSchema;
@@ -41,7 +42,7 @@ pub fn changes(old: &Cluster, new: &Cluster) -> (Vec<Change>, usize) {
     let mut found = Vec::new();
     tables("", &as_written(old), &as_written(&new), &mut found);
     found.extend(in_another_order(old, &new, &found));
-    found.sort_by(|one, other| one.path.cmp(&other.path));
+    found.order_by(|one, other| one.path.cmp(&other.path));
     let all = found.len();
     found.truncate(CHANGES_SHOWN);
     (found, all)
