@@ -24,6 +24,7 @@ mod program;
 pub mod pull;
 mod schema;
 pub mod storage;
+mod stream;
 pub mod task;
 pub mod telemetry;
 pub mod transport;

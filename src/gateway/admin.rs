@@ -86,7 +86,9 @@ impl From<Tally> for RequestsShown {
 /// Answers until the gateway stops.
 pub(super) async fn serve(shared: Arc<Shared>, listener: Arc<TcpListener>) {
     let silent = shared.silent.clone();
-    silent.run_until_cancelled(accept(&listener, move |path| answer(&shared, path))).await;
+    silent
+        .run_until_cancelled(accept(&listener, Arc::new(move |path| answer(&shared, path))))
+        .await;
 }
 
 /// An answer of another process's admin port.
@@ -107,20 +109,22 @@ pub async fn serve_pages(
     listener: TcpListener,
     page: impl Fn(&str) -> Page + Send + Sync + 'static,
 ) {
-    accept(&listener, move |path| match page(path) {
-        Page::Text(body) => text(StatusCode::OK, body),
-        Page::Json(body) => typed(StatusCode::OK, "application/json", body),
-        Page::Unavailable(body) => text(StatusCode::SERVICE_UNAVAILABLE, body),
-        Page::NotFound(body) => text(StatusCode::NOT_FOUND, body.to_owned()),
-    })
+    accept(
+        &listener,
+        Arc::new(move |path| match page(path) {
+            Page::Text(body) => text(StatusCode::OK, body),
+            Page::Json(body) => typed(StatusCode::OK, "application/json", body),
+            Page::Unavailable(body) => text(StatusCode::SERVICE_UNAVAILABLE, body),
+            Page::NotFound(body) => text(StatusCode::NOT_FOUND, body.to_owned()),
+        }),
+    )
     .await;
 }
 
-async fn accept(
-    listener: &TcpListener,
-    answer: impl Fn(&str) -> Response<Full<Bytes>> + Send + Sync + 'static,
-) {
-    let answer = Arc::new(answer);
+/// The response for a path.
+type Pages = dyn Fn(&str) -> Response<Full<Bytes>> + Send + Sync;
+
+async fn accept(listener: &TcpListener, answer: Arc<Pages>) {
     let room = Arc::new(Semaphore::new(limits::ADMIN_CONNECTIONS));
     loop {
         let Ok((stream, _)) = listener.accept().await else {

@@ -53,7 +53,9 @@ impl<I, E: Error, F: Fn(I, Want<'_, '_>) -> Result<(), E>> Source for Once<I, E,
     }
 }
 
-pub(super) struct Seed<'a>(pub(super) &'a mut dyn Slot);
+/// Fills a slot from any format.
+#[expect(missing_debug_implementations, reason = "it holds a trait object")]
+pub struct Seed<'a>(pub &'a mut dyn Slot);
 
 impl<'de> DeserializeSeed<'de> for Seed<'_> {
     type Value = ();

@@ -29,7 +29,7 @@ mod tests;
 
 pub use biplane_derive::{Decode, Encode, NoSchema};
 pub use decode::{Decode, Decoded, Source};
-pub use deserializer::deserialize;
+pub use deserializer::{Seed, deserialize};
 pub use encode::{Data, Encode, Sink};
 pub use flatten::read_flattened;
 #[doc(hidden)]

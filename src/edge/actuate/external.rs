@@ -2,7 +2,7 @@
 
 use std::time::{Duration, SystemTime};
 
-use serde::Deserialize;
+use biplane_wire::Decode;
 use serde_json::json;
 
 use super::http::{Http, host_of};
@@ -27,7 +27,7 @@ pub(super) struct External {
 }
 
 /// The answer to `observe`.
-#[derive(Debug, Deserialize)]
+#[derive(Debug, Decode)]
 struct Shown {
     epoch: Option<Epoch>,
     owner: Option<String>,

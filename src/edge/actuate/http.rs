@@ -11,7 +11,6 @@ use hyper::{Request, StatusCode};
 use hyper_util::rt::TokioIo;
 use rustls::ClientConfig;
 use rustls::pki_types::ServerName;
-use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::task::block_in_place;
 use tokio::time::Instant;
 use tokio_rustls::TlsConnector;
@@ -21,6 +20,7 @@ use super::limits;
 use crate::edge::identity::webhook_tls;
 use crate::edge::names::Names;
 use crate::edge::notify::Address as Url;
+use crate::edge::stream::Stream;
 use crate::kernel::domain::Endpoint;
 
 /// The client of one target.
@@ -91,14 +91,14 @@ impl Http {
         // Without it, a request only waits a little longer.
         let _ = stream.set_nodelay(true);
         if !url.tls {
-            return exchange(stream, request).await.map_err(away);
+            return exchange(Box::new(stream), request).await.map_err(away);
         }
         let name =
             ServerName::try_from(url.host.trim_end_matches('.').to_owned()).map_err(|_| {
                 Failure::Invalid(format!("`{host}` cannot be the name in a certificate"))
             })?;
         match TlsConnector::from(self.tls()?).connect(name, stream).await {
-            Ok(stream) => exchange(stream, request).await.map_err(away),
+            Ok(stream) => exchange(Box::new(stream), request).await.map_err(away),
             Err(error) if error.kind() == std::io::ErrorKind::InvalidData => {
                 Err(Failure::Denied(format!("TLS with {host} failed: {error}; check `ca`")))
             }
@@ -119,10 +119,7 @@ impl Http {
     }
 }
 
-async fn exchange(
-    stream: impl AsyncRead + AsyncWrite + Unpin,
-    request: Request<Full<Bytes>>,
-) -> Result<Response, String> {
+async fn exchange(stream: Stream, request: Request<Full<Bytes>>) -> Result<Response, String> {
     let handshake = hyper::client::conn::http1::handshake(TokioIo::new(stream));
     let (mut sender, connection) = handshake.await.map_err(|error| error.to_string())?;
     let answer = async {

@@ -13,13 +13,13 @@ use hyper::header::CONTENT_TYPE;
 use hyper::service::service_fn;
 use hyper::{Method, Request, Response, StatusCode};
 use hyper_util::rt::{TokioIo, TokioTimer};
-use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::{TcpListener, UnixListener};
 use tokio::sync::Semaphore;
 use tokio_util::sync::CancellationToken;
 
 use super::limits::{ASK_BYTES, ASK_PATIENCE, ASKERS};
 use super::watchdog::WatchdogState;
+use crate::edge::stream::Stream;
 use crate::edge::task;
 use crate::kernel::domain::{Epoch, GroupName, HolderName, PlaneName};
 
@@ -127,7 +127,7 @@ pub async fn serve_tcp(asked: Arc<dyn Asked>, listener: TcpListener, stop: Cance
     let room = Arc::new(Semaphore::new(ASKERS));
     while let Some(accepted) = stop.run_until_cancelled(listener.accept()).await {
         match accepted {
-            Ok((stream, _)) => serve_one(&asked, stream, &room),
+            Ok((stream, _)) => serve_one(&asked, Box::new(stream), &room),
             Err(_) => tokio::time::sleep(ASK_PATIENCE / 20).await,
         }
     }
@@ -138,16 +138,13 @@ pub async fn serve_unix(asked: Arc<dyn Asked>, listener: UnixListener, stop: Can
     let room = Arc::new(Semaphore::new(ASKERS));
     while let Some(accepted) = stop.run_until_cancelled(listener.accept()).await {
         match accepted {
-            Ok((stream, _)) => serve_one(&asked, stream, &room),
+            Ok((stream, _)) => serve_one(&asked, Box::new(stream), &room),
             Err(_) => tokio::time::sleep(ASK_PATIENCE / 20).await,
         }
     }
 }
 
-fn serve_one<S>(asked: &Arc<dyn Asked>, stream: S, room: &Arc<Semaphore>)
-where
-    S: AsyncRead + AsyncWrite + Unpin + Send + 'static,
-{
+fn serve_one(asked: &Arc<dyn Asked>, stream: Stream, room: &Arc<Semaphore>) {
     let Ok(permit) = Arc::clone(room).try_acquire_owned() else { return };
     let asked = Arc::clone(asked);
     task::spawn(async move {

@@ -7,9 +7,11 @@ use axum::body::{Body, HttpBody as _};
 use axum::extract::{FromRequestParts, Path};
 use axum::http::request::Parts;
 use axum::http::{HeaderMap, header};
+use biplane_wire::decode::Slot;
+use biplane_wire::{Decode, Seed};
 use bytes::Bytes;
 use http_body_util::{BodyExt as _, LengthLimitError, Limited};
-use serde::de::{DeserializeOwned, IgnoredAny};
+use serde::de::{DeserializeSeed as _, IgnoredAny};
 use serde_json::error::Category;
 
 use super::limits::{KEY_CHARS, REASON_CHARS};
@@ -73,15 +75,24 @@ pub(super) async fn read_body(
 /// A JSON body. An empty one counts as `{}`. Unknown fields are refused by name.
 ///
 /// Whoever may refuse for other reasons reads it first: a body that is left unread closes the connection under the client's next request.
-pub(super) async fn json_body<T: DeserializeOwned>(
+pub(super) async fn json_body<T: Decode>(
     headers: &HeaderMap,
     body: Body,
     limit: usize,
     within: Duration,
 ) -> Result<T, Problem> {
+    parse(&json_bytes(headers, body, limit, within).await?)
+}
+
+async fn json_bytes(
+    headers: &HeaderMap,
+    body: Body,
+    limit: usize,
+    within: Duration,
+) -> Result<Bytes, Problem> {
     let bytes = read_body(body, limit, within).await?;
     if bytes.is_empty() {
-        return parse(b"{}");
+        return Ok("{}".into());
     }
     let given = headers.get(header::CONTENT_TYPE).and_then(|v| v.to_str().ok()).unwrap_or("");
     let essence = given.split(';').next().unwrap_or("").trim().to_ascii_lowercase();
@@ -93,7 +104,7 @@ pub(super) async fn json_body<T: DeserializeOwned>(
             "send JSON, with Content-Type: application/json",
         ));
     }
-    parse(&bytes)
+    Ok(bytes)
 }
 
 /// A number of a request that has bounds.
@@ -108,7 +119,13 @@ pub(super) fn within(name: &str, value: u64, least: u64, most: u64) -> Result<()
 /// Text → value: syntax faults are 400 with a position, others 422 with a path.
 ///
 /// Serde would take an array for a struct, field by field: `[]` would be a switch to the other plane.
-fn parse<T: DeserializeOwned>(bytes: &[u8]) -> Result<T, Problem> {
+fn parse<T: Decode>(bytes: &[u8]) -> Result<T, Problem> {
+    let mut value = None;
+    parse_into(bytes, &mut value)?;
+    Ok(value.expect("it was read"))
+}
+
+fn parse_into(bytes: &[u8], slot: &mut dyn Slot) -> Result<(), Problem> {
     if bytes.trim_ascii_start().first() != Some(&b'{') {
         serde_json::from_slice::<IgnoredAny>(bytes).map_err(|error| fault(error, "."))?;
         return Err(Problem::new(
@@ -118,12 +135,11 @@ fn parse<T: DeserializeOwned>(bytes: &[u8]) -> Result<T, Problem> {
         ));
     }
     let mut json = serde_json::Deserializer::from_slice(bytes);
-    let value = serde_path_to_error::deserialize(&mut json).map_err(|error| {
-        let path = error.path().to_string();
-        fault(error.into_inner(), &path)
-    })?;
-    json.end().map_err(|error| fault(error, "."))?;
-    Ok(value)
+    let mut track = serde_path_to_error::Track::new();
+    let read =
+        Seed(slot).deserialize(serde_path_to_error::Deserializer::new(&mut json, &mut track));
+    read.map_err(|error| fault(error, &track.path().to_string()))?;
+    json.end().map_err(|error| fault(error, "."))
 }
 
 fn fault(error: serde_json::Error, path: &str) -> Problem {

@@ -2,13 +2,14 @@
 
 use std::sync::Arc;
 
-use axum::Json;
 use axum::body::Body;
 use axum::extract::State;
-use axum::http::HeaderMap;
+use axum::http::{HeaderMap, StatusCode};
+use axum::response::Response;
 use biplane_wire::{Decode, Encode};
 
 use super::ApiState;
+use super::command::rendered;
 use super::extract::json_body;
 use super::limits::REPORT_BYTES;
 use super::problem::Problem;
@@ -41,9 +42,12 @@ pub(super) async fn names(
     State(state): State<Arc<ApiState>>,
     headers: HeaderMap,
     body: Body,
-) -> Result<Json<NamesWanted>, Problem> {
+) -> Result<Response, Problem> {
     let NamesBody { revision, table } =
         json_body(&headers, body, REPORT_BYTES, state.limits.body).await?;
     let offer = state.backend.names(revision, table.as_ref());
-    Ok(Json(NamesWanted { wanted: offer == Offer::Wanted, again: offer == Offer::Later }))
+    rendered(
+        StatusCode::OK,
+        &NamesWanted { wanted: offer == Offer::Wanted, again: offer == Offer::Later },
+    )
 }

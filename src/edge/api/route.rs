@@ -3,8 +3,11 @@
 use std::fmt;
 use std::sync::Arc;
 
+use axum::extract::Request;
 use axum::handler::Handler;
+use axum::response::Response;
 use axum::routing::{self, MethodRouter};
+use futures_util::future::BoxFuture;
 
 use super::ApiState;
 use crate::edge::schema::JsonSchema;
@@ -46,14 +49,34 @@ pub struct Route {
     pub(super) problems: &'static [u16],
 }
 
+/// Any handler. The router compiles its services again for each type of handler that it is given.
+#[derive(Clone)]
+struct Erased(Arc<dyn Fn(Request, Arc<ApiState>) -> Answering + Send + Sync>);
+
+type Answering = BoxFuture<'static, Response>;
+
+impl Erased {
+    fn new<T>(handler: impl Handler<T, Arc<ApiState>, Future = Answering>) -> Self {
+        Self(Arc::new(move |request, state| handler.clone().call(request, state)))
+    }
+}
+
+impl Handler<(), Arc<ApiState>> for Erased {
+    type Future = Answering;
+
+    fn call(self, request: Request, state: Arc<ApiState>) -> Answering {
+        self.0(request, state)
+    }
+}
+
 macro_rules! methods {
     ($($name:ident $method:literal),*) => {
         $(pub(super) fn $name<T: 'static>(
             path: &'static str,
             roles: &'static [AccessRole],
-            handler: impl Handler<T, Arc<ApiState>>,
+            handler: impl Handler<T, Arc<ApiState>, Future = Answering>,
         ) -> Route {
-            Route::new($method, path, roles, routing::$name(handler))
+            Route::new($method, path, roles, routing::$name(Erased::new(handler)))
         })*
     };
 }

@@ -13,7 +13,6 @@ use hyper::body::Incoming;
 use hyper::server::conn::http1;
 use hyper::service::service_fn;
 use hyper_util::rt::{TokioIo, TokioTimer};
-use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::task::{JoinHandle, JoinSet};
 use tokio_rustls::LazyConfigAcceptor;
@@ -30,6 +29,7 @@ use super::problem::{Problem, ProblemKind};
 use super::stall::StallGuard;
 use super::{ApiSettings, ApiState, CheckCertificate, router};
 use crate::edge::identity::{ApiTls, CompanyTls, Current};
+use crate::edge::stream::Stream;
 use crate::edge::task;
 
 /// Listens and serves until `shutdown`; then connections get a short time to end.
@@ -118,7 +118,9 @@ impl Door {
         let _ = socket.set_tcp_nodelay(true);
         let _ = socket.set_tcp_user_timeout(Some(PEER_DEAD));
         let stranger = Peer { address, certified: None, signer: None };
-        let Some(tls) = self.tls.clone() else { return self.http(stream, stranger, seat).await };
+        let Some(tls) = self.tls.clone() else {
+            return self.http(Box::new(stream), stranger, seat).await;
+        };
         let mut reloads = tls.changes();
         let handshake = handshake(stream, tls.get(), self.company.as_ref().map(Current::get));
         let handshake = tokio::time::timeout(self.limits.handshake, handshake);
@@ -129,14 +131,14 @@ impl Door {
         match result {
             Ok(Ok(stream)) => {
                 let Some(chain) = stream.get_ref().1.peer_certificates().map(<[_]>::to_vec) else {
-                    return self.http(stream, stranger, seat).await;
+                    return self.http(Box::new(stream), stranger, seat).await;
                 };
                 let certified = (self.check_certificate)(&chain);
                 let signer = tls.get().trust.signer(&chain);
                 let distrusted =
                     async { while reloads.next().await.trust.signer(&chain).is_some() {} };
                 tokio::select! {
-                    () = self.http(stream, Peer { address, certified, signer }, seat) => {}
+                    () = self.http(Box::new(stream), Peer { address, certified, signer }, seat) => {}
                     () = distrusted => tracing::info!(
                         %address,
                         "a connection to the API was closed: ca.crt no longer has the authority of its certificate"
@@ -153,10 +155,7 @@ impl Door {
         }
     }
 
-    async fn http<S>(self, stream: S, peer: Peer, seat: Seating)
-    where
-        S: AsyncRead + AsyncWrite + Unpin + Send + 'static,
-    {
+    async fn http(self, stream: Stream, peer: Peer, seat: Seating) {
         let (router, consoles) = (self.router, self.consoles);
         let service = service_fn(move |mut request: Request<Incoming>| {
             request.extensions_mut().insert(peer.clone());

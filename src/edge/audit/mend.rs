@@ -6,6 +6,8 @@ use std::io::{self, BufRead as _, BufReader, BufWriter, Write as _};
 use std::os::unix::fs::OpenOptionsExt as _;
 use std::path::{Path, PathBuf};
 
+use biplane_wire::json;
+
 use super::limits::DAMAGED_KEPT;
 use crate::kernel::ledger::AuditLine;
 
@@ -40,7 +42,7 @@ pub(super) fn read(
             break;
         }
         found.whole += bytes.len() as u64;
-        match serde_json::from_slice::<AuditLine>(&bytes) {
+        match json::from_slice::<AuditLine>(&bytes) {
             Ok(line) if line.is_sound() => {
                 sound(&bytes)?;
                 found.last = Some((line.index, line.head));

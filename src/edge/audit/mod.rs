@@ -25,6 +25,8 @@ use std::io::{self, Write as _};
 use std::os::unix::fs::{DirBuilderExt as _, OpenOptionsExt as _, PermissionsExt as _};
 use std::path::{Path, PathBuf};
 
+use biplane_wire::json;
+
 use crate::kernel::domain::Order as _;
 use crate::kernel::ledger::AuditRecord;
 
@@ -108,7 +110,7 @@ impl Archive {
             None => false,
         };
         let line = record.line();
-        let mut text = serde_json::to_string(&line).map_err(io::Error::other)?;
+        let mut text = json::to_string(&line).map_err(io::Error::other)?;
         text.push('\n');
         let full = self.segment.as_ref().is_none_or(|open| open.bytes >= self.segment_bytes());
         if !fits || full {

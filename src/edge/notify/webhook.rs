@@ -11,7 +11,6 @@ use hyper::{Request, Uri};
 use hyper_util::rt::TokioIo;
 use rustls::ClientConfig;
 use rustls::pki_types::ServerName;
-use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::time::Instant;
 use tokio_rustls::TlsConnector;
 
@@ -19,6 +18,7 @@ use super::answer::{NotTold, judge};
 use super::format::Letter;
 use super::limits;
 use crate::edge::names::Names;
+use crate::edge::stream::Stream;
 use crate::kernel::domain::Endpoint;
 
 /// Who tells, in the receiver's logs.
@@ -97,7 +97,7 @@ pub(super) async fn post(
         .await
         .map_err(|error| format!("no connection to {}: {error}", address.host_field()))?;
     if !address.tls {
-        return exchange(stream, &address, letter).await;
+        return exchange(Box::new(stream), &address, letter).await;
     }
     let tls = tls.ok_or_else(|| {
         "this node trusts no certificate authority: write `ca` in its [notify] table".to_owned()
@@ -108,13 +108,10 @@ pub(super) async fn post(
         .connect(name, stream)
         .await
         .map_err(|error| format!("TLS with {}: {error}", address.host_field()))?;
-    exchange(stream, &address, letter).await
+    exchange(Box::new(stream), &address, letter).await
 }
 
-async fn exchange<S>(stream: S, address: &Address, letter: &Letter) -> Result<(), NotTold>
-where
-    S: AsyncRead + AsyncWrite + Unpin,
-{
+async fn exchange(stream: Stream, address: &Address, letter: &Letter) -> Result<(), NotTold> {
     let mut request = Request::post(&address.path)
         .header(HOST, address.host_field())
         .header(USER_AGENT, AGENT)

@@ -2,7 +2,7 @@
 
 use std::net::SocketAddr;
 
-use tokio::io::{AsyncRead, AsyncReadExt as _, AsyncWrite};
+use tokio::io::AsyncReadExt as _;
 use tokio::time::Instant;
 
 use super::exec::Programs;
@@ -12,6 +12,7 @@ use super::sent::Sent;
 use super::tls::{Protocol, Tls, Trust};
 use super::{certificate, dns, fault, grpc, http, limits, prometheus};
 use crate::edge::names::{self, Names};
+use crate::edge::stream::Stream;
 use crate::kernel::domain::{
     MetricSample, Moment, ProbeFault, ProbeId, ProbeKind, ProbeResult, ProbeTarget, ProbeTimings,
 };
@@ -150,7 +151,7 @@ impl Senses {
             if taken == Taken::MustStay && target.kind == ProbeKind::Tcp {
                 return stays(stream, target).await;
             }
-            return converse(stream, target, http2, progress).await;
+            return converse(Box::new(stream), target, http2, progress).await;
         };
         let shaking = Instant::now();
         let shaken =
@@ -161,7 +162,7 @@ impl Senses {
             return certificate::judge(&stream, probe);
         }
         let http2 = http2 || stream.get_ref().1.alpn_protocol() == Some(b"h2");
-        converse(stream, target, http2, progress).await
+        converse(Box::new(stream), target, http2, progress).await
     }
 }
 
@@ -182,15 +183,12 @@ fn speaks(kind: &ProbeKind) -> Option<bool> {
 }
 
 /// What is said over a connection, with TLS or without.
-async fn converse<S>(
-    stream: S,
+async fn converse(
+    stream: Stream,
     target: &ProbeTarget,
     http2: bool,
     progress: &mut Progress,
-) -> Result<(), ProbeFault>
-where
-    S: AsyncRead + AsyncWrite + Unpin,
-{
+) -> Result<(), ProbeFault> {
     let endpoint = &target.endpoint;
     let headers = progress.sent.headers.clone();
     let how = (http2, &headers);

@@ -6,20 +6,20 @@ use std::time::Duration;
 
 use biplane_wire::Decode;
 use bytes::Bytes;
-use http_body_util::{BodyExt as _, Empty, LengthLimitError, Limited};
+use http_body_util::{BodyExt as _, Full, LengthLimitError, Limited};
 use hyper::client::conn::http1;
 use hyper::header::{AUTHORIZATION, CONNECTION, HOST, USER_AGENT};
 use hyper::{Request, Uri};
 use hyper_util::rt::TokioIo;
 use rustls::ClientConfig;
 use rustls::pki_types::ServerName;
-use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::time::Instant;
 use tokio_rustls::TlsConnector;
 
 use super::http::authority;
 use super::prometheus::escaped;
 use crate::edge::names::Names;
+use crate::edge::stream::Stream;
 use crate::kernel::domain::{Endpoint, SortedMap, read_json};
 
 /// Maximum size of Prometheus' answer to one page of a backtest, in bytes.
@@ -35,7 +35,7 @@ pub struct RangeSeries {
     /// Its labels.
     #[serde(default)]
     pub metric: SortedMap<String, String>,
-    /// Seconds since 1970, each with its value as text. Empty for a native histogram.
+    /// Seconds since 1970, each with its value as text. Full for a native histogram.
     #[serde(default)]
     pub values: Vec<(f64, String)>,
 }
@@ -129,19 +129,16 @@ impl History {
         let stream = (self.names.connect(&self.endpoint, Instant::now() + CONNECT).await)
             .map_err(|error| format!("no connection: {error}"))?;
         if !self.https {
-            return self.exchange(stream, target).await;
+            return self.exchange(Box::new(stream), target).await;
         }
         let tls = self.tls.clone().ok_or("this system trusts no certificate authority")?;
         let name = ServerName::try_from(self.endpoint.host.trim_end_matches('.').to_owned())
             .map_err(|error| format!("TLS: {error}"))?;
         let stream = TlsConnector::from(tls).connect(name, stream).await;
-        self.exchange(stream.map_err(|error| format!("TLS: {error}"))?, target).await
+        self.exchange(Box::new(stream.map_err(|error| format!("TLS: {error}"))?), target).await
     }
 
-    async fn exchange<S>(&self, stream: S, target: &str) -> Result<(u16, Bytes), String>
-    where
-        S: AsyncRead + AsyncWrite + Unpin,
-    {
+    async fn exchange(&self, stream: Stream, target: &str) -> Result<(u16, Bytes), String> {
         let broke = |error: &dyn std::fmt::Display| format!("the connection broke: {error}");
         let mut request = Request::get(target)
             .header(HOST, authority(&self.endpoint, "", self.https))
@@ -150,7 +147,7 @@ impl History {
         if let Some(token) = &self.token {
             request = request.header(AUTHORIZATION, format!("Bearer {token}"));
         }
-        let request = request.body(Empty::<Bytes>::new()).map_err(|error| error.to_string())?;
+        let request = request.body(Full::<Bytes>::default()).map_err(|error| error.to_string())?;
         let (mut sender, connection) =
             http1::handshake(TokioIo::new(stream)).await.map_err(|error| broke(&error))?;
         let answer = async {

@@ -33,7 +33,7 @@ struct Data {
 }
 
 /// One of a vector.
-#[derive(Deserialize)]
+#[derive(biplane_wire::Decode)]
 struct Sample {
     #[serde(default)]
     metric: SortedMap<String, String>,

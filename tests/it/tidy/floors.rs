@@ -21,7 +21,7 @@ const FLOORS: &[&[&str]] = &[
     &["kernel::drill", "kernel::policy", "kernel::shift", "kernel::switchover"],
     &["kernel::ledger"],
     &["kernel::controller"],
-    &["edge::schema", "edge::task"],
+    &["edge::schema", "edge::stream", "edge::task"],
     // One way to resolve a name, to run a program and to check a certificate, for every other part of the edge.
     &["edge::identity", "edge::names", "edge::program"],
     &[

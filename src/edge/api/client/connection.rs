@@ -10,12 +10,12 @@ use hyper::body::Incoming;
 use hyper::client::conn::http1;
 use hyper_util::rt::TokioIo;
 use rustls::pki_types::ServerName;
-use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::time::Instant;
 use tokio_rustls::TlsConnector;
 use tokio_util::task::AbortOnDropHandle;
 
 use crate::edge::names::Names;
+use crate::edge::stream::Stream;
 use crate::edge::task;
 use crate::kernel::domain::Address;
 
@@ -117,7 +117,7 @@ impl Connection {
             let stream = stream.map_err(|error| error.to_string())?;
             // Comfort, not need.
             let _ = stream.set_nodelay(true);
-            let Some(tls) = tls else { return Self::handshake(stream).await };
+            let Some(tls) = tls else { return Self::handshake(Box::new(stream)).await };
             let name = match address {
                 Address::Socket(address) => ServerName::IpAddress(address.ip().into()),
                 Address::Named(name) => {
@@ -129,17 +129,14 @@ impl Connection {
                 .connect(name, stream)
                 .await
                 .map_err(|error| tls_fault(&error))?;
-            Self::handshake(stream).await
+            Self::handshake(Box::new(stream)).await
         };
         tokio::time::timeout(within, opened)
             .await
             .unwrap_or_else(|_| Err(format!("no connection within {} s", within.as_secs_f32())))
     }
 
-    async fn handshake<S>(stream: S) -> Result<Self, String>
-    where
-        S: AsyncRead + AsyncWrite + Unpin + Send + 'static,
-    {
+    async fn handshake(stream: Stream) -> Result<Self, String> {
         let (sender, connection) = http1::Builder::new()
             .max_buf_size(HEADER_BYTES)
             // A buffer may grow beyond what is asked of it.
@@ -206,7 +203,7 @@ mod tests {
     /// A TLS stream that yields the server's alert once the flag is set.
     struct Late(Arc<AtomicBool>);
 
-    impl AsyncRead for Late {
+    impl tokio::io::AsyncRead for Late {
         fn poll_read(
             self: Pin<&mut Self>,
             _: &mut Context<'_>,
@@ -225,7 +222,7 @@ mod tests {
         for early in [true, false] {
             let arrived = Arc::new(AtomicBool::new(early));
             let stream = tokio::io::join(Late(Arc::clone(&arrived)), tokio::io::sink());
-            let mut connection = Connection::handshake(stream).await.expect("no I/O yet");
+            let mut connection = Connection::handshake(Box::new(stream)).await.expect("no I/O yet");
             assert_eq!(connection.sender.ready().await.is_err(), early);
             arrived.store(true, Ordering::SeqCst);
             let sent = connection.send(Request::default(), Duration::from_secs(30)).await;

@@ -4,6 +4,8 @@ use std::collections::VecDeque;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
+use biplane_wire::json;
+
 use super::super::events::GAP;
 use super::ApiClient;
 use super::stream::{Broken, Stream};
@@ -85,7 +87,7 @@ impl EventWatch {
                 self.ready.push_back(EventNews::Gap);
                 continue;
             }
-            let event = serde_json::from_str(&event.data)
+            let event = json::from_str(&event.data)
                 .map_err(|error| lost(format!("event `{}`: {error}", event.event)))?;
             self.ready.push_back(EventNews::Event(event));
         }

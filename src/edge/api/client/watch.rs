@@ -4,6 +4,7 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Instant;
 
+use biplane_wire::json;
 use tokio::sync::mpsc;
 use tokio_util::task::AbortOnDropHandle;
 
@@ -174,13 +175,13 @@ impl Follower {
 fn understand(event: &SseEvent) -> Result<Option<WatchEvent>, String> {
     let wrong = |error: serde_json::Error| format!("event `{}`: {error}", event.event);
     match event.event.as_str() {
-        TABLE => serde_json::from_str(&event.data).map(WatchEvent::Table).map(Some).map_err(wrong),
+        TABLE => json::from_str(&event.data).map(WatchEvent::Table).map(Some).map_err(wrong),
         ROUTE => {
-            let change: RouteChange = serde_json::from_str(&event.data).map_err(wrong)?;
+            let change: RouteChange = json::from_str(&event.data).map_err(wrong)?;
             let RouteChange { name, entry, revision } = change;
             Ok(Some(WatchEvent::Route { name, entry, revision }))
         }
-        NAMES => serde_json::from_str(&event.data).map(WatchEvent::Names).map(Some).map_err(wrong),
+        NAMES => json::from_str(&event.data).map(WatchEvent::Names).map(Some).map_err(wrong),
         _ => Ok(None),
     }
 }

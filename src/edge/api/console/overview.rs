@@ -6,6 +6,7 @@ use std::sync::Arc;
 use axum::body::Body;
 use axum::extract::State;
 use axum::response::Response;
+use biplane_wire::json;
 use bytes::Bytes;
 use futures_util::stream;
 use tokio::sync::{Notify, OwnedSemaphorePermit, Semaphore, watch};
@@ -119,7 +120,7 @@ impl Renderer {
         let cut_off = (!view.in_quorum).then(|| view.made.since(view.cut_off_since).as_millis());
         let tick =
             serde_json::json!({ "now": view.wall, "applied": view.applied, "cut_off_ms": cut_off });
-        let json = move || serde_json::to_string(&view.overview(view.made, &GroupPage::default()));
+        let json = move || json::to_string(&view.overview(view.made, &GroupPage::default()));
         let Ok(Ok(json)) = task::spawn_blocking(json).await else {
             return tracing::error!("the overview could not be rendered: this is a bug");
         };

@@ -1,12 +1,12 @@
 //! What the kernel says of alarms, read back, and in one line for people.
 
-use serde::Deserialize;
+use biplane_wire::{Decode, json};
 
 use crate::kernel::domain::WallTime;
 use crate::kernel::ledger::{AlarmKind, Done, Phase};
 
 /// What happened to an alarm, or that it is still open.
-#[derive(Clone, Debug, Deserialize)]
+#[derive(Clone, Debug, Decode)]
 pub(super) struct Message {
     /// None where an open alarm is said again.
     #[serde(default)]
@@ -28,7 +28,7 @@ pub(super) struct Message {
 }
 
 /// That the cluster has a leader.
-#[derive(Clone, Debug, Deserialize)]
+#[derive(Clone, Debug, Decode)]
 pub(super) struct Alive {
     pub(super) cluster: String,
     pub(super) at: WallTime,
@@ -37,7 +37,7 @@ pub(super) struct Alive {
 }
 
 /// What is told at once.
-#[derive(Clone, Debug, Deserialize)]
+#[derive(Clone, Debug, Decode)]
 pub(super) struct Bundle {
     pub(super) messages: Vec<Message>,
     #[serde(default)]
@@ -46,7 +46,7 @@ pub(super) struct Bundle {
 
 impl Bundle {
     pub(super) fn read(body: &str) -> Result<Self, String> {
-        serde_json::from_str(body).map_err(|error| format!("cannot be formatted: {error}"))
+        json::from_str(body).map_err(|error| format!("cannot be formatted: {error}"))
     }
 }
 
@@ -79,15 +79,7 @@ impl Alive {
 
 /// The line of a message in Biplane's own JSON.
 pub(super) fn line_of(body: &str) -> Result<String, String> {
-    #[derive(Deserialize)]
-    #[serde(untagged)]
-    enum Own {
-        Message(Box<Message>),
-        Alive(Alive),
-    }
-    match serde_json::from_str(body) {
-        Ok(Own::Message(message)) => Ok(message.line()),
-        Ok(Own::Alive(alive)) => Ok(alive.line()),
-        Err(error) => Err(format!("cannot be formatted as text: {error}")),
-    }
+    let line = json::from_str(body).map(|message: Message| message.line());
+    line.or_else(|error| json::from_str(body).map(|alive: Alive| alive.line()).or(Err(error)))
+        .map_err(|error| format!("cannot be formatted as text: {error}"))
 }

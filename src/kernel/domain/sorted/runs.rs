@@ -14,10 +14,27 @@ pub(super) struct Position {
 
 /// No run is empty, and any two neighbours hold more than [`HALF`] items. So the number of runs
 /// follows the number of items, whatever was inserted and removed before.
-#[derive(Clone, Debug)]
+#[derive(Debug)]
 pub(super) struct Runs<T> {
     runs: Vec<Vec<T>>,
     len: usize,
+}
+
+/// The derive would compile the much longer `Vec::clone` twice for each type of map.
+impl<T: Clone> Clone for Runs<T> {
+    fn clone(&self) -> Self {
+        let (mut runs, mut rest) = (Vec::with_capacity(self.runs.len()), self.runs());
+        while let [run, after @ ..] = rest {
+            let (mut copy, mut items) = (Vec::with_capacity(run.len()), run.as_slice());
+            while let [item, after @ ..] = items {
+                _ = copy.insert_mut(copy.len(), item.clone());
+                items = after;
+            }
+            _ = runs.insert_mut(runs.len(), copy);
+            rest = after;
+        }
+        Self { runs, len: self.len }
+    }
 }
 
 impl<T> Runs<T> {

@@ -7,7 +7,10 @@ use serde_json::Value;
 use crate::kernel::domain::{SortedMap, span_words};
 
 pub(super) fn table(entries: impl Iterator<Item = (String, Value)>) -> Value {
-    Value::Object(entries.collect())
+    // `collect` would compile a sort for each caller.
+    let mut table = serde_json::Map::new();
+    table.extend(entries);
+    Value::Object(table)
 }
 
 pub(super) fn named<N: ToString, T>(all: &SortedMap<N, T>, words: impl Fn(&T) -> Value) -> Value {
