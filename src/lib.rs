@@ -17,4 +17,4 @@ pub use biplane_sim::sim;
 
 pub use biplane_twin::twin;
 
-pub mod cli;
+pub use biplane_cli::cli;

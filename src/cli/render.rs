@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use crate::kernel::domain::legible::one_line;
+pub(super) use crate::kernel::domain::legible::wrapped;
 use crate::kernel::domain::spoken_span;
 
 /// A table with a head, left-aligned, two blanks between columns, no trailing blanks.
@@ -76,21 +77,6 @@ pub(super) fn micros(us: u64) -> String {
         return format!("{}.{} ms", us / 1_000, us / 100 % 10);
     }
     millis(us / 1_000)
-}
-
-/// A sentence in lines that fit a terminal of 80 columns. All but the first begin with `indent`.
-pub(super) fn wrapped(text: &str, indent: &str) -> String {
-    let mut lines = vec![String::new()];
-    for word in text.split(' ') {
-        match lines.last_mut() {
-            Some(line) if line.is_empty() => line.push_str(word),
-            Some(line) if line.chars().count() + word.chars().count() < 79 => {
-                line.extend([" ", word])
-            }
-            _ => lines.push(format!("{indent}{word}")),
-        }
-    }
-    lines.join("\n") + "\n"
 }
 
 /// `yes` or `no`.

@@ -1,18 +1,6 @@
 //! `biplane backtest`: runs the detection rules over a user's own history. It needs no cluster.
-//!
-//! `table` and `prometheus` read a history; `signals`, `planes` and `incidents` each apply one rule of the kernel to it.
 
-mod cells;
-mod columns;
-mod coverage;
-mod incidents;
-mod planes;
 mod prometheus;
-mod scale;
-mod signals;
-mod table;
-mod times;
-mod words;
 
 use std::fs::File;
 use std::io::Read as _;
@@ -22,6 +10,7 @@ use serde::Serialize;
 
 use super::exit::{Exit, Failure};
 use super::{Context, print, print_json};
+use crate::backtest::{self, Options, Report};
 use crate::kernel::insight::LEARNING_WINDOWS;
 
 /// Maximum size of a history file, in bytes.
@@ -55,21 +44,6 @@ fn parse_calls(text: &str) -> Result<(String, Vec<String>), String> {
     Ok((caller.trim().to_owned(), callees))
 }
 
-/// The data read from a file or from Prometheus.
-enum History {
-    Signals(Vec<signals::Series>, signals::Labels),
-    Planes(planes::Planes),
-}
-
-/// The result, with the field `kind` in JSON.
-#[derive(Serialize)]
-#[serde(tag = "kind", rename_all = "snake_case")]
-enum Report {
-    Values(signals::Report),
-    Planes(planes::Report),
-    Incidents(incidents::Report),
-}
-
 #[derive(Serialize)]
 struct Output {
     #[serde(flatten)]
@@ -80,9 +54,10 @@ struct Output {
 
 pub(super) fn run(args: &BacktestArgs, context: &Context) -> Result<Exit, Failure> {
     let mut notes = Vec::new();
+    let options = Options { calls: &args.calls, learn: args.learn, requests: args.requests };
     let report = match &args.file {
-        Some(path) => of_file(path, args, &mut notes)?,
-        None => judge(args.source.fetch(&mut notes)?, args, &mut notes)?,
+        Some(path) => of_file(path, options, &mut notes)?,
+        None => backtest::judge(args.source.fetch(&mut notes)?, options, &mut notes)?,
     };
     if !args.calls.is_empty() && !matches!(report, Report::Planes(_)) {
         notes.push("--calls has no effect: this history does not compare two planes.".to_owned());
@@ -90,44 +65,27 @@ pub(super) fn run(args: &BacktestArgs, context: &Context) -> Result<Exit, Failur
     if context.shared.json {
         print_json(&Output { report, notes })?;
     } else {
-        print(&match &report {
-            Report::Values(report) => report.text(),
-            Report::Planes(report) => report.text(),
-            Report::Incidents(report) => report.text(),
-        });
-        notes.iter().for_each(|note| print(&words::paragraph(&format!("Note: {note}"))));
+        print(&report.text());
+        notes.iter().for_each(|note| print(&backtest::paragraph(&format!("Note: {note}"))));
     }
     Ok(Exit::Done)
 }
 
-fn of_file(path: &Path, args: &BacktestArgs, notes: &mut Vec<String>) -> Result<Report, Failure> {
-    let named = |failure: Failure| Failure {
-        what: format!("{}: {}", path.display(), failure.what),
-        ..failure
-    };
-    let text = read(path).map_err(named)?;
-    if text.trim_start().starts_with('{') {
-        return incidents::rank(&text).map(Report::Incidents).map_err(named);
-    }
-    let table = table::read(&text, notes).map_err(named)?;
-    judge(columns::history(table, args.requests, notes).map_err(named)?, args, notes)
-}
-
-fn judge(
-    history: History,
-    args: &BacktestArgs,
-    notes: &mut Vec<String>,
-) -> Result<Report, Failure> {
-    Ok(match history {
-        History::Signals(series, labels) => Report::Values(signals::judge(series, &labels, notes)),
-        History::Planes(planes) => {
-            let calls = planes.calls(&args.calls)?;
-            Report::Planes(planes.compare(&calls, args.learn, notes))
-        }
+fn of_file(path: &Path, options: Options<'_>, notes: &mut Vec<String>) -> Result<Report, Failure> {
+    let report = read(path).and_then(|bytes| Ok(backtest::judge_file(bytes, options, notes)?));
+    report.map_err(|failure| match failure.exit {
+        Exit::Usage => failure,
+        _ => Failure { what: format!("{}: {}", path.display(), failure.what), ..failure },
     })
 }
 
-fn read(path: &Path) -> Result<String, Failure> {
+impl From<backtest::Failure> for Failure {
+    fn from(backtest::Failure { what, next, of_options }: backtest::Failure) -> Self {
+        if of_options { Self::usage(what, next) } else { Self::failed(what, next) }
+    }
+}
+
+fn read(path: &Path) -> Result<Vec<u8>, Failure> {
     let mut bytes = Vec::new();
     let read = if path == Path::new("-") {
         std::io::stdin().take(FILE_BYTES + 1).read_to_end(&mut bytes)
@@ -139,5 +97,5 @@ fn read(path: &Path) -> Result<String, Failure> {
         let what = format!("the file is longer than {} MiB", FILE_BYTES >> 20);
         return Err(Failure::failed(what, "export a shorter time, or fewer columns"));
     }
-    Ok(table::decode(&bytes))
+    Ok(bytes)
 }

@@ -3,11 +3,9 @@
 use std::path::PathBuf;
 use std::time::{SystemTime, UNIX_EPOCH};
 
-use super::History;
-use super::cells::date_time;
-use super::planes::{Figure, Figures, Planes, Points};
-use super::signals::{Labels, Series};
-use super::words::quoted;
+use crate::backtest::{
+    Figure, Figures, History, Labels, Planes, Points, Series, date_time, quoted,
+};
 use crate::cli::block_on;
 use crate::cli::exit::Failure;
 use crate::edge::identity::{read_token, webhook_tls};
@@ -202,7 +200,7 @@ impl Source {
             }
         }
         let rates = rates.into_iter().map(|(second, rate)| (second as f64, rate)).collect();
-        Planes::new(figures, rates, REQUESTS).map(History::Planes)
+        Ok(History::Planes(Planes::new(figures, rates, REQUESTS)?))
     }
 
     fn session(&self) -> Result<Session, Failure> {

@@ -48,6 +48,21 @@ fn push_escaped(shown: &mut String, c: char) {
     }
 }
 
+/// A sentence in lines that fit a terminal of 80 columns. All but the first begin with `indent`.
+pub fn wrapped(text: &str, indent: &str) -> String {
+    let mut lines = vec![String::new()];
+    for word in text.split(' ') {
+        match lines.last_mut() {
+            Some(line) if line.is_empty() => line.push_str(word),
+            Some(line) if line.chars().count() + word.chars().count() < 79 => {
+                line.extend([" ", word])
+            }
+            _ => lines.push(format!("{indent}{word}")),
+        }
+    }
+    lines.join("\n") + "\n"
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -44,7 +44,7 @@ const FLOORS: &[&[&str]] = &[
     &["gateway"],
     &["config"],
     &["runtime", "sim"],
-    &["twin"],
+    &["backtest", "twin"],
     &["cli"],
 ];
 
@@ -75,9 +75,7 @@ pub(super) fn module_of(path: &str) -> String {
 pub(crate) fn faults(source: &Source) -> Vec<String> {
     let module = module_of(&source.path);
     // The doors only open rooms; the binary and the crates' roots stand above all.
-    if matches!(module.as_str(), "lib" | "main" | "build" | "kernel" | "edge")
-        || module.ends_with("::lib")
-    {
+    if matches!(module.as_str(), "lib" | "main" | "kernel" | "edge") || module.ends_with("::lib") {
         return Vec::new();
     }
     let Some((floor, home)) = room(&module) else {

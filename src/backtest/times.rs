@@ -1,8 +1,8 @@
 //! Where a table keeps its times, and why they cannot be read.
 
 use super::cells::date_time;
+use super::failure::Failure;
 use super::words::quoted;
-use crate::cli::exit::Failure;
 
 /// The time in a date and a time of day that have a cell each.
 pub(super) fn of_two_cells(cells: &[&str]) -> Option<f64> {

@@ -3,7 +3,7 @@
 use crate::kernel::domain::WallTime;
 
 /// Seconds since 1970 of a date with an optional time, as in RFC 3339 or `31.01.2026 12:00`. Without a zone it is UTC.
-pub(super) fn date_time(text: &str) -> Option<f64> {
+pub fn date_time(text: &str) -> Option<f64> {
     let (date, rest) = text.split_at_checked(10)?;
     let date = match date.split('.').collect::<Vec<_>>()[..] {
         [day, month, year] if year.len() == 4 => format!("{year}-{month}-{day}"),

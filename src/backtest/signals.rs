@@ -19,14 +19,16 @@ pub(super) fn span(seconds: impl Iterator<Item = f64> + Clone) -> f64 {
 
 /// One signal: seconds with their values, in any order. NaN is a missing value.
 #[derive(Debug)]
-pub(super) struct Series {
-    pub(super) name: String,
-    pub(super) points: Vec<(f64, f64)>,
+pub struct Series {
+    /// As the report shows it.
+    pub name: String,
+    /// Seconds and values.
+    pub points: Vec<(f64, f64)>,
 }
 
 /// The known anomalies, from the comments of a file.
 #[derive(Debug, Default, PartialEq)]
-pub(super) struct Labels {
+pub struct Labels {
     /// `# judged from second N`: earlier values are only learned.
     judged_from: Option<f64>,
     /// `# anomaly FROM TO`
@@ -97,7 +99,7 @@ struct Score {
 }
 
 #[derive(Debug, Serialize)]
-pub(super) struct Report {
+pub struct Report {
     series: usize,
     values: usize,
     /// The time that was judged, summed over the series.

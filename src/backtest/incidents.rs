@@ -2,9 +2,9 @@
 
 use biplane_wire::{Decode, Encode};
 
+use super::failure::Failure;
 use super::scale::Scale;
 use super::words::{count, detail, number, paragraph, quoted};
-use crate::cli::exit::Failure;
 use crate::kernel::domain::{SortedMap, read_json};
 use crate::kernel::insight::{Calls, culprits};
 
@@ -64,7 +64,7 @@ struct Score {
 }
 
 #[derive(Debug, Encode)]
-pub(super) struct Report {
+pub struct Report {
     incidents: Vec<Ranked>,
     /// By signal, over the incidents with a known cause.
     score: SortedMap<String, Score>,

@@ -5,8 +5,8 @@ use std::time::Duration;
 use serde::{Serialize, Serializer};
 
 use super::scale::rounded;
-use crate::cli::render::{duration, printable, wrapped};
-use crate::kernel::domain::WallTime;
+use crate::kernel::domain::legible::{one_line, wrapped};
+use crate::kernel::domain::{WallTime, spoken_span};
 
 /// Characters of a cell or a name that a message shows.
 const QUOTED_CHARS: usize = 40;
@@ -39,7 +39,7 @@ impl Second {
 
     /// The time from this second until a later one.
     pub(super) fn until(self, later: Self) -> String {
-        duration(Duration::from_secs((later.0 - self.0).round() as u64))
+        spoken_span(Duration::from_secs((later.0 - self.0).round() as u64))
     }
 }
 
@@ -59,18 +59,18 @@ pub(super) fn count(how_many: usize, noun: &str) -> String {
 }
 
 /// The beginning of a text from the input, in backquotes.
-pub(super) fn quoted(text: &str) -> String {
+pub fn quoted(text: &str) -> String {
     let shown: String = text.chars().take(QUOTED_CHARS).collect();
-    format!("`{}{}`", printable(&shown), if shown.len() < text.len() { "…" } else { "" })
+    format!("`{}{}`", one_line(&shown), if shown.len() < text.len() { "…" } else { "" })
 }
 
 /// A sentence in lines that fit a terminal.
-pub(super) fn paragraph(text: &str) -> String {
-    wrapped(&printable(text), "  ")
+pub fn paragraph(text: &str) -> String {
+    wrapped(&one_line(text), "  ")
 }
 
 /// A sentence below another one.
 pub(super) fn detail(text: &str) -> String {
-    let lines = wrapped(&format!("·· {}", printable(text)), "   ");
+    let lines = wrapped(&format!("·· {}", one_line(text)), "   ");
     lines.replacen("··", "  ", 1)
 }

@@ -3,8 +3,8 @@
 use serde::Serialize;
 
 use super::coverage::Silences;
+use super::failure::Failure;
 use super::words::{Second, count, detail, number, paragraph, quoted};
-use crate::cli::exit::Failure;
 use crate::kernel::domain::Order as _;
 use crate::kernel::domain::{SortedMap, SortedSet};
 use crate::kernel::insight::{Assessment, Calls, Comparison, Finding, Reading, Signal};
@@ -16,18 +16,19 @@ const GAP_WINDOWS: u64 = 31;
 
 /// A kind of measurement of one service on one plane in one window.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum Figure {
+pub enum Figure {
     /// Median latency.
     Micros,
+    /// The number of failed requests.
     Failed,
     /// Good and failed ones.
     Requests,
 }
 
 /// Seconds with their values, in any order. NaN and negative values are missing ones.
-pub(super) type Points = Vec<(f64, f64)>;
+pub type Points = Vec<(f64, f64)>;
 /// By service, plane and figure.
-pub(super) type Figures = SortedMap<(String, String, Figure), Points>;
+pub type Figures = SortedMap<(String, String, Figure), Points>;
 
 /// A series that is read once, in order of time.
 #[derive(Debug, Default)]
@@ -49,7 +50,7 @@ impl Feed {
 
 /// Services on two planes, window by window.
 #[derive(Debug)]
-pub(super) struct Planes {
+pub struct Planes {
     services: Vec<String>,
     planes: [String; 2],
     /// In order, each once.
@@ -144,7 +145,7 @@ fn comparable([first, second]: &[[Feed; 3]; 2]) -> bool {
 }
 
 #[derive(Debug, Serialize)]
-pub(super) struct Report {
+pub struct Report {
     planes: [String; 2],
     services: Vec<String>,
     /// Those of them that lack values on one of the planes throughout.
@@ -160,7 +161,7 @@ pub(super) struct Report {
 
 impl Planes {
     /// Fails unless the figures name exactly two planes, and some service is on both.
-    pub(super) fn new(figures: Figures, rates: Points, requests: f64) -> Result<Self, Failure> {
+    pub fn new(figures: Figures, rates: Points, requests: f64) -> Result<Self, Failure> {
         let names: SortedSet<&String> = figures.keys().map(|(_, plane, _)| plane).collect();
         let &[first, second] = &names.iter().copied().collect::<Vec<_>>()[..] else {
             let shown: Vec<String> = names.iter().take(5).map(|name| quoted(name)).collect();

@@ -1,11 +1,11 @@
 //! What the columns of a table mean: single signals, or services on two planes.
 
 use super::History;
+use super::failure::Failure;
 use super::planes::{Figure, Planes};
 use super::signals::{LEARNING_SECONDS, Series, span};
 use super::table::{Column, Table};
 use super::words::quoted;
-use crate::cli::exit::Failure;
 use crate::kernel::domain::SortedMap;
 
 /// The quantity in one column of a table of planes.

@@ -1,10 +1,10 @@
 //! A history as delimited text: a time in the first column, and numbers in the others.
 
 use super::cells::{Mark, date_time, is_missing};
+use super::failure::Failure;
 use super::signals::Labels;
 use super::times;
 use super::words::{count, quoted};
-use crate::cli::exit::Failure;
 use crate::kernel::domain::Order as _;
 use crate::kernel::domain::{SortedMap, SortedSet};
 
