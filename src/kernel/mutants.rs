@@ -4,6 +4,7 @@
 //! compiled in, but with the Cargo feature `mutants`.
 //! The numbers are those of the mutant table in `docs/mutants.md`.
 
+use std::sync::OnceLock;
 use std::sync::atomic::{AtomicU8, Ordering};
 
 use crate::kernel::enums::listed;
@@ -241,8 +242,19 @@ pub fn uproot() {
     CHOSEN.store(0, Ordering::Relaxed);
 }
 
-/// Whether this mutant was planted.
+/// Hears of every call of [`active`].
+static WATCHER: OnceLock<fn(Mutant)> = OnceLock::new();
+
+/// Lets a search learn which runs reach which fault. Only the first call in a process counts.
+pub fn watch(reached: fn(Mutant)) {
+    WATCHER.get_or_init(|| reached);
+}
+
+/// Whether this mutant was planted. Ask as the last part of a condition: a search skips the runs that never ask.
 #[inline]
 pub fn active(mutant: Mutant) -> bool {
+    if PLANTABLE && let Some(reached) = WATCHER.get() {
+        reached(mutant);
+    }
     PLANTABLE && CHOSEN.load(Ordering::Relaxed) == mutant as u8
 }

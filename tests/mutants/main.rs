@@ -1,6 +1,6 @@
 //! Plants each mutant in turn and runs seeds until the simulator finds it: the table of `docs/mutants.md`.
 //!
-//! `mutants [SEEDS] [--only M1,M11] [--jobs J]`: seeds 1 to SEEDS, no more than needed. The unbroken kernel then runs the
+//! `mutants [SEEDS] [--only M1,M11] [--jobs J]`: seeds 1 to SEEDS, no more than needed. The unbroken kernel runs the
 //! same seeds. Fails when a mutant survives, when too few are found soon, or when the unbroken kernel is found guilty.
 //! `--only none` runs the unbroken kernel alone, and prints everything that is found.
 //!
@@ -16,21 +16,23 @@
     reason = "it is a program, prints a table, and tells how long it took"
 )]
 
+mod hunt;
 mod shrunk;
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::process::ExitCode;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Arc, Mutex};
 use std::time::Instant;
 
 use biplane_kernel::kernel::mutants::{Mutant, PLANTABLE, plant, uproot};
-use biplane_sim::sim::campaign::{Options, run_seed, spread};
+use biplane_sim::sim::campaign::spread;
 use biplane_sim::sim::cluster::{Shape, cluster};
 use biplane_sim::sim::oracle;
 use biplane_sim::sim::scenario::Scenario;
 use biplane_sim::sim::trace;
+use hunt::{Hunted, Hunter, Run};
 
 /// The allocator of `biplane` itself.
 #[global_allocator]
@@ -116,47 +118,6 @@ fn number<N: std::str::FromStr + PartialOrd + Default>(text: &str) -> Result<N, 
     number.ok_or_else(|| format!("`{text}` is not a number of things to run"))
 }
 
-/// What came of some seeds, up to the first that found something.
-#[derive(Default)]
-struct Hunt {
-    /// Of each seed that was run.
-    digests: BTreeMap<u64, u64>,
-    /// What was found by which oracle, the first of each seed at first.
-    found: BTreeMap<u64, Vec<(&'static str, String)>>,
-}
-
-/// Runs seeds until one of them finds something, or all of them. The first that does is the same, however many threads there are.
-fn hunt(seeds: u64, jobs: usize) -> Hunt {
-    let (next, last) = (AtomicU64::new(1), AtomicU64::new(seeds));
-    let hunt = Mutex::new(Hunt::default());
-    std::thread::scope(|scope| {
-        for _ in 0..jobs {
-            scope.spawn(|| {
-                loop {
-                    let seed = next.fetch_add(1, Ordering::Relaxed);
-                    if seed > last.load(Ordering::Relaxed) {
-                        return;
-                    }
-                    let outcome = run_seed(seed, &Options::default());
-                    let Ok(mut hunt) = hunt.lock() else { return };
-                    hunt.digests.insert(seed, outcome.digest);
-                    let found = outcome.violation.into_iter().chain(outcome.also);
-                    let found = found.map(|violation| {
-                        let first = violation.what.lines().next().unwrap_or_default();
-                        (violation.oracle, first.to_owned())
-                    });
-                    let found: Vec<_> = found.collect();
-                    if !found.is_empty() {
-                        last.fetch_min(seed, Ordering::Relaxed);
-                        hunt.found.insert(seed, found);
-                    }
-                }
-            });
-        }
-    });
-    hunt.into_inner().unwrap_or_default()
-}
-
 /// Seconds for which processors have worked for this program.
 fn processor_seconds() -> u64 {
     let stat = std::fs::read_to_string("/proc/self/stat").unwrap_or_default();
@@ -207,11 +168,9 @@ fn unbroken(first: u64, last: u64, jobs: usize) -> bool {
         jobs,
         || true,
         |seed| {
-            let outcome = run_seed(seed, &Options::default());
-            let found: Vec<_> = outcome.violation.into_iter().chain(outcome.also).collect();
-            for violation in &found {
-                let what = violation.what.lines().next().unwrap_or_default();
-                println!("seed {seed}: {}: {what}", violation.oracle);
+            let Run { found, .. } = Run::of(seed);
+            for (oracle, what) in &found {
+                println!("seed {seed}: {oracle}: {what}");
             }
             faulty.fetch_add(u64::from(!found.is_empty()), Ordering::Relaxed);
             if (done.fetch_add(1, Ordering::Relaxed) + 1) % PROGRESS == 0 {
@@ -321,13 +280,12 @@ fn main() -> ExitCode {
         let well = unbroken(wanted.from, wanted.seeds, wanted.jobs);
         return if well { ExitCode::SUCCESS } else { ExitCode::FAILURE };
     }
-    let mut table = Table::default();
+    let (mut table, mut hunter) = (Table::default(), Hunter::new(wanted.jobs));
     println!("{:<7} {:<7} {:>6} {:>8}   ORACLE", "MUTANT", "KILLED", "SEEDS", "SECONDS");
     for mutant in &wanted.only {
-        table.add(*mutant, &wanted);
+        table.add(*mutant, &wanted, &mut hunter);
     }
-    uproot();
-    if table.sum_up(&wanted) { ExitCode::SUCCESS } else { ExitCode::FAILURE }
+    if table.sum_up(&wanted, &hunter.unbroken) { ExitCode::SUCCESS } else { ExitCode::FAILURE }
 }
 
 /// What came of all that were planted.
@@ -338,40 +296,41 @@ struct Table {
     credit: Credit,
     /// How many seeds each took that was found.
     needed: Vec<u64>,
-    survivors: Vec<(String, Hunt)>,
+    survivors: Vec<(String, Option<u64>)>,
 }
 
 impl Table {
-    fn add(&mut self, mutant: Mutant, wanted: &Wanted) {
+    fn add(&mut self, mutant: Mutant, wanted: &Wanted, hunter: &mut Hunter) {
         let name = format!("M{}", mutant as u8);
         if let Some((_, scenario)) = BY_SCENARIO.iter().find(|(rare, _)| *rare == mutant) {
             self.wrong |= !told_by(mutant, &name, scenario);
             return;
         }
-        plant(mutant);
-        let began = processor_seconds();
-        let seeds = wanted.seeds;
-        let hunt = hunt(seeds, wanted.jobs);
+        let (began, seeds) = (processor_seconds(), wanted.seeds);
+        let hunted = hunter.hunt(mutant, seeds);
         let seconds = processor_seconds() - began;
-        if let Some((seed, found)) = hunt.found.first_key_value() {
-            let (oracle, what) = &found[0];
-            let also: Vec<&str> = found[1..].iter().map(|(oracle, _)| *oracle).collect();
-            let also = if also.is_empty() {
-                String::new()
-            } else {
-                format!(" (also {})", also.join(", "))
-            };
-            println!("{name:<7} {:<7} {seed:>6} {seconds:>8}   {oracle}{also}: {what}", "yes");
-            self.credit.take(found);
-            self.needed.push(*seed);
-        } else {
-            println!("{name:<7} {:<7} {seeds:>6} {seconds:>8}", "NO");
-            self.survivors.push((name, hunt));
+        match hunted {
+            Hunted::Found(Run { seed, found, .. }) => {
+                let (oracle, what) = &found[0];
+                let also: Vec<&str> = found[1..].iter().map(|(oracle, _)| *oracle).collect();
+                let also = if also.is_empty() {
+                    String::new()
+                } else {
+                    format!(" (also {})", also.join(", "))
+                };
+                println!("{name:<7} {:<7} {seed:>6} {seconds:>8}   {oracle}{also}: {what}", "yes");
+                self.credit.take(&found);
+                self.needed.push(seed);
+            }
+            Hunted::Survived(differs) => {
+                println!("{name:<7} {:<7} {seeds:>6} {seconds:>8}", "NO");
+                self.survivors.push((name, differs));
+            }
         }
     }
 
-    /// Prints what all needed, and runs the unbroken kernel as long. Whether all is well.
-    fn sum_up(mut self, wanted: &Wanted) -> bool {
+    /// Prints what all needed, and what the unbroken kernel did. Whether all is well.
+    fn sum_up(mut self, wanted: &Wanted, unbroken: &[Run]) -> bool {
         self.credit.print();
         let soon = self.needed.iter().filter(|seed| **seed <= SOON).count();
         let all = self.needed.len() + self.survivors.len();
@@ -385,23 +344,18 @@ impl Table {
         println!("\n{soon} of {all} within {SOON} seeds, {others}; {spent} s of processor time");
         // Of a few that somebody names it says nothing.
         self.wrong |= soon * 5 < all * 4 && wanted.only.len() >= Mutant::ALL.len() / 2;
-        let whole = hunt(most, wanted.jobs);
-        let seconds = processor_seconds() - spent;
-        if let Some((seed, found)) = whole.found.first_key_value() {
+        if let Some(Run { seed, found, .. }) = unbroken.iter().find(|run| !run.found.is_empty()) {
             let (oracle, what) = &found[0];
-            println!("{:<7} {:<7} {seed:>6} {seconds:>8}   {oracle}: {what}", "none", "GUILTY");
+            println!("{:<7} {:<7} {seed:>6}   {oracle}: {what}", "none", "GUILTY");
             self.wrong = true;
         } else {
-            println!("{:<7} {:<7} {most:>6} {seconds:>8}", "none", "clean");
+            println!("{:<7} {:<7} {:>6}", "none", "clean", unbroken.len());
         }
-        for (name, hunt) in &self.survivors {
-            let other = |(seed, digest): &(&u64, &u64)| {
-                whole.digests.get(*seed).is_some_and(|same| same != *digest)
-            };
+        for (name, differs) in &self.survivors {
             // Nothing differs: it was never reached, or what it does is no fault.
-            match hunt.digests.iter().find(other) {
+            match differs {
                 None => println!("{name} survives, and never differs from the unbroken kernel"),
-                Some((seed, _)) => println!("{name} survives, and differs first in seed {seed}"),
+                Some(seed) => println!("{name} survives, and differs first in seed {seed}"),
             }
         }
         self.survivors.is_empty() && !self.wrong

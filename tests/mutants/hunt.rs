@@ -1,0 +1,91 @@
+//! The search for the first seed that finds a planted fault.
+//!
+//! A run is a function of its seed. If the correct code never asks whether a fault is planted, the run is the same with that fault,
+//! and is not repeated.
+
+use std::cell::Cell;
+use std::sync::atomic::{AtomicBool, Ordering};
+
+use biplane_kernel::kernel::mutants::{Mutant, plant, uproot, watch};
+use biplane_sim::sim::campaign::{Options, run_seed, spread};
+
+/// Seeds for each thread between two changes of the planted fault, which all threads share.
+const BATCH: u64 = 8;
+
+thread_local! {
+    /// One bit for each fault whose code this thread's run has reached.
+    static REACHED: Cell<u128> = const { Cell::new(0) };
+}
+
+fn bit(mutant: Mutant) -> u128 {
+    1_u128.checked_shl(mutant as u32).expect("faults have numbers below 128")
+}
+
+/// What came of one seed.
+pub(crate) struct Run {
+    pub(crate) seed: u64,
+    /// Each oracle that found something, and the first line of what it said.
+    pub(crate) found: Vec<(&'static str, String)>,
+    digest: u64,
+    reached: u128,
+}
+
+impl Run {
+    pub(crate) fn of(seed: u64) -> Self {
+        let outcome = run_seed(seed, &Options::default());
+        let found = outcome.violation.into_iter().chain(outcome.also).map(|violation| {
+            (violation.oracle, violation.what.lines().next().unwrap_or_default().to_owned())
+        });
+        Self { seed, found: found.collect(), digest: outcome.digest, reached: REACHED.take() }
+    }
+}
+
+/// How a search ended.
+pub(crate) enum Hunted {
+    Found(Run),
+    /// With the first seed whose run differs from that of the correct code.
+    Survived(Option<u64>),
+}
+
+/// Keeps the runs of the correct code, from seed 1 on.
+pub(crate) struct Hunter {
+    jobs: usize,
+    pub(crate) unbroken: Vec<Run>,
+}
+
+impl Hunter {
+    pub(crate) fn new(jobs: usize) -> Self {
+        watch(|mutant| REACHED.set(REACHED.get() | bit(mutant)));
+        Self { jobs, unbroken: Vec::new() }
+    }
+
+    /// Tries seeds 1 to `seeds`. The first that finds the fault is the same, however many threads there are.
+    pub(crate) fn hunt(&mut self, mutant: Mutant, seeds: u64) -> Hunted {
+        let (mut tried, mut differs) = (0, None);
+        while tried < seeds {
+            if tried == self.unbroken.len() as u64 {
+                let last = seeds.min(tried + BATCH * self.jobs as u64);
+                self.unbroken.extend(spread(tried + 1..=last, self.jobs, || true, Run::of));
+            }
+            let (last, found) = (self.unbroken.len() as u64, AtomicBool::new(false));
+            let unbroken = |seed: u64| &self.unbroken[seed as usize - 1];
+            let run = |seed| {
+                let run = (unbroken(seed).reached & bit(mutant) != 0).then(|| Run::of(seed))?;
+                found.fetch_or(!run.found.is_empty(), Ordering::Relaxed);
+                Some(run)
+            };
+            plant(mutant);
+            let runs = spread(tried + 1..=last, self.jobs, || !found.load(Ordering::Relaxed), run);
+            uproot();
+            for run in runs.into_iter().flatten() {
+                if !run.found.is_empty() {
+                    return Hunted::Found(run);
+                } else if run.digest != unbroken(run.seed).digest {
+                    differs.get_or_insert(run.seed);
+                }
+            }
+            tried = last;
+        }
+        Hunted::Survived(differs)
+    }
+}
