@@ -14,7 +14,8 @@ use super::{certificate, dns, fault, grpc, http, limits, prometheus};
 use crate::edge::names::{self, Names};
 use crate::edge::stream::Stream;
 use crate::kernel::domain::{
-    MetricSample, Moment, ProbeFault, ProbeId, ProbeKind, ProbeResult, ProbeTarget, ProbeTimings,
+    HttpProbe, MetricSample, Moment, ProbeFault, ProbeId, ProbeKind, ProbeResult, ProbeTarget,
+    ProbeTimings,
 };
 
 /// What every probe needs.
@@ -119,6 +120,16 @@ impl Senses {
         }
         let call = Call { target, trust: trust.as_ref(), addresses: &addresses, deadline };
         let outcome = self.call(&call, taken, false, progress).await;
+        if taken == Taken::MustStay
+            && target.kind == ProbeKind::Tcp
+            && matches!(outcome, Err(ProbeFault::Broken(_)))
+        {
+            // A web server may hang up on a silent client. To a request, a proxy without a backend hangs up or says 5xx.
+            let page =
+                HttpProbe { path: "/".to_owned(), status: (100, 499), ..HttpProbe::default() };
+            let target = &ProbeTarget { kind: ProbeKind::Http(page), ..target.clone() };
+            return self.call(&Call { target, ..call }, taken, false, progress).await.or(outcome);
+        }
         if !progress.in_http2 {
             return outcome;
         }

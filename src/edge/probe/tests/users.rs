@@ -336,3 +336,20 @@ async fn a_front_door_that_takes_a_connection_and_closes_it_is_shut() {
     let why = door(address).await.expect_err("nobody is behind it");
     assert!(why.contains("the server closed the connection at once"), "{why}");
 }
+
+#[tokio::test]
+async fn a_front_door_that_hangs_up_on_silent_clients_is_judged_by_its_answer_to_a_request() {
+    let probing = probing();
+    for (status, open) in [(200, true), (404, true), (503, false)] {
+        let (listener, address) = listen().await;
+        tokio::spawn(async move {
+            drop(listener.accept().await);
+            let (mut stream, _) = listener.accept().await.expect("a second connection");
+            let _ = stream.read(&mut [0; 1024]).await;
+            let answer = format!("HTTP/1.1 {status} Said\r\ncontent-length: 0\r\n\r\n");
+            let _ = stream.write_all(answer.as_bytes()).await;
+        });
+        let target = ProbeTarget { endpoint: at(address), kind: ProbeKind::Tcp, timeout: AMPLE };
+        assert_eq!(probing.runner.checks().front_door(target).await.is_ok(), open, "{status}");
+    }
+}
