@@ -212,7 +212,7 @@ fn what_the_demo_prints_works_as_it_stands() {
     let from = demo.said.iter().rposition(|line| line.contains("Try it")).unwrap();
     let lines: Vec<String> = demo.said[from + 1..]
         .iter()
-        .take_while(|line| !line.starts_with("Open the console"))
+        .take_while(|line| !line.starts_with("Ctrl-C"))
         .filter(|line| !line.is_empty() && !line.starts_with('+'))
         .cloned()
         .collect();

@@ -164,13 +164,13 @@ async fn play(story: &mut Story, room: &Room) -> Result<Load, Failure> {
 
 /// Prints commands to try, and each change of the active plane. Does not end by itself.
 async fn stay(story: &mut Story, room: &Room, _load: Load) -> Result<(), Failure> {
-    let hints = hints::lines(&story.world.block, &room.path().join(files::CLIENT));
-    story.timeline.text(&format!("\nTry it, in another terminal:\n\n{}\n", hints.join("\n")));
     let (url, minutes) = super::console::link(&story.reach).await?;
     story.timeline.text(&format!(
         "\nOpen the console. Your browser will warn that it does not know the demo's CA.\n\n{url}\n\n\
          The link logs in once, within {minutes} minutes. `biplane console` prints another.\n"
     ));
+    let hints = hints::lines(&story.world.block, &room.path().join(files::CLIENT));
+    story.timeline.text(&format!("\nTry it, in another terminal:\n\n{}\n", hints.join("\n")));
     story.timeline.text("\nCtrl-C ends everything.\n");
     let mut shown = None;
     loop {
