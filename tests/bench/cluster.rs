@@ -11,15 +11,13 @@ use std::time::Duration;
 use biplane::config::{Credential, parse_client};
 use biplane::edge::api::client::{ApiClient, ClientTimes};
 use biplane::edge::identity::api_client_tls;
+use biplane_harness::cluster::{NODES, PLANES, file_head, init};
+use biplane_harness::wait::{block_on, until};
 use serde_json::Value;
 use tempfile::TempDir;
 
-use super::process::{BIPLANE, until};
+use super::BIPLANE;
 
-/// The nodes, in order.
-pub(crate) const NODES: [&str; 3] = ["a", "b", "c"];
-/// The planes, in order.
-pub(crate) const PLANES: [&str; 2] = ["east", "west"];
 /// The zone of all names.
 pub(crate) const ZONE: &str = "bench.test";
 /// What must happen, happens within this.
@@ -165,12 +163,9 @@ impl Cluster {
     fn write_files(&self) {
         let file = self.dir.path().join("given.toml");
         std::fs::write(&file, self.cluster_file()).unwrap();
-        let mut init = Command::new(BIPLANE);
-        init.arg("init").arg(self.path()).arg("--cluster-file").arg(&file);
-        let made = init.output().unwrap();
-        let faults = String::from_utf8_lossy(&made.stderr);
-        let few: Vec<&str> = faults.lines().take(5).collect();
-        assert!(made.status.success(), "{}", few.join("\n"));
+        if let Err(faults) = init(Command::new(BIPLANE), &self.path(), &file, &[]) {
+            panic!("{}", faults.lines().take(5).collect::<Vec<_>>().join("\n"));
+        }
     }
 
     /// Where `biplane init` wrote.
@@ -199,18 +194,8 @@ impl Cluster {
     }
 
     fn cluster_file(&self) -> String {
-        let mut text = String::from("cluster = \"bench\"\n");
-        for plane in PLANES {
-            let _ = writeln!(text, "[planes.{plane}]\nsite = \"{plane}\"");
-        }
-        for (node, (name, site)) in NODES.iter().zip(["east", "west", "third"]).enumerate() {
-            let (id, member) = (node + 1, self.of_node(10, node));
-            let (api, dns) = (self.of_node(0, node), self.dns(node));
-            let _ = writeln!(
-                text,
-                "[members.{name}]\nid = {id}\nsite = \"{site}\"\nmember = \"{member}\"\napi = \"{api}\"\ndns = \"{dns}\""
-            );
-        }
+        let mut text =
+            file_head("bench", |node| [self.of_node(10, node), self.api(node), self.dns(node)]);
         let _ = writeln!(
             text,
             "[zones.\"{ZONE}\"]\nname_servers = {{ \"ns.{ZONE}\" = [\"127.0.0.1\"] }}"
@@ -333,11 +318,6 @@ impl Cluster {
 /// Where a plane's endpoints are.
 pub(crate) fn plane_host(plane: usize) -> String {
     format!("127.0.0.{}", 21 + plane)
-}
-
-/// Runs a future on this thread.
-pub(crate) fn block_on<F: Future>(future: F) -> F::Output {
-    tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap().block_on(future)
 }
 
 /// This process as a plane: takes connections and closes them, until it is killed.

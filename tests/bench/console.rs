@@ -5,14 +5,15 @@ use std::net::TcpStream;
 use std::time::{Duration, Instant};
 
 use biplane::edge::identity::api_client_tls;
+use biplane_harness::chromium::{self, Tab};
+use biplane_harness::cluster::PLANES;
+use biplane_harness::wait::until;
 use rustls::pki_types::ServerName;
 use rustls::{ClientConnection, StreamOwned};
 use serde_json::{Value, json};
 
-use super::chromium::{self, Tab};
-use super::cluster::{ALWAYS_MOVES, Cluster, LIMIT, PLANES, Size};
-use super::process::until;
-use super::{decision, figure};
+use super::cluster::{ALWAYS_MOVES, Cluster, LIMIT, Size};
+use super::{BIPLANE, decision, figure};
 
 const CONSOLES: usize = 200;
 const SMALL: Size = Size {
@@ -57,7 +58,7 @@ fn token(cluster: &Cluster) -> String {
 }
 
 fn log_in(tab: &mut Tab, cluster: &Cluster) {
-    let mut command = std::process::Command::new(super::process::BIPLANE);
+    let mut command = std::process::Command::new(BIPLANE);
     let link = command.arg("console").arg("--dir").arg(cluster.path()).output().unwrap().stdout;
     let link = String::from_utf8(link).unwrap();
     open(tab, cluster, &link[link.find('#').expect("a link")..]);

@@ -9,6 +9,7 @@ use std::time::Duration;
 
 use axum::http::{Request, StatusCode};
 use biplane::edge::identity::api_client_tls;
+use biplane_harness::wait::block_on;
 use bytes::Bytes;
 use http_body_util::{BodyExt as _, Empty};
 use hyper_util::rt::TokioIo;
@@ -68,7 +69,7 @@ pub(crate) fn play(given: &[String]) {
         token: Arc::from(std::fs::read_to_string(token).unwrap().trim()),
         seen: Arc::default(),
     };
-    super::cluster::block_on(async {
+    block_on(async {
         for place in 0..idle + busy {
             let door = door.clone();
             let from = Ipv4Addr::new(127, 0, 1, 1 + u8::try_from(place % ADDRESSES).unwrap());

@@ -6,9 +6,10 @@ use std::io::Write as _;
 use std::path::Path;
 use std::time::{Duration, Instant, SystemTime};
 
+use biplane_harness::wait::until;
+
 use super::cluster::{ALWAYS_MOVES, Cluster, LIMIT, Size};
 use super::figure;
-use super::process::until;
 use super::published::Watch;
 use super::scale::decided;
 

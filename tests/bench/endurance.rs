@@ -13,11 +13,12 @@ use biplane::config::{parse_cluster, parse_node};
 use biplane::edge::dns::ask_serial;
 use biplane::kernel::controller::ConfigRequest;
 use biplane::kernel::domain::{GroupName, MemberId};
+use biplane_harness::cluster::NODES;
+use biplane_harness::wait::{block_on, until};
 use tempfile::TempDir;
 
-use super::cluster::{ALWAYS_MOVES, Cluster, LIMIT, NODES, Size, ZONE, block_on};
+use super::cluster::{ALWAYS_MOVES, Cluster, LIMIT, Size, ZONE};
 use super::figure;
-use super::process::until;
 use life::{Life, RACKS};
 use node::{AUDIT_MIB, JOURNAL_MIB, Node, Sizes};
 use trio::Trio;

@@ -11,10 +11,11 @@ use biplane::kernel::domain::{
     Epoch, GroupName, HolderName, HostName, PlaneName, SortedMap, SortedSet,
 };
 use biplane::kernel::lease::{Answer, Holder, Renewal, Run};
+use biplane_harness::cluster::{NODES, PLANES};
+use biplane_harness::wait::{block_on, until};
 
-use super::cluster::{Cluster, LIMIT, NODES, PLANES, Size, block_on};
+use super::cluster::{Cluster, LIMIT, Size};
 use super::figure;
-use super::process::until;
 
 const GROUPS: usize = 1_000;
 const HOLDERS: u64 = 4;

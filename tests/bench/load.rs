@@ -16,14 +16,15 @@ use std::process::Command;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
+use biplane_harness::cluster::{NODES, PLANES};
+use biplane_harness::wait::until;
 use rustix::process::Pid;
 use rustix::thread::{CpuSet, sched_setaffinity};
 
-use super::cluster::{ALWAYS_MOVES, Cluster, LIMIT, NODES, PLANES, Process, Size, ZONE};
+use super::cluster::{ALWAYS_MOVES, Cluster, LIMIT, Process, Size, ZONE};
 use super::crowd::PLAY_CROWD;
 use super::decision;
 use super::figure;
-use super::process::until;
 
 const SIZE: Size = Size {
     groups: 1,

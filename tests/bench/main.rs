@@ -13,14 +13,6 @@
     reason = "measurements watch real processes on a real clock and print what they find"
 )]
 
-#[expect(dead_code, reason = "shared with the integration tests, which use more of it")]
-#[path = "../it/process.rs"]
-mod process;
-
-#[expect(dead_code, reason = "shared with the integration tests, which use more of it")]
-#[path = "../it/picture/chromium.rs"]
-mod chromium;
-
 mod cluster;
 mod comparison;
 mod console;
@@ -34,6 +26,9 @@ mod load;
 mod outage;
 mod published;
 mod scale;
+
+/// The program under test.
+const BIPLANE: &str = env!("CARGO_BIN_EXE_biplane");
 
 /// A measurement: its name, what it measures, its usual rounds, and the way to take it.
 type Bench = (&'static str, &'static str, usize, fn(usize));

@@ -9,8 +9,8 @@ use std::time::Duration;
 
 use serde_json::Value;
 
+use crate::BIPLANE;
 use crate::figure;
-use crate::process::BIPLANE;
 
 /// Of a killed plane, with the profile `fast`; the client sends 100 a second.
 const LOST_GOAL: u64 = 2;

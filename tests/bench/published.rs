@@ -8,8 +8,9 @@ use std::thread::JoinHandle;
 use std::time::{Duration, SystemTime};
 
 use biplane::edge::dns::ask_serial;
+use biplane_harness::wait::block_on;
 
-use super::cluster::{ZONE, block_on};
+use super::cluster::ZONE;
 
 /// Serials of one node's zone, each with the moment when it was first answered.
 type Seen = Vec<(SystemTime, u32)>;

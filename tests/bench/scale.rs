@@ -8,11 +8,12 @@ use std::net::IpAddr;
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
 use biplane::edge::dns::ask_addresses;
+use biplane_harness::cluster::NODES;
+use biplane_harness::wait::{block_on, until};
 use serde_json::Value;
 
-use super::cluster::{ALWAYS_MOVES, Cluster, LIMIT, NODES, Size, block_on};
+use super::cluster::{ALWAYS_MOVES, Cluster, LIMIT, Size};
 use super::figure;
-use super::process::until;
 use super::published::Watch;
 
 const GROUPS: usize = 10_000;

@@ -9,9 +9,11 @@ use biplane::edge::api::{AcceptedBody, ConfigWish, ConfiguredBody, NewToken, Swi
 use biplane::edge::identity::{api_client_tls, new_token};
 use biplane::kernel::controller::SwitchKind;
 use biplane::kernel::domain::{AccessRole, PlaneName, PrincipalName};
+use biplane_harness::cluster::PLANES;
+use biplane_harness::wait::block_on;
 use serde_json::Value;
 
-use super::files::{GROUPS, PLANES};
+use super::files::GROUPS;
 use super::history::{Ask, Told};
 use super::world::api;
 
@@ -21,12 +23,6 @@ pub(crate) type Tls = Arc<rustls::ClientConfig>;
 /// Reads the cluster's authority.
 pub(crate) fn tls(cluster: &Path) -> Result<Tls, String> {
     api_client_tls(&cluster.join("ca.crt")).map_err(|error| error.to_string())
-}
-
-/// Runs a future on this thread: its sockets are of this thread's host.
-pub(crate) fn block_on<F: Future>(future: F) -> F::Output {
-    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
-    runtime.expect("a process has descriptors").block_on(future)
 }
 
 /// One node's API.

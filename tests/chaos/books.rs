@@ -3,11 +3,12 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use biplane_harness::cluster::PLANES;
 use serde_json::Value;
 
 use super::admin_model::{DrainOp, Fate, Group, GroupOp, Truth, check_drain, check_group};
 use super::api::counter;
-use super::files::{GROUPS, PLANES};
+use super::files::GROUPS;
 use super::history::{Ask, Operation, Told};
 use super::linear::Timed;
 use super::users::{Shown, teller};

@@ -6,10 +6,10 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread::sleep;
 use std::time::Duration;
 
+use biplane_harness::cluster::NODES;
 use serde_json::Value;
 
 use super::api::{Api, Tls};
-use super::files::NODES;
 
 /// Bytes of a comment.
 const COMMENT: usize = 300_000;

@@ -2,14 +2,13 @@
 
 use std::collections::BTreeMap;
 use std::path::Path;
-use std::process::{Command, Stdio};
 use std::time::Instant;
 
-use rustix::process::{Pid, getuid, test_kill_process};
+use biplane_harness::preload::faketime;
+use biplane_harness::round::{Isolation, result_of};
+use rustix::process::{Pid, test_kill_process};
 use serde_json::Value;
 
-use super::network::run as run_program;
-use super::preload::faketime;
 use super::schedule::Kind;
 use super::{ROUND, Wish};
 
@@ -22,29 +21,14 @@ const ENOUGH: u64 = 4;
 /// A kind that was begun so often was seen: one time alone may fall together with what hides it.
 const SEEN_ONCE_IN: u64 = 3;
 
-/// Whether a program is there, and which package of Debian has it.
-pub(crate) fn has(tool: &str, package: &str) -> Result<(), String> {
-    let found = Command::new("sh").args(["-c", "command -v \"$1\"", "sh", tool]).output();
-    if found.is_ok_and(|found| found.status.success()) {
-        return Ok(());
-    }
-    Err(format!("`{tool}` is missing; in Debian: {package}"))
-}
-
 /// Whether this machine lets us.
 pub(crate) fn can_run() -> Result<(), String> {
-    if !getuid().is_root() {
-        return Err("network namespaces need root".to_owned());
-    }
-    for tool in ["ip", "nft", "nginx", "nsenter", "setpriv", "cc"] {
-        has(tool, "iproute2, nftables, nginx-light, util-linux, gcc")?;
-    }
-    has("unbound", "unbound")?;
-    if faketime().is_none() {
-        return Err("libfaketime is missing; in Debian: libfaketime".to_owned());
-    }
-    let probe = ["unshare", "--mount", "--net", "--propagation", "private", "true"];
-    run_program(&probe).map_err(|why| format!("namespaces cannot be made here: {why}"))
+    Isolation::MOUNTS.can_run(&[
+        ("nginx", "nginx-light"),
+        ("cc", "gcc"),
+        ("unbound", "unbound"),
+    ])?;
+    faketime().map(drop)
 }
 
 /// Sums over runs.
@@ -99,16 +83,8 @@ pub(crate) fn run(wish: &Wish) -> bool {
 
 /// One run, in a process with mounts of its own.
 fn one(wish: &Wish, seed: u64, dir: &Path) -> Result<Value, String> {
-    std::fs::create_dir_all(dir).map_err(|error| format!("{}: {error}", dir.display()))?;
-    let own = std::env::current_exe().map_err(|error| error.to_string())?;
-    let mut command = Command::new("setpriv");
-    command.args(["--pdeathsig", "KILL", "unshare", "--mount", "--propagation", "private", "--"]);
-    command.arg(own).arg(ROUND).arg(seed.to_string()).arg(wish.seconds.to_string());
-    command.arg(dir).arg(&wish.biplane).stdin(Stdio::null()).stderr(Stdio::inherit());
-    let ended = command.output().map_err(|error| format!("setpriv: {error}"))?;
-    let said = String::from_utf8_lossy(&ended.stdout).into_owned();
-    let result = said.lines().last().and_then(|line| serde_json::from_str(line).ok());
-    result.ok_or_else(|| format!("the run gave no result: {}", ended.status))
+    let words = [ROUND, &seed.to_string(), &wish.seconds.to_string()];
+    result_of(Isolation::MOUNTS.command(&words, dir)?.arg(&wish.biplane))
 }
 
 /// Removes what runs left whose campaign is dead.

@@ -1,7 +1,8 @@
 //! Troubles of the network as cuts, and the ways to planes among them.
 
-use super::files::{API, DNS, MEMBER};
-use super::network::{Cut, Host};
+use biplane_harness::cluster::{API, DNS, MEMBER};
+use biplane_harness::network::{Cut, Host};
+
 use super::schedule::{Kind, Trouble, Way};
 
 /// Ways of nodes to planes that a trouble cuts.

@@ -3,9 +3,12 @@
 use std::fmt::Write as _;
 use std::process::Command;
 
+use biplane_harness::cluster::{NODES, PLANES, write};
+use biplane_harness::namespace::on_hub;
+use biplane_harness::network::{Host, Network};
+
 use super::api::Api;
-use super::files::{GROUPS, NODES, PLANES};
-use super::network::{Host, Network};
+use super::files::GROUPS;
 use super::world::World;
 
 /// Of the end of a command's words so many bytes are kept.
@@ -17,8 +20,8 @@ pub(crate) fn take(world: &World, apis: &[Api]) -> Result<(), String> {
     let mut tell = |title: &str, said: String| {
         let _ = writeln!(text, "=== {title}\n{said}");
     };
-    tell("filter", words(Network::on_hub().args(["nft", "list", "ruleset"])));
-    tell("hub", words(Network::on_hub().args(["sh", "-c", "ip neigh; ip -s link; ip route"])));
+    tell("filter", words(on_hub().args(["nft", "list", "ruleset"])));
+    tell("hub", words(on_hub().args(["sh", "-c", "ip neigh; ip -s link; ip route"])));
     let hosts = (0..PLANES.len())
         .map(|plane| (PLANES[plane], Host::Plane(plane)))
         .chain((0..NODES.len()).map(|node| (NODES[node], Host::Node(node))))
@@ -41,7 +44,7 @@ pub(crate) fn take(world: &World, apis: &[Api]) -> Result<(), String> {
             );
         }
     }
-    super::files::write(&world.files.dir.join("diagnosis"), &text)
+    write(&world.files.dir.join("diagnosis"), &text)
 }
 
 fn words(command: &mut Command) -> String {

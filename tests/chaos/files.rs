@@ -5,24 +5,18 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use biplane::edge::identity::Authority;
+use biplane_harness::cluster::{NODES, PLANES, file_head, init, on_host, write};
+use biplane_harness::network::Host;
+use biplane_harness::process::run_words;
 
-use super::network::{Host, run};
 use super::receiver;
 use super::world::NAMES;
 
-/// The nodes, in order.
-pub(crate) const NODES: [&str; 3] = ["a", "b", "c"];
-/// The planes, in order.
-pub(crate) const PLANES: [&str; 2] = ["east", "west"];
 /// The groups, each with its services and the port at which the gateway serves it.
 pub(crate) const GROUPS: [(&str, &[&str], u16); 2] =
     [("shop", &["web", "cart"], 8001), ("mail", &["post"], 8002)];
 /// The zone of all names.
 const ZONE: &str = "chaos.test";
-/// Ports, the same on every host.
-pub(crate) const MEMBER: u16 = 7410;
-pub(crate) const API: u16 = 7400;
-pub(crate) const DNS: u16 = 53;
 
 /// The name that a group's users resolve.
 pub(crate) fn name(group: usize) -> String {
@@ -35,7 +29,7 @@ pub(crate) fn address(plane: usize) -> [u8; 4] {
 }
 
 /// Where the endpoints of a service are, on every plane.
-fn port(service: &str) -> u16 {
+pub(crate) fn port(service: &str) -> u16 {
     let all = GROUPS.iter().flat_map(|group| group.1);
     9_001 + u16::try_from(all.take_while(|name| **name != service).count()).expect("few services")
 }
@@ -53,12 +47,7 @@ impl Files {
         let files = Self { dir: dir.to_owned() };
         let given = dir.join("given.toml");
         write(&given, &cluster_file())?;
-        let mut init = Command::new(biplane);
-        init.arg("init").arg(files.cluster()).arg("--cluster-file").arg(&given);
-        let made = init.output().map_err(|error| format!("{}: {error}", biplane.display()))?;
-        if !made.status.success() {
-            return Err(format!("init: {}", String::from_utf8_lossy(&made.stderr)));
-        }
+        init(Command::new(biplane), &files.cluster(), &given, &[])?;
         write(&dir.join("secret"), "of the suite's own webhook")?;
         for node in 0..NODES.len() {
             let file = files.node(node).join("node.toml");
@@ -142,50 +131,13 @@ impl Files {
     pub(crate) fn resolve_by(&self, server: Host) -> Result<(), String> {
         let file = self.dir.join("resolv.conf");
         write(&file, &format!("nameserver {}\noptions timeout:1 attempts:1\n", server.address()))?;
-        run(&["mount", "--bind", &file.display().to_string(), "/etc/resolv.conf"])
-    }
-
-    /// The settings of a plane's nginx: one process, so that one signal reaches all of it.
-    pub(crate) fn nginx(&self, plane: usize) -> Result<PathBuf, String> {
-        let (name, address) = (PLANES[plane], Host::Plane(plane).address());
-        let home = self.dir.join(format!("nginx-{name}"));
-        std::fs::create_dir_all(&home).map_err(|error| format!("{}: {error}", home.display()))?;
-        let path = |file: &str| home.join(file).display().to_string();
-        let mut text = format!(
-            "daemon off;\nmaster_process off;\npid {};\nerror_log {} warn;\nevents {{}}\nhttp {{\naccess_log off;\n",
-            path("pid"),
-            path("error.log"),
-        );
-        for kind in ["client_body", "proxy", "fastcgi", "uwsgi", "scgi"] {
-            let _ = writeln!(text, "{kind}_temp_path {};", path(kind));
-        }
-        for service in GROUPS.iter().flat_map(|group| group.1) {
-            let _ = writeln!(
-                text,
-                "server {{ listen {address}:{}; location / {{ add_header X-Plane {name} always; return 200 \"{name}\\n\"; }} }}",
-                port(service)
-            );
-        }
-        text.push_str("}\n");
-        let file = home.join("nginx.conf");
-        write(&file, &text)?;
-        Ok(file)
+        run_words(&["mount", "--bind", &file.display().to_string(), "/etc/resolv.conf"])
     }
 }
 
 /// Three sites; groups that move by themselves; eager checks, and guards that never hold for long.
 fn cluster_file() -> String {
-    let mut text = String::from("cluster = \"chaos\"\n");
-    for plane in PLANES {
-        let _ = writeln!(text, "[planes.{plane}]\nsite = \"{plane}\"");
-    }
-    for (node, (name, site)) in NODES.iter().zip(["east", "west", "third"]).enumerate() {
-        let (id, host) = (node + 1, Host::Node(node).address());
-        let _ = writeln!(
-            text,
-            "[members.{name}]\nid = {id}\nsite = \"{site}\"\nmember = \"{host}:{MEMBER}\"\napi = \"{host}:{API}\"\ndns = \"{host}:{DNS}\""
-        );
-    }
+    let mut text = file_head("chaos", |node| on_host(Host::Node(node).address()));
     let both = |service: &str| {
         let of = |plane: usize| format!("{}.planes.test:{}", PLANES[plane], port(service));
         format!("{{ east = \"{}\", west = \"{}\" }}", of(0), of(1))
@@ -223,9 +175,4 @@ fn cluster_file() -> String {
          observer_silence = \"1500ms\"\nreference_interval = \"500ms\"\nverify_timeout = \"3s\"\nrequest_timeout = \"2s\"\n",
     );
     text
-}
-
-/// Writes a file.
-pub(crate) fn write(path: &Path, text: &str) -> Result<(), String> {
-    std::fs::write(path, text).map_err(|error| format!("{}: {error}", path.display()))
 }

@@ -25,8 +25,6 @@ mod diagnosis;
 mod files;
 mod history;
 mod linear;
-mod network;
-mod preload;
 mod receiver;
 mod resolver;
 mod revoke;
@@ -41,6 +39,8 @@ mod world;
 use std::path::PathBuf;
 use std::process::ExitCode;
 use std::time::Duration;
+
+use biplane_harness::round::report;
 
 /// The word by which a campaign calls this program for one run.
 pub(crate) const ROUND: &str = "one-round";
@@ -95,7 +95,7 @@ fn ask_a_resolver(words: &[String]) -> ExitCode {
         eprintln!("usage: tests/campaign resolver [SECONDS] [BIPLANE]");
         return ExitCode::from(2);
     };
-    if let Err(why) = campaign::can_run().and_then(|()| campaign::has("unbound", "unbound")) {
+    if let Err(why) = campaign::can_run() {
         eprintln!("NOT RUN: {why}");
         return ExitCode::from(3);
     }
@@ -121,16 +121,7 @@ fn main() -> ExitCode {
             dir: PathBuf::from(dir),
             biplane: PathBuf::from(biplane),
         };
-        return match round::run(&plan) {
-            Ok(result) => {
-                println!("{result}");
-                ExitCode::SUCCESS
-            }
-            Err(why) => {
-                eprintln!("the run broke off: {why}");
-                ExitCode::FAILURE
-            }
-        };
+        return report(round::run(&plan));
     }
     if let [inside, seconds, dir, biplane] = &words[..]
         && inside == resolver::INSIDE

@@ -6,9 +6,8 @@ use std::net::{SocketAddr, TcpListener, TcpStream};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
+use biplane_harness::network::Host;
 use serde_json::Value;
-
-use super::network::Host;
 
 /// A request that takes longer is dropped.
 const PATIENCE: Duration = Duration::from_secs(3);

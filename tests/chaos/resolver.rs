@@ -11,11 +11,14 @@ use std::thread::sleep;
 use std::time::{Duration, Instant};
 
 use biplane::edge::dns::ask_addresses;
+use biplane_harness::cluster::{DNS, MEMBER, NODES, PLANES, write};
+use biplane_harness::network::{Cut, Host};
+use biplane_harness::round::Isolation;
+use biplane_harness::wait::block_on;
 
 use super::api::{Api, Tls};
-use super::files::{DNS, Files, MEMBER, NODES, PLANES, address, name, write};
+use super::files::{Files, address, name};
 use super::history::{Ask, Told};
-use super::network::{Cut, Host};
 use super::strike::fill;
 use super::verdict::until;
 use super::world::{World, dns};
@@ -42,12 +45,8 @@ type Asked = (Instant, Instant, Result<usize, String>);
 /// Runs it in a process with mounts of its own. Whether nothing was found.
 pub(crate) fn run(seconds: u64, biplane: &Path) -> Result<bool, String> {
     let dir = std::env::temp_dir().join(format!("biplane-resolver-{}", std::process::id()));
-    std::fs::create_dir_all(&dir).map_err(|error| format!("{}: {error}", dir.display()))?;
-    let own = std::env::current_exe().map_err(|error| error.to_string())?;
-    let mut command = Command::new("setpriv");
-    command.args(["--pdeathsig", "KILL", "unshare", "--mount", "--propagation", "private", "--"]);
-    command.arg(own).args([INSIDE, &seconds.to_string()]).arg(&dir).arg(biplane);
-    let ended = command.stdin(Stdio::null()).status().map_err(|error| error.to_string())?;
+    let mut command = Isolation::MOUNTS.command(&[INSIDE, &seconds.to_string()], &dir)?;
+    let ended = command.arg(biplane).status().map_err(|error| error.to_string())?;
     if ended.success() {
         // What is left there does no harm.
         let _ = std::fs::remove_dir_all(&dir);
@@ -261,6 +260,6 @@ fn unbound(dir: &Path) -> Result<Child, String> {
     command.stdin(Stdio::null()).stdout(Stdio::null()).stderr(log);
     let child = command.spawn().map_err(|error| format!("unbound: {error}"))?;
     let server = LISTENS.parse().expect("an address");
-    until(LIMIT, || super::api::block_on(ask_addresses(server, &name(0), PATIENCE)))?;
+    until(LIMIT, || block_on(ask_addresses(server, &name(0), PATIENCE)))?;
     Ok(child)
 }

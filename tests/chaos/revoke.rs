@@ -5,9 +5,9 @@ use std::time::{Duration, Instant};
 
 use biplane::edge::api::client::ApiError;
 use biplane::kernel::domain::AccessRole;
+use biplane_harness::cluster::NODES;
 
 use super::api::{Api, Tls};
-use super::files::NODES;
 
 /// A node that takes part hears of a revocation within this.
 const HEARD_WITHIN: Duration = Duration::from_millis(1_500);

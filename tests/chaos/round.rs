@@ -9,12 +9,14 @@ use std::thread::{JoinHandle, sleep};
 use std::time::{Duration, Instant};
 
 use biplane::kernel::domain::AccessRole;
+use biplane_harness::cluster::{NODES, write};
+use biplane_harness::process::run_words;
 use serde_json::{Value, json};
 
 use super::admins::{self, ADMINS};
 use super::api::Api;
 use super::books::tally;
-use super::files::{Files, GROUPS, NODES};
+use super::files::{Files, GROUPS};
 use super::history::{Ask, History, Told};
 use super::receiver::Receiver;
 use super::schedule::Schedule;
@@ -44,7 +46,7 @@ pub(crate) fn run(plan: &Plan) -> Result<Value, String> {
     let schedule = Schedule::draw(plan.seed, length);
     let files = Files::make(&plan.dir, &plan.biplane)?;
     let words: Vec<String> = schedule.troubles.iter().map(ToString::to_string).collect();
-    super::files::write(&plan.dir.join("schedule"), &(words.join("\n") + "\n"))?;
+    write(&plan.dir.join("schedule"), &(words.join("\n") + "\n"))?;
     let mut world = World::build(files, plan.biplane.clone(), schedule.odd)?;
     start_all(&mut world)?;
     let receiver = Receiver::start(plan.seed)?;
@@ -74,7 +76,7 @@ pub(crate) fn run(plan: &Plan) -> Result<Value, String> {
 
     let operations = history.operations();
     let counts = tally(&operations);
-    super::files::write(&plan.dir.join("history"), &written(&operations))?;
+    write(&plan.dir.join("history"), &written(&operations))?;
     let verdict = judge(Evidence {
         strikes: &mut strikes,
         tls: &tls,
@@ -214,7 +216,7 @@ fn written(operations: &[super::history::Operation]) -> String {
 fn keep_data(world: &World) {
     for (node, name) in NODES.iter().enumerate() {
         let (from, to) = (world.files.data(node), world.files.dir.join(format!("data-{name}")));
-        let copied = super::network::run(&["cp", "-a", path(&from), path(&to)]);
+        let copied = run_words(&["cp", "-a", path(&from), path(&to)]);
         if let Err(why) = copied {
             eprintln!("{why}");
         }

@@ -6,10 +6,12 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, PoisonError};
 use std::thread::JoinHandle;
 
+use biplane_harness::cluster::{NODES, PLANES};
+
 use super::api::{Api, Tls, told_group};
 use super::bulk::{self, Configured};
 use super::cuts::{cuts, ways_to_planes};
-use super::files::{GROUPS, NODES, PLANES};
+use super::files::GROUPS;
 use super::history::{Ask, History, Operation, Told};
 use super::revoke::{self, Revoked};
 use super::schedule::{Kind, Trouble};

@@ -8,10 +8,12 @@ use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
 
 use biplane::edge::dns::{ask_addresses, ask_epoch};
+use biplane_harness::cluster::{NODES, PLANES};
+use biplane_harness::network::{Host, Network};
+use biplane_harness::wait::block_on;
 
-use super::api::{block_on, counter};
-use super::files::{GROUPS, NODES, PLANES, address, name};
-use super::network::{Host, Network};
+use super::api::counter;
+use super::files::{GROUPS, address, name};
 use super::world::{GATEWAY, Lives, dns, front_door};
 
 /// A user who waited for this long has gone.

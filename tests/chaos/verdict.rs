@@ -3,15 +3,17 @@
 use std::path::Path;
 use std::process::Command;
 use std::sync::PoisonError;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
+use biplane_harness::cluster::{NODES, PLANES};
+use biplane_harness::wait::poll;
 use serde_json::Value;
 
 use super::api::{Api, Tls, counter};
 use super::books::{Records, audit, shown};
 use super::bulk;
 use super::diagnosis;
-use super::files::{GROUPS, NODES, PLANES};
+use super::files::GROUPS;
 use super::history::{Ask, Told};
 use super::receiver::Receiver;
 use super::revoke::is_refusal;
@@ -27,18 +29,9 @@ const PAUSE: Duration = Duration::from_millis(100);
 /// Looks again and again until it is so; gives what is missing when the time is over.
 pub(crate) fn until<T>(
     limit: Duration,
-    mut look: impl FnMut() -> Result<T, String>,
+    look: impl FnMut() -> Result<T, String>,
 ) -> Result<T, String> {
-    let began = Instant::now();
-    loop {
-        match look() {
-            Ok(found) => return Ok(found),
-            Err(missing) if began.elapsed() > limit => {
-                return Err(format!("after {} s: {missing}", limit.as_secs()));
-            }
-            Err(_) => std::thread::sleep(PAUSE),
-        }
-    }
+    poll(PAUSE, limit, look)
 }
 
 /// What the verdict is made of.

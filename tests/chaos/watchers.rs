@@ -7,11 +7,12 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
 
+use biplane_harness::cluster::{NODES, PLANES};
+use biplane_harness::network::{Host, Network};
 use serde_json::Value;
 
 use super::api::{Api, Tls, counter};
-use super::files::{GROUPS, NODES, PLANES};
-use super::network::{Host, Network};
+use super::files::GROUPS;
 
 const PAUSE: Duration = Duration::from_millis(150);
 

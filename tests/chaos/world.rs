@@ -1,73 +1,29 @@
 //! The processes of a run, each on its host.
 
-use std::fs::OpenOptions;
 use std::net::SocketAddr;
-use std::os::unix::process::CommandExt as _;
 use std::path::PathBuf;
-use std::process::{Child, Command, Stdio};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Instant;
 
-use rustix::process::{Pid, Signal, kill_process};
+use biplane_harness::cluster::{API, DNS, NODES, PLANES, nginx};
+use biplane_harness::network::{Host, Network};
+use biplane_harness::preload::{self, Preload};
+use biplane_harness::process::{Process, run_words};
+use rustix::process::Signal;
 
 use super::blame::Harm;
-use super::files::{API, DNS, Files, GROUPS, NODES, PLANES};
-use super::network::{Host, Network, run};
-use super::preload::{self, Preload};
+use super::files::{Files, GROUPS, port};
 
 /// The plane where the name server stands that all hosts ask.
 pub(crate) const NAMES: usize = 0;
+/// The names of the nodes, the planes, the gateway and the name server, in that order.
+const PROCESSES: [&str; 7] =
+    [NODES[0], NODES[1], NODES[2], PLANES[0], PLANES[1], "gateway", "names"];
 /// Bytes of a node's disk.
 const DISK: &str = "size=256m";
 
-/// A process. It dies with the thread that started it.
-#[derive(Debug)]
-pub(crate) struct Process {
-    child: Child,
-    name: &'static str,
-    /// Whether it was stopped by SIGSTOP.
-    pub(crate) stopped: bool,
-}
-
-impl Process {
-    fn start(command: &mut Command, files: &Files, name: &'static str) -> Result<Self, String> {
-        let log = OpenOptions::new().create(true).append(true).open(files.log(name));
-        let log = log.map_err(|error| format!("{name}: {error}"))?;
-        let again = log.try_clone().map_err(|error| format!("{name}: {error}"))?;
-        command.stdin(Stdio::null()).stdout(log).stderr(again);
-        // A group of its own. One that loses its last tie to the session while a member is stopped gets SIGHUP, and
-        // nginx answers that by serving no more.
-        command.process_group(0);
-        let child = command.spawn().map_err(|error| format!("{name}: {error}"))?;
-        Ok(Self { child, name, stopped: false })
-    }
-
-    fn signal(&self, signal: Signal) {
-        let pid = i32::try_from(self.child.id()).ok().and_then(Pid::from_raw).expect("a pid");
-        // It may have ended by itself: that is told elsewhere.
-        let _ = kill_process(pid, signal);
-    }
-
-    /// SIGSTOP or SIGCONT.
-    pub(crate) fn stop(&mut self, stop: bool) {
-        self.signal(if stop { Signal::STOP } else { Signal::CONT });
-        self.stopped = stop;
-    }
-
-    fn kill(mut self) {
-        self.signal(Signal::KILL);
-        let _ = self.child.wait();
-    }
-
-    /// How it ended, if it did.
-    fn ended(&mut self) -> Option<String> {
-        let status = self.child.try_wait().ok().flatten()?;
-        Some(format!("{} ended by itself: {status}", self.name))
-    }
-}
-
-/// Everything that runs.
+/// Everything that runs. Each process dies with the thread that started it.
 #[derive(Debug)]
 pub(crate) struct World {
     /// Milliseconds of the run are counted from here.
@@ -130,10 +86,10 @@ impl World {
             // What `init` put there moves onto a disk of its own.
             let data = files.data(node);
             let (place, aside) = (data.display().to_string(), format!("{}.aside", data.display()));
-            run(&["mv", &place, &aside])?;
-            run(&["mkdir", &place])?;
-            run(&["mount", "-t", "tmpfs", "-o", DISK, "none", &place])?;
-            run(&["cp", "-a", &format!("{aside}/."), &place])?;
+            run_words(&["mv", &place, &aside])?;
+            run_words(&["mkdir", &place])?;
+            run_words(&["mount", "-t", "tmpfs", "-o", DISK, "none", &place])?;
+            run_words(&["cp", "-a", &format!("{aside}/."), &place])?;
         }
         Ok(Self {
             began: Instant::now(),
@@ -159,14 +115,10 @@ impl World {
 
     /// Starts a node.
     pub(crate) fn start_node(&mut self, node: usize) -> Result<(), String> {
-        let mut command = Network::command(Host::Node(node));
-        command.arg("env");
-        for (name, value) in self.preloads[node].environment(node == self.odd) {
-            command.arg(format!("{name}={value}"));
-        }
+        let mut command = self.preloads[node].command(Host::Node(node), node == self.odd);
         command.arg(&self.biplane).arg("node").arg(self.files.node(node).join("node.toml"));
         command.args(["--parent", &std::process::id().to_string()]);
-        self.nodes[node] = Some(Process::start(&mut command, &self.files, NODES[node])?);
+        self.nodes[node] = Some(Process::start(&mut command, &self.files.log(NODES[node]))?);
         Ok(())
     }
 
@@ -188,7 +140,7 @@ impl World {
         let mut command = Network::command(Host::Gateway);
         command.arg(&self.biplane).arg("gateway").arg(self.files.cluster().join("gateway.toml"));
         command.args(["--parent", &std::process::id().to_string()]).args(more);
-        Process::start(&mut command, &self.files, "gateway")
+        Process::start(&mut command, &self.files.log("gateway"))
     }
 
     /// Another process takes its sockets over. To users it is the same gateway.
@@ -213,24 +165,24 @@ impl World {
 
     /// Starts a plane.
     pub(crate) fn start_plane(&mut self, plane: usize) -> Result<(), String> {
-        let settings = self.files.nginx(plane)?;
-        let mut command = Network::command(Host::Plane(plane));
-        command.args(["setpriv", "--pdeathsig", "KILL", "nginx", "-c"]).arg(&settings).arg("-e");
-        command.arg(settings.with_file_name("error.log"));
-        self.planes[plane] = Some(Process::start(&mut command, &self.files, PLANES[plane])?);
+        let (host, services) = (Host::Plane(plane), GROUPS.iter().flat_map(|group| group.1));
+        let addresses: Vec<_> = services.map(|name| (host.address(), port(name)).into()).collect();
+        let mut command = Network::command(host);
+        nginx(command.arg("setpriv"), plane, &addresses, &self.files.dir)?;
+        self.planes[plane] = Some(Process::start(&mut command, &self.files.log(PLANES[plane]))?);
         if plane == NAMES {
             let mut command = Network::command(Host::Plane(NAMES));
             command.args(["setpriv", "--pdeathsig", "KILL", "unbound", "-d", "-c"]);
             command.arg(self.files.name_server()?);
-            self.name_server = Some(Process::start(&mut command, &self.files, "names")?);
+            self.name_server = Some(Process::start(&mut command, &self.files.log("names"))?);
         }
         Ok(())
     }
 
     /// SIGSTOP or SIGCONT, to all that runs there.
-    pub(crate) fn stop_plane(&mut self, plane: usize, stop: bool) {
-        let names = self.name_server.iter_mut().filter(|_| plane == NAMES);
-        self.planes[plane].iter_mut().chain(names).for_each(|process| process.stop(stop));
+    pub(crate) fn stop_plane(&self, plane: usize, stop: bool) {
+        let names = self.name_server.iter().filter(|_| plane == NAMES);
+        self.planes[plane].iter().chain(names).for_each(|process| process.stop(stop));
     }
 
     /// SIGKILL: connects are refused.
@@ -242,8 +194,8 @@ impl World {
     /// Names and ids of all that run.
     pub(crate) fn pids(&self) -> Vec<(&'static str, u32)> {
         let others = [&self.gateway, &self.name_server];
-        let all = self.nodes.iter().chain(&self.planes).chain(others).flatten();
-        all.map(|process| (process.name, process.child.id())).collect()
+        let all = self.nodes.iter().chain(&self.planes).chain(others).zip(PROCESSES);
+        all.filter_map(|(process, name)| Some((name, process.as_ref()?.id()))).collect()
     }
 
     /// Processes that ended though nobody killed them.
@@ -251,9 +203,9 @@ impl World {
         let others = [&mut self.gateway, &mut self.name_server];
         let places = self.nodes.iter_mut().chain(&mut self.planes).chain(others);
         let mut told = Vec::new();
-        for place in places {
+        for (place, name) in places.zip(PROCESSES) {
             if let Some(how) = place.as_mut().and_then(Process::ended) {
-                told.push(how);
+                told.push(format!("{name} ended by itself: {how}"));
                 *place = None;
             }
         }

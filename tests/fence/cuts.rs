@@ -1,7 +1,9 @@
 //! What the troubles of the network cut.
 
-use super::files::{API, CHECKED, MEMBER};
-use super::network::{Cut, Host};
+use biplane_harness::cluster::{API, MEMBER};
+use biplane_harness::network::{Cut, Host};
+
+use super::files::CHECKED;
 use super::trouble::{Struck, Trouble};
 use super::world::World;
 

@@ -4,18 +4,14 @@ use std::fmt::Write as _;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-use super::network::Host;
-use super::{BIPLANE, own_program};
+use biplane_harness::cluster::{API, PLANES, file_head, init, on_host, write};
+use biplane_harness::network::Host;
+use biplane_harness::process::own_program;
 
-/// The nodes, in order.
-pub(crate) const NODES: [&str; 3] = ["a", "b", "c"];
-/// The planes, in order.
-pub(crate) const PLANES: [&str; 2] = ["east", "west"];
+use super::BIPLANE;
+
 /// Where gateways stand. Troubles befall the first.
 pub(crate) const GATEWAYS: [Host; 2] = [Host::Gateway, Host::Store];
-/// Ports, the same on every host.
-pub(crate) const MEMBER: u16 = 7410;
-pub(crate) const API: u16 = 7400;
 /// Where checks are answered on a plane.
 pub(crate) const CHECKED: u16 = 9001;
 /// Where a store takes writes: on its own host, or on each plane.
@@ -52,12 +48,7 @@ impl Files {
         let files = Self { dir: dir.to_owned() };
         let given = dir.join("given.toml");
         write(&given, &cluster_file(shape))?;
-        let mut init = Command::new(BIPLANE);
-        init.arg("init").arg(files.cluster()).arg("--cluster-file").arg(&given);
-        let made = init.output().map_err(|error| format!("{BIPLANE}: {error}"))?;
-        if !made.status.success() {
-            return Err(format!("init: {}", String::from_utf8_lossy(&made.stderr)));
-        }
+        init(Command::new(BIPLANE), &files.cluster(), &given, &[])?;
         for plane in 0..2 {
             write(&files.agent(plane), &files.agent_file(plane, shape))?;
         }
@@ -165,17 +156,7 @@ fn gateway_file(number: usize, host: Host, shape: &Shape) -> String {
 }
 
 fn cluster_file(shape: &Shape) -> String {
-    let mut text = String::from("cluster = \"fence\"\n");
-    for plane in PLANES {
-        let _ = writeln!(text, "[planes.{plane}]\nsite = \"{plane}\"");
-    }
-    for (node, (name, site)) in NODES.iter().zip(["east", "west", "third"]).enumerate() {
-        let (id, host) = (node + 1, Host::Node(node).address());
-        let _ = writeln!(
-            text,
-            "[members.{name}]\nid = {id}\nsite = \"{site}\"\nmember = \"{host}:{MEMBER}\"\napi = \"{host}:{API}\"\ndns = \"{host}:53\""
-        );
-    }
+    let mut text = file_head("fence", |node| on_host(Host::Node(node).address()));
     let both = |port: u16| {
         let of = |plane| format!("{}:{port}", Host::Plane(plane).address());
         format!("{{ east = \"{}\", west = \"{}\" }}", of(0), of(1))
@@ -194,9 +175,4 @@ fn cluster_file(shape: &Shape) -> String {
     );
     let _ = writeln!(text, "[timing]\n{}", shape.timing);
     text
-}
-
-/// Writes a file.
-pub(crate) fn write(path: &Path, text: &str) -> Result<(), String> {
-    std::fs::write(path, text).map_err(|error| format!("{}: {error}", path.display()))
 }

@@ -2,9 +2,11 @@
 
 use std::time::Duration;
 
-use super::files::{NODES, PLANES, write};
+use biplane_harness::cluster::{NODES, PLANES, write};
+use biplane_harness::process::Process;
+use biplane_harness::wait::try_until;
+
 use super::parts::now;
-use super::process::{Process, until};
 use super::round::LEASE;
 use super::world::{LIMIT, World};
 
@@ -14,7 +16,7 @@ fn path(world: &World, name: &str) -> String {
 
 /// Runs a command until it succeeds: there may be no leader for a moment.
 fn insist(world: &World, args: &[&str]) -> Result<String, String> {
-    until(LIMIT, || world.biplane(args))
+    try_until(LIMIT, || world.biplane(args))
 }
 
 fn lose_disk(world: &mut World, node: usize) -> Result<(), String> {
@@ -25,7 +27,7 @@ fn lose_disk(world: &mut World, node: usize) -> Result<(), String> {
 
 /// Waits until `member list` shows a controller in this state.
 fn is_listed(world: &World, node: usize, state: &str) -> Result<(), String> {
-    until(LIMIT, || {
+    try_until(LIMIT, || {
         let list = world.biplane(&["member", "list"])?;
         let is_it = |line: &str| {
             let mut words = line.split_whitespace();
@@ -78,7 +80,7 @@ pub(crate) fn restore(world: &mut World, to: usize) -> Result<(), String> {
 pub(crate) fn reopen(world: &World, to: usize, known: usize) -> Result<(), String> {
     let certify = ["switch", "db", "--certify-fenced", PLANES[1 - to], "--no-wait"];
     insist(world, &[&certify[..], &["--reason", "their disks are gone"]].concat())?;
-    let ask = until(LIMIT, || {
+    let ask = try_until(LIMIT, || {
         let pending = world.json(&["pending"])?;
         pending[0]["id"].as_str().map(str::to_owned).ok_or_else(|| pending.to_string())
     })?;

@@ -14,12 +14,6 @@
     reason = "the suite watches real processes on a real clock and prints what it finds"
 )]
 
-#[path = "../chaos/network.rs"]
-mod network;
-#[expect(dead_code, reason = "shared with the chaos suite, which slows disks by it too")]
-#[path = "../chaos/preload.rs"]
-mod preload;
-
 mod campaign;
 mod cuts;
 mod files;
@@ -28,16 +22,16 @@ mod lifecycle;
 mod nft;
 mod parts;
 mod points;
-mod process;
 mod round;
 mod times;
 mod trouble;
 mod world;
 
-use std::path::{Path, PathBuf};
-use std::process::{Command, ExitCode, Stdio};
+use std::path::Path;
+use std::process::ExitCode;
 
-use rustix::process::getuid;
+use biplane_harness::preload::faketime;
+use biplane_harness::round::{Isolation, report, result_of};
 
 /// The program under test.
 pub(crate) const BIPLANE: &str = env!("CARGO_BIN_EXE_biplane");
@@ -85,21 +79,11 @@ fn usage() -> ExitCode {
 
 /// One round, inside its own mounts.
 fn one(part: &str, number: u64, dir: &Path) -> ExitCode {
-    let result = match part {
+    report(match part {
         "campaign" => round::run(number, dir),
         "points" => points::one(number, dir),
         _ => times::one(number, dir),
-    };
-    match result {
-        Ok(value) => {
-            println!("{value}");
-            ExitCode::SUCCESS
-        }
-        Err(why) => {
-            eprintln!("the round broke off: {why}");
-            ExitCode::FAILURE
-        }
-    }
+    })
 }
 
 /// Runs a round in a process with mounts and process ids of its own, and gives what it said last; its files are kept when it
@@ -107,18 +91,8 @@ fn one(part: &str, number: u64, dir: &Path) -> ExitCode {
 pub(crate) fn in_own_world(part: &str, number: u64) -> Result<serde_json::Value, String> {
     let name = format!("biplane-fence-{}-{part}-{number}", std::process::id());
     let dir = std::env::temp_dir().join(name);
-    std::fs::create_dir_all(&dir).map_err(|error| format!("{}: {error}", dir.display()))?;
-    let own = std::env::current_exe().map_err(|error| error.to_string())?;
-    let mut command = Command::new("setpriv");
-    command.args(["--pdeathsig", "KILL", "unshare", "--mount", "--propagation", "private"]);
-    command.args(["--pid", "--fork", "--kill-child", "--mount-proc", "--"]).arg(own);
-    command.args([ROUND, part, &number.to_string()]).arg(&dir);
-    let ended = command.stdin(Stdio::null()).stderr(Stdio::inherit()).output();
-    let ended = ended.map_err(|error| format!("setpriv: {error}"))?;
-    let said = String::from_utf8_lossy(&ended.stdout).into_owned();
-    let result = said.lines().last().and_then(|line| serde_json::from_str(line).ok());
-    let result: Result<serde_json::Value, String> =
-        result.ok_or_else(|| format!("the round gave no result: {}", ended.status));
+    let mut round = Isolation::PROCESSES.command(&[ROUND, part, &number.to_string()], &dir)?;
+    let result = result_of(&mut round);
     let found = |value: &serde_json::Value| value["findings"].as_array().is_none_or(Vec::is_empty);
     if result.as_ref().is_ok_and(found) && std::env::var_os("BIPLANE_KEEP").is_none() {
         // What is left there is small.
@@ -131,25 +105,6 @@ pub(crate) fn in_own_world(part: &str, number: u64) -> Result<serde_json::Value,
 
 /// Whether this machine lets us.
 fn can_run() -> Result<(), String> {
-    if !getuid().is_root() {
-        return Err("network namespaces need root".to_owned());
-    }
-    for tool in ["ip", "nft", "nsenter", "setpriv", "unshare", "ss", "cc"] {
-        let found = Command::new("sh").args(["-c", "command -v \"$1\"", "sh", tool]).output();
-        if !found.is_ok_and(|found| found.status.success()) {
-            return Err(format!(
-                "`{tool}` is missing; in Debian: iproute2, nftables, util-linux, gcc"
-            ));
-        }
-    }
-    if preload::faketime().is_none() {
-        return Err("libfaketime is missing; in Debian: libfaketime".to_owned());
-    }
-    let probe = ["unshare", "--mount", "--net", "--pid", "--fork", "--mount-proc", "true"];
-    network::run(&probe).map_err(|why| format!("namespaces cannot be made here: {why}"))
-}
-
-/// This program, for parts that it plays itself.
-pub(crate) fn own_program() -> PathBuf {
-    std::env::current_exe().expect("a running program has a file")
+    Isolation::PROCESSES.can_run(&[("ss", "iproute2"), ("cc", "gcc")])?;
+    faketime().map(drop)
 }

@@ -7,11 +7,11 @@ use std::process::{Command, ExitCode, Stdio};
 use std::thread::sleep;
 use std::time::Duration;
 
+use biplane_harness::cluster::write;
+use biplane_harness::process::{own_program, signal_to};
 use rustix::process::Signal;
 
-use super::own_program;
 use super::parts::now;
-use super::process::signal_to;
 
 /// What nft is told.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -79,7 +79,7 @@ impl Wrapped {
         let file = dir.join("nft");
         let script =
             format!("#!/bin/sh\nexec {} nft {} \"$@\"\n", own_program().display(), dir.display());
-        super::files::write(&file, &script)?;
+        write(&file, &script)?;
         let mode = std::fs::Permissions::from_mode(0o755);
         std::fs::set_permissions(&file, mode).map_err(|error| error.to_string())?;
         Ok((Self(dir.to_owned()), file))
@@ -95,14 +95,14 @@ impl Wrapped {
     ) -> Result<(), String> {
         let _ = std::fs::remove_file(self.0.join("go"));
         let next = self.0.join("stop-at.next");
-        super::files::write(&next, &format!("{told:?} {stop:?} {holder} {way}"))?;
+        write(&next, &format!("{told:?} {stop:?} {holder} {way}"))?;
         std::fs::rename(next, self.0.join("stop-at")).map_err(|error| error.to_string())
     }
 
     /// What is held acts now.
     pub(crate) fn let_go(&self) -> Result<(), String> {
         let _ = std::fs::remove_file(self.0.join("stop-at"));
-        super::files::write(&self.0.join("go"), "")
+        write(&self.0.join("go"), "")
     }
 
     /// All that was done, in order.

@@ -5,16 +5,18 @@ use std::path::Path;
 use std::thread::sleep;
 use std::time::{Duration, Instant};
 
+use biplane_harness::cluster::{API, PLANES};
+use biplane_harness::network::{Cut, Host};
+use biplane_harness::process::{Process, is_stopped, signal_to};
+use biplane_harness::wait::try_until;
 use rustix::process::Signal;
 use serde_json::{Value, json};
 
-use super::files::{API, Files, PLANES, STORE, Shape};
+use super::files::{Files, STORE, Shape};
 use super::in_own_world;
 use super::judge::Write;
-use super::network::{Cut, Host};
 use super::nft::{Stop, Told, Wrapped};
 use super::parts::now;
-use super::process::{is_stopped, until};
 use super::round::TIMING;
 use super::trouble::{DRIFT_PPM, is_quiet};
 use super::world::{LIMIT, World};
@@ -146,7 +148,7 @@ impl Trial {
     fn pid(&self, from: usize) -> Result<u32, String> {
         let agents = &self.world.agents;
         let process = self.world.gateway.as_ref().or_else(|| agents[from].as_ref());
-        process.map(super::process::Process::id).ok_or_else(|| "its holder has ended".to_owned())
+        process.map(Process::id).ok_or_else(|| "its holder has ended".to_owned())
     }
 
     fn holder(&self, from: usize) -> (String, usize) {
@@ -173,7 +175,7 @@ impl Trial {
         self.world.is_written_by(1 - from)?;
         if point == Point::Undelivered {
             self.world.network.mend(1)?;
-            until(LIMIT, || {
+            try_until(LIMIT, || {
                 let more = self.world.held_back(self.host(from)) > held;
                 if more { Ok(()) } else { Err("its gate has held nothing back".to_owned()) }
             })?;
@@ -182,12 +184,12 @@ impl Trial {
         self.nft.let_go()?;
         sleep(Duration::from_millis(200));
         self.world.network.mend(1)?;
-        super::process::signal_to(self.pid(from)?, Signal::CONT);
+        signal_to(self.pid(from)?, Signal::CONT);
         self.world.is_written_by(1 - from)?;
         sleep(Duration::from_millis(300));
         if let Point::Nft(Told::Make, _) = point {
             // One that could not shut its gate in time does not start: its service manager starts it again.
-            self.world.agents[from].take().into_iter().for_each(super::process::Process::kill);
+            self.world.agents[from].take().into_iter().for_each(Process::kill);
             self.world.start_agent(from)?;
         }
         if self.world.shape.agents {
@@ -205,10 +207,7 @@ impl Trial {
                 self.nft.stop_at(told, stop, &holder, way)?;
                 match told {
                     Told::Make => {
-                        self.world.agents[from]
-                            .take()
-                            .into_iter()
-                            .for_each(super::process::Process::kill);
+                        self.world.agents[from].take().into_iter().for_each(Process::kill);
                         self.world.start_agent(from)?;
                     }
                     // It closes when it is fenced.
@@ -222,14 +221,14 @@ impl Trial {
             Point::After(millis) => {
                 self.armed_next(&holder, way)?;
                 sleep(Duration::from_millis(millis));
-                super::process::signal_to(self.pid(from)?, Signal::STOP);
+                signal_to(self.pid(from)?, Signal::STOP);
                 self.stands(from)?;
             }
             Point::Unanswered => {
                 self.deafen(from)?;
                 self.armed_next(&holder, way)?;
                 sleep(Duration::from_millis(30));
-                super::process::signal_to(self.pid(from)?, Signal::STOP);
+                signal_to(self.pid(from)?, Signal::STOP);
                 self.stands(from)?;
                 self.world.network.mend(1)?;
             }
@@ -240,7 +239,7 @@ impl Trial {
                 self.world.network.cut(1, vec![cut])?;
                 // For its users to write something.
                 sleep(Duration::from_millis(50));
-                super::process::signal_to(self.pid(from)?, Signal::STOP);
+                signal_to(self.pid(from)?, Signal::STOP);
                 self.stands(from)?;
             }
         }
@@ -255,13 +254,13 @@ impl Trial {
 
     fn stands(&self, from: usize) -> Result<(), String> {
         let pid = self.pid(from)?;
-        until(LIMIT, || if is_stopped(pid) { Ok(()) } else { Err("it goes on".to_owned()) })
+        try_until(LIMIT, || if is_stopped(pid) { Ok(()) } else { Err("it goes on".to_owned()) })
     }
 
     /// Waits until a holder arms the next time.
     fn armed_next(&self, holder: &str, way: usize) -> Result<(), String> {
         let began = now();
-        until(LIMIT, || {
+        try_until(LIMIT, || {
             let armed = self.nft.done().into_iter().rev().any(|done| {
                 let is_way = done.slot.is_some_and(|slot| slot.0 == way);
                 done.told == Told::Arm && done.holder == holder && is_way && done.at > began

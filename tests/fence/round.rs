@@ -4,11 +4,12 @@ use std::collections::BTreeMap;
 use std::path::Path;
 use std::time::Duration;
 
+use biplane_harness::cluster::PLANES;
+use biplane_harness::network::Host;
 use serde_json::{Value, json};
 
 use super::files::{Files, Shape};
 use super::judge::{Late, Write, late};
-use super::network::Host;
 use super::trouble::{DRIFT_PPM, Trouble, strike};
 use super::world::World;
 
@@ -152,7 +153,7 @@ fn drawn(way: Way, number: u64) -> Vec<Trouble> {
 
 /// How long a gateway goes on sending to the old plane, after the first that came to the new one: the longest of them.
 fn let_through(taken: &[Write], from: usize) -> Duration {
-    let name = super::files::PLANES[from];
+    let name = PLANES[from];
     let first = taken.iter().position(|write| write.plane != name).unwrap_or(taken.len());
     let mut spans: BTreeMap<&str, (u64, u64)> = BTreeMap::new();
     for write in taken[first..].iter().filter(|write| write.plane == name) {
@@ -164,7 +165,7 @@ fn let_through(taken: &[Write], from: usize) -> Duration {
 
 /// What came to the plane of before after the first that came to the other one, since the switch was ordered.
 fn residue(taken: &[Write], from: usize) -> Late {
-    let name = super::files::PLANES[from];
+    let name = PLANES[from];
     let Some(first) = taken.iter().position(|write| write.plane != name) else {
         return Late::default();
     };

@@ -5,13 +5,15 @@ use std::path::Path;
 use std::thread::sleep;
 use std::time::{Duration, Instant};
 
+use biplane_harness::cluster::PLANES;
+use biplane_harness::network::{Cut, Host};
+use biplane_harness::process::{Process, signal_to};
+use biplane_harness::wait::try_until;
 use serde_json::{Value, json};
 
-use super::files::{Files, PLANES, Shape};
+use super::files::{Files, Shape};
 use super::in_own_world;
-use super::network::{Cut, Host};
 use super::parts::now;
-use super::process::{Process, signal_to, until};
 use super::trouble::is_quiet;
 use super::world::{LIMIT, World};
 
@@ -169,20 +171,20 @@ fn one_death(world: &mut World, death: Death, length: u64) -> Result<Value, Stri
         world.nodes[leader].take().into_iter().for_each(Process::kill);
     }
     if death == Death::ThenLeader {
-        until(LIMIT, || {
+        try_until(LIMIT, || {
             let status = world.status()?;
             let fence = &status["groups"][0]["lease"]["fence"];
             if fence.is_null() { Err("it is not fenced".to_owned()) } else { Ok(()) }
         })?;
         world.nodes[leader].take().into_iter().for_each(Process::kill);
     }
-    let first = until(LIMIT, || {
+    let first = try_until(LIMIT, || {
         let taken = world.taken();
         let new = taken.iter().find(|write| write.epoch > epoch);
         new.map(|write| write.at).ok_or_else(|| "nothing new is written".to_owned())
     })?;
     let total = (first - began) / 1_000_000;
-    let record = until(LIMIT, || ended(world))?;
+    let record = try_until(LIMIT, || ended(world))?;
     let hook = hook_ms(world, 1 - from)?;
     heal(world, from)?;
     let step = |name: &str| {
@@ -243,7 +245,7 @@ fn heal(world: &mut World, from: usize) -> Result<(), String> {
     if world.answers[from].is_none() {
         world.start_answers(from)?;
     }
-    until(LIMIT, || world.is_up())?;
+    try_until(LIMIT, || world.is_up())?;
     is_quiet(world, from)
 }
 
@@ -255,14 +257,16 @@ fn leader_alone(world: &mut World, lease: Duration) -> Result<Duration, String> 
     let began = now();
     world.nodes[leader].take().into_iter().for_each(Process::kill);
     let until_then = Instant::now() + lease + Duration::from_secs(1);
-    until(LIMIT, || if Instant::now() > until_then { Ok(()) } else { Err("it waits".to_owned()) })?;
+    try_until(LIMIT, || {
+        if Instant::now() > until_then { Ok(()) } else { Err("it waits".to_owned()) }
+    })?;
     let taken = world.taken();
     let times: Vec<u64> = taken.iter().map(|write| write.at).filter(|at| *at >= began).collect();
     let pauses = times.windows(2).map(|two| two[1] - two[0]);
     let last = now() - times.last().copied().unwrap_or(began);
     let longest = pauses.chain([last]).max().unwrap_or(0);
     world.start_node(leader)?;
-    until(LIMIT, || world.is_up())?;
+    try_until(LIMIT, || world.is_up())?;
     sleep(Duration::from_millis(200));
     Ok(Duration::from_nanos(longest))
 }

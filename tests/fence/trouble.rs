@@ -3,15 +3,17 @@
 use std::thread::sleep;
 use std::time::{Duration, Instant};
 
+use biplane_harness::cluster::PLANES;
+use biplane_harness::network::Host;
+use biplane_harness::process::{Process, own_program, signal_to};
+use biplane_harness::wait::try_until;
 use rustix::process::Signal;
 
 use super::cuts::cuts;
-use super::files::{GATEWAYS, PLANES};
-use super::network::{Host, Network};
-use super::process::{Process, signal_to, until};
+use super::files::GATEWAYS;
+use super::lifecycle;
 use super::round::{LEASE, MARGIN};
 use super::world::{GATEWAY_CLOCK, LIMIT, World};
-use super::{lifecycle, own_program};
 
 /// Millionths by which a clock is made to run wrong: the bound that the cluster file names.
 pub(crate) const DRIFT_PPM: i64 = 20_000;
@@ -256,11 +258,7 @@ fn are_shifted(world: &World, from: usize, leader: usize) -> Result<(), String> 
     }
     for (which, host, ppm) in [(holder, place, -DRIFT_PPM), (leader, Host::Node(leader), DRIFT_PPM)]
     {
-        let mut command = Network::command(host);
-        command.arg("env");
-        for (name, value) in world.preloads[which].environment(true) {
-            command.arg(format!("{name}={value}"));
-        }
+        let mut command = world.preloads[which].command(host, true);
         let ended = command.arg(own_program()).args(["clock", "300"]).output();
         let ended = ended.map_err(|error| error.to_string())?;
         let said = String::from_utf8_lossy(&ended.stdout).into_owned();
@@ -324,7 +322,7 @@ pub(crate) fn is_quiet(world: &World, from: usize) -> Result<(), String> {
     if !world.shape.agents {
         return Ok(());
     }
-    until(LIMIT, || {
+    try_until(LIMIT, || {
         let status = world.agent_status(from)?;
         let phase = &status["groups"][0]["phase"];
         let gone = world.writer(from).is_none();

@@ -6,15 +6,17 @@ use std::path::PathBuf;
 use std::process::Command;
 use std::time::Duration;
 
+use biplane_harness::cluster::{NODES, PLANES, is_up, leader};
+use biplane_harness::network::{Host, Network};
+use biplane_harness::preload::{self, Preload};
+use biplane_harness::process::{Process, own_program};
+use biplane_harness::wait::try_until;
 use rustix::process::Signal;
 use serde_json::Value;
 
-use super::files::{CHECKED, FRONT, Files, GATEWAYS, NODES, PLANES, STORE, Shape};
+use super::BIPLANE;
+use super::files::{CHECKED, FRONT, Files, GATEWAYS, STORE, Shape};
 use super::judge::{Write, writes};
-use super::network::{Host, Network};
-use super::preload::Preload;
-use super::process::{Process, until};
-use super::{BIPLANE, own_program};
 
 /// What must happen, happens within this.
 pub(crate) const LIMIT: Duration = Duration::from_secs(30);
@@ -45,7 +47,7 @@ impl World {
     pub(crate) fn start(files: Files, shape: Shape, store: &str) -> Result<Self, String> {
         let network = Network::build()?;
         Network::enter(Host::Client)?;
-        let library = super::preload::compile(&files.dir)?;
+        let library = preload::compile(&files.dir)?;
         let names = NODES.iter().chain(&PLANES).chain(&["edge-1"]);
         let preloads = names.map(|name| Preload::new(&library, &files.dir, name));
         let preloads = preloads.collect::<Result<_, _>>()?;
@@ -68,7 +70,7 @@ impl World {
         for node in 0..3 {
             world.start_node(node)?;
         }
-        until(LIMIT, || world.is_up())?;
+        try_until(LIMIT, || world.is_up())?;
         if world.shape.agents {
             world.start_agent(0)?;
             world.start_agent(1)?;
@@ -120,17 +122,8 @@ impl World {
         Ok(())
     }
 
-    fn preloaded(&self, host: Host, which: usize) -> Command {
-        let mut command = Network::command(host);
-        command.arg("env");
-        for (name, value) in self.preloads[which].environment(true) {
-            command.arg(format!("{name}={value}"));
-        }
-        command
-    }
-
     pub(crate) fn start_node(&mut self, node: usize) -> Result<(), String> {
-        let mut command = self.preloaded(Host::Node(node), node);
+        let mut command = self.preloads[node].command(Host::Node(node), true);
         command.arg(BIPLANE).arg("node");
         command.arg(self.homes[node].join("node.toml"));
         self.nodes[node] = Some(Process::start(&mut command, &self.files.log(NODES[node]))?);
@@ -138,7 +131,7 @@ impl World {
     }
 
     pub(crate) fn start_agent(&mut self, plane: usize) -> Result<(), String> {
-        let mut command = self.preloaded(Host::Plane(plane), NODES.len() + plane);
+        let mut command = self.preloads[NODES.len() + plane].command(Host::Plane(plane), true);
         command.arg(BIPLANE).arg("agent").arg(self.files.agent(plane));
         let log = self.files.log(&format!("agent-{}", PLANES[plane]));
         self.agents[plane] = Some(Process::start(&mut command, &log)?);
@@ -153,8 +146,11 @@ impl World {
     fn gateway_process(&self, number: usize) -> Result<Process, String> {
         let host = GATEWAYS[number];
         // Troubles befall the first.
-        let mut command =
-            if number == 0 { self.preloaded(host, GATEWAY_CLOCK) } else { Network::command(host) };
+        let mut command = if number == 0 {
+            self.preloads[GATEWAY_CLOCK].command(host, true)
+        } else {
+            Network::command(host)
+        };
         command.arg(BIPLANE).arg("gateway").arg(self.files.gateway(number));
         Process::start(&mut command, &self.files.log(&format!("edge-{}", number + 1)))
     }
@@ -182,34 +178,17 @@ impl World {
 
     /// Whether every observer sees both planes up.
     pub(crate) fn is_up(&self) -> Result<(), String> {
-        let status = self.status()?;
-        for plane in PLANES {
-            let shown = &status["groups"][0]["services"][0]["planes"][plane];
-            let reports = shown["reports"].as_object().into_iter().flatten();
-            if shown["verdict"] != "up" || reports.filter(|seen| seen.1 == "up").count() < 3 {
-                return Err(format!("{plane}: {shown}"));
-            }
-        }
-        Ok(())
+        is_up(&self.status()?)
     }
 
     /// The node that leads.
     pub(crate) fn leader(&self) -> Result<usize, String> {
-        until(LIMIT, || {
-            let status = self.status()?;
-            let leader = &status["leader"];
-            let is_it = |(node, name): (usize, &&str)| {
-                (leader.as_str() == Some(*name) || leader.as_u64() == Some(node as u64 + 1))
-                    .then_some(node)
-            };
-            let found = NODES.iter().enumerate().find_map(is_it);
-            found.ok_or_else(|| format!("the leader is {leader}"))
-        })
+        try_until(LIMIT, || leader(&self.status()?))
     }
 
     /// The plane that users are sent to.
     pub(crate) fn active(&self) -> Result<usize, String> {
-        until(LIMIT, || {
+        try_until(LIMIT, || {
             let status = self.status()?;
             let plane = &status["groups"][0]["plane"];
             let found = PLANES.iter().position(|name| plane.as_str() == Some(*name));
@@ -219,7 +198,7 @@ impl World {
 
     /// Orders a switch, until it is taken: there may be no leader for a moment.
     pub(crate) fn order(&self, to: usize) -> Result<(), String> {
-        until(LIMIT, || {
+        try_until(LIMIT, || {
             self.biplane(&["switch", "db", "--to", PLANES[to], "--forced", "--no-wait"]).map(|_| ())
         })
     }
@@ -260,7 +239,7 @@ impl World {
             self.taken().iter().filter(of).count()
         };
         let before = count();
-        until(LIMIT, || {
+        try_until(LIMIT, || {
             let now = count();
             if now > before + 2 {
                 return Ok(());

@@ -5,22 +5,11 @@ use std::process::{Child, Command, ExitStatus, Stdio};
 use std::sync::mpsc::{Receiver, RecvTimeoutError, Sender, channel};
 use std::time::{Duration, Instant};
 
+pub(crate) use biplane_harness::wait::until;
 use rustix::process::{Pid, Resource, Rlimit, Signal, kill_process, prlimit};
 
 /// The binary under test.
 pub(crate) const BIPLANE: &str = env!("CARGO_BIN_EXE_biplane");
-
-/// Looks again and again until it is so; panics with what is missing when the time is over.
-pub(crate) fn until<T>(limit: Duration, mut look: impl FnMut() -> Result<T, String>) -> T {
-    let began = Instant::now();
-    loop {
-        match look() {
-            Ok(found) => return found,
-            Err(missing) if began.elapsed() > limit => panic!("after {limit:?}: {missing}"),
-            Err(_) => std::thread::sleep(Duration::from_millis(10)),
-        }
-    }
-}
 
 /// A child whose output is read. Dropping it kills it.
 #[derive(Debug)]

@@ -8,8 +8,10 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::thread::{sleep, spawn};
 use std::time::Duration;
 
+use biplane_harness::process::run;
+
 use super::clients::now;
-use super::network::{Host, MOVED, run};
+use super::network::{Host, MOVED};
 
 /// Between two looks.
 const LOOK: Duration = Duration::from_millis(5);

@@ -6,12 +6,14 @@ use std::path::{Path, PathBuf};
 use std::thread::{sleep, spawn};
 use std::time::Duration;
 
+use biplane_harness::cluster::write;
+use biplane_harness::process::{Process, run};
+use biplane_harness::wait::try_until;
+
 use super::addresses::{held_by, hold};
-use super::network::{Host, apart, run};
+use super::network::{Host, apart};
 use super::peer::Running;
-use super::process::{Process, until};
 use super::round::LIMIT;
-use super::write;
 
 const SITES: [Host; 2] = [Host::Plane(0), Host::Plane(1)];
 const ARBITRATOR: Host = Host::Node(0);
@@ -68,7 +70,7 @@ pub(crate) fn start(dir: &Path) -> Result<Running, String> {
     daemon(ARBITRATOR)?;
     daemon(SITES[1])?;
     let holder = daemon(SITES[0])?;
-    until(LIMIT, || {
+    try_until(LIMIT, || {
         let mut grant = SITES[0].command();
         grant.args(["timeout", "3", "booth", "grant", "shop", "-F", "-c"]).arg(&file);
         let said = run(&mut grant);

@@ -6,12 +6,13 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::thread::{sleep, spawn};
 use std::time::Duration;
 
+use biplane_harness::process::run;
 use rustix::time::{ClockId, clock_gettime};
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::{TcpListener, TcpStream};
 
 use super::figures::Request;
-use super::network::{Host, run};
+use super::network::Host;
 
 /// Where a plane serves.
 pub(crate) const PORT: u16 = 80;

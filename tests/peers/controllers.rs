@@ -6,18 +6,18 @@ use std::path::Path;
 use std::thread::sleep;
 use std::time::Duration;
 
+use biplane_harness::cluster::{API, NODES, file_head, init, is_up, leader, on_host, write};
+use biplane_harness::process::{Process, run};
+use biplane_harness::wait::try_until;
 use serde_json::Value;
 
+use super::BIPLANE;
 use super::clients::PORT;
-use super::network::{Host, apart, run};
+use super::network::{Host, apart};
 use super::peer::{Fault, Running};
-use super::process::{Process, until};
 use super::round::{DATA, LIMIT};
-use super::{BIPLANE, write};
 
-const NODES: [&str; 3] = ["a", "b", "c"];
-const MEMBER: u16 = 7410;
-const API: u16 = 7400;
+const HOSTS: [Host; 3] = [Host::Node(0), Host::Node(1), Host::Node(2)];
 
 /// The check asks as often and as patiently as the agents of etcd do (`lease_agent.rs`), but over the network, where one failure is
 /// none. Members have the timing that they have by themselves, and the lease is as short as that allows.
@@ -28,16 +28,7 @@ const GROUP: &str = "kind = \"http\"\npath = \"/health\"\ninterval = \"300ms\"\n
     lease = { length = \"3s\", stop = \"300ms\", renew = \"200ms\", timeout = \"150ms\", enforcement = \"bounded\" }\n";
 
 fn cluster_file() -> String {
-    let mut text = String::from(
-        "cluster = \"peers\"\n[planes.east]\nsite = \"east\"\n[planes.west]\nsite = \"west\"\n",
-    );
-    for (number, (name, site)) in (0..).zip(NODES.iter().zip(["east", "west", "third"])) {
-        let (id, host) = (number + 1, Host::Node(number).address());
-        let _ = writeln!(
-            text,
-            "[members.{name}]\nid = {id}\nsite = \"{site}\"\nmember = \"{host}:{MEMBER}\"\napi = \"{host}:{API}\"\ndns = \"{host}:53\""
-        );
-    }
+    let mut text = file_head("peers", |node| on_host(HOSTS[node].address()));
     let [east, west] = [0, 1].map(|plane| Host::Plane(plane).address());
     let both = format!("{{ east = \"{east}:{PORT}\", west = \"{west}:{PORT}\" }}");
     let _ = write!(
@@ -75,14 +66,16 @@ fn controllers() -> String {
 pub(crate) fn start(fault: Fault, dir: &Path) -> Result<Running, String> {
     let (given, cluster) = (dir.join("given.toml"), dir.join(DATA).join("cluster"));
     write(&given, &cluster_file())?;
-    let mut init = Host::Client(0).command();
-    run(init.arg(BIPLANE).arg("init").arg(&cluster).arg("--cluster-file").arg(&given))?;
+    let mut biplane = Host::Client(0).command();
+    biplane.arg(BIPLANE);
+    init(biplane, &cluster, &given, &[])?;
     for (number, name) in (0..).zip(NODES) {
         let file = cluster.join(name).join("node.toml");
         program(Host::Node(number), "node", &file, dir)?;
     }
     // Each look is a process.
-    until(LIMIT, || is_up(&cluster).inspect_err(|_| sleep(Duration::from_millis(100))))?;
+    let look = || is_up(&status(&cluster)?);
+    try_until(LIMIT, || look().inspect_err(|_| sleep(Duration::from_millis(100))))?;
     let gateway = |edge: u8| {
         let file = cluster.join(format!("edge-{edge}.toml"));
         write(&file, &gateway_file(edge))?;
@@ -99,10 +92,9 @@ pub(crate) fn start(fault: Fault, dir: &Path) -> Result<Running, String> {
         holder = agent(0)?;
         agent(1)?;
     }
-    let leader = leader(&status(&cluster)?)?;
+    let leader = HOSTS[leader(&status(&cluster)?)?];
     // The hardest place for each cut is where the leader stands, and the first gateway with it.
-    let all = [0, 1, 2].map(Host::Node);
-    let members: Vec<Host> = all.into_iter().filter(|node| *node != leader).collect();
+    let members: Vec<Host> = HOSTS.into_iter().filter(|node| *node != leader).collect();
     let far = [&members[..], &[Host::Edge(1), Host::Plane(1)]].concat();
     Ok(Running {
         doors: [0, 1].map(|edge| (Host::Edge(edge).address(), PORT).into()),
@@ -123,25 +115,4 @@ fn status(cluster: &Path) -> Result<Value, String> {
     let mut command = Host::Client(0).command();
     let said = run(command.arg(BIPLANE).args(["status", "--json"]).env("BIPLANE_DIR", cluster))?;
     serde_json::from_str(&said).map_err(|error| format!("{error}: {said}"))
-}
-
-/// Whether every controller sees both planes up.
-fn is_up(cluster: &Path) -> Result<(), String> {
-    let status = status(cluster)?;
-    for plane in ["east", "west"] {
-        let shown = &status["groups"][0]["services"][0]["planes"][plane];
-        let reports = shown["reports"].as_object().into_iter().flatten();
-        if shown["verdict"] != "up" || reports.filter(|seen| seen.1 == "up").count() < 3 {
-            return Err(format!("{plane}: {shown}"));
-        }
-    }
-    Ok(())
-}
-
-fn leader(status: &Value) -> Result<Host, String> {
-    let leader = &status["leader"];
-    let is_it = |(number, name): (u8, &str)| {
-        (*leader == *name || *leader == number + 1).then_some(Host::Node(number))
-    };
-    (0..).zip(NODES).find_map(is_it).ok_or_else(|| format!("the leader is {leader}"))
 }

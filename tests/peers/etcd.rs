@@ -2,12 +2,13 @@
 
 use std::path::Path;
 
+use biplane_harness::process::{Process, own_program};
+use biplane_harness::wait::try_until;
+
 use super::addresses::held_by;
 use super::lease_agent::CLIENTS;
 use super::network::{Host, apart};
-use super::own_program;
 use super::peer::Running;
-use super::process::{Process, until};
 use super::round::{DATA, LIMIT};
 
 /// Where members hear each other.
@@ -25,7 +26,7 @@ pub(crate) fn start(dir: &Path) -> Result<Running, String> {
     };
     let holder = agent(0)?;
     // Whoever asks first gets the key, and clients are to be on east.
-    until(LIMIT, || held_by(0))?;
+    try_until(LIMIT, || held_by(0))?;
     agent(1)?;
     let east = Host::Plane(0);
     Ok(Running {

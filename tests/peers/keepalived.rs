@@ -2,10 +2,11 @@
 
 use std::path::Path;
 
+use biplane_harness::cluster::write;
+use biplane_harness::process::Process;
+
 use super::network::{Host, MOVED, between};
 use super::peer::Running;
-use super::process::Process;
-use super::write;
 
 /// An advertisement every 100 ms; the check every second, which is the least, and one failure is enough.
 fn settings(plane: u8) -> String {

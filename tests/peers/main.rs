@@ -13,10 +13,6 @@
     reason = "the program watches real processes on a real clock and prints what it finds"
 )]
 
-#[expect(dead_code, reason = "shared with the suite of the fence, which kills and wakes them too")]
-#[path = "../fence/process.rs"]
-mod process;
-
 mod addresses;
 mod booth;
 mod campaign;
@@ -30,30 +26,25 @@ mod network;
 mod peer;
 mod round;
 
-use std::path::{Path, PathBuf};
-use std::process::{Command, ExitCode, Stdio};
+use std::path::Path;
+use std::process::ExitCode;
+
+use biplane_harness::round::{Isolation, report, result_of};
 
 use peer::{Fault, Peer};
-use rustix::process::getuid;
 
 /// The program under test.
 pub(crate) const BIPLANE: &str = env!("CARGO_BIN_EXE_biplane");
 /// The word by which the program calls itself for one round: peer, fault, number, directory.
 const ROUND: &str = "one-round";
-/// What all of it needs, by Debian's packages.
-const TOOLS: [(&str, &str); 12] = [
+/// What the peers need, by Debian's packages.
+const TOOLS: [(&str, &str); 6] = [
     ("arping", "iputils-arping"),
     ("booth", "booth"),
     ("boothd", "booth"),
     ("curl", "curl"),
     ("etcd", "etcd-server"),
-    ("ip", "iproute2"),
     ("keepalived", "keepalived"),
-    ("mount", "mount"),
-    ("nft", "nftables"),
-    ("nsenter", "util-linux"),
-    ("setpriv", "util-linux"),
-    ("unshare", "util-linux"),
 ];
 
 fn main() -> ExitCode {
@@ -85,7 +76,7 @@ fn many(words: &[&str]) -> ExitCode {
         [rounds, at_once] => (rounds, at_once),
         _ => return usage(),
     };
-    if let Err(why) = can_run() {
+    if let Err(why) = Isolation::PROCESSES.can_run(&TOOLS) {
         eprintln!("NOT RUN: {why}");
         return ExitCode::from(3);
     }
@@ -109,16 +100,7 @@ fn one(peer: &str, fault: &str, number: &str, dir: &Path) -> ExitCode {
     let number = number.parse().ok();
     let ((peer, fault), number) =
         peer.zip(fault).zip(number).expect("the program writes words that it knows");
-    match round::run(peer, fault, number, dir) {
-        Ok(value) => {
-            println!("{value}");
-            ExitCode::SUCCESS
-        }
-        Err(why) => {
-            eprintln!("the round broke off: {why}");
-            ExitCode::FAILURE
-        }
-    }
+    report(round::run(peer, fault, number, dir))
 }
 
 /// Runs a round in a process with mounts and process ids of its own, and gives what it said last. Its files are kept when it broke
@@ -130,45 +112,11 @@ pub(crate) fn in_own_world(
 ) -> Result<serde_json::Value, String> {
     let name = format!("biplane-peers-{}-{}-{fault:?}-{number}", std::process::id(), peer.name());
     let dir = std::env::temp_dir().join(name);
-    std::fs::create_dir_all(&dir).map_err(|error| format!("{}: {error}", dir.display()))?;
-    let mut command = Command::new("setpriv");
-    command.args(["--pdeathsig", "KILL", "unshare", "--mount", "--propagation", "private"]);
-    command.args(["--pid", "--fork", "--kill-child", "--mount-proc", "--"]).arg(own_program());
-    command.args([ROUND, peer.name(), fault.name(), &number.to_string()]).arg(&dir);
-    let ended = command.stdin(Stdio::null()).stderr(Stdio::inherit()).output();
-    let ended = ended.map_err(|error| format!("setpriv: {error}"))?;
-    let said = String::from_utf8_lossy(&ended.stdout).into_owned();
-    let result = said.lines().last().and_then(|line| serde_json::from_str(line).ok());
-    if result.is_some() && std::env::var_os("BIPLANE_KEEP").is_none() {
+    let words = [ROUND, peer.name(), fault.name(), &number.to_string()];
+    let result = result_of(&mut Isolation::PROCESSES.command(&words, &dir)?);
+    if result.is_ok() && std::env::var_os("BIPLANE_KEEP").is_none() {
         // What is left there is small.
         let _ = std::fs::remove_dir_all(&dir);
     }
-    result.ok_or_else(|| format!("no result: {}; kept: {}", ended.status, dir.display()))
-}
-
-/// Whether this machine lets us.
-fn can_run() -> Result<(), String> {
-    if !getuid().is_root() {
-        return Err("network namespaces need root".to_owned());
-    }
-    for (tool, package) in TOOLS {
-        let found = Command::new("sh").args(["-c", "command -v \"$1\"", "sh", tool]).output();
-        if !found.is_ok_and(|found| found.status.success()) {
-            return Err(format!("`{tool}` is missing; in Debian: {package}"));
-        }
-    }
-    let mut probe = Command::new("unshare");
-    network::run(probe.args(["--mount", "--net", "--pid", "--fork", "--mount-proc", "true"]))
-        .map(|_| ())
-        .map_err(|why| format!("namespaces cannot be made here: {why}"))
-}
-
-/// Writes a file.
-pub(crate) fn write(path: &Path, text: &str) -> Result<(), String> {
-    std::fs::write(path, text).map_err(|error| format!("{}: {error}", path.display()))
-}
-
-/// This program, for the part that it plays itself.
-pub(crate) fn own_program() -> PathBuf {
-    std::env::current_exe().expect("a running program has a file")
+    result.map_err(|why| format!("{why}; kept: {}", dir.display()))
 }

@@ -1,17 +1,14 @@
 //! One network for all peers: a host is a namespace, each plane's side has a bridge, and the two are joined. Addresses can move from
 //! host to host there. What is cut is cut in the bridges, so no host can tell. All of it ends with this process's mount namespace.
 
-use std::fs::File;
-use std::io::Write as _;
 use std::net::Ipv4Addr;
-use std::process::{Command, Stdio};
+use std::process::Command;
 
-/// The bridges' namespace.
-const HUB: &str = "hub";
+use biplane_harness::namespace::{self, filter};
+use biplane_harness::process::run;
+
 /// One for each plane's side. Of two that answer, whoever stands on the side of him who asks is heard first.
 const BRIDGES: [&str; 2] = ["east", "west"];
-/// Where namespaces are mounted.
-const PLACE: &str = "/run/netns";
 /// The address that moves between the planes, where a peer moves one.
 pub(crate) const MOVED: Ipv4Addr = Ipv4Addr::new(10, 77, 0, 200);
 
@@ -62,29 +59,19 @@ impl Host {
         BRIDGES[if self.number() % 10 == 1 { 0 } else { 1 }]
     }
 
-    fn path(self) -> String {
-        format!("{PLACE}/h{}", self.number())
+    fn namespace(self) -> String {
+        format!("h{}", self.number())
     }
 
     /// A command that runs there. It becomes the program: its process id is the program's.
     pub(crate) fn command(self) -> Command {
-        inside(&self.path())
+        namespace::command(&self.namespace())
     }
 
     /// Puts this thread there.
     pub(crate) fn enter(self) -> Result<(), String> {
-        let fault = |error: &dyn std::fmt::Display| format!("{}: {error}", self.path());
-        let place = File::open(self.path()).map_err(|error| fault(&error))?;
-        let kind = Some(rustix::thread::LinkNameSpaceType::Network);
-        rustix::thread::move_into_link_name_space(std::os::fd::AsFd::as_fd(&place), kind)
-            .map_err(|error| fault(&error))
+        namespace::enter(&self.namespace())
     }
-}
-
-fn inside(place: &str) -> Command {
-    let mut command = Command::new("nsenter");
-    command.arg(format!("--net={place}")).arg("--");
-    command
 }
 
 /// Both ways between two hosts.
@@ -100,9 +87,7 @@ pub(crate) fn apart(side: &[Host], others: &[Host]) -> Vec<(Host, Host)> {
 
 /// Makes the namespaces. This process must have a mount namespace of its own.
 pub(crate) fn build() -> Result<(), String> {
-    std::fs::create_dir_all(PLACE).map_err(|error| format!("{PLACE}: {error}"))?;
-    run(Command::new("mount").args(["-t", "tmpfs", "none", PLACE]))?;
-    run(Command::new("ip").args(["netns", "add", HUB]))?;
+    namespace::make_hub()?;
     // They learn nothing by themselves: no spanning tree, no groups of multicast.
     for bridge in BRIDGES {
         on_hub(&format!(
@@ -115,7 +100,7 @@ pub(crate) fn build() -> Result<(), String> {
          ip link set to-{west} master {east} up && ip link set to-{east} master {west} up"
     ))?;
     for host in Host::ALL {
-        let (name, number) = (format!("h{}", host.number()), host.number());
+        let (name, number) = (host.namespace(), host.number());
         let (bridge, card) = (host.bridge(), host.card());
         run(Command::new("ip").args(["netns", "add", &name]))?;
         on_hub(&format!(
@@ -144,27 +129,6 @@ pub(crate) fn cut(ways: &[(Host, Host)]) -> Result<(), String> {
     filter(&ways.iter().map(rule).collect::<String>())
 }
 
-fn filter(text: &str) -> Result<(), String> {
-    let mut command = inside(&format!("{PLACE}/{HUB}"));
-    command.args(["nft", "-f", "-"]).stdin(Stdio::piped());
-    let mut child = command.spawn().map_err(|error| format!("nft: {error}"))?;
-    let mut input = child.stdin.take().ok_or("nft has no input")?;
-    input.write_all(text.as_bytes()).map_err(|error| format!("nft: {error}"))?;
-    drop(input);
-    let ended = child.wait().map_err(|error| format!("nft: {error}"))?;
-    if ended.success() { Ok(()) } else { Err(format!("nft: {ended}: {text}")) }
-}
-
 fn on_hub(script: &str) -> Result<String, String> {
-    run(inside(&format!("{PLACE}/{HUB}")).args(["sh", "-c", script]))
-}
-
-/// Runs a program to its end; its words are the error.
-pub(crate) fn run(command: &mut Command) -> Result<String, String> {
-    let ended = command.output().map_err(|error| format!("{command:?}: {error}"))?;
-    let said = String::from_utf8_lossy(&ended.stdout).into_owned();
-    if ended.status.success() {
-        return Ok(said);
-    }
-    Err(format!("{command:?}: {said}{}", String::from_utf8_lossy(&ended.stderr).trim()))
+    run(namespace::on_hub().args(["sh", "-c", script]))
 }

@@ -4,10 +4,10 @@ use std::net::SocketAddr;
 use std::path::Path;
 use std::time::Duration;
 
+use biplane_harness::process::Process;
 use rustix::process::{Pid, Signal, kill_process_group};
 
 use super::network::{Host, MOVED};
-use super::process::Process;
 use super::{booth, controllers, etcd, keepalived};
 
 /// The plane that clients are on.

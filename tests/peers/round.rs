@@ -6,12 +6,13 @@ use std::sync::atomic::Ordering;
 use std::thread::sleep;
 use std::time::Duration;
 
+use biplane_harness::process;
+use biplane_harness::wait::try_until;
 use serde_json::{Value, json};
 
 use super::clients::{self, PATIENCE, now};
 use super::figures::judge;
 use super::peer::{ACTIVE, Fault, Peer};
-use super::process::until;
 use super::{addresses, network};
 
 /// A peer has come up, and clients are on the active plane, within this.
@@ -24,12 +25,12 @@ pub(crate) fn run(peer: Peer, fault: Fault, number: u32, dir: &Path) -> Result<V
     // What members write lies in memory: it is not the disk that is compared.
     let data = dir.join(DATA);
     std::fs::create_dir_all(&data).map_err(|error| error.to_string())?;
-    network::run(Command::new("mount").args(["-t", "tmpfs", "none"]).arg(&data))?;
+    process::run(Command::new("mount").args(["-t", "tmpfs", "none"]).arg(&data))?;
     network::build()?;
     clients::serve();
     let running = peer.start(fault, dir)?;
     let asked = clients::ask(running.doors);
-    until(LIMIT, || asked.are_on(ACTIVE))?;
+    try_until(LIMIT, || asked.are_on(ACTIVE))?;
     // Faults come at all times of what the peer does in turn.
     sleep(peer.turn() * (number % 20) / 20);
     let held = addresses::watch();

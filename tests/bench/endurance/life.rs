@@ -12,8 +12,8 @@ use biplane::kernel::domain::{
     WallTime,
 };
 use biplane::kernel::ledger::TokenChange;
+use biplane_harness::cluster::{NODES, PLANES};
 
-use super::super::cluster::{NODES, PLANES};
 use super::trio::Trio;
 
 /// Ports of the three racks of endpoints on each plane, by group in turn.

@@ -12,8 +12,9 @@ use biplane::kernel::domain::{
     MemberId, Moment, ProbeFault, ProbeOrder, ProbeResult, ProbeTimings, WallTime,
 };
 use biplane::kernel::zone::EpochRecord;
+use biplane_harness::cluster::NODES;
 
-use super::super::cluster::{NODES, plane_host};
+use super::super::cluster::plane_host;
 use super::node::{Node, Sizes};
 
 /// Between members, one way; and what a disk and a probe take.

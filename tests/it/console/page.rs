@@ -4,9 +4,9 @@ use std::net::SocketAddr;
 use std::path::Path;
 use std::time::Duration;
 
+use biplane_harness::chromium::{self, Tab};
 use serde_json::{Value, json};
 
-use crate::picture::chromium::{self, Tab};
 use crate::process::until;
 
 const SOON: Duration = Duration::from_secs(40);

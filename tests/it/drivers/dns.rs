@@ -5,8 +5,9 @@ use std::path::Path;
 use std::time::Duration;
 
 use biplane::edge::dns::{ask_addresses, ask_serial};
+use biplane_harness::wait::block_on;
 
-use super::server::{IPS, Server, block_on, output, plane_in, run, write};
+use super::server::{IPS, Server, output, plane_in, run, write};
 use crate::world::EAST;
 
 const SECRETS: [&str; 2] =

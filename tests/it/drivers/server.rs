@@ -163,7 +163,3 @@ pub(super) fn plane_in(text: &str, words: [&str; 2]) -> Result<usize, String> {
         _ => Err(format!("not one of {words:?}: {text}")),
     }
 }
-
-pub(super) fn block_on<F: Future>(future: F) -> F::Output {
-    tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap().block_on(future)
-}

@@ -9,6 +9,8 @@ use std::process::Command;
 use std::sync::Arc;
 use std::time::Duration;
 
+use biplane_harness::cluster::init;
+
 use crate::process::{BIPLANE, Running, until};
 use crate::room::in_a_room;
 use crate::world::{EAST, NAME, WEST, World};
@@ -139,10 +141,7 @@ fn alone(check: &str, node: &str) -> std::path::PathBuf {
         both("127.0.0.1:8080")
     );
     std::fs::write(&file, text).unwrap();
-    let made =
-        Command::new(BIPLANE).arg("init").arg(&dir).arg("--cluster-file").arg(&file).output();
-    let made = made.unwrap();
-    assert!(made.status.success(), "{made:?}");
+    init(Command::new(BIPLANE), &dir, &file, &[]).unwrap();
     let own = dir.join("a/node.toml");
     let text = std::fs::read_to_string(&own).unwrap();
     std::fs::write(&own, format!("{node}\n{text}")).unwrap();

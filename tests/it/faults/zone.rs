@@ -6,6 +6,7 @@ use std::net::{IpAddr, SocketAddr, UdpSocket};
 use std::process::Command;
 use std::time::Duration;
 
+use biplane_harness::cluster::init;
 use domain::base::{Message, MessageBuilder, Name, ParsedName, Rtype};
 use domain::rdata::AllRecordData;
 use tempfile::TempDir;
@@ -62,10 +63,7 @@ impl Site {
         let dir = tempfile::tempdir().unwrap();
         let (file, made) = (dir.path().join("cluster.toml"), dir.path().join("c"));
         fs::write(&file, CLUSTER).unwrap();
-        let mut init = Command::new(BIPLANE);
-        init.arg("init").arg(&made).arg("--cluster-file").arg(&file);
-        let init = init.output().unwrap();
-        assert!(init.status.success(), "{}", String::from_utf8_lossy(&init.stderr));
+        init(Command::new(BIPLANE), &made, &file, &[]).unwrap();
         let node = made.join("a/node.toml");
         let text = fs::read_to_string(&node).unwrap();
         fs::write(&node, format!("dns_listen = \"{dns_listen}\"\n{text}")).unwrap();

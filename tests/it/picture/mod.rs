@@ -1,6 +1,5 @@
 //! The page of `biplane simulate --trace FILE.html`, in a browser: it is looked at, clicked, searched and zoomed.
 
-pub(crate) mod chromium;
 mod reports;
 
 use std::path::Path;
@@ -9,7 +8,7 @@ use std::time::Duration;
 
 use biplane::sim::cluster::{Shape, cluster};
 use biplane::sim::picture::{Class, Fate, Head, Recorder, html};
-use chromium::Tab;
+use biplane_harness::chromium::{self, Tab};
 use serde_json::{Value, json};
 
 use crate::process::{BIPLANE, until};

@@ -7,7 +7,7 @@ use crate::cluster::alone;
 use crate::world::{EAST, WEST, World};
 
 /// Opens a page that a command has printed.
-fn shows(world: &World, tab: &mut super::chromium::Tab, args: &[&str], words: &[&str]) {
+fn shows(world: &World, tab: &mut super::Tab, args: &[&str], words: &[&str]) {
     let (code, page) = world.biplane(args);
     assert_eq!(code, Some(0), "{page}");
     let file = world.file("report.html");

@@ -12,9 +12,10 @@ use biplane::edge::api::{AcceptedBody, SwitchBody};
 use biplane::edge::dns::ask_addresses;
 use biplane::edge::identity::api_client_tls;
 use biplane::kernel::domain::PlaneName;
+use biplane_harness::wait::block_on;
 use serde_json::Value;
 
-use super::planes::PLANES;
+use super::PLANES;
 
 /// A user who waited for this long has gone.
 const PATIENCE: Duration = Duration::from_secs(1);
@@ -75,10 +76,6 @@ pub(super) fn resolve(server: SocketAddr, name: &str) -> Heard {
         }
         Err(why) => Heard::Fault(why),
     }
-}
-
-fn block_on<F: Future>(future: F) -> F::Output {
-    tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap().block_on(future)
 }
 
 /// The API with the cluster's own token.

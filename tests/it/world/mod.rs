@@ -10,20 +10,20 @@ use std::net::SocketAddr;
 use std::time::Duration;
 
 use biplane::config::parse_cluster;
+use biplane_harness::cluster;
 use rustix::process::Signal;
 use serde_json::Value;
 use tempfile::TempDir;
 
 pub(crate) use ask::{Api, Heard, get};
-pub(crate) use planes::{EAST, PLANES, WEST};
+pub(crate) use biplane_harness::cluster::{NODES, PLANES};
+pub(crate) use planes::{EAST, WEST};
 pub(crate) use ports::Block;
 
 use super::process::{BIPLANE, Running, until};
 use planes::Plane;
 use ports::Ports;
 
-/// The nodes, in order.
-pub(crate) const NODES: [&str; 3] = ["a", "b", "c"];
 /// The name that users resolve.
 pub(crate) const NAME: &str = "shop.world.test";
 /// What must happen, happens within this.
@@ -108,15 +108,8 @@ impl World {
             observers: BTreeMap::new(),
             witnesses: (0..NODES.len()).filter(|node| !serves(NODES[*node])).collect(),
         };
-        let made = std::process::Command::new(BIPLANE)
-            .arg("init")
-            .arg(world.cluster_dir())
-            .arg("--cluster-file")
-            .arg(&file)
-            .args(init)
-            .output()
-            .unwrap();
-        assert!(made.status.success(), "{made:?}");
+        let biplane = std::process::Command::new(BIPLANE);
+        cluster::init(biplane, &world.cluster_dir(), &file, init).unwrap();
         let gateway = world.cluster_dir().join("gateway.toml");
         let text = std::fs::read_to_string(&gateway).unwrap();
         let admin = world.ports.gateway_admin();

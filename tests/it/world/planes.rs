@@ -1,19 +1,17 @@
 //! Planes for the tests: nginx where it is installed, the demo's own plane elsewhere.
 
-use std::io::Write as _;
 use std::net::{SocketAddr, TcpStream};
 use std::path::Path;
 use std::process::{Child, Command, Stdio};
 use std::sync::Once;
 
+use biplane_harness::cluster::{PLANES, nginx};
 use rustix::process::{Pid, Signal, kill_process};
 
 use super::LIMIT;
 use crate::process::{BIPLANE, until};
 
-/// The planes, in the order of the cluster file.
-pub(crate) const PLANES: [&str; 2] = ["east", "west"];
-/// Index of the first.
+/// Index of the first plane.
 pub(crate) const EAST: usize = 0;
 /// Index of the second.
 pub(crate) const WEST: usize = 1;
@@ -27,7 +25,9 @@ pub(super) struct Plane {
 impl Plane {
     pub(super) fn start(plane: usize, addresses: [SocketAddr; 3], dir: &Path) -> Self {
         let mut command = if has_nginx() {
-            nginx(plane, addresses, dir)
+            let mut command = Command::new("setpriv");
+            nginx(&mut command, plane, &addresses, dir).unwrap();
+            command
         } else {
             static SAID: Once = Once::new();
             SAID.call_once(|| println!("SKIPPED: planes of nginx (nginx is missing)"));
@@ -63,35 +63,6 @@ impl Drop for Plane {
 /// Whether Debian's nginx is there.
 fn has_nginx() -> bool {
     Command::new("nginx").arg("-v").stderr(Stdio::null()).status().is_ok_and(|s| s.success())
-}
-
-/// One process, so that one signal reaches all of it.
-fn nginx(plane: usize, addresses: [SocketAddr; 3], dir: &Path) -> Command {
-    let name = PLANES[plane];
-    let home = dir.join(format!("nginx-{name}"));
-    std::fs::create_dir_all(&home).unwrap();
-    let path = |file: &str| home.join(file).display().to_string();
-    let mut servers = String::new();
-    for address in addresses {
-        servers.push_str(&format!(
-            "server {{ listen {address}; location / {{ add_header X-Plane {name} always; return 200 \"{name}\\n\"; }} }}\n"
-        ));
-    }
-    let temporary: String = ["client_body", "proxy", "fastcgi", "uwsgi", "scgi"]
-        .map(|kind| format!("{kind}_temp_path {};\n", path(kind)))
-        .concat();
-    let text = format!(
-        "daemon off;\nmaster_process off;\npid {};\nerror_log {} warn;\nevents {{}}\n\
-         http {{\naccess_log off;\n{temporary}{servers}}}\n",
-        path("pid"),
-        path("error.log"),
-    );
-    let file = home.join("nginx.conf");
-    std::fs::File::create(&file).unwrap().write_all(text.as_bytes()).unwrap();
-    // Ends with the thread that started it, also when the tests are killed.
-    let mut command = Command::new("setpriv");
-    command.args(["--pdeathsig", "KILL", "nginx", "-c"]).arg(file).arg("-e").arg(path("error.log"));
-    command
 }
 
 fn demo_plane(plane: usize, addresses: [SocketAddr; 3]) -> Command {

@@ -4,8 +4,9 @@ use std::fmt::Write as _;
 use std::net::{Ipv4Addr, SocketAddr, TcpListener};
 use std::sync::atomic::{AtomicUsize, Ordering};
 
-use super::planes::PLANES;
-use super::{NAME, NODES};
+use biplane_harness::cluster::file_head;
+
+use super::NAME;
 
 /// Blocks of a hundred ports, below those that the system hands out, above those of the demo's documents.
 const FIRST: u16 = 20_000;
@@ -13,7 +14,6 @@ const LAST: u16 = 31_000;
 /// This port of a block is held as long as its world lives.
 const CLAIM: u16 = 99;
 
-const SITES: [&str; 3] = ["east", "west", "third"];
 const SERVICES: [&str; 3] = ["web", "cart", "pay"];
 
 /// A block.
@@ -71,18 +71,8 @@ impl Ports {
 
     /// Automatic, three sites, eager checks.
     pub(super) fn cluster_file(&self) -> String {
-        let mut text = String::from("cluster = \"world\"\n");
-        for (plane, site) in PLANES.iter().zip(SITES) {
-            let _ = writeln!(text, "[planes.{plane}]\nsite = \"{site}\"");
-        }
-        for (node, name) in NODES.iter().enumerate() {
-            let (site, id, member) = (SITES[node], node + 1, self.of_node(10, node));
-            let (api, dns) = (self.api(node), self.dns(node));
-            let _ = writeln!(
-                text,
-                "[members.{name}]\nid = {id}\nsite = \"{site}\"\nmember = \"{member}\"\napi = \"{api}\"\ndns = \"{dns}\""
-            );
-        }
+        let mut text =
+            file_head("world", |node| [self.member(node), self.api(node), self.dns(node)]);
         let both = |service: usize| {
             let (east, west) = (self.service(0, service), self.service(1, service));
             format!("{{ east = \"{east}\", west = \"{west}\" }}")

@@ -8,7 +8,10 @@ use std::process::Command;
 
 use rustix::time::{ClockId, clock_gettime};
 
-const SOURCE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/chaos/preload.c");
+use crate::network::{Host, Network};
+use crate::process::run;
+
+const SOURCE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/preload.c");
 /// Where Debian's packages put libfaketime, by machine.
 const FAKETIME: &[&str] = &[
     "/usr/lib/x86_64-linux-gnu/faketime/libfaketimeMT.so.1",
@@ -24,26 +27,23 @@ const RATE: u64 = 3;
 const AHEAD: u64 = 6;
 const WORDS: u64 = 7;
 
-/// libfaketime, if it is installed.
-pub(crate) fn faketime() -> Option<&'static str> {
-    FAKETIME.iter().find(|path| Path::new(path).exists()).copied()
+/// The path of libfaketime, or how to install it.
+pub fn faketime() -> Result<&'static str, String> {
+    let found = FAKETIME.iter().find(|path| Path::new(path).exists()).copied();
+    found.ok_or_else(|| "libfaketime is missing; in Debian: libfaketime".to_owned())
 }
 
 /// Compiles `preload.c`.
-pub(crate) fn compile(dir: &Path) -> Result<PathBuf, String> {
+pub fn compile(dir: &Path) -> Result<PathBuf, String> {
     let library = dir.join("preload.so");
     let mut cc = Command::new("cc");
     cc.args(["-O2", "-shared", "-fPIC", "-o"]).arg(&library).arg(SOURCE).arg("-ldl");
-    let made = cc.output().map_err(|error| format!("cc: {error}"))?;
-    if made.status.success() {
-        return Ok(library);
-    }
-    Err(format!("cc: {}", String::from_utf8_lossy(&made.stderr)))
+    run(&mut cc).map(|_| library)
 }
 
 /// One node's hold on its preloaded part.
 #[derive(Debug)]
-pub(crate) struct Preload {
+pub struct Preload {
     library: PathBuf,
     page: File,
     page_path: PathBuf,
@@ -56,7 +56,7 @@ pub(crate) struct Preload {
 
 impl Preload {
     /// Makes the page of a node.
-    pub(crate) fn new(library: &Path, dir: &Path, node: &str) -> Result<Self, String> {
+    pub fn new(library: &Path, dir: &Path, node: &str) -> Result<Self, String> {
         let page_path = dir.join(format!("{node}.page"));
         let fault = |error: std::io::Error| format!("{}: {error}", page_path.display());
         let mut options = OpenOptions::new();
@@ -77,11 +77,11 @@ impl Preload {
         Ok(preload)
     }
 
-    /// Environment of the node; with `clocks` its wall clock is libfaketime's.
-    pub(crate) fn environment(&self, clocks: bool) -> Vec<(&'static str, String)> {
+    /// A command that runs a program on a host, preloaded; with `clocks` its wall clock is libfaketime's.
+    pub fn command(&self, host: Host, clocks: bool) -> Command {
         let mut libraries = self.library.display().to_string();
         let mut list = vec![("CHAOS_PAGE", self.page_path.display().to_string())];
-        if let (true, Some(faketime)) = (clocks, faketime()) {
+        if let (true, Ok(faketime)) = (clocks, faketime()) {
             libraries = format!("{libraries} {faketime}");
             list.extend([
                 ("FAKETIME_TIMESTAMP_FILE", self.wall_path.display().to_string()),
@@ -92,7 +92,9 @@ impl Preload {
             ]);
         }
         list.push(("LD_PRELOAD", libraries));
-        list
+        let mut command = Network::command(host);
+        command.arg("env").args(list.iter().map(|(name, value)| format!("{name}={value}")));
+        command
     }
 
     fn put(&self, word: u64, value: u64) -> Result<(), String> {
@@ -101,7 +103,7 @@ impl Preload {
     }
 
     /// Each sync takes so many milliseconds longer.
-    pub(crate) fn slow(&self, delay_ms: u64) -> Result<(), String> {
+    pub fn slow(&self, delay_ms: u64) -> Result<(), String> {
         self.put(DELAY, delay_ms)
     }
 
@@ -112,17 +114,17 @@ impl Preload {
     }
 
     /// Syncs that took longer, so far.
-    pub(crate) fn slowed(&self) -> u64 {
+    pub fn slowed(&self) -> u64 {
         self.word(DELAYED)
     }
 
     /// By how many nanoseconds the clock that the process was last shown is ahead of the true one.
-    pub(crate) fn ahead(&self) -> i64 {
+    pub fn ahead(&self) -> i64 {
         self.word(AHEAD).cast_signed()
     }
 
     /// The monotonic clock runs so many millionths fast from now on, without a leap.
-    pub(crate) fn drift(&mut self, rate_ppm: i64) -> Result<(), String> {
+    pub fn drift(&mut self, rate_ppm: i64) -> Result<(), String> {
         let time = clock_gettime(ClockId::Boottime);
         let now = u64::try_from(time.tv_sec).unwrap_or(0) * 1_000_000_000
             + u64::try_from(time.tv_nsec).unwrap_or(0);
@@ -143,7 +145,7 @@ impl Preload {
     }
 
     /// The wall clock is so many milliseconds ahead. Read by the node within a second.
-    pub(crate) fn wall(&self, ahead_ms: i64) -> Result<(), String> {
+    pub fn wall(&self, ahead_ms: i64) -> Result<(), String> {
         let sign = if ahead_ms < 0 { '-' } else { '+' };
         let (seconds, rest) = (ahead_ms.abs() / 1000, ahead_ms.abs() % 1000);
         // In one step: the node reads it at any time.

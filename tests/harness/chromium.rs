@@ -12,14 +12,14 @@ use serde_json::{Value, json};
 const PATIENCE: Duration = Duration::from_secs(60);
 
 /// The browser of this machine, if it has one.
-pub(crate) fn installed() -> Option<&'static str> {
+pub fn installed() -> Option<&'static str> {
     let programs = ["/usr/bin/chromium", "/usr/bin/chromium-browser", "/usr/bin/google-chrome"];
     programs.into_iter().find(|path| Path::new(path).exists())
 }
 
 /// One tab of a browser of its own. Dropping it ends the browser.
 #[derive(Debug)]
-pub(crate) struct Tab {
+pub struct Tab {
     browser: Child,
     commands: ChildStdin,
     answers: Receiver<Value>,
@@ -32,7 +32,7 @@ pub(crate) struct Tab {
 
 impl Tab {
     /// Starts a browser with a window of this size.
-    pub(crate) fn open(program: &str, width: u32, height: u32) -> Self {
+    pub fn open(program: &str, width: u32, height: u32) -> Self {
         let profile = tempfile::tempdir().unwrap();
         let mut browser = Command::new("/bin/sh")
             // The browser reads commands from 3 and answers on 4.
@@ -85,24 +85,24 @@ impl Tab {
     }
 
     /// Calls a method and waits for its answer.
-    pub(crate) fn call(&mut self, method: &str, params: Value) -> Value {
+    pub fn call(&mut self, method: &str, params: Value) -> Value {
         self.try_call(method, params).unwrap_or_else(|error| panic!("{error}"))
     }
 
     /// From here on, notes errors of scripts, requests and the content security policy.
-    pub(crate) fn watch_errors(&mut self) {
+    pub fn watch_errors(&mut self) {
         self.call("Log.enable", json!({}));
         self.call("Runtime.enable", json!({}));
     }
 
     /// The errors since the last call.
-    pub(crate) fn errors(&mut self) -> Vec<Value> {
+    pub fn errors(&mut self) -> Vec<Value> {
         self.value("0");
         std::mem::take(&mut self.errors)
     }
 
     /// The same as [`Self::call`], for a method that the browser may refuse.
-    pub(crate) fn try_call(&mut self, method: &str, params: Value) -> Result<Value, String> {
+    pub fn try_call(&mut self, method: &str, params: Value) -> Result<Value, String> {
         self.last += 1;
         let mut command = json!({ "id": self.last, "method": method, "params": params });
         if let Some(session) = &self.session {
@@ -133,7 +133,7 @@ impl Tab {
     }
 
     /// The value of an expression in the page.
-    pub(crate) fn value(&mut self, expression: &str) -> Value {
+    pub fn value(&mut self, expression: &str) -> Value {
         let asked =
             json!({ "expression": expression, "returnByValue": true, "awaitPromise": true });
         let answer = self.call("Runtime.evaluate", asked);
@@ -142,16 +142,16 @@ impl Tab {
     }
 
     /// Goes to a file and waits until its hook stands.
-    pub(crate) fn load(&mut self, path: &Path) {
+    pub fn load(&mut self, path: &Path) {
         self.load_until(path, "!!window.biplane");
     }
 
     /// Goes to a file and waits until it is there, and this is true.
-    pub(crate) fn load_until(&mut self, path: &Path, ready: &str) {
+    pub fn load_until(&mut self, path: &Path, ready: &str) {
         // The hook of a page from before is no sign of the new one.
         self.call("Page.navigate", json!({ "url": "about:blank" }));
         self.call("Page.navigate", json!({ "url": format!("file://{}", path.display()) }));
-        crate::process::until(PATIENCE, || {
+        crate::wait::until(PATIENCE, || {
             let there = self.value(&format!("document.readyState === 'complete' && {ready}"));
             if there == json!(true) { Ok(()) } else { Err(format!("not yet {ready}")) }
         });
@@ -164,7 +164,7 @@ impl Tab {
     }
 
     /// A click at a place of the window.
-    pub(crate) fn click(&mut self, at: (f64, f64)) {
+    pub fn click(&mut self, at: (f64, f64)) {
         self.mouse("mouseMoved", at, json!({}));
         let left = json!({ "button": "left", "clickCount": 1 });
         self.mouse("mousePressed", at, left.clone());
@@ -172,7 +172,7 @@ impl Tab {
     }
 
     /// A click on an element.
-    pub(crate) fn click_on(&mut self, id: &str) {
+    pub fn click_on(&mut self, id: &str) {
         let place = self.value(&format!(
             "(() => {{ const r = document.getElementById('{id}').getBoundingClientRect(); \
              return [r.left + r.width / 2, r.top + r.height / 2]; }})()"
@@ -181,22 +181,22 @@ impl Tab {
     }
 
     /// A turn of the wheel, away from the hand where it is negative.
-    pub(crate) fn wheel(&mut self, at: (f64, f64), by: f64) {
+    pub fn wheel(&mut self, at: (f64, f64), by: f64) {
         self.mouse("mouseWheel", at, json!({ "deltaX": 0, "deltaY": by }));
     }
 
     /// Moves the pointer.
-    pub(crate) fn point(&mut self, at: (f64, f64)) {
+    pub fn point(&mut self, at: (f64, f64)) {
         self.mouse("mouseMoved", at, json!({}));
     }
 
     /// Writes into what has the focus.
-    pub(crate) fn write(&mut self, text: &str) {
+    pub fn write(&mut self, text: &str) {
         self.call("Input.insertText", json!({ "text": text }));
     }
 
     /// Presses a key.
-    pub(crate) fn key(&mut self, key: &str, code: u32) {
+    pub fn key(&mut self, key: &str, code: u32) {
         for kind in ["keyDown", "keyUp"] {
             let mut event = json!({ "type": kind, "key": key, "windowsVirtualKeyCode": code });
             if kind == "keyDown" {
