@@ -144,7 +144,7 @@ fn build(item: &Item, path: &TokenStream, fields: &[Field], read: &TokenStream) 
         if let Some(()) = #read && let (#(Some(#locals),)*) = parts {
             Some(#path { #(#members),* })
         } else {
-            ::std::mem::drop(parts);
+            let _whole = parts;
             None
         }
     }

@@ -44,7 +44,7 @@ impl<I, E, F> Once<I, E, F> {
 
 impl<I, E: Error, F: Fn(I, Want<'_, '_>) -> Result<(), E>> Source for Once<I, E, F> {
     fn read(&mut self, want: Want<'_, '_>) -> Decoded<()> {
-        let input = self.input.take().expect("`decode` reads only one value");
+        let Some(input) = self.input.take() else { unreachable!("`decode` reads only one value") };
         (self.read)(input, want).map_err(|error| self.error = Some(error)).ok()
     }
 
