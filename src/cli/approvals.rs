@@ -7,9 +7,7 @@ use super::follow::{self, Ended, passes};
 use super::reach::Reach;
 use super::render::{Table, millis, printable};
 use super::show::comparison::advice;
-use super::{Context, block_on, print, print_json, switch};
-use crate::edge::api::ReasonBody;
-use crate::edge::api::client::{Answer, ApiError};
+use super::{Context, block_on, output, print, print_json, switch};
 use crate::kernel::controller::{AlarmStatus, AskStatus};
 use crate::kernel::domain::Order as _;
 use crate::kernel::domain::{AlarmId, AskId, nearest};
@@ -75,11 +73,7 @@ pub(super) fn pending(args: &PendingArgs, context: &Context) -> Result<Exit, Fai
     if !args.all {
         asks.retain(|ask| ask.left_ms.is_some());
     }
-    if context.shared.json {
-        print_json(&asks)?;
-    } else {
-        print(&ask_table(&asks));
-    }
+    output(context.shared.json, &asks, || ask_table(&asks))?;
     reach.shown()
 }
 
@@ -136,10 +130,8 @@ pub(super) fn approve(args: &ApproveArgs, context: &Context) -> Result<Exit, Fai
     let reach = Reach::open(&context.shared)?;
     block_on(async {
         let ask = find(&reach, &args.which).await?;
-        let body = ReasonBody { reason: args.reason.clone() };
-        let path = format!("/v1/asks/{}", ask.id);
-        let sent = reach.client.post_json::<_, ()>(&format!("{path}/approve"), &body, None).await;
-        let _: Answer<()> = sent.map_err(|error| unsettled(error, "pending --all"))?;
+        let path = format!("/v1/asks/{}/approve", ask.id);
+        reach.order(&path, &args.reason, &check_with("pending --all")).await?;
         if args.no_wait {
             return told(context, &ask, "approved");
         }
@@ -157,11 +149,7 @@ async fn wait_for(
 ) -> Result<Exit, Failure> {
     if ask.certifies.is_some() {
         let status = until_certified(reach, ask.id, limit).await?;
-        if json {
-            print_json(&status)?;
-        } else {
-            print(&format!("{} approved: the confirmation is now valid\n", ask.id));
-        }
+        output(json, &status, || format!("{} approved: the confirmation is now valid\n", ask.id))?;
         return Ok(Exit::Done);
     }
     if !json {
@@ -182,21 +170,13 @@ pub(super) async fn until_switched(
     limit: Duration,
     json: bool,
 ) -> Result<Exit, Failure> {
-    let (began, path) = (Instant::now(), format!("/v1/asks/{id}"));
-    let switchover = loop {
-        match reach.client.get_json::<AskStatus>(&path).await {
-            Ok(AskStatus { switchover: Some(id), .. }) => break id.to_string(),
-            Ok(ask) if ["over", "denied"].contains(&ask.state.as_str()) => {
-                return Err(not_approved(ask, "see what prevents the switchover"));
-            }
-            Ok(_) => {}
-            Err(error) if passes(&error) => {}
-            Err(error) => return Err(error.into()),
-        }
-        if began.elapsed() >= limit {
-            return Err(not_yet(&id.to_string(), limit));
-        }
-        tokio::time::sleep(EVERY).await;
+    let began = Instant::now();
+    let settled = |ask: &AskStatus| {
+        ask.switchover.is_some() || ["over", "denied"].contains(&ask.state.as_str())
+    };
+    let ask = until(reach, id, limit, settled).await?;
+    let Some(switchover) = ask.switchover.map(|id| id.to_string()) else {
+        return Err(not_approved(ask, "see what prevents the switchover"));
     };
     let mut told = 0;
     let tell = |record: &_| {
@@ -217,13 +197,24 @@ pub(super) async fn until_certified(
     id: AskId,
     limit: Duration,
 ) -> Result<AskStatus, Failure> {
+    let ask = until(reach, id, limit, |ask| ask.state != "open").await?;
+    if ask.state == "certified" {
+        return Ok(ask);
+    }
+    Err(not_approved(ask, "see which agents the switchover waits for"))
+}
+
+/// Polls a request until it is `settled`, for `limit` at most.
+async fn until(
+    reach: &Reach,
+    id: AskId,
+    limit: Duration,
+    settled: fn(&AskStatus) -> bool,
+) -> Result<AskStatus, Failure> {
     let (began, path) = (Instant::now(), format!("/v1/asks/{id}"));
     loop {
         match reach.client.get_json::<AskStatus>(&path).await {
-            Ok(status) if status.state == "certified" => return Ok(status),
-            Ok(ask) if ask.state != "open" => {
-                return Err(not_approved(ask, "see which agents the switchover waits for"));
-            }
+            Ok(ask) if settled(&ask) => return Ok(ask),
             Ok(_) => {}
             Err(error) if passes(&error) => {}
             Err(error) => return Err(error.into()),
@@ -255,31 +246,22 @@ pub(super) fn deny(args: &DenyArgs, context: &Context) -> Result<Exit, Failure> 
     let reach = Reach::open(&context.shared)?;
     block_on(async {
         let ask = find(&reach, &args.which).await?;
-        let body = ReasonBody { reason: args.reason.clone() };
         let path = format!("/v1/asks/{}/deny", ask.id);
-        let sent = reach.client.post_json::<_, ()>(&path, &body, None).await;
-        let _: Answer<()> = sent.map_err(|error| unsettled(error, "pending --all"))?;
+        reach.order(&path, &args.reason, &check_with("pending --all")).await?;
         told(context, &ask, "denied")
     })?
 }
 
 fn told(context: &Context, ask: &AskStatus, what: &str) -> Result<Exit, Failure> {
-    if context.shared.json {
-        print_json(&serde_json::json!({ "ask": ask.id, "group": ask.group, "answer": what }))?;
-    } else {
-        print(&format!("{} {what}: {}\n", ask.id, ask.group));
-    }
+    let value = serde_json::json!({ "ask": ask.id, "group": ask.group, "answer": what });
+    output(context.shared.json, &value, || format!("{} {what}: {}\n", ask.id, ask.group))?;
     Ok(Exit::Done)
 }
 
 pub(super) fn alarms(_args: &AlarmsArgs, context: &Context) -> Result<Exit, Failure> {
     let reach = Reach::open(&context.shared)?;
     let alarms: Vec<AlarmStatus> = block_on(reach.show("/v1/alarms"))??;
-    if context.shared.json {
-        print_json(&alarms)?;
-    } else {
-        print(&alarm_table(&alarms));
-    }
+    output(context.shared.json, &alarms, || alarm_table(&alarms))?;
     reach.shown()
 }
 
@@ -290,20 +272,15 @@ fn alarm_table(alarms: &[AlarmStatus]) -> String {
         let (id, at) = (alarm.id.to_string(), alarm.at.to_string());
         table.row([id, alarm.kind.as_str().to_owned(), at, by, alarm.text.clone()]);
     }
-    if table.is_empty() {
-        return "no open alarms\n".to_owned();
-    }
-    table.render()
+    table.render_or("no open alarms")
 }
 
 pub(super) fn acknowledge(args: &AckArgs, context: &Context) -> Result<Exit, Failure> {
     let reach = Reach::open(&context.shared)?;
-    let body = ReasonBody { reason: args.reason.clone() };
     let open: Vec<AlarmStatus> = block_on(reach.client.get_json("/v1/alarms"))??;
     let opens = open.iter().any(|alarm| alarm.id == args.alarm && alarm.kind == AlarmKind::Budget);
     let path = format!("/v1/alarms/{}/ack", args.alarm);
-    let sent = block_on(reach.client.post_json::<_, ()>(&path, &body, None))?;
-    let _: Answer<()> = sent.map_err(|error| unsettled(error, "alarms"))?;
+    block_on(reach.order(&path, &args.reason, &check_with("alarms")))??;
     if context.shared.json {
         print_json(&serde_json::json!({ "alarm": args.alarm, "acknowledged": true }))?;
     } else {
@@ -317,13 +294,9 @@ pub(super) fn acknowledge(args: &AckArgs, context: &Context) -> Result<Exit, Fai
     Ok(Exit::Done)
 }
 
-fn unsettled(error: ApiError, list: &str) -> Failure {
-    let ApiError::UnknownOutcome { why, .. } = error else { return error.into() };
-    Failure {
-        exit: Exit::Unknown,
-        what: format!("{why}: the request may or may not have taken effect"),
-        next: format!("`biplane {list}` shows it; it is safe to repeat the command"),
-    }
+/// The next step if the outcome of a request is unknown.
+fn check_with(list: &str) -> String {
+    format!("`biplane {list}` shows it; it is safe to repeat the command")
 }
 
 #[cfg(test)]

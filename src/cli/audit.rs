@@ -14,7 +14,7 @@ use judge::{Verified, judge};
 
 use super::exit::{Exit, Failure};
 use super::reach::Reach;
-use super::{Context, block_on, print, print_json, say};
+use super::{Context, block_on, output, print, print_json, say};
 use crate::kernel::ledger::{Audit, AuditHead, AuditLine, AuditPage};
 use crate::runtime::clock::Clock;
 
@@ -63,11 +63,7 @@ pub(super) fn run(command: AuditCommand, context: &Context) -> Result<Exit, Fail
                 let _ = std::fs::remove_file(&file);
             }
             let exported = exported?;
-            if context.shared.json {
-                print_json(&exported)?;
-            } else {
-                print(&exported.words(&file));
-            }
+            output(context.shared.json, &exported, || exported.words(&file))?;
             Ok(if exported.gaps.is_empty() { Exit::Done } else { Exit::Failed })
         }
         AuditCommand::Verify { file, head } => verify(&file, &head, context),

@@ -8,7 +8,9 @@ use serde_json::Value;
 use super::exit::{Exit, Failure};
 use super::reach::{self, Reach};
 use super::render::{self, Table};
-use super::{Context, block_on, config_check, print, print_exactly, print_json, say, toml_values};
+use super::{
+    Context, block_on, config_check, output, print, print_exactly, print_json, say, toml_values,
+};
 use crate::config::parse_cluster;
 use crate::edge::api::client::{Answer, ApiError};
 use crate::edge::api::{ConfigBody, ConfigWish, ConfiguredBody};
@@ -172,11 +174,7 @@ async fn apply_to(
     let plan = plan.body;
     let json = context.shared.json;
     if args.dry_run {
-        if json {
-            print_json(&plan)?;
-        } else {
-            print(&planned(&plan));
-        }
+        output(json, &plan, || planned(&plan))?;
         return Ok(if plan.obstacle.is_none() { Exit::Done } else { Exit::Failed });
     }
     // For the active configuration, the last line says enough.
@@ -186,21 +184,13 @@ async fn apply_to(
     wish.dry_run = false;
     let answer: Answer<ConfiguredBody> =
         reach.client.put_json_over("/v1/config", &wish, &condition).await.map_err(unsettled)?;
-    if json {
-        print_json(&answer.body)?;
-    } else {
-        print(&done(&answer.body, plan.in_force));
-    }
+    output(json, &answer.body, || done(&answer.body, plan.in_force))?;
     Ok(Exit::Done)
 }
 
 fn unsettled(error: ApiError) -> Failure {
-    let ApiError::UnknownOutcome { why, .. } = error else { return error.into() };
-    Failure {
-        exit: Exit::Unknown,
-        what: format!("{why}: the configuration may or may not be active"),
-        next: "`biplane config show --list` shows it; it is safe to repeat the command".to_owned(),
-    }
+    let next = "`biplane config show --list` shows it; it is safe to repeat the command";
+    Failure::in_doubt(error, "the configuration may or may not be active", next)
 }
 
 /// `before`: whether it was active before the command.

@@ -10,9 +10,8 @@ use super::freeze::{in_ms, span};
 use super::reach::Reach;
 use super::render::{Table, millis, printable};
 use super::show::comparison::labelled;
-use super::{Context, block_on, print, print_json, show, typed};
-use crate::edge::api::client::{Answer, ApiError};
-use crate::edge::api::{DrillBegun, DrillBody, ReasonBody};
+use super::{Context, block_on, output, print, print_json, show, typed};
+use crate::edge::api::{DrillBegun, DrillBody};
 use crate::kernel::controller::{DrillPlan, DrillReport};
 use crate::kernel::domain::{DrillId, GroupName, PlaneName, RuleName, Verdict};
 use crate::kernel::drill::{Drill, DrillKind, State};
@@ -133,11 +132,7 @@ pub(super) fn run(command: DrillCommand, context: &Context) -> Result<Exit, Fail
         DrillCommand::Start(args) => block_on(start(&reach, args, json))?,
         DrillCommand::Status(which) => {
             let report = block_on(one(&reach, &which))??;
-            if json {
-                print_json(&report.drill)?
-            } else {
-                print(&(words(&report.drill) + &waits(&report)))
-            }
+            output(json, &report.drill, || words(&report.drill) + &waits(&report))?;
             reach.shown()
         }
         DrillCommand::Report(ReportArgs { which, html }) => {
@@ -156,11 +151,7 @@ pub(super) fn run(command: DrillCommand, context: &Context) -> Result<Exit, Fail
         DrillCommand::List(args) => {
             let mut drills: Vec<Drill> = block_on(reach.show("/v1/drills"))??;
             drills.retain(|drill| args.group.as_ref().is_none_or(|group| drill.group == *group));
-            if json {
-                print_json(&drills)?
-            } else {
-                print(&table(&drills))
-            }
+            output(json, &drills, || table(&drills))?;
             reach.shown()
         }
     }
@@ -171,13 +162,8 @@ async fn plan(reach: &Reach, args: PlanArgs, json: bool) -> Result<Exit, Failure
     let overrides = overrides.into_iter().collect();
     let (goal_ms, stay_ms, dry_run, reason) = (None, in_ms(stay), true, String::new());
     let body = DrillBody { group, kind, goal_ms, stay_ms, overrides, dry_run, reason };
-    let Answer { body: plan, .. } =
-        reach.client.post_json::<_, DrillPlan>("/v1/drills", &body, None).await?;
-    if json {
-        print_json(&plan)?;
-    } else {
-        print(&plan_words(&plan));
-    }
+    let plan = reach.client.post_json::<_, DrillPlan>("/v1/drills", &body, None).await?.body;
+    output(json, &plan, || plan_words(&plan))?;
     Ok(if plan.obstacles.is_empty() { Exit::Done } else { Exit::Failed })
 }
 
@@ -207,7 +193,8 @@ async fn start(reach: &Reach, args: StartArgs, json: bool) -> Result<Exit, Failu
     let (goal_ms, stay_ms, dry_run) = (in_ms(goal), in_ms(stay), false);
     let body = DrillBody { group, kind, goal_ms, stay_ms, overrides, dry_run, reason };
     let sent = reach.client.post_json::<_, DrillBegun>("/v1/drills", &body, None).await;
-    let DrillBegun { drill, url } = sent.map_err(|error| unsettled(error, "list"))?.body;
+    let DrillBegun { drill, url } =
+        sent.map_err(|error| Failure::unsettled(error, &check_with("list")))?.body;
     if no_wait {
         // One that was refused is over already.
         let path = format!("/v1/drills/{drill}");
@@ -216,11 +203,8 @@ async fn start(reach: &Reach, args: StartArgs, json: bool) -> Result<Exit, Failu
         {
             return ended(&drill);
         }
-        if json {
-            print_json(&DrillBegun { drill, url: reach.url(&url) })?;
-        } else {
-            print(&format!("drill {drill} started: biplane drill status {drill}\n"));
-        }
+        let begun = DrillBegun { drill, url: reach.url(&url) };
+        output(json, &begun, || format!("drill {drill} started: biplane drill status {drill}\n"))?;
         return Ok(Exit::Done);
     }
     let drill = until_ended(reach, drill, json).await?;
@@ -324,8 +308,7 @@ async fn abort(reach: &Reach, args: AbortArgs, json: bool) -> Result<Exit, Failu
         None => the_live_one(reach).await?,
     };
     let path = format!("/v1/drills/{id}/abort");
-    let sent = reach.client.post_json::<_, ()>(&path, &ReasonBody { reason }, None).await;
-    let _: Answer<()> = sent.map_err(|error| unsettled(error, &format!("status {id}")))?;
+    reach.order(&path, &reason, &check_with(&format!("status {id}"))).await?;
     let drill = until_ended(reach, id, json).await?;
     if json {
         print_json(&drill)?;
@@ -351,15 +334,9 @@ async fn the_live_one(reach: &Reach) -> Result<DrillId, Failure> {
     }
 }
 
-fn unsettled(error: ApiError, shown_by: &str) -> Failure {
-    let ApiError::UnknownOutcome { why, .. } = error else { return error.into() };
-    Failure {
-        exit: Exit::Unknown,
-        what: format!("{why}: the request may or may not have taken effect"),
-        next: format!(
-            "`biplane drill {shown_by}` shows it; a group can only have one drill at a time"
-        ),
-    }
+/// The next step if the outcome of a request is unknown.
+fn check_with(verb: &str) -> String {
+    format!("`biplane drill {verb}` shows it; a group can only have one drill at a time")
 }
 
 /// The next event that a running drill waits for.
@@ -423,11 +400,7 @@ fn table(drills: &[Drill]) -> String {
             drill.why.to_string(),
         ]);
     }
-    if table.is_empty() {
-        return "no drill has run yet: `biplane drill plan GROUP` shows what one would do\n"
-            .to_owned();
-    }
-    table.render()
+    table.render_or("no drill has run yet: `biplane drill plan GROUP` shows what one would do")
 }
 
 #[cfg(test)]

@@ -6,14 +6,16 @@ use super::exit::{Exit, Failure};
 use super::follow::{self, Followed};
 use super::reach::Reach;
 use super::render::printable;
-use super::{Context, block_on, print, print_json, typed};
-use crate::edge::api::client::{Answer, ApiError};
-use crate::edge::api::{EvacuateBody, EvacuationBegun, EvacuationPlan, ReasonBody};
+use super::{Context, block_on, output, print, typed};
+use crate::edge::api::{EvacuateBody, EvacuationBegun, EvacuationPlan};
 use crate::kernel::domain::{EvacuationId, GroupName, PlaneName};
 use crate::kernel::ledger::Evacuation;
 
 /// Time between two requests about a running evacuation.
 const EVERY: Duration = Duration::from_millis(200);
+/// The next step if the outcome of a request is unknown.
+const CHECK: &str = "`biplane evacuate` shows the last evacuation; only one runs at a time";
+
 /// Arguments of `biplane evacuate`.
 #[derive(Clone, Debug, clap::Args)]
 pub struct EvacuateArgs {
@@ -45,45 +47,35 @@ pub(super) fn run(args: EvacuateArgs, context: &Context) -> Result<Exit, Failure
 async fn follow(reach: &Reach, args: EvacuateArgs, json: bool) -> Result<Exit, Failure> {
     let EvacuateArgs { plane, at_once, reason, dry_run, no_wait, abort } = args;
     if abort {
-        let path = "/v1/evacuations/abort";
-        let sent = reach
-            .client
-            .post_json::<_, ()>(path, &ReasonBody { reason: reason.clone() }, None)
-            .await;
-        let _: Answer<()> = sent.map_err(unsettled)?;
+        reach.order("/v1/evacuations/abort", &reason, CHECK).await?;
     }
     let Some(plane) = plane else {
         let kept: Vec<Evacuation> = reach.client.get_json("/v1/evacuations").await?;
         let next = "name the plane to evacuate: biplane evacuate PLANE";
         let last =
             kept.first().ok_or_else(|| Failure::failed("no plane has been evacuated yet", next))?;
-        return show(last, json);
+        output(json, last, || words(last))?;
+        return Ok(Exit::Done);
     };
     let path = format!("/v1/planes/{plane}/evacuate");
     let body = EvacuateBody { at_once, dry_run, reason };
     if dry_run {
         let plan = reach.client.post_json::<_, EvacuationPlan>(&path, &body, None).await?.body;
-        if json {
-            print_json(&plan)?;
-        } else {
-            print(&plan_words(&plan));
-        }
+        output(json, &plan, || plan_words(&plan))?;
         let free = plan.stay.is_empty() && plan.obstacles.is_empty();
         return Ok(if free { Exit::Done } else { Exit::Failed });
     }
     let sent = reach.client.post_json::<_, EvacuationBegun>(&path, &body, None).await;
-    let EvacuationBegun { evacuation, url } = sent.map_err(unsettled)?.body;
+    let EvacuationBegun { evacuation, url } =
+        sent.map_err(|error| Failure::unsettled(error, CHECK))?.body;
     if no_wait {
-        if json {
-            print_json(&EvacuationBegun { evacuation, url: reach.url(&url) })?;
-        } else {
-            print(&format!("{evacuation} started: `biplane evacuate` shows it\n"));
-        }
+        let begun = EvacuationBegun { evacuation, url: reach.url(&url) };
+        output(json, &begun, || format!("{evacuation} started: `biplane evacuate` shows it\n"))?;
         return Ok(Exit::Done);
     }
     let last = until_over(reach, evacuation, json).await?;
     let stay = last.left.len();
-    show(&last, json)?;
+    output(json, &last, || words(&last))?;
     if stay == 0 {
         return Ok(Exit::Done);
     }
@@ -132,24 +124,6 @@ fn plan_words(plan: &EvacuationPlan) -> String {
         }
     }
     text
-}
-
-fn unsettled(error: ApiError) -> Failure {
-    let ApiError::UnknownOutcome { why, .. } = error else { return error.into() };
-    Failure {
-        exit: Exit::Unknown,
-        what: format!("{why}: the request may or may not have taken effect"),
-        next: "`biplane evacuate` shows the last evacuation; only one runs at a time".to_owned(),
-    }
-}
-
-fn show(it: &Evacuation, json: bool) -> Result<Exit, Failure> {
-    if json {
-        print_json(it)?;
-    } else {
-        print(&words(it));
-    }
-    Ok(Exit::Done)
 }
 
 fn words(it: &Evacuation) -> String {

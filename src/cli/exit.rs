@@ -115,6 +115,17 @@ impl Failure {
         Self { exit: Exit::Usage, what: what.into(), next: next.into() }
     }
 
+    /// The error of a request that changes something. `next` is the next step if its outcome is unknown.
+    pub(super) fn unsettled(error: ApiError, next: &str) -> Self {
+        Self::in_doubt(error, "the request may or may not have taken effect", next)
+    }
+
+    /// The same, with other words for what is unknown.
+    pub(super) fn in_doubt(error: ApiError, doubt: &str, next: &str) -> Self {
+        let ApiError::UnknownOutcome { why, .. } = error else { return error.into() };
+        Self { exit: Exit::Unknown, what: format!("{why}: {doubt}"), next: next.to_owned() }
+    }
+
     /// For standard error.
     pub fn render(&self, json: bool) -> String {
         if !json {

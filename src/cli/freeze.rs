@@ -7,8 +7,7 @@ use biplane_wire::Encode;
 use super::exit::{Exit, Failure};
 use super::reach::Reach;
 use super::render::duration;
-use super::{Context, block_on, print, print_json, typed};
-use crate::edge::api::client::{Answer, ApiError};
+use super::{Context, block_on, output, print, print_json, typed};
 use crate::edge::api::{DrainBody, FreezeBody};
 use crate::kernel::controller::Status;
 use crate::kernel::domain::{GroupName, PlaneName, whole_ms};
@@ -217,24 +216,11 @@ fn set<B: serde::Serialize + Encode + Sync>(
 ) -> Result<Exit, Failure> {
     let reach = Reach::open(&context.shared)?;
     let sent = block_on(reach.client.post_json::<_, ()>(path, body, None))?;
-    let _: Answer<()> = sent.map_err(unsettled)?;
-    if context.shared.json {
-        print_json(body)?;
-    } else {
-        print(told);
-    }
+    let next =
+        "`biplane status` shows freezes and excluded planes; it is safe to repeat the command";
+    sent.map_err(|error| Failure::unsettled(error, next))?;
+    output(context.shared.json, body, || told.to_owned())?;
     Ok(Exit::Done)
-}
-
-fn unsettled(error: ApiError) -> Failure {
-    let ApiError::UnknownOutcome { why, .. } = error else { return error.into() };
-    Failure {
-        exit: Exit::Unknown,
-        what: format!("{why}: the request may or may not have taken effect"),
-        next:
-            "`biplane status` shows freezes and excluded planes; it is safe to repeat the command"
-                .to_owned(),
-    }
 }
 
 #[cfg(test)]

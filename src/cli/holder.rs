@@ -3,8 +3,6 @@
 use super::exit::{Exit, Failure};
 use super::reach::Reach;
 use super::{Context, block_on, print, print_json, typed};
-use crate::edge::api::ReasonBody;
-use crate::edge::api::client::{Answer, ApiError};
 use crate::kernel::domain::HolderName;
 
 /// Commands on agents.
@@ -24,26 +22,9 @@ pub enum HolderCommand {
 pub(super) fn run(command: HolderCommand, context: &Context) -> Result<Exit, Failure> {
     let HolderCommand::Remove { name, reason } = command;
     let reach = Reach::open(&context.shared)?;
-    block_on(remove(&reach, &name, reason, context.shared.json))?
-}
-
-async fn remove(
-    reach: &Reach,
-    name: &HolderName,
-    reason: String,
-    json: bool,
-) -> Result<Exit, Failure> {
     let path = format!("/v1/holders/{name}/remove");
-    let sent = reach.client.post_json::<_, ()>(&path, &ReasonBody { reason }, None).await;
-    let _: Answer<()> = sent.map_err(|error| match error {
-        ApiError::UnknownOutcome { why, .. } => Failure {
-            exit: Exit::Unknown,
-            what: format!("{why}: the request may or may not have taken effect"),
-            next: "it is safe to repeat the command".to_owned(),
-        },
-        error => error.into(),
-    })?;
-    if json {
+    block_on(reach.order(&path, &reason, "it is safe to repeat the command"))??;
+    if context.shared.json {
         print_json(&serde_json::json!({ "removed": name }))?;
     } else {
         print(&format!(

@@ -432,6 +432,15 @@ fn say_what_was_lost(exit: Exit, json: bool) -> Exit {
     if exit == Exit::Done { failure.exit } else { exit }
 }
 
+/// Prints the value for `--json`, or else the text.
+fn output<T: Serialize>(json: bool, value: &T, text: impl Fn() -> String) -> Result<(), Failure> {
+    if json {
+        return print_json(value);
+    }
+    print(&text());
+    Ok(())
+}
+
 /// Prints one JSON value and a line feed.
 fn print_json<T: Serialize>(value: &T) -> Result<(), Failure> {
     let mut text = serde_json::to_string_pretty(value)

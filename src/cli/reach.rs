@@ -13,6 +13,7 @@ use super::exit::{Exit, Failure};
 use super::known_generation::KnownGeneration;
 use crate::config::limits::FILE;
 use crate::config::{Credential, Faults, parse_client, text_of};
+use crate::edge::api::ReasonBody;
 use crate::edge::api::client::{ApiClient, ApiError};
 use crate::edge::identity::{Trust, api_client_tls, certified_client_tls};
 use crate::kernel::domain::Address;
@@ -97,6 +98,13 @@ impl Reach {
     /// The end of a command that only shows data.
     pub(super) fn shown(mut self) -> Result<Exit, Failure> {
         self.old.take().map_or(Ok(Exit::Done), Err)
+    }
+
+    /// Sends a command whose body is only a reason. `next` is the next step if its outcome is unknown.
+    pub(super) async fn order(&self, path: &str, reason: &str, next: &str) -> Result<(), Failure> {
+        let body = ReasonBody { reason: reason.to_owned() };
+        let sent = self.client.post_json::<_, ()>(path, &body, None).await;
+        sent.map(drop).map_err(|error| Failure::unsettled(error, next))
     }
 
     /// Each controller by itself.

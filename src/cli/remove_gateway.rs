@@ -4,7 +4,6 @@ use super::exit::{Exit, Failure};
 use super::reach::Reach;
 use super::{Context, block_on, print, print_json};
 use crate::edge::api::ReasonBody;
-use crate::edge::api::client::{Answer, ApiError};
 use crate::kernel::domain::GatewayName;
 
 /// Commands on gateways.
@@ -38,14 +37,8 @@ async fn remove(
 ) -> Result<(), Failure> {
     let path = format!("/v1/gateways/{name}/remove");
     let sent = reach.client.post_json::<_, ()>(&path, &ReasonBody { reason }, None).await;
-    let _: Answer<()> = sent.map_err(|error| match error {
-        ApiError::UnknownOutcome { why, .. } => Failure {
-            exit: Exit::Unknown,
-            what: format!("{why}: gateway {name} may or may not have been removed"),
-            next: "it is safe to repeat the command".to_owned(),
-        },
-        error => error.into(),
-    })?;
+    let doubt = format!("gateway {name} may or may not have been removed");
+    sent.map_err(|error| Failure::in_doubt(error, &doubt, "it is safe to repeat the command"))?;
     if json {
         print_json(&serde_json::json!({ "removed": name }))
     } else {

@@ -33,6 +33,11 @@ impl Table {
         self.rows.len() <= 1
     }
 
+    /// The table, or this line if it is empty.
+    pub(super) fn render_or(&self, empty: &str) -> String {
+        if self.is_empty() { format!("{empty}\n") } else { self.render() }
+    }
+
     /// The table as lines, each ended by a line feed.
     pub(super) fn render(&self) -> String {
         let columns = self.rows.iter().map(Vec::len).max().unwrap_or(0);

@@ -8,9 +8,8 @@ use super::freeze::{in_ms, span};
 use super::reach::Reach;
 use super::render::{Table, micros, printable};
 use super::show::comparison::labelled;
-use super::{Context, block_on, print, print_json, typed};
-use crate::edge::api::client::{Answer, ApiError};
-use crate::edge::api::{ReasonBody, ShiftBegun, ShiftBody};
+use super::{Context, block_on, output, print, print_json, typed};
+use crate::edge::api::{ShiftBegun, ShiftBody};
 use crate::kernel::controller::{ShiftPlan, ShiftReport, SoFar};
 use crate::kernel::domain::{GroupName, ShiftId, Verdict};
 use crate::kernel::shift::{Found, Rung, Seen, Shift, State};
@@ -129,20 +128,12 @@ pub(super) fn run(command: ShiftCommand, context: &Context) -> Result<Exit, Fail
             }
             let path = format!("/v1/shifts/{which}");
             let report: ShiftReport = block_on(reach.show(&path))??;
-            if json {
-                print_json(&report)?;
-            } else {
-                print(&words(&report.shift, report.so_far.as_ref()));
-            }
+            output(json, &report, || words(&report.shift, report.so_far.as_ref()))?;
             reach.shown()
         }
         ShiftCommand::List => {
             let shifts: Vec<Shift> = block_on(reach.show("/v1/shifts"))??;
-            if json {
-                print_json(&shifts)?;
-            } else {
-                print(&table(&shifts));
-            }
+            output(json, &shifts, || table(&shifts))?;
             reach.shown()
         }
         ShiftCommand::Pause(args) => block_on(steer(&reach, args, "pause", json))?,
@@ -167,13 +158,8 @@ async fn plan(reach: &Reach, args: PlanArgs, json: bool) -> Result<Exit, Failure
     let (bake_ms, answers, reason) = (None, None, String::new());
     let (admit_permille, trial, dry_run) = (None, false, true);
     let body = ShiftBody { group, steps, bake_ms, answers, admit_permille, trial, dry_run, reason };
-    let Answer { body: plan, .. } =
-        reach.client.post_json::<_, ShiftPlan>("/v1/shifts", &body, None).await?;
-    if json {
-        print_json(&plan)?;
-    } else {
-        print(&plan_words(&plan));
-    }
+    let plan = reach.client.post_json::<_, ShiftPlan>("/v1/shifts", &body, None).await?.body;
+    output(json, &plan, || plan_words(&plan))?;
     Ok(if plan.obstacles.is_empty() { Exit::Done } else { Exit::Failed })
 }
 
@@ -203,7 +189,8 @@ async fn start(reach: &Reach, args: StartArgs, json: bool) -> Result<Exit, Failu
     let (bake_ms, dry_run) = (in_ms(bake), false);
     let body = ShiftBody { group, steps, bake_ms, answers, admit_permille, trial, dry_run, reason };
     let sent = reach.client.post_json::<_, ShiftBegun>("/v1/shifts", &body, None).await;
-    let ShiftBegun { shift: id, url } = sent.map_err(|error| unsettled(error, "list"))?.body;
+    let ShiftBegun { shift: id, url } =
+        sent.map_err(|error| Failure::unsettled(error, &check_with("list")))?.body;
     if no_wait {
         // One that was refused is over already.
         let shift = reach.client.get_json::<Shift>(&format!("/v1/shifts/{id}")).await;
@@ -212,11 +199,8 @@ async fn start(reach: &Reach, args: StartArgs, json: bool) -> Result<Exit, Failu
         {
             return ended(&shift);
         }
-        if json {
-            print_json(&ShiftBegun { shift: id, url: reach.url(&url) })?;
-        } else {
-            print(&format!("shift {id} started: biplane shift status {id}\n"));
-        }
+        let begun = ShiftBegun { shift: id, url: reach.url(&url) };
+        output(json, &begun, || format!("shift {id} started: biplane shift status {id}\n"))?;
         return Ok(Exit::Done);
     }
     let shift = until_it_rests(reach, id, json).await?;
@@ -282,14 +266,9 @@ async fn steer(reach: &Reach, args: SteerArgs, what: &str, json: bool) -> Result
         None => the_live_one(reach, what).await?,
     };
     let path = format!("/v1/shifts/{id}/{what}");
-    let sent = reach.client.post_json::<_, ()>(&path, &ReasonBody { reason }, None).await;
-    let _: Answer<()> = sent.map_err(|error| unsettled(error, &format!("status {id}")))?;
+    reach.order(&path, &reason, &check_with(&format!("status {id}"))).await?;
     let shift: Shift = reach.client.get_json(&format!("/v1/shifts/{id}")).await?;
-    if json {
-        print_json(&shift)?;
-    } else {
-        print(&news(&shift));
-    }
+    output(json, &shift, || news(&shift))?;
     Ok(Exit::Done)
 }
 
@@ -312,15 +291,9 @@ async fn the_live_one(reach: &Reach, what: &str) -> Result<ShiftId, Failure> {
     }
 }
 
-fn unsettled(error: ApiError, shown_by: &str) -> Failure {
-    let ApiError::UnknownOutcome { why, .. } = error else { return error.into() };
-    Failure {
-        exit: Exit::Unknown,
-        what: format!("{why}: the request may or may not have taken effect"),
-        next: format!(
-            "`biplane shift {shown_by}` shows it; a group can only have one shift at a time"
-        ),
-    }
+/// The next step if the outcome of a request is unknown.
+fn check_with(verb: &str) -> String {
+    format!("`biplane shift {verb}` shows it; a group can only have one shift at a time")
 }
 
 fn words(shift: &Shift, so_far: Option<&SoFar>) -> String {
@@ -389,11 +362,7 @@ fn table(shifts: &[Shift]) -> String {
             why.to_string(),
         ]);
     }
-    if table.is_empty() {
-        return "no shift has run yet: `biplane shift plan GROUP` shows what one would do\n"
-            .to_owned();
-    }
-    table.render()
+    table.render_or("no shift has run yet: `biplane shift plan GROUP` shows what one would do")
 }
 
 #[cfg(test)]

@@ -4,7 +4,7 @@ use std::io::IsTerminal as _;
 use std::time::Duration;
 
 use super::exit::{Exit, Failure};
-use super::{Context, block_on, print, print_json, reach, show};
+use super::{Context, block_on, output, print, reach, show};
 use crate::kernel::controller::Status;
 
 /// Arguments.
@@ -42,10 +42,6 @@ pub(super) fn run(args: &StatusArgs, context: &Context) -> Result<Exit, Failure>
 fn once(args: &StatusArgs, context: &Context) -> Result<Exit, Failure> {
     let reach = reach::Reach::open(&context.shared)?;
     let (status, refused) = block_on(reach.read::<Status>("/v1/status", args.stale))??;
-    if context.shared.json {
-        print_json(&status)?;
-    } else {
-        print(&show::status(&status));
-    }
+    output(context.shared.json, &status, || show::status(&status))?;
     refused.map_or(Ok(Exit::Done), Err)
 }

@@ -7,7 +7,7 @@ use serde::Serialize;
 use super::exit::{Exit, Failure};
 use super::follow::{self, Ended};
 use super::reach::Reach;
-use super::{Context, approvals, block_on, print, print_json, render, show, typed};
+use super::{Context, approvals, block_on, output, print, print_json, render, show, typed};
 use crate::edge::api::client::{Answer, ApiError};
 use crate::edge::api::{AcceptedBody, AskedBody, CertifyBody, SwitchBody};
 use crate::kernel::controller::{GroupStatus, Plan, SwitchKind, SwitchoverRecord};
@@ -112,16 +112,8 @@ async fn certify(
             format!("if the service runs on no host of {fenced}, use --certify-fenced {fenced}"),
         ));
     }
-    let AskedBody { ask, url } = sent
-        .map_err(|error| match error {
-            ApiError::UnknownOutcome { why, .. } => Failure {
-                exit: Exit::Unknown,
-                what: format!("{why}: the request may or may not have taken effect"),
-                next: "`biplane pending` shows it; it is safe to repeat the command".to_owned(),
-            },
-            error => error.into(),
-        })?
-        .body;
+    let next = "`biplane pending` shows it; it is safe to repeat the command";
+    let AskedBody { ask, url } = sent.map_err(|error| Failure::unsettled(error, next))?.body;
     let json = context.shared.json;
     if !json {
         print(&awaits_approval(&ask));
@@ -159,11 +151,7 @@ async fn switch(args: SwitchArgs, context: &Context, reach: &Reach) -> Result<Ex
     };
     if args.dry_run {
         let plan: Answer<Plan> = reach.client.post_json(&path, &body, None).await?;
-        if json {
-            print_json(&plan.body)?
-        } else {
-            print(&show::plan(&plan.body))
-        }
+        output(json, &plan.body, || show::plan(&plan.body))?;
         return Ok(if plan.body.obstacles.is_empty() { Exit::Done } else { Exit::Failed });
     }
     if args.with_approval {

@@ -2,9 +2,8 @@
 
 use super::exit::{Exit, Failure};
 use super::reach::Reach;
-use super::{Context, block_on, print, print_json};
+use super::{Context, block_on, output};
 use crate::edge::api::InterveneBody;
-use crate::edge::api::client::{Answer, ApiError};
 use crate::kernel::controller::SwitchoverRecord;
 use crate::kernel::domain::SwitchoverId;
 use crate::kernel::switchover::{AcceptedLoss, Intervention};
@@ -81,20 +80,9 @@ async fn intervene(
     let body = InterveneBody { accept_loss: loss, reason: args.reason.clone() };
     let path = format!("/v1/switchovers/{id}/{what}");
     let sent = reach.client.post_json::<_, ()>(&path, &body, None).await;
-    let _: Answer<()> = sent.map_err(|error| unsettled(error, &id))?;
-    if json {
-        print_json(&serde_json::json!({ "switchover": id, "done": what }))?;
-    } else {
-        print(&format!("{id}: {what}: follow it with `biplane explain {id}`\n"));
-    }
+    let next = format!("`biplane explain {id}` shows it; check it before you repeat the command");
+    sent.map_err(|error| Failure::unsettled(error, &next))?;
+    let value = serde_json::json!({ "switchover": id, "done": what });
+    output(json, &value, || format!("{id}: {what}: follow it with `biplane explain {id}`\n"))?;
     Ok(Exit::Done)
-}
-
-fn unsettled(error: ApiError, id: &str) -> Failure {
-    let ApiError::UnknownOutcome { why, .. } = error else { return error.into() };
-    Failure {
-        exit: Exit::Unknown,
-        what: format!("{why}: the request may or may not have taken effect"),
-        next: format!("`biplane explain {id}` shows it; check it before you repeat the command"),
-    }
 }

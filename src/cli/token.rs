@@ -6,8 +6,8 @@ use serde::Serialize;
 use super::exit::{Exit, Failure};
 use super::reach::Reach;
 use super::render::Table;
-use super::{Context, block_on, print, print_json, say, typed};
-use crate::edge::api::client::{Answer, ApiError};
+use super::{Context, block_on, output, print, print_json, say, typed};
+use crate::edge::api::client::ApiError;
 use crate::edge::api::{NewToken, TokenShown};
 use crate::edge::identity::new_token;
 use crate::kernel::domain::{AccessRole, GroupName, PrincipalName, SortedMap, WallTime};
@@ -61,7 +61,7 @@ pub(super) fn run(command: TokenCommand, context: &Context) -> Result<Exit, Fail
             let groups = groups.into_iter().collect();
             let body = NewToken { name, role, groups, hash, expires: Some(expires) };
             let sent = block_on(reach.client.post_json::<_, ()>("/v1/tokens", &body, None))?;
-            let _: Answer<()> = sent.map_err(unsettled)?;
+            sent.map_err(unsettled)?;
             if context.shared.json {
                 print_json(&Made { name: &body.name, role, token: &token, expires })?;
             } else {
@@ -75,11 +75,7 @@ pub(super) fn run(command: TokenCommand, context: &Context) -> Result<Exit, Fail
         TokenCommand::List => {
             let tokens: SortedMap<PrincipalName, TokenShown> =
                 block_on(reach.client.get_json("/v1/tokens"))??;
-            if context.shared.json {
-                print_json(&tokens)?;
-            } else {
-                print(&listed(&tokens));
-            }
+            output(context.shared.json, &tokens, || listed(&tokens))?;
         }
         TokenCommand::Revoke { name } => {
             let tokens: SortedMap<PrincipalName, TokenShown> =
@@ -108,13 +104,8 @@ pub(super) fn in_days(days: u16) -> WallTime {
 }
 
 fn unsettled(error: ApiError) -> Failure {
-    let ApiError::UnknownOutcome { why, .. } = error else { return error.into() };
-    Failure {
-        exit: Exit::Unknown,
-        what: format!("{why}: the request may or may not have taken effect"),
-        next: "check `biplane token list`, and revoke a token that was created but not shown"
-            .to_owned(),
-    }
+    let next = "check `biplane token list`, and revoke a token that was created but not shown";
+    Failure::unsettled(error, next)
 }
 
 fn listed(tokens: &SortedMap<PrincipalName, TokenShown>) -> String {
@@ -132,11 +123,8 @@ fn listed(tokens: &SortedMap<PrincipalName, TokenShown>) -> String {
                 .map_or_else(|| "no".to_owned(), |done| format!("by {} at {}", done.by, done.at)),
         ]);
     }
-    if table.is_empty() {
-        return "no stored tokens; tokens in the controllers' own `tokens` files are not listed\n"
-            .to_owned();
-    }
-    table.render()
+    table
+        .render_or("no stored tokens; tokens in the controllers' own `tokens` files are not listed")
 }
 
 /// Year, month and day of a time in UTC.

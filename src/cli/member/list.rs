@@ -4,18 +4,15 @@ use super::follow::CHANGES;
 use crate::cli::exit::{Exit, Failure};
 use crate::cli::reach::Reach;
 use crate::cli::render::{self, Table};
-use crate::cli::{Context, block_on, print, print_json};
+use crate::cli::{Context, block_on, output};
 use crate::kernel::controller::{MemberChanges, MemberStatus};
 
 pub(super) fn run(reach: Reach, context: &Context) -> Result<Exit, Failure> {
     let (members, changes): (Vec<MemberStatus>, MemberChanges) = block_on(async {
         Ok::<_, Failure>((reach.show("/v1/members").await?, reach.show(CHANGES).await?))
     })??;
-    if context.shared.json {
-        print_json(&serde_json::json!({ "members": members, "changes": changes }))?;
-    } else {
-        print(&listed(&members, &changes));
-    }
+    let value = serde_json::json!({ "members": members, "changes": changes });
+    output(context.shared.json, &value, || listed(&members, &changes))?;
     reach.shown()
 }
 

@@ -8,8 +8,8 @@ use super::policy::{self, Setting, setting};
 use super::{no_journal, quietly, unreadable};
 use crate::cli::config::lines;
 use crate::cli::exit::{Exit, Failure};
+use crate::cli::output;
 use crate::cli::render::{Table, millis, printable, wrapped};
-use crate::cli::{print, print_json};
 use crate::kernel::domain::Order as _;
 use crate::kernel::domain::WallTime;
 use crate::twin::what_if::{Comparison, Course, Error, Recording, compare};
@@ -58,11 +58,7 @@ pub(super) fn run(journal: &Path, args: &WhatIfArgs, json: bool) -> Result<Exit,
     let (text, cluster) = file.unwrap_or_else(|| policy::recorded(&recording));
     let policy = policy::changed(&text, cluster, &args.set)?;
     let comparison = compare(&recording, &policy, args.approve_after).map_err(failure)?;
-    if json {
-        print_json(&comparison)?;
-    } else {
-        print(&self::text(&comparison));
-    }
+    output(json, &comparison, || self::text(&comparison))?;
     Ok(Exit::Done)
 }
 

@@ -4,8 +4,8 @@ use serde::Serialize;
 
 use super::SimulateArgs;
 use crate::cli::exit::{Exit, Failure};
+use crate::cli::output;
 use crate::cli::render::{Table, wrapped};
-use crate::cli::{print, print_json};
 use crate::kernel::domain::SortedMap;
 use crate::sim::campaign::spread;
 use crate::sim::comparison::{Kind, Mistake, Outcome, calm_day, with_faults};
@@ -68,11 +68,7 @@ pub(super) fn run(args: &SimulateArgs, json: bool) -> Result<Exit, Failure> {
         calm_days,
         false_alarms: calm.mistakes,
     };
-    if json {
-        print_json(&report)?;
-    } else {
-        print(&report.text());
-    }
+    output(json, &report, || report.text())?;
     Ok(if report.passed() { Exit::Done } else { Exit::Failed })
 }
 

@@ -8,7 +8,6 @@ use super::exit::{Exit, Failure};
 use super::reach::Reach;
 use super::{Context, backup, block_on, print, print_json};
 use crate::edge::api::FinishBody;
-use crate::edge::api::client::ApiError;
 use crate::kernel::controller::UpgradeStatus;
 use crate::kernel::domain::MemberName;
 
@@ -70,14 +69,8 @@ async fn finish(
         written = Some(file);
         let body = FinishBody { ruleset, lost: lost.into_iter().collect() };
         let sent = reach.client.post_json::<_, ()>("/v1/upgrade/finish", &body, None).await;
-        sent.map_err(|error| match error {
-            ApiError::UnknownOutcome { why, .. } => Failure {
-                exit: Exit::Unknown,
-                what: format!("{why}: the ruleset may or may not have been raised"),
-                next: "it is safe to repeat the command".to_owned(),
-            },
-            error => error.into(),
-        })?;
+        let doubt = "the ruleset may or may not have been raised";
+        sent.map_err(|error| Failure::in_doubt(error, doubt, "it is safe to repeat the command"))?;
     }
     if json {
         print_json(&serde_json::json!({ "ruleset": ruleset, "backup": written }))?;
