@@ -2,21 +2,19 @@
 //! a watcher that moves to another node goes on where it was: no gap, no repeat.
 
 use std::collections::VecDeque;
-use std::convert::Infallible;
 use std::sync::Arc;
 use std::time::Instant;
 
 use axum::Extension;
-use axum::body::Body;
 use axum::extract::{FromRequestParts, Query, State};
 use axum::http::HeaderMap;
 use axum::http::request::Parts;
 use axum::response::Response;
 use biplane_wire::{Decode, Encode, json};
 use bytes::Bytes;
-use futures_util::{Stream, stream};
+use futures_util::stream;
 use tokio::sync::watch;
-use tokio::time::{Interval, MissedTickBehavior};
+use tokio::time::Interval;
 use tokio_util::sync::CancellationToken;
 
 use super::ApiState;
@@ -24,7 +22,7 @@ use super::extract::single;
 use super::limits::Limits;
 use super::listing::{COUNT, Listing, NAME, Parameter, Parameters};
 use super::problem::{Problem, ProblemKind};
-use super::watch::{KEEP_ALIVE, Place, event_stream};
+use super::watch::{KEEP_ALIVE, Place, event_stream, keep_alive};
 use crate::edge::schema::JsonSchema;
 use crate::kernel::controller::{Action, Response as Reply, View};
 use crate::kernel::domain::{EventId, GroupName, Principal};
@@ -162,21 +160,19 @@ pub(super) async fn watch(
     if let Some(last) = last.filter(|last| *last > now) {
         was_given(&state, &principal, last).await?;
     }
-    let mut keep_alive = tokio::time::interval(state.limits.keep_alive);
-    keep_alive.set_missed_tick_behavior(MissedTickBehavior::Delay);
-    keep_alive.reset();
     views.mark_changed();
     let watcher = Watcher {
         views,
         last: last.unwrap_or(now),
         ready: VecDeque::new(),
-        keep_alive,
+        keep_alive: keep_alive(&state.limits),
         limits: state.limits,
         cut_off: None,
         shutdown: state.hub.shutdown(),
         _place: place,
     };
-    Ok(event_stream(Body::from_stream(watcher.stream())))
+    let events = stream::unfold(watcher, |mut it| async move { Some((it.next().await?, it)) });
+    Ok(event_stream(Box::pin(events)))
 }
 
 /// Whether an event of this number can have been told by any node. This one may be behind the one that told it: a
@@ -256,11 +252,5 @@ impl Watcher {
             self.ready.push_back(Bytes::from(format!("event: {kind}\nid: {id}\ndata: {data}\n\n")));
             self.last = event.id;
         }
-    }
-
-    fn stream(self) -> impl Stream<Item = Result<Bytes, Infallible>> {
-        stream::unfold(self, |mut watcher| async move {
-            watcher.next().await.map(|bytes| (Ok(bytes), watcher))
-        })
     }
 }

@@ -1,9 +1,7 @@
 //! `/v1/overview` and its stream. One task renders the overview for all viewers, and rests while there are none.
 
-use std::convert::Infallible;
 use std::sync::Arc;
 
-use axum::body::Body;
 use axum::extract::State;
 use axum::response::Response;
 use biplane_wire::json;
@@ -183,8 +181,6 @@ pub(in crate::edge::api) async fn watch(
     wanted.notify_one();
     metrics::gauge!(CONSOLES).increment(1.0);
     let viewer = Viewer { frames, has: 0, tick: None, end: end.clone(), _place: place };
-    let events = stream::unfold(viewer, |mut viewer| async move {
-        viewer.next().await.map(|bytes| (Ok::<_, Infallible>(bytes), viewer))
-    });
-    Ok(event_stream(Body::from_stream(events)))
+    let events = stream::unfold(viewer, |mut it| async move { Some((it.next().await?, it)) });
+    Ok(event_stream(Box::pin(events)))
 }

@@ -6,6 +6,7 @@
 
 mod follower;
 
+use std::convert::Infallible;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -15,7 +16,7 @@ use axum::http::{HeaderValue, header};
 use axum::response::{IntoResponse as _, Response};
 use biplane_wire::{Decode, Encode};
 use bytes::Bytes;
-use futures_util::{Stream, stream};
+use futures_util::stream::{self, BoxStream, StreamExt as _};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, broadcast, watch};
 use tokio::time::{Interval, MissedTickBehavior};
 use tokio_util::sync::CancellationToken;
@@ -119,22 +120,17 @@ impl Hub {
         // First listen, then look: the table holds whatever was sent before we listened.
         let frames = self.frames.subscribe();
         let (number, table) = self.table(state.backend.as_ref()).await?;
-        let mut keep_alive = tokio::time::interval(limits.keep_alive);
-        keep_alive.set_missed_tick_behavior(MissedTickBehavior::Delay);
-        keep_alive.reset();
         Ok(Watcher {
             first: Some(table),
             number,
             frames,
             serving: self.serving.clone(),
-            keep_alive,
+            keep_alive: keep_alive(limits),
             shutdown: self.shutdown.clone(),
             _place: place,
         })
     }
-}
 
-impl Hub {
     /// The newest table. Just after the start it may still be in the making.
     async fn table(&self, backend: &dyn Backend) -> Result<(u64, Bytes), Problem> {
         let view = backend.view().borrow().clone();
@@ -208,27 +204,30 @@ impl Watcher {
             }
         }
     }
-
-    fn stream(self) -> impl Stream<Item = Result<Bytes, std::convert::Infallible>> {
-        stream::unfold(self, |mut watcher| async move {
-            watcher.next().await.map(|bytes| (Ok(bytes), watcher))
-        })
-    }
 }
 
 /// The handler.
 pub(super) async fn watch(State(state): State<Arc<ApiState>>) -> Result<Response, Problem> {
     let watcher = state.hub.join(&state).await?;
-    Ok(event_stream(Body::from_stream(watcher.stream())))
+    let events = stream::unfold(watcher, |mut it| async move { Some((it.next().await?, it)) });
+    Ok(event_stream(Box::pin(events)))
+}
+
+/// Ticks when a stream has been silent for too long. Whoever sends something resets it.
+pub(super) fn keep_alive(limits: &Limits) -> Interval {
+    let mut interval = tokio::time::interval(limits.keep_alive);
+    interval.set_missed_tick_behavior(MissedTickBehavior::Delay);
+    interval.reset();
+    interval
 }
 
 /// An answer of server-sent events.
-pub(super) fn event_stream(events: Body) -> Response {
+pub(super) fn event_stream(events: BoxStream<'static, Bytes>) -> Response {
     let headers = [
         (header::CONTENT_TYPE, HeaderValue::from_static(MEDIA_TYPE)),
         (header::CACHE_CONTROL, HeaderValue::from_static("no-store")),
         // Nothing follows a watch: its place is free as soon as it ends.
         (header::CONNECTION, HeaderValue::from_static("close")),
     ];
-    (headers, events).into_response()
+    (headers, Body::from_stream(events.map(Ok::<_, Infallible>))).into_response()
 }
