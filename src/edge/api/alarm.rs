@@ -2,16 +2,14 @@
 
 use std::sync::Arc;
 
-use axum::body::Body;
 use axum::extract::State;
-use axum::http::HeaderMap;
 use axum::response::Response;
 use biplane_wire::{Decode, Encode};
 
 use super::ApiState;
 use super::caller::Caller;
 use super::command::{command, out_of_scope, reaches, reaches_known};
-use super::extract::{Named, json_body, reason};
+use super::extract::{Named, Payload, reason};
 use super::limits::BODY_BYTES;
 use super::problem::Problem;
 use super::read::{Seen, no_such};
@@ -55,10 +53,9 @@ pub(super) async fn approve(
     State(state): State<Arc<ApiState>>,
     principal: Caller,
     Named(id): Named,
-    headers: HeaderMap,
-    body: Body,
+    payload: Payload,
 ) -> Result<Response, Problem> {
-    answer(&state, &principal, &id, (&headers, body), true).await
+    answer(&state, &principal, &id, payload, true).await
 }
 
 /// `POST /v1/asks/{id}/deny`.
@@ -66,20 +63,19 @@ pub(super) async fn deny(
     State(state): State<Arc<ApiState>>,
     principal: Caller,
     Named(id): Named,
-    headers: HeaderMap,
-    body: Body,
+    payload: Payload,
 ) -> Result<Response, Problem> {
-    answer(&state, &principal, &id, (&headers, body), false).await
+    answer(&state, &principal, &id, payload, false).await
 }
 
 async fn answer(
     state: &ApiState,
     principal: &Caller,
     id: &str,
-    (headers, body): (&HeaderMap, Body),
+    payload: Payload,
     approve: bool,
 ) -> Result<Response, Problem> {
-    let body: ReasonBody = json_body(headers, body, BODY_BYTES, state.limits.body).await?;
+    let body: ReasonBody = payload.json(BODY_BYTES).await?;
     let none = || no_such("ask", id, "/v1/asks");
     let ask: AskId = id.parse().map_err(|_| none())?;
     reaches_known(state, principal, none, |ledger| Some(ledger.asks().get(&ask)?.group.clone()))?;
@@ -92,10 +88,9 @@ pub(super) async fn acknowledge(
     State(state): State<Arc<ApiState>>,
     principal: Caller,
     Named(id): Named,
-    headers: HeaderMap,
-    body: Body,
+    payload: Payload,
 ) -> Result<Response, Problem> {
-    let body: ReasonBody = json_body(&headers, body, BODY_BYTES, state.limits.body).await?;
+    let body: ReasonBody = payload.json(BODY_BYTES).await?;
     let alarm: AlarmId = id.parse().map_err(|_| no_such("alarm", &id, "/v1/alarms"))?;
     if !principal.groups.is_empty() {
         let view = state.backend.view().borrow().clone();

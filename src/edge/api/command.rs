@@ -2,9 +2,8 @@
 
 use std::sync::Arc;
 
-use axum::body::Body;
 use axum::extract::State;
-use axum::http::{HeaderMap, HeaderValue, StatusCode, header};
+use axum::http::{HeaderValue, StatusCode, header};
 use axum::response::{IntoResponse as _, Response};
 use biplane_wire::{Decode, Encode, json};
 
@@ -13,7 +12,7 @@ use super::alarm::ReasonBody;
 use super::caller::{Caller, reply};
 use super::config::configured;
 use super::drill::begun;
-use super::extract::{Condition, Named, if_match, json_body, reason};
+use super::extract::{Condition, Named, Payload, if_match, reason};
 use super::holder::LeasesBody;
 use super::limits::{BODY_BYTES, REPORT_BYTES, SPAN_MAX_MS};
 use super::problem::{Problem, ProblemKind};
@@ -153,10 +152,9 @@ pub(super) async fn switch(
     State(state): State<Arc<ApiState>>,
     principal: Caller,
     Named(name): Named,
-    headers: HeaderMap,
-    body: Body,
+    payload: Payload,
 ) -> Result<Response, Problem> {
-    let request = read_switch(&state, &principal, &name, (headers, body)).await?;
+    let request = read_switch(&state, &principal, &name, payload).await?;
     command(&state, &principal, Action::Switch(request)).await
 }
 
@@ -165,10 +163,9 @@ pub(super) async fn propose(
     State(state): State<Arc<ApiState>>,
     principal: Caller,
     Named(name): Named,
-    headers: HeaderMap,
-    body: Body,
+    payload: Payload,
 ) -> Result<Response, Problem> {
-    let request = read_switch(&state, &principal, &name, (headers, body)).await?;
+    let request = read_switch(&state, &principal, &name, payload).await?;
     let proposer = principal.role == AccessRole::Proposer;
     let request = SwitchRequest { proposed: true, proposer, ..request };
     command(&state, &principal, Action::Switch(request)).await
@@ -178,12 +175,12 @@ async fn read_switch(
     state: &ApiState,
     principal: &Caller,
     name: &str,
-    (headers, body): (HeaderMap, Body),
+    payload: Payload,
 ) -> Result<SwitchRequest, Problem> {
     let group = group_name(state, name)?;
     reaches(principal, &group)?;
-    let condition = if_match(&headers)?;
-    let body: SwitchBody = json_body(&headers, body, BODY_BYTES, state.limits.body).await?;
+    let condition = if_match(&payload.headers)?;
+    let body: SwitchBody = payload.json(BODY_BYTES).await?;
     let epoch = match condition {
         Condition::Tag(epoch) => Some(epoch),
         Condition::Any | Condition::Absent => body.epoch,
@@ -238,13 +235,11 @@ pub(super) async fn certify(
     State(state): State<Arc<ApiState>>,
     principal: Caller,
     Named(name): Named,
-    headers: HeaderMap,
-    body: Body,
+    payload: Payload,
 ) -> Result<Response, Problem> {
     let group = group_name(&state, &name)?;
     reaches(&principal, &group)?;
-    let CertifyBody { plane, fence, reason: why } =
-        json_body(&headers, body, BODY_BYTES, state.limits.body).await?;
+    let CertifyBody { plane, fence, reason: why } = payload.json(BODY_BYTES).await?;
     let action = Action::Certify { group, plane, fence, reason: reason(why)? };
     command(&state, &principal, action).await
 }
@@ -254,13 +249,12 @@ pub(super) async fn freeze_group(
     State(state): State<Arc<ApiState>>,
     principal: Caller,
     Named(name): Named,
-    headers: HeaderMap,
-    body: Body,
+    payload: Payload,
 ) -> Result<Response, Problem> {
     let group = group_name(&state, &name)?;
     reaches(&principal, &group)?;
     let groups = vec![group];
-    let body: FreezeBody = json_body(&headers, body, BODY_BYTES, state.limits.body).await?;
+    let body: FreezeBody = payload.json(BODY_BYTES).await?;
     let action = freeze(groups, body)?;
     command(&state, &principal, action).await
 }
@@ -269,11 +263,10 @@ pub(super) async fn freeze_group(
 pub(super) async fn freeze_all(
     State(state): State<Arc<ApiState>>,
     principal: Caller,
-    headers: HeaderMap,
-    body: Body,
+    payload: Payload,
 ) -> Result<Response, Problem> {
     unscoped(&principal)?;
-    let body: FreezeBody = json_body(&headers, body, BODY_BYTES, state.limits.body).await?;
+    let body: FreezeBody = payload.json(BODY_BYTES).await?;
     let action = freeze(Vec::new(), body)?;
     command(&state, &principal, action).await
 }
@@ -313,11 +306,9 @@ pub(super) async fn drain(
     State(state): State<Arc<ApiState>>,
     principal: Caller,
     Named(name): Named,
-    headers: HeaderMap,
-    body: Body,
+    payload: Payload,
 ) -> Result<Response, Problem> {
-    let DrainBody { on, reason: why, for_ms } =
-        json_body(&headers, body, BODY_BYTES, state.limits.body).await?;
+    let DrainBody { on, reason: why, for_ms } = payload.json(BODY_BYTES).await?;
     unscoped(&principal)?;
     let plane = plane_name(&state, &name)?;
     let for_ms = span(on, for_ms)?;
@@ -329,10 +320,9 @@ pub(super) async fn drain(
 pub(super) async fn report(
     State(state): State<Arc<ApiState>>,
     Named(name): Named,
-    headers: HeaderMap,
-    body: Body,
+    payload: Payload,
 ) -> Result<Response, Problem> {
-    let body: ReportBody = json_body(&headers, body, REPORT_BYTES, state.limits.body).await?;
+    let body: ReportBody = payload.json(REPORT_BYTES).await?;
     if body.gateway.as_str() != name {
         return Err(Problem::new(
             ProblemKind::Unprocessable,
@@ -350,11 +340,9 @@ pub(super) async fn remove_gateway(
     State(state): State<Arc<ApiState>>,
     principal: Caller,
     Named(name): Named,
-    headers: HeaderMap,
-    body: Body,
+    payload: Payload,
 ) -> Result<Response, Problem> {
-    let ReasonBody { reason: why } =
-        json_body(&headers, body, BODY_BYTES, state.limits.body).await?;
+    let ReasonBody { reason: why } = payload.json(BODY_BYTES).await?;
     unscoped(&principal)?;
     let name = GatewayName::new(&name)
         .map_err(|_| super::read::no_such("gateway", &name, "/v1/gateways"))?;
@@ -364,11 +352,9 @@ pub(super) async fn remove_gateway(
 /// `POST /v1/hints`.
 pub(super) async fn hint(
     State(state): State<Arc<ApiState>>,
-    headers: HeaderMap,
-    body: Body,
+    payload: Payload,
 ) -> Result<Response, Problem> {
-    let HintBody { gateway, route, plane } =
-        json_body(&headers, body, BODY_BYTES, state.limits.body).await?;
+    let HintBody { gateway, route, plane } = payload.json(BODY_BYTES).await?;
     taken(state.backend.hint(DataPlaneHint { gateway, route, plane }))
 }
 

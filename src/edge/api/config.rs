@@ -2,9 +2,8 @@
 
 use std::sync::Arc;
 
-use axum::body::Body;
 use axum::extract::State;
-use axum::http::{HeaderMap, HeaderValue, StatusCode, header};
+use axum::http::{HeaderValue, StatusCode, header};
 use axum::response::Response;
 use biplane_wire::{Decode, Encode, json};
 use bytes::Bytes;
@@ -13,7 +12,7 @@ use tokio::sync::SemaphorePermit;
 use super::ApiState;
 use super::caller::{Caller, reply};
 use super::command::{answer, rendered};
-use super::extract::{Condition, Named, entity_tag, json_body, reason};
+use super::extract::{Condition, Named, Payload, entity_tag, reason};
 use super::limits::CONFIG_BYTES;
 use super::problem::{Problem, ProblemKind};
 use super::read::{Seen, internal, no_such};
@@ -180,13 +179,12 @@ fn body_of(ledger: &Ledger, version: u64) -> ConfigBody {
 pub(super) async fn put(
     State(state): State<Arc<ApiState>>,
     principal: Caller,
-    headers: HeaderMap,
-    body: Body,
+    payload: Payload,
 ) -> Result<Response, Problem> {
-    let base = entity_tag(&headers, "the number of a configuration", "/v1/config", "\"3\"")?;
+    let base =
+        entity_tag(&payload.headers, "the number of a configuration", "/v1/config", "\"3\"")?;
     let _turn = one_at_a_time(&state)?;
-    let ConfigWish { text, reason: why, dry_run } =
-        json_body(&headers, body, CONFIG_BYTES, state.limits.body).await?;
+    let ConfigWish { text, reason: why, dry_run } = payload.json(CONFIG_BYTES).await?;
     let base = match base {
         Condition::Tag(version) => Some(version),
         Condition::Absent | Condition::Any => None,

@@ -2,9 +2,8 @@
 
 use std::sync::Arc;
 
-use axum::body::Body;
 use axum::extract::State;
-use axum::http::{HeaderMap, StatusCode};
+use axum::http::StatusCode;
 use axum::response::Response;
 use biplane_wire::{Decode, Encode};
 
@@ -12,7 +11,7 @@ use super::ApiState;
 use super::alarm::ReasonBody;
 use super::caller::Caller;
 use super::command::{accepted_at, command, reaches, reaches_known, rendered};
-use super::extract::{Named, json_body, reason, within};
+use super::extract::{Named, Payload, reason, within};
 use super::limits::{BODY_BYTES, SPAN_MAX_MS};
 use super::listing::{Listing, Newest};
 use super::problem::Problem;
@@ -80,10 +79,9 @@ pub(super) async fn drill(Named(id): Named, seen: Seen) -> Result<Response, Prob
 pub(super) async fn begin(
     State(state): State<Arc<ApiState>>,
     principal: Caller,
-    headers: HeaderMap,
-    body: Body,
+    payload: Payload,
 ) -> Result<Response, Problem> {
-    let body: DrillBody = json_body(&headers, body, BODY_BYTES, state.limits.body).await?;
+    let body: DrillBody = payload.json(BODY_BYTES).await?;
     let DrillBody { group, kind, goal_ms, stay_ms, overrides, dry_run, reason: why } = body;
     reaches(&principal, &group)?;
     let usual = whole_ms(limits::STAY);
@@ -113,11 +111,9 @@ pub(super) async fn abort(
     State(state): State<Arc<ApiState>>,
     principal: Caller,
     Named(id): Named,
-    headers: HeaderMap,
-    body: Body,
+    payload: Payload,
 ) -> Result<Response, Problem> {
-    let ReasonBody { reason: why } =
-        json_body(&headers, body, BODY_BYTES, state.limits.body).await?;
+    let ReasonBody { reason: why } = payload.json(BODY_BYTES).await?;
     let none = || no_such("drill", &id, "/v1/drills");
     let drill: DrillId = id.parse().map_err(|_| none())?;
     reaches_known(&state, &principal, none, |ledger| {

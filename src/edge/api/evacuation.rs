@@ -2,9 +2,8 @@
 
 use std::sync::Arc;
 
-use axum::body::Body;
 use axum::extract::State;
-use axum::http::{HeaderMap, StatusCode};
+use axum::http::StatusCode;
 use axum::response::Response;
 use biplane_wire::{Decode, Encode};
 
@@ -12,7 +11,7 @@ use super::ApiState;
 use super::alarm::ReasonBody;
 use super::caller::Caller;
 use super::command::{accepted_at, command, plane_name, rendered, unscoped};
-use super::extract::{Named, json_body, reason, within};
+use super::extract::{Named, Payload, reason, within};
 use super::limits::BODY_BYTES;
 use super::problem::Problem;
 use super::read::{LAST, Seen, confirmed, no_such, no_such_plane};
@@ -97,11 +96,9 @@ pub(super) async fn begin(
     State(state): State<Arc<ApiState>>,
     principal: Caller,
     Named(name): Named,
-    headers: HeaderMap,
-    body: Body,
+    payload: Payload,
 ) -> Result<Response, Problem> {
-    let EvacuateBody { at_once, dry_run, reason: why } =
-        json_body(&headers, body, BODY_BYTES, state.limits.body).await?;
+    let EvacuateBody { at_once, dry_run, reason: why } = payload.json(BODY_BYTES).await?;
     unscoped(&principal)?;
     let plane = plane_name(&state, &name)?;
     let at_once = at_once.unwrap_or(AT_ONCE);
@@ -147,11 +144,9 @@ pub(super) fn begun(evacuation: EvacuationId) -> Result<Response, Problem> {
 pub(super) async fn abort(
     State(state): State<Arc<ApiState>>,
     principal: Caller,
-    headers: HeaderMap,
-    body: Body,
+    payload: Payload,
 ) -> Result<Response, Problem> {
-    let ReasonBody { reason: why } =
-        json_body(&headers, body, BODY_BYTES, state.limits.body).await?;
+    let ReasonBody { reason: why } = payload.json(BODY_BYTES).await?;
     unscoped(&principal)?;
     command(&state, &principal, Action::AbortEvacuation { reason: reason(why)? }).await
 }

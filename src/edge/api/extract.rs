@@ -1,10 +1,11 @@
 //! From a request to checked values: bodies, names, keys.
 
 use std::str::FromStr;
+use std::sync::Arc;
 use std::time::Duration;
 
 use axum::body::{Body, HttpBody as _};
-use axum::extract::{FromRequestParts, Path};
+use axum::extract::{FromRequest, FromRequestParts, Path, Request};
 use axum::http::request::Parts;
 use axum::http::{HeaderMap, header};
 use biplane_wire::decode::Slot;
@@ -14,6 +15,7 @@ use http_body_util::{BodyExt as _, LengthLimitError, Limited};
 use serde::de::{DeserializeSeed as _, IgnoredAny};
 use serde_json::error::Category;
 
+use super::ApiState;
 use super::limits::{KEY_CHARS, REASON_CHARS};
 use super::problem::{Problem, ProblemKind};
 use crate::kernel::domain::Epoch;
@@ -72,24 +74,33 @@ pub(super) async fn read_body(
     }
 }
 
-/// A JSON body. An empty one counts as `{}`. Unknown fields are refused by name.
-///
-/// Whoever may refuse for other reasons reads it first: a body that is left unread closes the connection under the client's next request.
-pub(super) async fn json_body<T: Decode>(
-    headers: &HeaderMap,
+/// The body of a request, not read yet, and its headers.
+pub(super) struct Payload {
+    pub(super) headers: HeaderMap,
     body: Body,
-    limit: usize,
     within: Duration,
-) -> Result<T, Problem> {
-    parse(&json_bytes(headers, body, limit, within).await?)
 }
 
-async fn json_bytes(
-    headers: &HeaderMap,
-    body: Body,
-    limit: usize,
-    within: Duration,
-) -> Result<Bytes, Problem> {
+impl FromRequest<Arc<ApiState>> for Payload {
+    type Rejection = Problem;
+
+    async fn from_request(request: Request, state: &Arc<ApiState>) -> Result<Self, Problem> {
+        let (Parts { headers, .. }, body) = request.into_parts();
+        Ok(Self { headers, body, within: state.limits.body })
+    }
+}
+
+impl Payload {
+    /// A JSON body of at most `limit` bytes. An empty one counts as `{}`. Unknown fields are refused by name.
+    ///
+    /// Whoever may refuse for other reasons reads it first: a body that is left unread closes the connection under the client's next request.
+    pub(super) async fn json<T: Decode>(self, limit: usize) -> Result<T, Problem> {
+        parse(&json_bytes(self, limit).await?)
+    }
+}
+
+async fn json_bytes(payload: Payload, limit: usize) -> Result<Bytes, Problem> {
+    let Payload { headers, body, within } = payload;
     let bytes = read_body(body, limit, within).await?;
     if bytes.is_empty() {
         return Ok("{}".into());

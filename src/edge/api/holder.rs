@@ -2,9 +2,7 @@
 
 use std::sync::Arc;
 
-use axum::body::Body;
 use axum::extract::State;
-use axum::http::HeaderMap;
 use axum::response::Response;
 use biplane_wire::{Decode, Encode};
 
@@ -12,7 +10,7 @@ use super::ApiState;
 use super::alarm::ReasonBody;
 use super::caller::Caller;
 use super::command::{command, reaches};
-use super::extract::{Named, json_body, reason};
+use super::extract::{Named, Payload, reason};
 use super::limits::{BODY_BYTES, REPORT_BYTES};
 use super::problem::{Problem, ProblemKind};
 use crate::edge::schema::JsonSchema;
@@ -123,11 +121,10 @@ pub(super) async fn register(
     State(state): State<Arc<ApiState>>,
     principal: Caller,
     Named(name): Named,
-    headers: HeaderMap,
-    body: Body,
+    payload: Payload,
 ) -> Result<Response, Problem> {
     let RegisterBody { holder, host, planes, groups, after, gateway } =
-        json_body(&headers, body, REPORT_BYTES, state.limits.body).await?;
+        payload.json(REPORT_BYTES).await?;
     speaks(&principal, &name, &holder, &groups)?;
     command(&state, &principal, Action::Register { holder, host, planes, groups, after, gateway })
         .await
@@ -138,10 +135,9 @@ pub(super) async fn renew(
     State(state): State<Arc<ApiState>>,
     principal: Caller,
     Named(name): Named,
-    headers: HeaderMap,
-    body: Body,
+    payload: Payload,
 ) -> Result<Response, Problem> {
-    let RenewBody { renewals } = json_body(&headers, body, REPORT_BYTES, state.limits.body).await?;
+    let RenewBody { renewals } = payload.json(REPORT_BYTES).await?;
     for renewal in &renewals {
         speaks(&principal, &name, &renewal.holder, [&renewal.group])?;
     }
@@ -153,11 +149,9 @@ pub(super) async fn started(
     State(state): State<Arc<ApiState>>,
     principal: Caller,
     Named(name): Named,
-    headers: HeaderMap,
-    body: Body,
+    payload: Payload,
 ) -> Result<Response, Problem> {
-    let StartedBody { holder, acts, unwell } =
-        json_body(&headers, body, REPORT_BYTES, state.limits.body).await?;
+    let StartedBody { holder, acts, unwell } = payload.json(REPORT_BYTES).await?;
     speaks(&principal, &name, &holder, acts.keys().chain(unwell.keys()))?;
     command(&state, &principal, Action::Started { holder, acts, unwell }).await
 }
@@ -167,11 +161,9 @@ pub(super) async fn give_back(
     State(state): State<Arc<ApiState>>,
     principal: Caller,
     Named(name): Named,
-    headers: HeaderMap,
-    body: Body,
+    payload: Payload,
 ) -> Result<Response, Problem> {
-    let ReturnBody { holder, fences, after, resigns } =
-        json_body(&headers, body, REPORT_BYTES, state.limits.body).await?;
+    let ReturnBody { holder, fences, after, resigns } = payload.json(REPORT_BYTES).await?;
     speaks(&principal, &name, &holder, fences.keys().chain(&resigns))?;
     command(&state, &principal, Action::Return { holder, fences, after, resigns }).await
 }
@@ -181,11 +173,9 @@ pub(super) async fn remove(
     State(state): State<Arc<ApiState>>,
     principal: Caller,
     Named(name): Named,
-    headers: HeaderMap,
-    body: Body,
+    payload: Payload,
 ) -> Result<Response, Problem> {
-    let ReasonBody { reason: why } =
-        json_body(&headers, body, BODY_BYTES, state.limits.body).await?;
+    let ReasonBody { reason: why } = payload.json(BODY_BYTES).await?;
     super::command::unscoped(&principal)?;
     let name =
         HolderName::new(&name).map_err(|_| super::read::no_such("holder", &name, "/v1/groups"))?;

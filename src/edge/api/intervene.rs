@@ -2,16 +2,14 @@
 
 use std::sync::Arc;
 
-use axum::body::Body;
 use axum::extract::State;
-use axum::http::HeaderMap;
 use axum::response::Response;
 use biplane_wire::{Decode, Encode};
 
 use super::ApiState;
 use super::caller::Caller;
 use super::command::{accepted_loss, command, reaches_known};
-use super::extract::{Named, json_body, reason};
+use super::extract::{Named, Payload, reason};
 use super::limits::BODY_BYTES;
 use super::problem::{Problem, ProblemKind};
 use super::read::no_such;
@@ -38,10 +36,9 @@ macro_rules! handlers {
             State(state): State<Arc<ApiState>>,
             principal: Caller,
             Named(id): Named,
-            headers: HeaderMap,
-            body: Body,
+            payload: Payload,
         ) -> Result<Response, Problem> {
-            intervene(&state, &principal, &id, (&headers, body), Intervention::$what).await
+            intervene(&state, &principal, &id, payload, Intervention::$what).await
         }
     )*};
 }
@@ -58,10 +55,10 @@ async fn intervene(
     state: &ApiState,
     principal: &Caller,
     id: &str,
-    (headers, body): (&HeaderMap, Body),
+    payload: Payload,
     what: Intervention,
 ) -> Result<Response, Problem> {
-    let body: InterveneBody = json_body(headers, body, BODY_BYTES, state.limits.body).await?;
+    let body: InterveneBody = payload.json(BODY_BYTES).await?;
     let none = || no_such("switchover", id, "/v1/switchovers");
     let switchover: SwitchoverId = id.parse().map_err(|_| none())?;
     reaches_known(state, principal, none, |ledger| {

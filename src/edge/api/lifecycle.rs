@@ -2,16 +2,15 @@
 
 use std::sync::Arc;
 
-use axum::body::Body;
 use axum::extract::State;
-use axum::http::{HeaderMap, HeaderValue, header};
+use axum::http::{HeaderValue, header};
 use axum::response::Response;
 use biplane_wire::{Decode, Encode};
 
 use super::ApiState;
 use super::caller::Caller;
 use super::command::command;
-use super::extract::json_body;
+use super::extract::Payload;
 use super::limits::BODY_BYTES;
 use super::problem::{Problem, ProblemKind};
 use super::read::{Seen, internal};
@@ -59,10 +58,8 @@ pub(super) async fn upgrade(seen: Seen) -> Result<Response, Problem> {
 pub(super) async fn finish(
     State(state): State<Arc<ApiState>>,
     principal: Caller,
-    headers: HeaderMap,
-    body: Body,
+    payload: Payload,
 ) -> Result<Response, Problem> {
-    let FinishBody { ruleset, lost } =
-        json_body(&headers, body, BODY_BYTES, state.limits.body).await?;
+    let FinishBody { ruleset, lost } = payload.json(BODY_BYTES).await?;
     command(&state, &principal, Action::FinishUpgrade { ruleset, lost }).await
 }

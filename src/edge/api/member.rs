@@ -2,9 +2,7 @@
 
 use std::sync::Arc;
 
-use axum::body::Body;
 use axum::extract::State;
-use axum::http::HeaderMap;
 use axum::response::Response;
 use biplane_wire::{Decode, Encode};
 
@@ -13,7 +11,7 @@ use super::alarm::ReasonBody;
 use super::caller::Caller;
 use super::command::command;
 use super::config::{checked, one_at_a_time};
-use super::extract::{json_body, reason};
+use super::extract::{Payload, reason};
 use super::limits::{BODY_BYTES, CONFIG_BYTES};
 use super::problem::{Problem, ProblemKind};
 use super::read::Seen;
@@ -83,12 +81,11 @@ async fn new_file(state: &ApiState, base: u64, text: String) -> Result<NewFile, 
 pub(super) async fn replace(
     State(state): State<Arc<ApiState>>,
     principal: Caller,
-    headers: HeaderMap,
-    body: Body,
+    payload: Payload,
 ) -> Result<Response, Problem> {
     let _turn = one_at_a_time(&state)?;
     let ReplaceBody { version, text, hold, living, accept_site, reason: why } =
-        json_body(&headers, body, CONFIG_BYTES, state.limits.body).await?;
+        payload.json(CONFIG_BYTES).await?;
     let file = new_file(&state, version, text).await?;
     let wish = MemberWish::Replace { file, hold, living, accept_site };
     command(&state, &principal, Action::Members { wish, reason: reason(why)? }).await
@@ -98,12 +95,10 @@ pub(super) async fn replace(
 pub(super) async fn relocate(
     State(state): State<Arc<ApiState>>,
     principal: Caller,
-    headers: HeaderMap,
-    body: Body,
+    payload: Payload,
 ) -> Result<Response, Problem> {
     let _turn = one_at_a_time(&state)?;
-    let MoveBody { version, text, member, reason: why } =
-        json_body(&headers, body, CONFIG_BYTES, state.limits.body).await?;
+    let MoveBody { version, text, member, reason: why } = payload.json(CONFIG_BYTES).await?;
     let wish = MemberWish::Move { file: new_file(&state, version, text).await?, member };
     command(&state, &principal, Action::Members { wish, reason: reason(why)? }).await
 }
@@ -112,11 +107,9 @@ pub(super) async fn relocate(
 pub(super) async fn promote(
     State(state): State<Arc<ApiState>>,
     principal: Caller,
-    headers: HeaderMap,
-    body: Body,
+    payload: Payload,
 ) -> Result<Response, Problem> {
-    let ReasonBody { reason: why } =
-        json_body(&headers, body, BODY_BYTES, state.limits.body).await?;
+    let ReasonBody { reason: why } = payload.json(BODY_BYTES).await?;
     let wish = MemberWish::Promote {};
     command(&state, &principal, Action::Members { wish, reason: reason(why)? }).await
 }
@@ -125,11 +118,9 @@ pub(super) async fn promote(
 pub(super) async fn cancel(
     State(state): State<Arc<ApiState>>,
     principal: Caller,
-    headers: HeaderMap,
-    body: Body,
+    payload: Payload,
 ) -> Result<Response, Problem> {
-    let ReasonBody { reason: why } =
-        json_body(&headers, body, BODY_BYTES, state.limits.body).await?;
+    let ReasonBody { reason: why } = payload.json(BODY_BYTES).await?;
     let wish = MemberWish::Cancel {};
     command(&state, &principal, Action::Members { wish, reason: reason(why)? }).await
 }

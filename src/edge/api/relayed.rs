@@ -2,15 +2,14 @@
 
 use std::sync::Arc;
 
-use axum::body::Body;
 use axum::extract::State;
-use axum::http::{HeaderMap, StatusCode};
+use axum::http::StatusCode;
 use axum::response::Response;
 use biplane_wire::{Decode, Encode};
 
 use super::ApiState;
 use super::command::rendered;
-use super::extract::json_body;
+use super::extract::Payload;
 use super::limits::REPORT_BYTES;
 use super::problem::Problem;
 use crate::edge::schema::JsonSchema;
@@ -40,11 +39,9 @@ pub struct NamesWanted {
 /// `PUT /v1/gateways/{name}/names`.
 pub(super) async fn names(
     State(state): State<Arc<ApiState>>,
-    headers: HeaderMap,
-    body: Body,
+    payload: Payload,
 ) -> Result<Response, Problem> {
-    let NamesBody { revision, table } =
-        json_body(&headers, body, REPORT_BYTES, state.limits.body).await?;
+    let NamesBody { revision, table } = payload.json(REPORT_BYTES).await?;
     let offer = state.backend.names(revision, table.as_ref());
     rendered(
         StatusCode::OK,

@@ -2,9 +2,8 @@
 
 use std::sync::Arc;
 
-use axum::body::Body;
 use axum::extract::State;
-use axum::http::{HeaderMap, StatusCode};
+use axum::http::StatusCode;
 use axum::response::Response;
 use biplane_wire::{Decode, Encode};
 
@@ -12,7 +11,7 @@ use super::ApiState;
 use super::alarm::ReasonBody;
 use super::caller::Caller;
 use super::command::{accepted_at, command, reaches, reaches_known, rendered};
-use super::extract::{Named, json_body, reason, within};
+use super::extract::{Named, Payload, reason, within};
 use super::limits::BODY_BYTES;
 use super::listing::{Listing, Newest};
 use super::problem::{Problem, ProblemKind};
@@ -92,10 +91,9 @@ fn none(id: &str) -> Problem {
 pub(super) async fn begin(
     State(state): State<Arc<ApiState>>,
     principal: Caller,
-    headers: HeaderMap,
-    body: Body,
+    payload: Payload,
 ) -> Result<Response, Problem> {
-    let body: ShiftBody = json_body(&headers, body, BODY_BYTES, state.limits.body).await?;
+    let body: ShiftBody = payload.json(BODY_BYTES).await?;
     let ShiftBody { group, steps, bake_ms, answers, admit_permille, trial, dry_run, reason: why } =
         body;
     reaches(&principal, &group)?;
@@ -145,10 +143,9 @@ macro_rules! steers {
             State(state): State<Arc<ApiState>>,
             principal: Caller,
             Named(id): Named,
-            headers: HeaderMap,
-            body: Body,
+            payload: Payload,
         ) -> Result<Response, Problem> {
-            steer(&state, &principal, &id, Steer::$what, (&headers, body)).await
+            steer(&state, &principal, &id, Steer::$what, payload).await
         }
     )*};
 }
@@ -165,10 +162,9 @@ async fn steer(
     principal: &Caller,
     id: &str,
     what: Steer,
-    (headers, body): (&HeaderMap, Body),
+    payload: Payload,
 ) -> Result<Response, Problem> {
-    let ReasonBody { reason: why } =
-        json_body(headers, body, BODY_BYTES, state.limits.body).await?;
+    let ReasonBody { reason: why } = payload.json(BODY_BYTES).await?;
     let shift: ShiftId = id.parse().map_err(|_| none(id))?;
     reaches_known(
         state,

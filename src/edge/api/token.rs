@@ -2,16 +2,14 @@
 
 use std::sync::Arc;
 
-use axum::body::Body;
 use axum::extract::State;
-use axum::http::HeaderMap;
 use axum::response::Response;
 use biplane_wire::{Decode, Encode};
 
 use super::ApiState;
 use super::caller::Caller;
 use super::command::command;
-use super::extract::{Named, json_body};
+use super::extract::{Named, Payload};
 use super::limits::BODY_BYTES;
 use super::problem::{Problem, ProblemKind};
 use super::read::{Seen, no_such};
@@ -79,11 +77,9 @@ fn shown(token: &TokenState) -> TokenShown {
 pub(super) async fn create(
     State(state): State<Arc<ApiState>>,
     principal: Caller,
-    headers: HeaderMap,
-    body: Body,
+    payload: Payload,
 ) -> Result<Response, Problem> {
-    let NewToken { name, role, groups, hash, expires } =
-        json_body(&headers, body, BODY_BYTES, state.limits.body).await?;
+    let NewToken { name, role, groups, hash, expires } = payload.json(BODY_BYTES).await?;
     if hash.len() != 64 || !hash.bytes().all(|b| b.is_ascii_digit() || (b'a'..=b'f').contains(&b)) {
         return Err(Problem::new(
             ProblemKind::Unprocessable,

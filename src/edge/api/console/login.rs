@@ -4,7 +4,6 @@ use std::sync::Arc;
 use std::time::Instant;
 
 use axum::Extension;
-use axum::body::Body;
 use axum::extract::State;
 use axum::http::{HeaderMap, StatusCode, header};
 use axum::response::{IntoResponse as _, Response};
@@ -14,7 +13,7 @@ use super::cookie;
 use crate::edge::api::ApiState;
 use crate::edge::api::admit::{Peer, authenticate, has_token, know_state, owner_of, turned_away};
 use crate::edge::api::command::rendered;
-use crate::edge::api::extract::json_body;
+use crate::edge::api::extract::Payload;
 use crate::edge::api::limits::LOGIN_BYTES;
 use crate::edge::api::problem::{Problem, ProblemKind};
 use crate::edge::api::site::refuse_foreign;
@@ -91,9 +90,9 @@ pub(in crate::edge::api) async fn login(
     State(state): State<Arc<ApiState>>,
     Extension(peer): Extension<Peer>,
     headers: HeaderMap,
-    body: Body,
+    payload: Payload,
 ) -> Result<Response, Problem> {
-    let body = json_body(&headers, body, LOGIN_BYTES, state.limits.body).await?;
+    let body = payload.json(LOGIN_BYTES).await?;
     refuse_foreign(&axum::http::Method::POST, &headers)?;
     know_state(&state).await?;
     let refuse = |why: String, next: &str| {
