@@ -12,8 +12,7 @@ pub use hooks::{
     Replication, parse_lag,
 };
 pub use plan::{
-    AUTOMATIC_STEPS, FORCED_STEPS, FORCED_STEPS_EXCLUSIVE, PLANNED_STEPS, PLANNED_STEPS_EXCLUSIVE,
-    forced_skips,
+    FORCED_STEPS, FORCED_STEPS_EXCLUSIVE, PLANNED_STEPS, PLANNED_STEPS_EXCLUSIVE, forced_skips,
 };
 pub use record::{Delay, Fencing, Handover, Impact, Kind, StepTime, Switchover, WorsePlane};
 pub use table::{Event, IllegalEvent, State, TABLE, picture};

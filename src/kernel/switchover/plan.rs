@@ -31,9 +31,6 @@ pub const FORCED_STEPS_EXCLUSIVE: &[&str] = &[
     "verify: ask every DNS server, every gateway and the public endpoint for the new epoch",
 ];
 
-/// The steps of an automatic one.
-pub const AUTOMATIC_STEPS: &[&str] = FORCED_STEPS;
-
 /// What a forced switchover skips, as its record lists it.
 pub fn forced_skips() -> Vec<Reason> {
     vec![reasons::skipped_target_verdict(), reasons::skipped_drain(), reasons::skipped_flap_limit()]
