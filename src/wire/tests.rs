@@ -123,7 +123,7 @@ macro_rules! types {
     };
 }
 
-types!(ours, crate::Encode, crate::Decode, "crate::byte_string");
+types!(ours, biplane_wire::Encode, biplane_wire::Decode, "biplane_wire::byte_string");
 types!(theirs, serde::Serialize, serde::Deserialize, "serde_bytes");
 
 fn all() -> Value {

@@ -2,8 +2,6 @@
 
 use std::time::Duration;
 
-/// Threads that answer UDP if the settings give no number.
-pub const DEFAULT_THREADS: usize = 2;
 /// Maximum number of threads that answer UDP.
 pub const MAX_THREADS: usize = 64;
 

@@ -28,7 +28,7 @@ use std::time::Instant;
 
 pub use answer::{Asker, Identity, Transport, Verdict, answer};
 pub use client::{NOTHING_LISTENS, ask_addresses, ask_epoch, ask_serial};
-pub use limits::{DEFAULT_THREADS, MAX_TCP_CONNECTIONS, MAX_THREADS, UDP_PAYLOAD};
+pub use limits::{MAX_TCP_CONNECTIONS, MAX_THREADS, UDP_PAYLOAD};
 pub use server::DnsServer;
 pub use tally::DnsCounters;
 pub use transfer::{Secondary, Transfers, TsigKey};
