@@ -97,8 +97,8 @@ impl Notes {
 
     /// How many there are.
     pub fn len(&self) -> usize {
-        if mutants::active(Mutant::M41WaitFromAppend) {
-            // The simulator has to find the short wait, not the extra note.
+        if mutants::PLANTABLE {
+            // With M41, the simulator has to find the short wait, not the extra note.
             return self.0.keys().filter(|(_, index)| *index != APPENDED).count();
         }
         self.0.len()

@@ -401,10 +401,7 @@ impl Tenure {
     /// # Errors
     /// When that fence does not stand, or the process is not waited for.
     pub fn returned(&mut self, holder: &Holder, after: &SortedSet<Run>, fence: u64) -> Outcome {
-        let fence = match &self.fence {
-            Some(stands) if mutants::active(Mutant::M43AnyReturnCounts) => stands.index,
-            _ => fence,
-        };
+        let fence = self.mistaken(fence, Mutant::M43AnyReturnCounts);
         let plane = self.under_way(fence)?.plane.clone();
         let all = mutants::active(Mutant::M65OneStandsForTwins);
         let before = self.seats.len();
@@ -441,10 +438,7 @@ impl Tenure {
     /// # Errors
     /// When another one stands, or the proof does not hold.
     pub fn fence_done(&mut self, fence: u64, proof: Proof) -> Outcome {
-        let fence = match &self.fence {
-            Some(stands) if mutants::active(Mutant::M51EarlierProofTaken) => stands.index,
-            _ => fence,
-        };
+        let fence = self.mistaken(fence, Mutant::M51EarlierProofTaken);
         let plane = self.under_way(fence)?.plane.clone();
         match proof {
             Proof::Accounted => self.accounted()?,
@@ -475,6 +469,12 @@ impl Tenure {
         self.resigned = false;
         self.asked.clear();
         Ok(())
+    }
+
+    /// This fence; with the planted fault, the one that stands.
+    fn mistaken(&self, fence: u64, fault: Mutant) -> u64 {
+        let stands = self.fence.as_ref().map_or(fence, |stands| stands.index);
+        if stands != fence && mutants::active(fault) { stands } else { fence }
     }
 
     /// Other terms are in force from now on. Whoever goes by the old ones is refused its next renewal, and is waited for by the
