@@ -11,7 +11,7 @@ use super::{Context, block_on, output, print, print_json, typed};
 use crate::edge::api::{DrainBody, FreezeBody};
 use crate::kernel::controller::Status;
 use crate::kernel::domain::{GroupName, PlaneName, whole_ms};
-use crate::kernel::ledger::PlacedBy;
+use crate::kernel::ledger::RestrictionAuthor;
 use crate::runtime::clock::Clock;
 
 /// Arguments of `freeze`.
@@ -149,7 +149,7 @@ fn longer_freezes(whose: &Whose, span: Duration, context: &Context) -> Option<St
 }
 
 /// Whether a freeze or an exclusion has no end, or was set for longer than `span` and ends after it.
-fn lasts_longer(by: &PlacedBy, span: Duration) -> bool {
+fn lasts_longer(by: &RestrictionAuthor, span: Duration) -> bool {
     let ms = in_ms(Some(span)).unwrap_or(u64::MAX);
     let end = Clock.wall().0.saturating_add(ms);
     by.until.is_none_or(|until| until.0 > end && until.0.saturating_sub(by.at.0) > ms)
@@ -194,7 +194,7 @@ fn longer_drain(
     plane: &PlaneName,
     span: Duration,
     context: &Context,
-) -> Result<Option<PlacedBy>, Failure> {
+) -> Result<Option<RestrictionAuthor>, Failure> {
     let reach = Reach::open(&context.shared)?;
     let status: Status = block_on(reach.client.get_json("/v1/status"))??;
     let drained = status.planes.into_iter().find(|each| each.name == *plane);

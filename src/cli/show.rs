@@ -18,7 +18,7 @@ use crate::kernel::controller::{
 };
 use crate::kernel::domain::{HealthState, MemberName, PlaneName, ServiceName};
 use crate::kernel::health::SampleSeen;
-use crate::kernel::ledger::PlacedBy;
+use crate::kernel::ledger::RestrictionAuthor;
 use crate::kernel::switchover::lag_in_words;
 
 /// `biplane status`.
@@ -63,7 +63,7 @@ fn section(text: &mut String, table: &Table) {
 }
 
 /// ` by ann until 2026-11-26 12:00:00`.
-fn placed(placed: &PlacedBy) -> String {
+fn placed(placed: &RestrictionAuthor) -> String {
     let until = placed.until.map(|until| format!(" until {until}")).unwrap_or_default();
     format!(" by {}{until}", placed.by)
 }

@@ -22,7 +22,7 @@ use crate::edge::task;
 use crate::kernel::domain::ServiceName;
 
 /// One address that is listened on.
-struct Door {
+struct OpenListener {
     listen: Listen,
     /// What the files of an `http` listener held.
     tls: Tls,
@@ -33,7 +33,7 @@ struct Door {
 
 /// All of them.
 #[derive(Default)]
-pub(super) struct Doors(Mutex<Vec<Door>>);
+pub(super) struct Doors(Mutex<Vec<OpenListener>>);
 
 impl Doors {
     /// Takes the ports, or those of the sockets given that are for them.
@@ -51,7 +51,7 @@ impl Doors {
                     None => refused(listen, error),
                 })?,
             };
-            doors.push(Door::new(listen, read_tls(listen)?, Arc::new(socket)));
+            doors.push(OpenListener::new(listen, read_tls(listen)?, Arc::new(socket)));
         }
         Ok(Self(Mutex::new(doors)))
     }
@@ -63,7 +63,7 @@ impl Doors {
         let mut doors = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         let mut kept: Vec<Option<usize>> = Vec::new();
         for listen in wanted {
-            let same = |(at, door): (usize, &Door)| {
+            let same = |(at, door): (usize, &OpenListener)| {
                 let free = !kept.contains(&Some(at));
                 (free && door.listen.address == listen.address).then_some(at)
             };
@@ -73,7 +73,7 @@ impl Doors {
         let fresh = wanted.iter().zip(&kept).filter(|(_, kept)| kept.is_none());
         let fresh = fresh.map(|(listen, _)| take_beside(&doors, listen));
         let mut fresh = fresh.collect::<Result<Vec<_>, _>>()?.into_iter();
-        let mut old: Vec<Option<Door>> =
+        let mut old: Vec<Option<OpenListener>> =
             std::mem::take(&mut *doors).into_iter().map(Some).collect();
         for ((listen, tls), kept) in wanted.iter().zip(tls).zip(kept) {
             let door = kept.and_then(|at| old[at].take());
@@ -81,16 +81,16 @@ impl Doors {
                 Some(door) if door.listen == *listen && door.tls == tls => door,
                 Some(door) => {
                     door.end();
-                    Door::new(listen, tls, door.socket)
+                    OpenListener::new(listen, tls, door.socket)
                 }
                 None => {
                     let Some(socket) = fresh.next() else { continue };
-                    Door::new(listen, tls, Arc::new(socket))
+                    OpenListener::new(listen, tls, Arc::new(socket))
                 }
             };
             doors.push(door);
         }
-        old.iter().flatten().for_each(Door::end);
+        old.iter().flatten().for_each(OpenListener::end);
         Ok(())
     }
 
@@ -111,14 +111,15 @@ impl Doors {
     /// Where it listens, for which route.
     pub(super) fn listening(&self) -> Vec<(SocketAddr, ServiceName)> {
         let doors = self.0.lock().unwrap_or_else(PoisonError::into_inner);
-        let at = |door: &Door| Some((door.socket.local_addr().ok()?, door.listen.route.clone()));
+        let at =
+            |door: &OpenListener| Some((door.socket.local_addr().ok()?, door.listen.route.clone()));
         doors.iter().filter_map(at).collect()
     }
 
     /// Gives all of them up.
     pub(super) fn close(&self) {
         let doors = std::mem::take(&mut *self.0.lock().unwrap_or_else(PoisonError::into_inner));
-        doors.iter().for_each(Door::end);
+        doors.iter().for_each(OpenListener::end);
     }
 
     /// The sockets, for another process.
@@ -128,7 +129,7 @@ impl Doors {
     }
 }
 
-impl Door {
+impl OpenListener {
     fn new(listen: &Listen, tls: Tls, socket: Arc<TcpListener>) -> Self {
         settle(&socket);
         Self { listen: listen.clone(), tls, socket, accepting: None }
@@ -148,9 +149,9 @@ fn read_tls(listen: &Listen) -> Result<Tls, GatewayError> {
 }
 
 /// Takes a port that one of the doors may have, at another address: both have it until that one is given up.
-fn take_beside(doors: &[Door], listen: &Listen) -> Result<TcpListener, GatewayError> {
+fn take_beside(doors: &[OpenListener], listen: &Listen) -> Result<TcpListener, GatewayError> {
     let port = listen.address.port();
-    let beside: Vec<&Door> =
+    let beside: Vec<&OpenListener> =
         doors.iter().filter(|door| door.listen.address.port() == port).collect();
     let how = Bind { free: listen.free_bind, beside: !beside.is_empty() };
     let shared = |may| beside.iter().try_for_each(|door| share(&door.socket, may));

@@ -14,7 +14,7 @@ use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 
 use super::clock::Clock;
-use super::holder_client::{Speaker, Unheard};
+use super::holder_client::{HolderClient, Unheard};
 use super::kernel_gate;
 use super::limits::{AGENT_ANSWER, AGENT_INPUTS, AGENT_LOOK, LEASE_ANSWER};
 use super::previous_runs::Earlier;
@@ -110,7 +110,7 @@ struct RunningAgent {
     /// The groups that its watchdog cannot watch, as was told.
     unwatched: SortedSet<GroupName>,
     unheld: Arc<Unheld>,
-    speaker: Arc<Speaker>,
+    speaker: Arc<HolderClient>,
     inputs: mpsc::Receiver<AgentInput>,
     into: mpsc::Sender<AgentInput>,
     kills: SortedMap<GroupName, CancellationToken>,
@@ -180,7 +180,7 @@ impl RunningAgent {
         tasks.spawn(task::boxed(end.clone().run_until_cancelled_owned(reloaded)));
         tracing::info!(holder = %holder, plane = %settings.plane, "the agent has started: it runs the fence hooks first");
         Ok(Self {
-            speaker: Arc::new(Speaker {
+            speaker: Arc::new(HolderClient {
                 client: speaks,
                 holder,
                 host: settings.host.clone(),
@@ -188,7 +188,7 @@ impl RunningAgent {
                 gateway: false,
                 gate: gate.clone(),
                 unheard,
-                patience: Speaker::unhurried(),
+                patience: HolderClient::unhurried(),
             }),
             settings,
             machine,

@@ -13,7 +13,7 @@ use super::clock::Clock;
 use super::gateway_lease::{GatewayLeases, Stand};
 pub use super::gateway_parts::{GatewayParts, GatewayStartError};
 use super::gateway_ties::{Ties, follow, pass_on, render, report, upkeep};
-use super::holder_client::Speaker;
+use super::holder_client::HolderClient;
 use super::limits::{
     FAREWELL, HINT_ANSWER, HINTS, LEASE_ANSWER, REPORT_ANSWER, REPORT_CONNECT, WATCH_SILENCE,
 };
@@ -51,7 +51,7 @@ pub struct RunningGateway {
     clients: Vec<Arc<ApiClient>>,
     kernel_gate: Arc<OnceLock<KernelGate>>,
     /// Who speaks for it where it holds leases.
-    speaker: Option<Arc<Speaker>>,
+    speaker: Option<Arc<HolderClient>>,
 }
 
 impl RunningGateway {
@@ -320,7 +320,7 @@ fn tell_each(reports: &ApiClient, parts: &GatewayParts, names: &Known) -> Ties {
 }
 
 /// Gives the leases of these groups back.
-async fn resign(speaker: Option<&Speaker>, exclusive: SortedSet<GroupName>) {
+async fn resign(speaker: Option<&HolderClient>, exclusive: SortedSet<GroupName>) {
     let Some(speaker) = speaker.filter(|_| !exclusive.is_empty()) else { return };
     // Else it may have something under way: a fence waits.
     if is_shut(speaker.gate.as_ref()).await {

@@ -9,7 +9,7 @@ use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 
 use super::clock::Clock;
-use super::holder_client::{Speaker, Unheard};
+use super::holder_client::{HolderClient, Unheard};
 use super::kernel_gate;
 use super::limits::{AGENT_ANSWER, AGENT_INPUTS, AGENT_LOOK};
 use super::previous_runs::{Earlier, Place};
@@ -37,7 +37,7 @@ struct Side {
 /// The holder of one gateway.
 pub(super) struct GatewayLeases {
     gateway: Arc<Gateway>,
-    speaker: Arc<Speaker>,
+    speaker: Arc<HolderClient>,
     sides: SortedMap<PlaneName, Side>,
     /// Where it has a directory of its own.
     earlier: Option<Arc<Earlier>>,
@@ -85,14 +85,14 @@ impl GatewayLeases {
         let (sides, tasks) = (SortedMap::new(), TaskTracker::new());
         let unheard = Unheard::default();
         let gate = gate.map(|settings| kernel_gate::of(settings, &holder));
-        let patience = Speaker::unhurried();
+        let patience = HolderClient::unhurried();
         let speaker =
-            Speaker { client, holder, host, after, gateway: true, gate, unheard, patience };
+            HolderClient { client, holder, host, after, gateway: true, gate, unheard, patience };
         Ok(Self { gateway, speaker: Arc::new(speaker), sides, earlier, inputs, into, tasks })
     }
 
     /// Who speaks for it, when it holds nothing any more too.
-    pub(super) fn speaker(&self) -> Arc<Speaker> {
+    pub(super) fn speaker(&self) -> Arc<HolderClient> {
         Arc::clone(&self.speaker)
     }
 

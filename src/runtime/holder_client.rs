@@ -16,7 +16,7 @@ use crate::kernel::lease::{AgentInput, AgentOutput, Answer, Holder, LeaseEntry, 
 
 /// The holder's process, as the controllers know it.
 #[derive(Debug)]
-pub(super) struct Speaker {
+pub(super) struct HolderClient {
     pub(super) client: Arc<ApiClient>,
     pub(super) holder: Holder,
     pub(super) host: HostName,
@@ -52,7 +52,7 @@ fn patience(leases: &SortedMap<GroupName, LeaseEntry>) -> u64 {
     whole_ms(patience)
 }
 
-impl Speaker {
+impl HolderClient {
     /// Before it has followed a table.
     pub(super) fn unhurried() -> AtomicU64 {
         AtomicU64::new(patience(&SortedMap::new()))

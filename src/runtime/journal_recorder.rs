@@ -44,7 +44,7 @@ pub(super) struct Shared {
 
 /// The kernel thread's end of the journal.
 #[derive(Debug)]
-pub struct Scribe {
+pub struct JournalRecorder {
     sender: SyncSender<Note>,
     shared: Arc<Shared>,
     /// Closed when the journal's thread has ended.
@@ -89,7 +89,7 @@ pub(super) fn weight(input: &Input) -> usize {
     }
 }
 
-impl Scribe {
+impl JournalRecorder {
     pub(super) fn new(
         sender: SyncSender<Note>,
         shared: Arc<Shared>,
@@ -197,7 +197,7 @@ impl Scribe {
     }
 }
 
-impl Drop for Scribe {
+impl Drop for JournalRecorder {
     /// What the kernel was given last stands in the journal, too: after a panic it is what people look for.
     fn drop(&mut self) {
         let panicked = std::thread::panicking();
@@ -216,13 +216,13 @@ mod tests {
     use crate::kernel::domain::MemberId;
 
     /// A scribe whose notes nobody takes.
-    fn unread() -> (Scribe, Receiver<Note>) {
+    fn unread() -> (JournalRecorder, Receiver<Note>) {
         let (sender, notes) = way();
         let (_, ended) = std::sync::mpsc::channel();
-        (Scribe::new(sender, Arc::default(), ended, Moment::default()), notes)
+        (JournalRecorder::new(sender, Arc::default(), ended, Moment::default()), notes)
     }
 
-    fn turn(scribe: &mut Scribe, input: &Input) {
+    fn turn(scribe: &mut JournalRecorder, input: &Input) {
         scribe.takes(Moment::default(), input);
         scribe.turned(Moment::default(), || None);
     }

@@ -8,7 +8,7 @@ use std::sync::mpsc::{self, Receiver, RecvTimeoutError};
 use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
 
-use super::journal_recorder::{Begin, Note, Scribe, Shared, way, weight};
+use super::journal_recorder::{Begin, JournalRecorder, Note, Shared, way, weight};
 use super::limits::{JOURNAL_BLOCK, JOURNAL_FLUSH, JOURNAL_RETRY, JOURNAL_TURNS};
 use crate::edge::journal::{
     Beginning, End, Gap, Header, Ring, RingError, Turn, Turns, build, write_kernel,
@@ -48,7 +48,7 @@ impl JournalThread {
         settings: JournalSettings,
         started: Moment,
         boot: Boot,
-    ) -> io::Result<(Scribe, Self)> {
+    ) -> io::Result<(JournalRecorder, Self)> {
         let (sender, notes) = way();
         let (alive, ended) = mpsc::channel();
         // So that it is scraped before the first one.
@@ -66,7 +66,7 @@ impl JournalThread {
             writer.run(first, &notes);
             drop(alive);
         })?;
-        Ok((Scribe::new(sender, shared, ended, started), Self { thread }))
+        Ok((JournalRecorder::new(sender, shared, ended, started), Self { thread }))
     }
 
     /// Waits until the last note is written; the scribe must have been dropped.

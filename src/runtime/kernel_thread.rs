@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use super::clock::Clock;
 use super::inbox::{Inbox, Taken};
-use super::journal_recorder::Scribe;
+use super::journal_recorder::JournalRecorder;
 use super::limits::{LONGEST_SLEEP, SHORTEST_SLEEP, VAIN_TURNS};
 use crate::edge::telemetry::names::{HANDLE_SECONDS, STALL_SECONDS};
 use crate::kernel::controller::{Controller, Input, Output};
@@ -64,7 +64,7 @@ impl KernelThread {
         clock: Clock,
         machine: impl Machine,
         hands: impl Hands,
-        scribe: Option<Scribe>,
+        scribe: Option<JournalRecorder>,
     ) -> io::Result<Self> {
         inbox.wall_clock(clock.wall());
         let turns = Turns { inbox: inbox.clone(), clock, machine, hands, scribe };
@@ -100,7 +100,7 @@ struct Turns<M, H> {
     clock: Clock,
     machine: M,
     hands: H,
-    scribe: Option<Scribe>,
+    scribe: Option<JournalRecorder>,
 }
 
 /// When the machine wants to be woken, and why.

@@ -14,7 +14,7 @@ use crate::edge::transport::Guests;
 use crate::kernel::controller::limits::CERTIFICATE_DAYS;
 use crate::kernel::controller::{Login, View};
 use crate::kernel::domain::{MemberId, SortedMap, SortedSet, WallTime, whole_ms};
-use crate::kernel::lease::Standing;
+use crate::kernel::lease::RegistrationState;
 use crate::kernel::ledger::Ledger;
 
 /// How long before an expiry its alarm begins, in milliseconds.
@@ -138,7 +138,8 @@ fn registered(view: &View) -> impl Iterator<Item = Party> + '_ {
     let gateways =
         view.gateways.keys().map(|name| Party::unheard(PartyKind::Gateway, name.as_str()));
     let seats = view.ledger.tenures().values().flat_map(|tenure| tenure.seats());
-    let agents = seats.filter(|(_, seat)| !seat.gateway && seat.standing == Standing::Live {});
+    let agents =
+        seats.filter(|(_, seat)| !seat.gateway && seat.standing == RegistrationState::Live {});
     gateways
         .chain(agents.map(|(seat, _)| Party::unheard(PartyKind::Agent, seat.holder.name.as_str())))
 }

@@ -12,7 +12,7 @@ use crate::kernel::domain::{
     AskId, DrillId, Epoch, GroupName, PlaneName, ShiftId, SortedMap, SortedSet, SwitchoverId,
 };
 use crate::kernel::drill::DrillKind;
-use crate::kernel::ledger::{Cluster, MemberWish, RULESET, Steer};
+use crate::kernel::ledger::{Cluster, MemberWish, RULESET, ShiftControl};
 use crate::kernel::switchover::{AcceptedLoss, Intervention};
 
 /// What a client wants.
@@ -82,7 +82,7 @@ pub enum Wish {
     /// Let all groups leave a plane.
     Evacuate(PlaneName),
     /// Do something to the newest shift that goes on, as the node that is asked knows it.
-    Steer(Steer),
+    Steer(ShiftControl),
     /// Replace a controller, or go on with that.
     Members(MemberWish),
     /// Certify that the controllers from before a restore are off.

@@ -16,7 +16,7 @@ use crate::kernel::consensus::Recovered;
 use crate::kernel::controller::limits::LOG_ENTRIES;
 use crate::kernel::controller::{Boot, Controller, Input, Output};
 use crate::kernel::domain::{Incarnation, MemberId, Moment, WallTime};
-use crate::runtime::journal_recorder::Scribe;
+use crate::runtime::journal_recorder::JournalRecorder;
 use crate::runtime::journal_thread::{JournalSettings, JournalThread};
 use crate::sim::cluster::{Shape, cluster};
 
@@ -26,7 +26,7 @@ const PATIENCE: Duration = Duration::from_secs(20);
 /// A kernel with a journal, whose disk is quick and whose peers are mad.
 struct Life {
     kernel: Controller,
-    scribe: Scribe,
+    scribe: JournalRecorder,
     thread: JournalThread,
     now: Moment,
     inputs: u64,

@@ -8,7 +8,7 @@ use biplane::kernel::domain::{
     Epoch, GroupName, HolderName, HostName, Incarnation, LedgerTime, MemberId, PlaneName,
     ServiceName, SortedSet, StatePair, SwitchoverId, WallTime,
 };
-use biplane::kernel::lease::{Enforcement, Exclusive, Holder, Proof, Run, Tenure, Terms};
+use biplane::kernel::lease::{Enforcement, Exclusive, GroupLease, Holder, Proof, Run, Terms};
 use biplane::kernel::ledger::{
     Command, Envelope, FORMAT, FenceProof, LEASES_SINCE, Ledger, Move, RequestKey, SwitchCommand,
 };
@@ -67,7 +67,7 @@ pub(crate) struct Page {
     /// Of the last entry.
     pub(crate) index: u64,
     /// The lease.
-    pub(crate) tenure: Tenure,
+    pub(crate) tenure: GroupLease,
     route: (PlaneName, Epoch),
     /// The last switchover.
     pub(crate) saga: Option<(SwitchoverId, Saga, Option<Epoch>, PlaneName)>,

@@ -1,9 +1,11 @@
-//! Holders and notes: the kernel's own [`Hold`] and [`Notes`], asked on a clock that always shows [`NOW`].
+//! Holders and notes: the kernel's own [`HeldLease`] and [`FenceTimes`], asked on a clock that always shows [`NOW`].
 
 use std::time::Duration;
 
 use biplane::kernel::domain::Moment;
-use biplane::kernel::lease::{Hold, Notes, Order, Phase, Proof, Renewal, Tenure, Terms};
+use biplane::kernel::lease::{
+    FenceTimes, GroupLease, HeldLease, Order, Phase, Proof, Renewal, Terms,
+};
 
 use super::book::{Who, epoch, group, plane, small};
 use super::shelf::{Known, NOW, Shelf, older};
@@ -42,10 +44,10 @@ pub(crate) struct Stand {
 #[derive(Debug)]
 pub(crate) struct Desk {
     terms: Terms,
-    holds: Shelf<Hold>,
+    holds: Shelf<HeldLease>,
     stands: Known<u32, Stand>,
     happened: Known<(u32, Happens), u32>,
-    notes: Shelf<Notes>,
+    notes: Shelf<FenceTimes>,
     noted: Known<(u32, Noted), u32>,
 }
 
@@ -78,7 +80,7 @@ impl Desk {
     pub(crate) fn starts(&self, who: Who, kept: u8) -> u32 {
         let own = (who.holder(), group(), plane(who.plane()));
         let fenced = (kept > 0).then(|| epoch(kept));
-        self.holds.put(Hold::new(own, self.terms, fenced))
+        self.holds.put(HeldLease::new(own, self.terms, fenced))
     }
 
     /// A renewal as its holder sent it.
@@ -99,7 +101,7 @@ impl Desk {
     /// The holder afterwards.
     pub(crate) fn then(&self, hold: u32, happens: Happens) -> u32 {
         self.happened.get((hold, happens), || {
-            let mut hold = Hold::clone(&self.holds.get(hold));
+            let mut hold = HeldLease::clone(&self.holds.get(hold));
             match happens {
                 Happens::Renews(at) => {
                     hold.renew(epoch(at), NOW);
@@ -144,13 +146,13 @@ impl Desk {
 
     /// A member that has noted nothing.
     pub(crate) fn no_notes(&self) -> u32 {
-        self.notes.put(Notes::default())
+        self.notes.put(FenceTimes::default())
     }
 
     /// The notes afterwards.
     pub(crate) fn noted(&self, notes: u32, what: Noted, page: Option<&super::book::Page>) -> u32 {
         self.noted.get((notes, what), || {
-            let mut notes = Notes::clone(&self.notes.get(notes));
+            let mut notes = FenceTimes::clone(&self.notes.get(notes));
             match (what, page) {
                 (Noted::Appended, _) => notes.appended(&group(), NOW),
                 (Noted::Passes(time), _) => notes = older(&notes, tenths(time), self.terms.wait()),
@@ -162,7 +164,7 @@ impl Desk {
     }
 
     /// Why nobody acts on the plane that is fenced, as far as these notes tell.
-    pub(crate) fn proof(&self, notes: u32, tenure: &Tenure) -> Option<(u8, Proof)> {
+    pub(crate) fn proof(&self, notes: u32, tenure: &GroupLease) -> Option<(u8, Proof)> {
         let (fence, proof) = self.notes.get(notes).proof(&group(), tenure, NOW).ok()?;
         Some((small(fence), proof))
     }
@@ -174,7 +176,7 @@ impl Desk {
 }
 
 /// As the controller does on `Applied::Lease` and `Applied::Waits`.
-fn apply(notes: &mut Notes, tenure: &Tenure, index: u64) {
+fn apply(notes: &mut FenceTimes, tenure: &GroupLease, index: u64) {
     let fence = tenure.fence_standing().map(|fence| fence.index);
     let waits: Vec<u64> = tenure.buried().map(|(_, since)| since).chain(fence).collect();
     notes.forget(&group(), index, |of| waits.contains(&of));
@@ -185,7 +187,7 @@ fn apply(notes: &mut Notes, tenure: &Tenure, index: u64) {
 
 /// What a holder's agent does at once: start, begin to stop, and kill what runs at its end. That hooks take their time is a
 /// `Stopping` that lasts until `Stopped`; a start that takes time only acts later.
-fn turn(hold: &mut Hold) {
+fn turn(hold: &mut HeldLease) {
     loop {
         match hold.order(NOW) {
             Some(Order::Start { .. }) => hold.started(),

@@ -61,12 +61,13 @@ pub(super) fn serve_on(
     let company = settings.company_tls.clone();
     let most = limits.console_connections;
     let consoles = Arc::new(Room::new(most, most.div_ceil(2)));
-    let door = Door { tls, company, check_certificate, state, router, consoles, limits, shutdown };
+    let door =
+        ApiListener { tls, company, check_certificate, state, router, consoles, limits, shutdown };
     task::spawn(door.run(listener))
 }
 
 #[derive(Clone)]
-struct Door {
+struct ApiListener {
     tls: Option<Current<ApiTls>>,
     company: Option<Current<CompanyTls>>,
     consoles: Arc<Room>,
@@ -77,7 +78,7 @@ struct Door {
     shutdown: CancellationToken,
 }
 
-impl Door {
+impl ApiListener {
     async fn run(self, listener: TcpListener) {
         let room = Room::new(self.limits.connections, self.limits.connections_per_address);
         let mut connections = JoinSet::new();

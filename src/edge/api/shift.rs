@@ -19,7 +19,7 @@ use super::read::{LAST, Seen, confirmed, no_such, no_such_group};
 use crate::edge::schema::JsonSchema;
 use crate::kernel::controller::{Action, ShiftRequest};
 use crate::kernel::domain::{GroupName, ShiftId, whole_ms};
-use crate::kernel::ledger::Steer;
+use crate::kernel::ledger::ShiftControl;
 use crate::kernel::shift::limits;
 
 /// Body of `POST /v1/shifts`.
@@ -97,7 +97,7 @@ pub(super) async fn begin(
     let ShiftBody { group, steps, bake_ms, answers, admit_permille, trial, dry_run, reason: why } =
         body;
     reaches(&principal, &group)?;
-    let steps = ladder(steps)?;
+    let steps = shares(steps)?;
     let bake_ms = bake_ms.unwrap_or_else(|| whole_ms(limits::BAKE));
     within("bake_ms", bake_ms, 1, whole_ms(limits::BAKE_MAX))?;
     let answers = answers.unwrap_or(limits::ANSWERS);
@@ -114,7 +114,7 @@ pub(super) async fn begin(
     command(&state, &principal, Action::Shift(shift)).await
 }
 
-fn ladder(steps: Option<Vec<u8>>) -> Result<Vec<u8>, Problem> {
+fn shares(steps: Option<Vec<u8>>) -> Result<Vec<u8>, Problem> {
     let steps = steps.unwrap_or_else(|| limits::STEPS.to_vec());
     let climbs = steps.is_sorted_by(|low, high| low < high);
     let some = (1..=limits::STEPS_MAX).contains(&steps.len());
@@ -145,7 +145,7 @@ macro_rules! steers {
             Named(id): Named,
             payload: Payload,
         ) -> Result<Response, Problem> {
-            steer(&state, &principal, &id, Steer::$what, payload).await
+            steer(&state, &principal, &id, ShiftControl::$what, payload).await
         }
     )*};
 }
@@ -161,7 +161,7 @@ async fn steer(
     state: &Arc<ApiState>,
     principal: &Caller,
     id: &str,
-    what: Steer,
+    what: ShiftControl,
     payload: Payload,
 ) -> Result<Response, Problem> {
     let ReasonBody { reason: why } = payload.json(BODY_BYTES).await?;

@@ -26,7 +26,7 @@ pub(super) type Engine = fn(&Published, Instant, &[u8], &Asker<'_>, &mut Vec<u8>
 
 /// What tests replace.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Manners {
+pub(super) struct TestHooks {
     /// How it answers.
     pub(super) engine: Engine,
     /// How long a TCP connection may take over one message.
@@ -42,7 +42,7 @@ pub(super) struct Shared {
     pub(super) stop: CancellationToken,
     /// Ends the UDP threads.
     stopped: AtomicBool,
-    pub(super) manners: Manners,
+    pub(super) manners: TestHooks,
     pub(super) identity: Identity,
     pub(super) started: Instant,
     transfers: Option<Arc<Transfers>>,
@@ -147,7 +147,7 @@ impl DnsServer {
         identity: Identity,
         transfers: Option<Arc<Transfers>>,
     ) -> io::Result<Self> {
-        let manners = Manners { engine: answer, tcp_idle: TCP_IDLE };
+        let manners = TestHooks { engine: answer, tcp_idle: TCP_IDLE };
         Self::start_with(listen, threads, published, identity, manners, transfers)
     }
 
@@ -156,7 +156,7 @@ impl DnsServer {
         threads: usize,
         published: Arc<ArcSwap<Published>>,
         identity: Identity,
-        manners: Manners,
+        manners: TestHooks,
         transfers: Option<Arc<Transfers>>,
     ) -> io::Result<Self> {
         let (listener, sockets) = bind(listen, threads.clamp(1, MAX_THREADS))?;

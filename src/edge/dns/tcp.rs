@@ -19,17 +19,17 @@ use super::transfer::answer_tcp;
 use crate::edge::task;
 use crate::kernel::domain::SortedMap;
 
-/// One for each connection, and one in [`Seats`].
+/// One for each connection, and one in [`ConnectionSlots`].
 type Seat = Arc<()>;
 
 /// Who is connected, and how often.
 #[derive(Default)]
-struct Seats {
+struct ConnectionSlots {
     by_address: SortedMap<IpAddr, Seat>,
     all: Seat,
 }
 
-impl Seats {
+impl ConnectionSlots {
     /// Seats for one more connection, unless there are too many.
     fn take(&mut self, address: IpAddr) -> Option<(Seat, Seat)> {
         if Arc::strong_count(&self.all) > MAX_TCP_CONNECTIONS {
@@ -59,7 +59,7 @@ pub(super) async fn serve(listener: TcpListener, shared: Arc<Shared>) {
             return;
         }
     };
-    let mut seats = Seats::default();
+    let mut seats = ConnectionSlots::default();
     let mut connections = JoinSet::new();
     loop {
         let accepted = tokio::select! {
@@ -136,7 +136,7 @@ mod tests {
 
     #[test]
     fn all_addresses_together_get_no_more_than_all_seats() {
-        let mut seats = Seats::default();
+        let mut seats = ConnectionSlots::default();
         let address = |i: usize| IpAddr::from([10, 0, (i / 250) as u8, (i % 250) as u8]);
         let mut taken: Vec<_> =
             (0..MAX_TCP_CONNECTIONS).map(|i| seats.take(address(i)).unwrap()).collect();

@@ -12,7 +12,7 @@ use tokio_rustls::server::TlsStream;
 
 use super::bulk::RECEIVED;
 use super::dial::tune;
-use super::door::{Door, Seat, Stranger};
+use super::door::{Admission, Seat, Stranger};
 use super::frame::{FrameError, read_frame, write_frame};
 use super::hello::{Answer, Greeting, Hello, Lane, Mismatch, Postscript, decode, encode};
 use super::limits::{ACCEPT_PAUSE, HANDSHAKE_TIMEOUT, MAX_BULK_FRAME, MAX_HELLO, MAX_NORMAL_FRAME};
@@ -30,7 +30,7 @@ const DISTRUSTED: &str = "ca.crt no longer has the authority of its certificate:
 
 /// Accepts until the transport stops.
 pub(super) async fn run(listener: TcpListener, shared: Arc<Shared>) {
-    let door = Door::default();
+    let door = Admission::default();
     loop {
         let accepted = tokio::select! {
             () = shared.stop.cancelled() => return,
@@ -68,7 +68,7 @@ pub(super) async fn run(listener: TcpListener, shared: Arc<Shared>) {
 }
 
 /// One connection, from its first byte to its last.
-async fn receive(socket: TcpStream, stranger: Stranger, door: Door, shared: &Arc<Shared>) {
+async fn receive(socket: TcpStream, stranger: Stranger, door: Admission, shared: &Arc<Shared>) {
     let address = stranger.from;
     let mut reloads = shared.settings.tls.changes();
     let greeted = tokio::select! {

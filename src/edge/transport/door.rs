@@ -13,7 +13,7 @@ use crate::kernel::domain::{MemberId, SortedMap};
 
 /// The connections of one transport.
 #[derive(Clone, Debug, Default)]
-pub(super) struct Door(Arc<Mutex<Guests>>);
+pub(super) struct Admission(Arc<Mutex<Guests>>);
 
 #[derive(Debug, Default)]
 struct Guests {
@@ -34,7 +34,7 @@ impl Guests {
     }
 }
 
-impl Door {
+impl Admission {
     fn guests(&self) -> MutexGuard<'_, Guests> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
@@ -42,7 +42,7 @@ impl Door {
 
 /// A connection's place among those that have not shown who they are.
 pub(super) struct Stranger {
-    door: Door,
+    door: Admission,
     pub(super) from: IpAddr,
     number: u64,
     /// Cancelled when this connection has to give way.
@@ -54,7 +54,7 @@ impl Stranger {
     ///
     /// Addresses of members (`known`) have places of their own, so that nobody else can take them. At an address's limit
     /// the oldest gives way: who says nothing cannot keep out who does.
-    pub(super) fn admit(door: &Door, from: IpAddr, known: bool) -> Option<(Self, bool)> {
+    pub(super) fn admit(door: &Admission, from: IpAddr, known: bool) -> Option<(Self, bool)> {
         let mut guests = door.guests();
         let here = guests.strangers.get(&from).map_or(0, VecDeque::len);
         let all: usize = guests.strangers.values().map(VecDeque::len).sum();
@@ -87,7 +87,7 @@ impl Drop for Stranger {
 
 /// A member's place; a newer connection of the same member and lane takes it over.
 pub(super) struct Seat {
-    door: Door,
+    door: Admission,
     key: (MemberId, Lane),
     number: u64,
     /// Cancelled when a newer connection took this place.
@@ -96,7 +96,7 @@ pub(super) struct Seat {
 
 impl Seat {
     /// Takes the place; says whether it has been taken from a living connection [`CONTEST`] times of late.
-    pub(super) fn take(door: &Door, key: (MemberId, Lane), now: Instant) -> (Self, bool) {
+    pub(super) fn take(door: &Admission, key: (MemberId, Lane), now: Instant) -> (Self, bool) {
         let mut guests = door.guests();
         let number = guests.number();
         let replaced = CancellationToken::new();
@@ -138,7 +138,7 @@ mod tests {
 
     #[test]
     fn at_an_addresses_limit_the_oldest_gives_way() {
-        let door = Door::default();
+        let door = Admission::default();
         let mut inside: Vec<Stranger> = Vec::new();
         for _ in 0..MAX_STRANGERS_PER_ADDRESS {
             let (stranger, shed) = Stranger::admit(&door, address(1), true).unwrap();
@@ -155,7 +155,7 @@ mod tests {
 
     #[test]
     fn when_all_places_are_taken_members_addresses_still_get_in() {
-        let door = Door::default();
+        let door = Admission::default();
         let crowd: Vec<_> = (0..MAX_STRANGERS)
             .map(|at| {
                 let from = address(u8::try_from(at / MAX_STRANGERS_PER_ADDRESS).unwrap());
@@ -170,7 +170,7 @@ mod tests {
 
     #[test]
     fn a_seat_is_contested_when_it_is_taken_again_and_again_in_a_short_time() {
-        let door = Door::default();
+        let door = Admission::default();
         let key = (MemberId(2), Lane::Normal);
         let began = Instant::now();
         let mut seats = Vec::new();

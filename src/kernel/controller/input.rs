@@ -15,7 +15,7 @@ use crate::kernel::domain::{
 };
 use crate::kernel::drill::DrillKind;
 use crate::kernel::lease::{Holder, Renewal, Run, Unwell};
-use crate::kernel::ledger::{Cluster, MemberWish, Steer, TokenChange};
+use crate::kernel::ledger::{Cluster, MemberWish, ShiftControl, TokenChange};
 use crate::kernel::schema::JsonSchema;
 use crate::kernel::shift::Traffic;
 use crate::kernel::switchover::{AcceptedLoss, Intervention};
@@ -245,7 +245,7 @@ pub enum Action {
         /// Which.
         shift: ShiftId,
         /// What.
-        what: Steer,
+        what: ShiftControl,
         /// Why.
         reason: String,
     },

@@ -30,7 +30,7 @@ impl Controller {
     }
 
     /// The leader's part of a turn.
-    pub(super) fn lead(&mut self) {
+    pub(super) fn leader_turn(&mut self) {
         self.check_office();
         if !self.leader.leads() {
             return;

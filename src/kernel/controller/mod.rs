@@ -85,7 +85,7 @@ pub use view::names::NameTable;
 pub use view::overview::{
     Counts, GatewayRow, GoalsShown, GroupOrder, GroupPage, GroupRow, OpenAsk, Overview, PlaneHealth,
 };
-pub use view::published::{GatewaysShown, MemberCard, ReadDetails, RouteEntry, RouteTable, View};
+pub use view::published::{GatewaysShown, MemberHealth, ReadDetails, RouteEntry, RouteTable, View};
 pub use view::status::{
     DecisionRecord, Explanation, GatewayStatus, GroupStatus, GuardStatus, HandoverRecord,
     HookRecord, ImpactRecord, LagStatus, MemberStatus, ObserverExplained, PlaneStatus,
@@ -238,7 +238,7 @@ impl Controller {
         self.run_consensus();
         self.observe();
         self.soft.comparing.turn(&self.cx, &mut self.out, self.soft.local.prober());
-        self.lead();
+        self.leader_turn();
         self.run_consensus();
         self.serve_reads();
         self.serve_explained();

@@ -24,7 +24,7 @@ impl Controller {
                 self.out.submit(leader_at, commands);
             }
         }
-        self.logins.tell(&self.cx, &mut self.out, leader_at);
+        self.logins.report_to_leader(&self.cx, &mut self.out, leader_at);
     }
 
     pub(super) fn tell_suspects(&mut self, suspects: Suspects) {
@@ -58,11 +58,16 @@ impl Controller {
             let own = self.soft.agreement.ruleset();
             self.soft.raising.watch(&self.cx, &mut self.out, &self.soft.peers, own);
             if self.soft.cards.is_due(&self.cx) {
-                self.soft.holders.tell(&self.cx, &mut self.out, &self.soft.peers);
-                self.soft.unmade.tell(&self.cx, &mut self.out, &self.soft.peers, &self.soft.local);
-                self.soft.credentials.tell(&self.cx, &mut self.out, &self.soft.peers);
-                self.soft.upkeep.tell(&self.cx, &mut self.out, &self.soft.peers);
-                self.soft.cards.tell(&self.cx, &mut self.out, &self.soft.peers);
+                self.soft.holders.report_to_members(&self.cx, &mut self.out, &self.soft.peers);
+                self.soft.unmade.report_to_members(
+                    &self.cx,
+                    &mut self.out,
+                    &self.soft.peers,
+                    &self.soft.local,
+                );
+                self.soft.credentials.report_to_members(&self.cx, &mut self.out, &self.soft.peers);
+                self.soft.upkeep.report_to_members(&self.cx, &mut self.out, &self.soft.peers);
+                self.soft.cards.report_to_members(&self.cx, &mut self.out, &self.soft.peers);
             }
         }
     }

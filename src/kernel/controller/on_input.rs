@@ -139,7 +139,7 @@ impl Controller {
             }
             PeerMessage::Credentials(told) => self.soft.credentials.on_report(&self.cx, from, told),
             PeerMessage::Upkeep(told) => self.soft.upkeep.on_report(&self.cx, from, told),
-            PeerMessage::Awaited(told) => self.soft.awaited.on_told(&mut self.out, told),
+            PeerMessage::Awaited(told) => self.soft.awaited.on_member_report(&mut self.out, told),
             PeerMessage::Hint(hint) => self.on_hint(&hint),
             // Members tell each other neither.
             PeerMessage::Present(_) | PeerMessage::Brief(_) => {}
@@ -248,7 +248,7 @@ impl Controller {
 
     fn on_seen(&mut self, from: MemberId, ask: u64, seen: &str) {
         if ask == UNASKED {
-            self.soft.unmade.on_told(&self.cx, &mut self.out, from, seen);
+            self.soft.unmade.on_member_report(&self.cx, &mut self.out, from, seen);
         } else {
             self.explaining.on_seen(from, ask, seen);
         }

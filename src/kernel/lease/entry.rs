@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use biplane_wire::{Decode, Encode};
 
-use super::tenure::Tenure;
+use super::tenure::GroupLease;
 use super::terms::Terms;
 use crate::kernel::domain::{Epoch, PlaneName, millis};
 use crate::kernel::schema::JsonSchema;
@@ -56,7 +56,7 @@ pub struct FenceEntry {
 
 impl LeaseEntry {
     /// Of a group with this lease, whose members may take so long to answer.
-    pub fn new(tenure: &Tenure, timeout: Duration) -> Self {
+    pub fn new(tenure: &GroupLease, timeout: Duration) -> Self {
         let Terms { lease, stop, renew, keep, .. } = *tenure.terms();
         let fence = tenure.fence_standing();
         let active = tenure.active();

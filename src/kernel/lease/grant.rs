@@ -2,13 +2,13 @@
 //! round of confirmation is the one of linearizable reads; one serves all that have gathered.
 
 use super::renewal::{Answer, Refusal, Renewal};
-use super::tenure::Tenure;
+use super::tenure::GroupLease;
 use crate::kernel::domain::GroupName;
 
 /// Answers renewals from a state that holds everything that was committed before they arrived.
 pub fn answer<'a>(
     renewals: impl IntoIterator<Item = Renewal>,
-    mut tenure: impl FnMut(&GroupName) -> Option<&'a Tenure>,
+    mut tenure: impl FnMut(&GroupName) -> Option<&'a GroupLease>,
 ) -> Vec<Answer> {
     let mut judge = |renewal: Renewal| {
         let judged = tenure(&renewal.group).ok_or(Refusal::NoGroup {});

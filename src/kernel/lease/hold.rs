@@ -100,7 +100,7 @@ struct Lease {
 
 /// One holder and one group.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Encode, Decode)]
-pub struct Hold {
+pub struct HeldLease {
     holder: Holder,
     group: GroupName,
     plane: PlaneName,
@@ -119,7 +119,7 @@ pub struct Hold {
     phase: Phase,
 }
 
-impl Hold {
+impl HeldLease {
     /// A process that starts, when nothing of an earlier one runs any more. `fenced`: what the controllers fenced, as its disk has it.
     pub fn new(
         (holder, group, plane): (Holder, GroupName, PlaneName),

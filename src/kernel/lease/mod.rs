@@ -30,11 +30,13 @@ pub use agent::{Agent, AgentInput, AgentOutput, CheckRule, HookKind};
 pub use entry::{FenceEntry, LeaseEntry};
 pub use fenced_by::{Asked, FencedBy};
 pub use grant::answer;
-pub use hold::{Hold, Order, Phase, Right};
-pub use notes::Notes;
+pub use hold::{HeldLease, Order, Phase, Right};
+pub use notes::FenceTimes;
 pub use renewal::Unwell;
 pub use renewal::{Answer, Holder, NoRun, Refusal, Renewal, Run};
 pub use settings::{Enforcement, Exclusive};
-pub use tenure::{Fence, Proof, Registration, RestoredFence, Seat, Standing, Tenure};
+pub use tenure::{
+    Fence, GroupLease, Proof, RegisteredHolder, Registration, RegistrationState, RestoredFence,
+};
 pub use tenure_error::TenureError;
 pub use terms::{Pace, Terms, TermsError};

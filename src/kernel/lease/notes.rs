@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use biplane_wire::{Decode, Encode};
 
-use super::tenure::{Proof, Tenure};
+use super::tenure::{GroupLease, Proof};
 use crate::kernel::domain::{GroupName, Moment, SortedMap, pairs};
 use crate::kernel::mutants::{self, Mutant};
 
@@ -13,9 +13,9 @@ const APPENDED: u64 = u64::MAX;
 
 /// Notes of one process. A process that is started again notes anew when it applies again, which is later and never too early.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Encode, Decode)]
-pub struct Notes(#[serde(with = "pairs")] SortedMap<(GroupName, u64), Moment>);
+pub struct FenceTimes(#[serde(with = "pairs")] SortedMap<(GroupName, u64), Moment>);
 
-impl Notes {
+impl FenceTimes {
     /// This process has just applied the entry at an index, which fences the group or ends a registration.
     pub fn applied(&mut self, group: &GroupName, index: u64, now: Moment) {
         let mut since = now;
@@ -45,7 +45,7 @@ impl Notes {
     pub fn proof(
         &self,
         group: &GroupName,
-        tenure: &Tenure,
+        tenure: &GroupLease,
         now: Moment,
     ) -> Result<(u64, Proof), Moment> {
         let fence = tenure.fence_standing().ok_or(Moment::NEVER)?.index;
@@ -119,7 +119,7 @@ mod tests {
         let shop = GroupName::new("shop").expect("a name");
         let wait = Duration::from_secs(5);
         let at = |seconds: u64| Moment::from_micros(seconds * 1_000_000);
-        let mut notes = Notes::default();
+        let mut notes = FenceTimes::default();
         assert!(!notes.waited(&shop, 7, Moment::NEVER, wait), "it has not applied it");
         assert_eq!(notes.due(&shop, 7, wait), Moment::NEVER);
         // What is appended may be committed much later, and until then leases are granted.

@@ -22,7 +22,7 @@ pub use restored::RestoredFence;
 /// Whether a registered process may still be granted anything.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Encode, Decode)]
 #[serde(rename_all = "kebab-case")]
-pub enum Standing {
+pub enum RegistrationState {
     /// It may.
     Live {},
     /// Not since the entry at this index, and what it was granted before may not have ended: it is waited for all the same.
@@ -34,7 +34,7 @@ pub enum Standing {
 
 /// One process as a holder on one plane: a gateway is one on both.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Encode, Decode)]
-pub struct Seat {
+pub struct RegisteredHolder {
     /// On which plane.
     pub plane: PlaneName,
     /// Who.
@@ -49,7 +49,7 @@ pub struct Registration {
     /// The entry that registered it.
     pub at: u64,
     /// Whether it is one still.
-    pub standing: Standing,
+    pub standing: RegistrationState,
     /// The epoch at which it last said that it acts.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub acts: Option<Epoch>,
@@ -102,14 +102,14 @@ pub enum Proof {
 
 /// The lease of one group.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Encode, Decode)]
-pub struct Tenure {
+pub struct GroupLease {
     /// Which plane may act, and at which epoch.
     active: Option<(PlaneName, Epoch)>,
     /// The newest epoch that any plane was given, or that was fenced.
     last: Epoch,
     fence: Option<Fence>,
     #[serde(with = "pairs")]
-    seats: SortedMap<Seat, Registration>,
+    seats: SortedMap<RegisteredHolder, Registration>,
     /// What was asked last to cut off each host whose holders are waited for.
     #[serde(default, skip_serializing_if = "SortedMap::is_empty")]
     asked: SortedMap<HostName, Asked>,
@@ -129,7 +129,7 @@ const fn is_zero(number: &u64) -> bool {
     *number == 0
 }
 
-impl Tenure {
+impl GroupLease {
     /// A group begins: this plane may act, at this epoch.
     pub const fn new(plane: PlaneName, epoch: Epoch, terms: Terms) -> Self {
         let active = Some((plane, epoch));
@@ -189,7 +189,7 @@ impl Tenure {
     }
 
     /// Everybody who is registered, or was and is waited for.
-    pub const fn seats(&self) -> &SortedMap<Seat, Registration> {
+    pub const fn seats(&self) -> &SortedMap<RegisteredHolder, Registration> {
         &self.seats
     }
 
@@ -197,8 +197,8 @@ impl Tenure {
     /// agent runs what acts, gateways are not counted: a way that is open leads nowhere by itself.
     pub fn acting(&self, plane: &PlaneName, epoch: Epoch) -> (usize, usize) {
         let live = || {
-            let here = |(seat, known): &(&Seat, &Registration)| {
-                seat.plane == *plane && known.standing == Standing::Live {}
+            let here = |(seat, known): &(&RegisteredHolder, &Registration)| {
+                seat.plane == *plane && known.standing == RegistrationState::Live {}
             };
             self.seats.iter().filter(here)
         };
@@ -211,10 +211,10 @@ impl Tenure {
     }
 
     /// The entries that those who are waited for without a fence were removed by.
-    pub fn buried(&self) -> impl Iterator<Item = (&Seat, u64)> {
+    pub fn buried(&self) -> impl Iterator<Item = (&RegisteredHolder, u64)> {
         self.seats.iter().filter_map(|(seat, known)| match known.standing {
-            Standing::Tombstone { since } => Some((seat, since)),
-            Standing::Live {} => None,
+            RegistrationState::Tombstone { since } => Some((seat, since)),
+            RegistrationState::Live {} => None,
         })
     }
 
@@ -226,7 +226,7 @@ impl Tenure {
     /// are too many.
     pub fn register(
         &mut self,
-        seat: Seat,
+        seat: RegisteredHolder,
         (host, after): (HostName, &SortedSet<Run>),
         index: u64,
     ) -> Outcome {
@@ -234,16 +234,16 @@ impl Tenure {
             return Err(TenureError::Fencing { plane: fence.plane.clone() });
         }
         if let Some(known) = self.seats.get(&seat) {
-            let live = known.standing == Standing::Live {};
+            let live = known.standing == RegistrationState::Live {};
             return if live { Ok(()) } else { self.take_back(&seat, index) };
         }
-        let late = |(other, known): (&Seat, &Registration)| {
+        let late = |(other, known): (&RegisteredHolder, &Registration)| {
             other.holder.name == seat.holder.name && known.after.contains(&seat.holder.run)
         };
         if self.seats.iter().any(late) {
             return Err(TenureError::Again {});
         }
-        let followed = |other: &Seat, known: &Registration| {
+        let followed = |other: &RegisteredHolder, known: &Registration| {
             other.plane == seat.plane
                 && other.holder.name == seat.holder.name
                 && known.host == host
@@ -266,7 +266,7 @@ impl Tenure {
         }
         self.seats.retain(|other, known| !followed(other, known));
         self.bury(index, |other| other.name == seat.holder.name && *other != seat.holder);
-        let standing = Standing::Live {};
+        let standing = RegistrationState::Live {};
         let (acts, unwell, gateway, after) = (None, None, false, before);
         let taken = Registration { host, at: index, standing, acts, unwell, gateway, after };
         self.seats.insert(seat, taken);
@@ -275,9 +275,9 @@ impl Tenure {
 
     /// A process that was removed asks once more. With `keep` no time frees its seat, and it is waited for as long as it lives: it takes
     /// the seat back. Elsewhere it is given another one when the end of its last lease was waited for.
-    fn take_back(&mut self, seat: &Seat, index: u64) -> Outcome {
-        let follows = |(other, known): (&Seat, &Registration)| {
-            let live = known.standing == Standing::Live {};
+    fn take_back(&mut self, seat: &RegisteredHolder, index: u64) -> Outcome {
+        let follows = |(other, known): (&RegisteredHolder, &Registration)| {
+            let live = known.standing == RegistrationState::Live {};
             other.holder.name == seat.holder.name
                 && (live || known.after.contains(&seat.holder.run))
         };
@@ -285,14 +285,14 @@ impl Tenure {
             return Err(TenureError::Again {});
         }
         if let Some(known) = self.seats.get_mut(seat) {
-            (known.standing, known.at) = (Standing::Live {}, index);
+            (known.standing, known.at) = (RegistrationState::Live {}, index);
             (known.acts, known.unwell) = (None, None);
         }
         Ok(())
     }
 
     /// Who has this seat is a gateway.
-    pub fn carries(&mut self, seat: &Seat) {
+    pub fn carries(&mut self, seat: &RegisteredHolder) {
         if let Some(known) = self.seats.get_mut(seat) {
             known.gateway = true;
         }
@@ -329,13 +329,13 @@ impl Tenure {
     fn bury(&mut self, since: u64, who: impl Fn(&Holder) -> bool) -> bool {
         let mut any = false;
         for (seat, known) in &mut self.seats {
-            if known.standing == (Standing::Live {}) && who(&seat.holder) {
-                known.standing = Standing::Tombstone { since };
+            if known.standing == (RegistrationState::Live {}) && who(&seat.holder) {
+                known.standing = RegistrationState::Tombstone { since };
                 any = true;
             }
         }
         if mutants::active(Mutant::M44RemovedForgotten) {
-            self.seats.retain(|_, known| known.standing == Standing::Live {});
+            self.seats.retain(|_, known| known.standing == RegistrationState::Live {});
         }
         any
     }
@@ -344,9 +344,9 @@ impl Tenure {
     ///
     /// # Errors
     /// When it is none of that entry.
-    pub fn forget(&mut self, seat: &Seat, since: u64) -> Outcome {
+    pub fn forget(&mut self, seat: &RegisteredHolder, since: u64) -> Outcome {
         let known = self.seats.get(seat).map(|known| known.standing);
-        if known != Some(Standing::Tombstone { since }) {
+        if known != Some(RegistrationState::Tombstone { since }) {
             return Err(TenureError::Unknown {});
         }
         self.seats.remove(seat);
@@ -357,11 +357,11 @@ impl Tenure {
     ///
     /// # Errors
     /// When it holds no seat there, or its plane may not act at that epoch.
-    pub fn started(&mut self, seat: &Seat, epoch: Epoch) -> Outcome {
+    pub fn started(&mut self, seat: &RegisteredHolder, epoch: Epoch) -> Outcome {
         if self.active != Some((seat.plane.clone(), epoch)) {
             return Err(TenureError::NotActive { epoch });
         }
-        let live = |known: &&mut Registration| known.standing == Standing::Live {};
+        let live = |known: &&mut Registration| known.standing == RegistrationState::Live {};
         let known = self.seats.get_mut(seat).filter(live).ok_or(TenureError::Unknown {})?;
         if !known.has_stopped(epoch) {
             (known.acts, known.unwell) = (Some(epoch), None);
@@ -369,7 +369,7 @@ impl Tenure {
         Ok(())
     }
 
-    pub(super) fn seat_mut(&mut self, seat: &Seat) -> Option<&mut Registration> {
+    pub(super) fn seat_mut(&mut self, seat: &RegisteredHolder) -> Option<&mut Registration> {
         self.seats.get_mut(seat)
     }
 

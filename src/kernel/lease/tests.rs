@@ -50,24 +50,24 @@ fn alone(at: &str) -> (HostName, &'static SortedSet<Run>) {
     (host(at), &NOBODY)
 }
 
-fn seat(name: &str, run: u128, on: &str) -> Seat {
-    Seat { plane: plane(on), holder: holder(name, run) }
+fn seat(name: &str, run: u128, on: &str) -> RegisteredHolder {
+    RegisteredHolder { plane: plane(on), holder: holder(name, run) }
 }
 
 /// East may act, at epoch 1; an agent stands on each side.
-fn tenure() -> Tenure {
-    let mut tenure = Tenure::new(plane("east"), epoch(1), terms());
+fn tenure() -> GroupLease {
+    let mut tenure = GroupLease::new(plane("east"), epoch(1), terms());
     assert_eq!(tenure.register(seat("agent-e", 1, "east"), alone("east-1"), 2), Ok(()));
     assert_eq!(tenure.register(seat("agent-w", 2, "west"), alone("west-1"), 3), Ok(()));
     tenure
 }
 
-fn hold(name: &str, run: u128, on: &str) -> Hold {
-    Hold::new((holder(name, run), shop(), plane(on)), terms(), None)
+fn hold(name: &str, run: u128, on: &str) -> HeldLease {
+    HeldLease::new((holder(name, run), shop(), plane(on)), terms(), None)
 }
 
 /// One that acts at epoch 1, by a renewal that it sent at a time.
-fn acting(sent: u64) -> Hold {
+fn acting(sent: u64) -> HeldLease {
     let mut hold = hold("agent-e", 1, "east");
     let renewal = hold.renew(epoch(1), at(sent)).expect("nothing is fenced");
     hold.granted(&renewal, at(sent + 200));
@@ -164,7 +164,7 @@ fn only_a_live_process_of_the_active_plane_is_granted_its_epoch_and_length() {
     let mut east = hold("agent-e", 1, "east");
     let own = east.renew(epoch(1), at(0)).expect("nothing is fenced");
     assert_eq!(tenure.judge(&own), Ok(()));
-    let judge = |tenure: &Tenure, change: &dyn Fn(&mut Renewal)| {
+    let judge = |tenure: &GroupLease, change: &dyn Fn(&mut Renewal)| {
         let mut other = own.clone();
         change(&mut other);
         tenure.judge(&other).expect_err("it is not")
@@ -237,7 +237,7 @@ fn the_other_plane_opens_when_all_have_returned_for_this_very_fence() {
 
 #[test]
 fn of_nobody_nothing_is_known_and_a_host_is_confirmed_for_all_who_run_there() {
-    let mut nobody = Tenure::new(plane("east"), epoch(1), terms());
+    let mut nobody = GroupLease::new(plane("east"), epoch(1), terms());
     assert_eq!(nobody.fence(3), Ok(()));
     assert_eq!(nobody.fence_done(3, Proof::Accounted), Err(TenureError::Unaccounted { left: 0 }));
     assert_eq!(nobody.fence_done(3, Proof::Waited), Ok(()));
@@ -268,7 +268,7 @@ fn whoever_was_removed_is_waited_for_until_somebody_has_waited_since_then() {
     let name = &east.holder.name;
     assert_eq!(tenure.remove(name, 5), Ok(()));
     assert_eq!(tenure.remove(name, 6), Err(TenureError::Unknown {}));
-    let mut notes = Notes::default();
+    let mut notes = FenceTimes::default();
     notes.applied(&shop(), 5, at(1_000));
     let wait = tenure.wait();
     assert!(wait > ms(D) && !notes.waited(&shop(), 5, at(1_000 + D), wait));
@@ -334,7 +334,7 @@ fn who_goes_on_until_it_is_fenced_is_not_outwaited_and_stops_in_time_when_it_is(
 #[test]
 fn where_nobody_was_registered_time_is_proof_enough_even_of_those_who_go_on() {
     let kept = Terms { keep: true, ..terms() };
-    let mut nobody = Tenure::new(plane("east"), epoch(1), kept);
+    let mut nobody = GroupLease::new(plane("east"), epoch(1), kept);
     assert!(nobody.keeps());
     assert_eq!(nobody.fence(3), Ok(()));
     assert_eq!(nobody.fence_done(3, Proof::Waited), Ok(()));
@@ -429,8 +429,8 @@ fn a_process_answers_for_those_that_ended_before_it_on_its_disk_and_for_no_other
 fn no_more_are_registered_than_there_is_room_for() {
     let mut east = hold("agent-e", 1, "east");
     let renewal = east.renew(epoch(1), at(0)).expect("nothing is fenced");
-    let mut tenure = Tenure::new(plane("east"), epoch(1), terms());
-    let next = |tenure: &mut Tenure, run| {
+    let mut tenure = GroupLease::new(plane("east"), epoch(1), terms());
+    let next = |tenure: &mut GroupLease, run| {
         tenure.register(seat("agent-e", run, "east"), alone("east-1"), 2)
     };
     for run in 0..limits::REGISTERED as u128 {

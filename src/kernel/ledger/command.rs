@@ -14,7 +14,7 @@ use crate::kernel::domain::{
     HolderName, HostName, Incarnation, MemberId, NotifyName, PlaneName, PrincipalName, QuestionId,
     Reason, ServiceName, ShiftId, SortedMap, SortedSet, StatePair, SwitchoverId, WallTime,
 };
-use crate::kernel::lease::{Holder, Run, Seat, Unwell};
+use crate::kernel::lease::{Holder, RegisteredHolder, Run, Unwell};
 use crate::kernel::ledger::alarm::state::Condition;
 use crate::kernel::ledger::evacuation::command::{AbortEvacuationCommand, EvacuateCommand};
 use crate::kernel::ledger::settings::cluster::Cluster;
@@ -313,7 +313,7 @@ pub enum Command {
         /// Of this group.
         group: GroupName,
         /// Each with the entry that took it away.
-        seats: Vec<(Seat, u64)>,
+        seats: Vec<(RegisteredHolder, u64)>,
     },
     /// Nobody acts any more for a group that there is no more. Since ruleset 4.
     Dissolve {

@@ -7,7 +7,7 @@ use biplane_wire::{Decode, Encode};
 use super::Cluster;
 use super::approval::ask::ApprovalKey;
 use super::drill::state::DrillKey;
-use super::freeze::placed::{FreezeKey, Placed};
+use super::freeze::placed::{FreezeKey, Restriction};
 use super::outage::month::{Downtime, OutageKey};
 use super::question::state::QuestionKey;
 use super::shift::state::ShiftKey;
@@ -37,7 +37,7 @@ pub struct GroupState {
     pub frozen: Option<Reason>,
     /// By whom, and until when.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub frozen_by: Option<Placed>,
+    pub frozen_by: Option<Restriction>,
     /// The ask about it: open, approved, or denied a while ago.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub ask: Option<AskId>,
@@ -125,7 +125,7 @@ owners! {
         switchover: Option<SwitchoverId>, changed_at: Option<LedgerTime>, automatic: Vec<LedgerTime>,
         lag: Option<KnownLag>, delays: Vec<KeptBack>, home_well: Option<HomeWell>
     }
-    freeze_mut(FreezeKey) -> FreezeFields { frozen: Option<Reason>, frozen_by: Option<Placed> }
+    freeze_mut(FreezeKey) -> FreezeFields { frozen: Option<Reason>, frozen_by: Option<Restriction> }
     approval_mut(ApprovalKey) -> ApprovalFields { ask: Option<AskId> }
     drill_mut(DrillKey) -> DrillFields { drilled: Option<WallTime>, scheduled: Option<WallTime> }
     shift_mut(ShiftKey) -> ShiftFields { tried: Option<Arc<Tried>> }

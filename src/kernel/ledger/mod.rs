@@ -58,7 +58,7 @@ pub use alarm::kind::AlarmKind;
 pub use alarm::receiver::Wording;
 pub use alarm::state::{Alarm, Alarms, Condition, Notice, Phase};
 pub use approval::apply::denied_ask;
-pub use approval::ask::{Ask, AskState, Certifies};
+pub use approval::ask::{ApprovalRequest, AskState, Certifies};
 pub use audit::{Audit, AuditHead, AuditLine, AuditLink, AuditPage, AuditRecord};
 pub use author::{ClientKey, Done, RequestKey};
 pub use command::{Command, ConfigCommand};
@@ -74,7 +74,7 @@ pub use event::{EventKind, Events, LoggedEvent};
 pub use event_about::About;
 pub use facts::{member_sites, unstable, unstable_planes};
 pub use freeze::apply::{calendars, freeze_begun};
-pub use freeze::placed::{CALENDAR, Placed, PlacedBy};
+pub use freeze::placed::{CALENDAR, Restriction, RestrictionAuthor};
 pub use gateway::may_outrank;
 pub use groups::GroupState;
 pub use guard::rules::{broken_rules, depend, rules_against, shared_down};
@@ -109,7 +109,7 @@ pub use settings::diff::{Change, changes};
 pub use settings::kept::KeptConfig;
 pub use settings::words::{as_written, key_as_written};
 pub use shift::apply::against_shift;
-pub use shift::command::{ShiftCommand, Steer, SteerCommand};
+pub use shift::command::{ShiftCommand, ShiftControl, SteerCommand};
 pub use shift::state::Shifts;
 pub use since::{
     ALARMS_SINCE, DRILLS_SINCE, GUARDS_SINCE, HEALTH_SINCE, INSIGHT_SINCE, KEYS_SINCE, KINDS_SINCE,

@@ -3,15 +3,15 @@
 use std::sync::Arc;
 
 use super::{
-    Alarms, AllUnreturned, Ask, Audit, Cluster, Drills, Evacuations, Events, GroupState,
-    KeptConfig, Ledger, Members, Months, ObserverState, Outcome, Placed, Question, RequestKey,
-    Shifts, TokenState,
+    Alarms, AllUnreturned, ApprovalRequest, Audit, Cluster, Drills, Evacuations, Events,
+    GroupState, KeptConfig, Ledger, Members, Months, ObserverState, Outcome, Question, RequestKey,
+    Restriction, Shifts, TokenState,
 };
 use crate::kernel::domain::{
     AskId, EvacuationId, GroupName, LedgerTime, MemberId, PlaneName, PrincipalName, QuestionId,
     Reason, Route, ServiceName, SortedMap, Stamp, SwitchoverId, WallTime,
 };
-use crate::kernel::lease::Tenure;
+use crate::kernel::lease::GroupLease;
 use crate::kernel::switchover::Switchover;
 
 impl Ledger {
@@ -61,7 +61,7 @@ impl Ledger {
     }
 
     /// Questions to people, by id.
-    pub const fn asks(&self) -> &Arc<SortedMap<AskId, Arc<Ask>>> {
+    pub const fn asks(&self) -> &Arc<SortedMap<AskId, Arc<ApprovalRequest>>> {
         self.approvals.asks()
     }
 
@@ -86,7 +86,7 @@ impl Ledger {
     }
 
     /// Who drained the planes, and until when.
-    pub const fn drains(&self) -> &SortedMap<PlaneName, Placed> {
+    pub const fn drains(&self) -> &SortedMap<PlaneName, Restriction> {
         self.freezes.drains()
     }
 
@@ -181,12 +181,12 @@ impl Ledger {
     }
 
     /// Leases by group.
-    pub fn tenures(&self) -> &SortedMap<GroupName, Arc<Tenure>> {
+    pub fn tenures(&self) -> &SortedMap<GroupName, Arc<GroupLease>> {
         self.leases.tenures()
     }
 
     /// The lease of a group, if it is exclusive: of one that there is no more, until nobody acts for it.
-    pub fn tenure(&self, group: &GroupName) -> Option<&Tenure> {
+    pub fn tenure(&self, group: &GroupName) -> Option<&GroupLease> {
         let config = self.config();
         let gone = || config.is_none_or(|config| !config.groups.contains_key(group));
         self.last_tenure(group).filter(|_| self.is_exclusive(group) || gone())
@@ -215,7 +215,7 @@ impl Ledger {
     }
 
     /// Like [`Self::tenure`], but also the lease of a group that has become shared, until nobody acts by it any more.
-    pub fn last_tenure(&self, group: &GroupName) -> Option<&Tenure> {
+    pub fn last_tenure(&self, group: &GroupName) -> Option<&GroupLease> {
         self.tenures().get(group).map(AsRef::as_ref)
     }
 }

@@ -5,7 +5,7 @@
 use super::{Book, Committed, Finding, Oracle};
 use crate::kernel::controller::View;
 use crate::kernel::domain::{GroupName, ShiftId, SortedMap, SortedSet};
-use crate::kernel::ledger::{AlarmKind, Command, Steer};
+use crate::kernel::ledger::{AlarmKind, Command, ShiftControl};
 use crate::kernel::shift::{Compared, Found, Rung, Seen, Shift, State};
 use crate::sim::queue::{Micros, SECOND};
 
@@ -97,7 +97,7 @@ impl Oracle for Shifts {
                 Command::Shift(shift) => {
                     self.wanted.entry(entry.index).or_default().push(shift.group.clone());
                 }
-                Command::Steer(steer) if steer.what == Steer::Skip => {
+                Command::Steer(steer) if steer.what == ShiftControl::Skip => {
                     *self.skipped.entry(steer.shift).or_default() += 1;
                 }
                 _ => {}

@@ -6,7 +6,7 @@ use std::time::Duration;
 use super::{HEALED_AT, Plan};
 use crate::kernel::domain::GroupName;
 use crate::kernel::drill::DrillKind;
-use crate::kernel::ledger::{Cluster, Mode, Steer};
+use crate::kernel::ledger::{Cluster, Mode, ShiftControl};
 use crate::kernel::switchover::{AcceptedLoss, Intervention};
 use crate::sim::action::{Action, Who};
 use crate::sim::client::Wish;
@@ -121,7 +121,7 @@ fn drill(rng: &mut Rng, group: GroupName) -> Wish {
 
 fn shift(rng: &mut Rng, group: GroupName) -> Wish {
     if rng.chance(300) {
-        return Wish::Steer(*rng.pick(&Steer::ALL));
+        return Wish::Steer(*rng.pick(&ShiftControl::ALL));
     }
     Wish::Shift { group, bake_ms: rng.between(300, 1_500) }
 }

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use super::{Complaint, Trial, weather};
 use crate::kernel::domain::{GroupName, PlaneName, ServiceName, SortedSet};
-use crate::kernel::ledger::{Ask, AskState, Cluster, Mode};
+use crate::kernel::ledger::{ApprovalRequest, AskState, Cluster, Mode};
 use crate::kernel::switchover::{Kind, State};
 use crate::sim::action::{Action, Who};
 use crate::sim::client::Wish;
@@ -238,7 +238,10 @@ impl<'a> Run<'a> {
 }
 
 /// What people were asked about a group, as the nodes know.
-fn asks<'a>(world: &'a World, group: &'a GroupName) -> impl Iterator<Item = &'a Arc<Ask>> {
+fn asks<'a>(
+    world: &'a World,
+    group: &'a GroupName,
+) -> impl Iterator<Item = &'a Arc<ApprovalRequest>> {
     let views = (0..world.cluster().members.len()).filter_map(|node| world.view(node));
     views.flat_map(|view| view.ledger.asks().values()).filter(move |ask| ask.group == *group)
 }

@@ -17,7 +17,7 @@ use crate::kernel::controller::{
     UpkeepReport, View,
 };
 use crate::kernel::domain::{Kinship, Lineage, MemberId, Moment, SortedMap, is_before_restore};
-use crate::kernel::lease::Tenure;
+use crate::kernel::lease::GroupLease;
 use crate::kernel::ledger::lineage_of;
 use crate::sim::counts::Class;
 use crate::sim::lifecycle::Return;
@@ -195,7 +195,7 @@ fn carry_out(world: &mut World, old: &mut Old, output: Output, mail: &mut Vec<(M
 /// Whether an old controller that shows `view` answers this agent: see the top of this file.
 fn serves(world: &World, view: &View, which: usize) -> bool {
     let restored = world.replacements.newest();
-    let is_closed = |group| restored.tenure(group).is_some_and(Tenure::awaits_certificate);
+    let is_closed = |group| restored.tenure(group).is_some_and(GroupLease::awaits_certificate);
     is_before_restore(view.applied, world.holders.hosts[which].newest)
         || (world.lifecycle.longer_leases.is_none() && view.ledger.tenures().keys().all(is_closed))
 }

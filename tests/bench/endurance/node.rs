@@ -12,7 +12,7 @@ use biplane::kernel::controller::limits::LOG_ENTRIES;
 use biplane::kernel::controller::{Boot, Controller, Input, Output, View};
 use biplane::kernel::domain::{MemberId, Moment};
 use biplane::kernel::ledger::Cluster;
-use biplane::runtime::journal_recorder::Scribe;
+use biplane::runtime::journal_recorder::JournalRecorder;
 use biplane::runtime::journal_thread::{JournalSettings, JournalThread};
 
 /// What the audit trail and the journal may take here: so little that both turn over many times.
@@ -53,7 +53,7 @@ struct Life {
     controller: Controller,
     store: RedbStore,
     archive: Archive,
-    scribe: Scribe,
+    scribe: JournalRecorder,
     journal: JournalThread,
 }
 

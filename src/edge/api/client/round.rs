@@ -15,14 +15,14 @@ use crate::kernel::domain::Address;
 
 /// Why nobody has answered yet.
 #[derive(Default)]
-struct Vain {
+struct FailedAttempts {
     tried: Vec<(Address, String)>,
     refused: Option<ApiError>,
     /// It may have been carried out.
     maybe_done: Option<String>,
 }
 
-impl Vain {
+impl FailedAttempts {
     fn into_error(self, order: &Order) -> ApiError {
         match (self.maybe_done, self.refused) {
             // A reading leaves nothing behind; a writing may have.
@@ -50,7 +50,7 @@ impl ApiClient {
         };
         let patience = if order.harmless_to_repeat() { patience } else { Duration::MAX };
         let (mut turn, mut asked) = (self.in_turn(), FuturesUnordered::new());
-        let mut vain = Vain::default();
+        let mut vain = FailedAttempts::default();
         asked.extend(turn.next().map(ask));
         loop {
             let (index, controller, attempt) =

@@ -142,7 +142,7 @@ fn hostile_streams_are_closed_without_an_answer() {
 
 #[test]
 fn a_tcp_connection_that_dawdles_is_closed() {
-    let manners = Manners { engine: answer, tcp_idle: Duration::from_millis(50) };
+    let manners = TestHooks { engine: answer, tcp_idle: Duration::from_millis(50) };
     let state = Arc::new(ArcSwap::from_pointee(published()));
     let server = DnsServer::start_with(loopback(), 1, state, identity(), manners, None).unwrap();
     let mut idle = tcp_to(&server);
@@ -198,7 +198,7 @@ fn a_query_that_panics_costs_one_answer() {
         assert!(!q.windows(4).any(|octets| octets == b"bomb"), "as the test wants it");
         answer(p, now, q, a, out)
     }
-    let manners = Manners { engine: fragile, tcp_idle: TCP_IDLE };
+    let manners = TestHooks { engine: fragile, tcp_idle: TCP_IDLE };
     let state = Arc::new(ArcSwap::from_pointee(published()));
     let server = DnsServer::start_with(loopback(), 1, state, identity(), manners, None).unwrap();
     let socket = udp_to(&server);

@@ -6,7 +6,7 @@ use super::shown::{Advice, MeasuredBy};
 use crate::kernel::controller::alarm::conditions::Conditions;
 use crate::kernel::domain::{GroupName, PlaneName, Reason, Reasons, ServiceName, reasons};
 use crate::kernel::insight::{Finding, Signal};
-use crate::kernel::ledger::{AlarmKind, Ask, Cluster, Evidence, INSIGHT_SINCE, Ledger};
+use crate::kernel::ledger::{AlarmKind, ApprovalRequest, Cluster, Evidence, INSIGHT_SINCE, Ledger};
 use crate::kernel::switchover::Switchover;
 
 /// Whether switching helps, if that is known, and the same in words.
@@ -108,7 +108,11 @@ pub(crate) fn in_retrospect(switchover: &Switchover) -> Option<Advice> {
 }
 
 /// What the alarm of an approval request adds: the advice, and a warning about capacity.
-pub(crate) fn for_request(ledger: &Ledger, learned: &Learned, ask: &Ask) -> Vec<Reason> {
+pub(crate) fn for_request(
+    ledger: &Ledger,
+    learned: &Learned,
+    ask: &ApprovalRequest,
+) -> Vec<Reason> {
     if ask.certifies.is_some() || ledger.ruleset() < INSIGHT_SINCE {
         return Vec::new();
     }

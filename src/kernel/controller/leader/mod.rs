@@ -113,7 +113,7 @@ impl Leader {
     /// The leader's part of a turn.
     pub(crate) fn turn(&mut self, cx: &Context, out: &mut Sink, soft: &mut SoftState) {
         self.liveness.watch(cx, out);
-        self.questions.ask_due(cx, out);
+        self.questions.propose_due_questions(cx, out);
         self.decisions.decide(&cx.ledger, out, &mut self.steps);
         self.fencing.wake_due(cx, &mut self.steps);
         self.seats.release(cx, out, &soft.waits);
@@ -124,7 +124,11 @@ impl Leader {
         self.devices.ask(cx, out, &soft.waits);
         self.verifying.verify(cx, out, &soft.peers, &soft.gateways, &mut self.steps);
         if soft.awaited.is_due(cx) {
-            soft.awaited.tell(cx, out, self.verifying.awaited(cx, &soft.peers, &soft.gateways));
+            soft.awaited.report_to_members(
+                cx,
+                out,
+                self.verifying.awaited(cx, &soft.peers, &soft.gateways),
+            );
         }
         if soft.raising.is_due(cx, &soft.peers) {
             soft.agreement.raise_ruleset(cx, out, &soft.peers);

@@ -13,7 +13,7 @@ use crate::kernel::controller::{Effect, EffectId, FenceOrder, Receipt, ReceiptOu
 use crate::kernel::domain::{
     DeviceName, GroupName, HostName, Moment, PlaneName, Reason, SortedMap, pairs, reasons,
 };
-use crate::kernel::lease::{Standing, Tenure};
+use crate::kernel::lease::{GroupLease, RegistrationState};
 use crate::kernel::ledger::{Command, Device, Ledger};
 use crate::kernel::mutants::{self, Mutant};
 use crate::kernel::switchover::{Kind, State, Switchover};
@@ -73,7 +73,7 @@ fn needed_on(ledger: &Ledger, host: &HostName, fences: &Fences) -> Option<PlaneN
     let fenced = fenced.map(|fence| &fence.plane);
     let mut seats = ledger.tenures().values().flat_map(|tenure| tenure.seats());
     let needed = seats.find(|(seat, known)| {
-        let agent = !known.gateway && known.standing == Standing::Live {};
+        let agent = !known.gateway && known.standing == RegistrationState::Live {};
         agent && known.host == *host && Some(&seat.plane) != fenced
     });
     needed.map(|(seat, _)| seat.plane.clone())
@@ -290,7 +290,7 @@ fn device_due(
     cx: &Context,
     waits: &LeaseWaits,
     switchover: &Switchover,
-    tenure: &Tenure,
+    tenure: &GroupLease,
     device: &Device,
 ) -> Moment {
     let Some(fence) = tenure.fence_standing() else { return Moment::NEVER };

@@ -6,7 +6,7 @@ use super::waits::LeaseWaits;
 use crate::kernel::controller::switchover::steps::Steps;
 use crate::kernel::controller::{Context, Sink, limits};
 use crate::kernel::domain::{GroupName, Moment, Reason, SortedMap, SortedSet, SwitchoverId};
-use crate::kernel::lease::Seat;
+use crate::kernel::lease::RegisteredHolder;
 use crate::kernel::ledger::Command;
 use crate::kernel::mutants::{self, Mutant};
 
@@ -118,11 +118,12 @@ impl SeatRelease {
             let wait = tenure.wait();
             let waited = |since| waits.waited(group, since, cx.now, wait);
             // With `keep` no time ends what somebody holds; but of a plane that stands by nobody holds anything.
-            let stands_by = |seat: &Seat| tenure.active().is_some_and(|(at, _)| *at != seat.plane);
+            let stands_by =
+                |seat: &RegisteredHolder| tenure.active().is_some_and(|(at, _)| *at != seat.plane);
             let freed = mutants::active(Mutant::M60RemovedSeatFreed);
-            let ends = |seat: &Seat| !tenure.keeps() || stands_by(seat) || freed;
+            let ends = |seat: &RegisteredHolder| !tenure.keeps() || stands_by(seat) || freed;
             let over = tenure.buried().filter(|(seat, since)| ends(seat) && waited(*since));
-            let seats: Vec<(Seat, u64)> =
+            let seats: Vec<(RegisteredHolder, u64)> =
                 over.take(limits::BATCH).map(|(seat, since)| (seat.clone(), since)).collect();
             if !seats.is_empty() {
                 self.proposed.insert(group.clone());

@@ -7,7 +7,7 @@ use biplane_wire::{Decode, Encode};
 use crate::kernel::controller::limits;
 use crate::kernel::domain::{Moment, SortedMap, pairs};
 use crate::kernel::lease::limits::STANDS_BY;
-use crate::kernel::lease::{Holder, Seat, Tenure};
+use crate::kernel::lease::{GroupLease, Holder, RegisteredHolder};
 
 /// When holders were heard last: what this process heard, and what others told it.
 #[derive(Clone, Debug, Default, Encode, Decode)]
@@ -24,13 +24,13 @@ pub(crate) struct Listener<'a> {
 
 impl Listener<'_> {
     /// Whether one was heard so lately that it has not ended, as far as anybody can say.
-    pub(crate) fn lives(&self, tenure: &Tenure, seat: &Seat) -> bool {
+    pub(crate) fn lives(&self, tenure: &GroupLease, seat: &RegisteredHolder) -> bool {
         let heard = self.heard.0.get(&seat.holder);
         heard.is_some_and(|at| self.now.since(*at) <= limits::NAME_HELD + pace(tenure, seat))
     }
 
     /// For how long nobody has heard an agent that asks every so often, if that is long.
-    pub(crate) fn silence(&self, tenure: &Tenure, seat: &Seat) -> Option<Duration> {
+    pub(crate) fn silence(&self, tenure: &GroupLease, seat: &RegisteredHolder) -> Option<Duration> {
         let heard = self.heard.0.get(&seat.holder).copied().unwrap_or(self.since);
         let silent = self.now.since(heard);
         (silent > limits::AGENT_SILENT + pace(tenure, seat)).then_some(silent)
@@ -38,7 +38,7 @@ impl Listener<'_> {
 }
 
 /// Between two renewals.
-fn pace(tenure: &Tenure, seat: &Seat) -> Duration {
+fn pace(tenure: &GroupLease, seat: &RegisteredHolder) -> Duration {
     let renew = tenure.terms().renew;
     let acts = tenure.active().is_some_and(|(plane, _)| *plane == seat.plane);
     if acts { renew } else { renew * STANDS_BY }

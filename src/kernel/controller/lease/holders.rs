@@ -13,7 +13,8 @@ use crate::kernel::controller::{Context, Sink, limits};
 use crate::kernel::domain::{GroupName, Moment, SortedSet};
 use crate::kernel::lease::limits::{GROUPS_TOGETHER, RUNS_TOGETHER};
 use crate::kernel::lease::{
-    Answer, Holder, Registration, Renewal, Run, Seat, Standing, Tenure, answer,
+    Answer, GroupLease, Holder, RegisteredHolder, Registration, RegistrationState, Renewal, Run,
+    answer,
 };
 use crate::kernel::ledger::{DRILLS_SINCE, Ledger};
 
@@ -45,7 +46,7 @@ impl Holders {
     /// A holder asks to go on. Only who has a seat is remembered: anybody with a token may make up names.
     pub(crate) fn hear(&mut self, cx: &Context, renewals: &[Renewal]) {
         let Some(Renewal { holder, plane, group, .. }) = renewals.first() else { return };
-        let seat = Seat { plane: plane.clone(), holder: holder.clone() };
+        let seat = RegisteredHolder { plane: plane.clone(), holder: holder.clone() };
         if cx.ledger.last_tenure(group).is_some_and(|tenure| tenure.seats().contains_key(&seat)) {
             self.note(holder, cx.now);
             if self.untold.len() < limits::HOLDERS_HEARD {
@@ -55,7 +56,7 @@ impl Holders {
     }
 
     /// With every card.
-    pub(crate) fn tell(&mut self, cx: &Context, out: &mut Sink, peers: &Peers) {
+    pub(crate) fn report_to_members(&mut self, cx: &Context, out: &mut Sink, peers: &Peers) {
         let untold = std::mem::take(&mut self.untold);
         if self.heard.0.is_empty() {
             return;
@@ -76,7 +77,7 @@ impl Holders {
     /// The lease of a group changed: who is new there has just been heard, whoever heard it.
     pub(crate) fn meet(&mut self, cx: &Context, group: &GroupName) {
         let Some(tenure) = cx.ledger.last_tenure(group) else { return };
-        let unmet = |seat: &&Seat| !self.heard.0.contains_key(&seat.holder);
+        let unmet = |seat: &&RegisteredHolder| !self.heard.0.contains_key(&seat.holder);
         let new: Vec<Holder> =
             tenure.seats().keys().filter(unmet).map(|seat| seat.holder.clone()).collect();
         self.on_holders(cx, new);
@@ -116,8 +117,8 @@ impl Holders {
     fn is_rival(
         &self,
         cx: &Context,
-        tenure: &Tenure,
-        seat: &Seat,
+        tenure: &GroupLease,
+        seat: &RegisteredHolder,
         known: &Registration,
         holder: &Holder,
         after: &SortedSet<Run>,
@@ -128,7 +129,7 @@ impl Holders {
             && seat.holder.name == holder.name
             && seat.holder.run != holder.run
             && !known.gateway
-            && known.standing == (Standing::Live {})
+            && known.standing == (RegistrationState::Live {})
             && !after.contains(&seat.holder.run)
             && self.listener(cx).lives(tenure, seat)
     }

@@ -6,14 +6,14 @@ use biplane_wire::{Decode, Encode};
 
 use crate::kernel::controller::{Context, limits};
 use crate::kernel::domain::{GroupName, Moment, Reason, SortedSet, reasons};
-use crate::kernel::lease::Notes;
+use crate::kernel::lease::FenceTimes;
 use crate::kernel::ledger::{Command, FenceProof, Ledger};
 use crate::kernel::mutants::{self, Mutant};
 use crate::kernel::switchover::Event;
 
 /// Every member keeps these times, so that a new leader need not wait from the start.
 #[derive(Clone, Debug, Default, Encode, Decode)]
-pub(crate) struct LeaseWaits(Notes);
+pub(crate) struct LeaseWaits(FenceTimes);
 
 impl LeaseWaits {
     pub(crate) fn size(&self) -> usize {

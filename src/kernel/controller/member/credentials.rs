@@ -44,7 +44,7 @@ impl Credentials {
     }
 
     /// Repeats this controller's report, unless it is empty.
-    pub(crate) fn tell(&self, cx: &Context, out: &mut Sink, peers: &Peers) {
+    pub(crate) fn report_to_members(&self, cx: &Context, out: &mut Sink, peers: &Peers) {
         if self.own != CredentialReport::default() {
             self.send(cx, out, peers);
         }

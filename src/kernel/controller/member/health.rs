@@ -8,7 +8,7 @@ use biplane_wire::{Decode, Encode};
 
 use super::peers::Peers;
 use crate::kernel::controller::peer::PeerMessage;
-use crate::kernel::controller::{Context, MemberCard, Sink, limits};
+use crate::kernel::controller::{Context, MemberHealth, Sink, limits};
 use crate::kernel::domain::{MemberId, MemberName, Moment, Reason, SortedMap, WallTime, reasons};
 
 /// The ruleset from which on members understand cards.
@@ -36,9 +36,9 @@ impl Told {
         }
     }
 
-    fn card(&self) -> MemberCard {
+    fn card(&self) -> MemberHealth {
         let differences = self.clocks.iter().map(|(_, clock_ms)| *clock_ms);
-        MemberCard {
+        MemberHealth {
             // People who look see what was heard last; nobody is woken by one late message.
             clock_ms: differences.clone().next_back().unwrap_or_default(),
             clock_least_ms: differences.min_by_key(|ms| ms.unsigned_abs()).unwrap_or_default(),
@@ -57,7 +57,7 @@ pub(crate) struct Cards {
     told: SortedMap<MemberId, Told>,
     /// As they are shown, until one changes.
     #[serde(skip)]
-    shown: Option<Arc<SortedMap<MemberId, MemberCard>>>,
+    shown: Option<Arc<SortedMap<MemberId, MemberHealth>>>,
 }
 
 impl Cards {
@@ -85,7 +85,7 @@ impl Cards {
     }
 
     /// Tells the others.
-    pub(crate) fn tell(&mut self, cx: &Context, out: &mut Sink, peers: &Peers) {
+    pub(crate) fn report_to_members(&mut self, cx: &Context, out: &mut Sink, peers: &Peers) {
         self.due = cx.now + limits::CARD;
         let wall = cx.wall_now();
         let until = self.certificate_until.unwrap_or_default();
@@ -124,13 +124,13 @@ impl Cards {
     }
 
     /// Those of all members that were heard of, and this one's own.
-    pub(crate) fn shown(&self, cx: &Context) -> Arc<SortedMap<MemberId, MemberCard>> {
+    pub(crate) fn shown(&self, cx: &Context) -> Arc<SortedMap<MemberId, MemberHealth>> {
         if let Some(shown) = &self.shown {
             return Arc::clone(shown);
         }
         let certificate_until = self.certificate_until;
         let own =
-            MemberCard { clock_ms: 0, clock_least_ms: 0, clock_sure: true, certificate_until };
+            MemberHealth { clock_ms: 0, clock_least_ms: 0, clock_sure: true, certificate_until };
         let told = self.told.iter().map(|(id, told)| (*id, told.card()));
         Arc::new(told.chain([(cx.me, own)]).collect())
     }
@@ -151,7 +151,7 @@ pub(crate) struct CardWarnings {
 
 pub(crate) fn card_warnings(
     name: &MemberName,
-    card: Option<&MemberCard>,
+    card: Option<&MemberHealth>,
     now: WallTime,
 ) -> CardWarnings {
     let clock = card.filter(|card| card.clock_sure).map(|card| card.clock_least_ms);

@@ -5,7 +5,7 @@ use biplane_wire::{Decode, Encode};
 use super::health::card_warnings;
 use super::peers::Peers;
 use crate::kernel::consensus::Membership;
-use crate::kernel::controller::{Context, MemberCard, Sink, limits};
+use crate::kernel::controller::{Context, MemberHealth, Sink, limits};
 use crate::kernel::domain::{MemberId, Moment, Reason, SortedMap, SortedSet, WallTime, reasons};
 use crate::kernel::ledger::{
     Cluster, Command, Ledger, MemberCommand, Replacement, ReplacementStep as Step, Transition,
@@ -20,14 +20,14 @@ pub(crate) struct Heard<'a> {
     pub(crate) at: &'a SortedMap<MemberId, Moment>,
     pub(crate) apart: &'a SortedSet<MemberId>,
     pub(crate) applied: &'a SortedMap<MemberId, u64>,
-    pub(crate) cards: &'a SortedMap<MemberId, MemberCard>,
+    pub(crate) cards: &'a SortedMap<MemberId, MemberHealth>,
 }
 
 impl<'a> Heard<'a> {
     pub(crate) fn by(
         cx: &Context,
         peers: &'a Peers,
-        cards: &'a SortedMap<MemberId, MemberCard>,
+        cards: &'a SortedMap<MemberId, MemberHealth>,
     ) -> Self {
         let (at, apart, applied) = (peers.heard(), peers.apart(), peers.applied());
         Self { me: cx.me, now: cx.now, wall: cx.wall_now(), at, apart, applied, cards }

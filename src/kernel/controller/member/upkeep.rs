@@ -40,7 +40,7 @@ impl Upkeep {
     }
 
     /// Repeats this controller's report, unless it is empty.
-    pub(crate) fn tell(&self, cx: &Context, out: &mut Sink, peers: &Peers) {
+    pub(crate) fn report_to_members(&self, cx: &Context, out: &mut Sink, peers: &Peers) {
         if self.own != UpkeepReport::default() {
             self.send(cx, out, peers);
         }

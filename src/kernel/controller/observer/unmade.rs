@@ -69,7 +69,7 @@ pub(crate) struct Unmade {
 
 impl Unmade {
     /// Tells the other members.
-    pub(crate) fn tell(
+    pub(crate) fn report_to_members(
         &mut self,
         cx: &Context,
         out: &mut Sink,
@@ -82,7 +82,13 @@ impl Unmade {
     }
 
     /// Another observer tells which of its checks it cannot make.
-    pub(crate) fn on_told(&mut self, cx: &Context, out: &mut Sink, from: MemberId, seen: &str) {
+    pub(crate) fn on_member_report(
+        &mut self,
+        cx: &Context,
+        out: &mut Sink,
+        from: MemberId,
+        seen: &str,
+    ) {
         // What a newer version tells and this one cannot read is left out.
         let Ok(seen) = json::from_str::<Seen>(seen) else { return };
         out.view_changed();

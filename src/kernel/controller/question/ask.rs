@@ -122,7 +122,7 @@ impl Questions {
     }
 
     /// Asks about every group that is due, in as few questions as the batch allows.
-    pub(crate) fn ask_due(&mut self, cx: &Context, out: &mut Sink) {
+    pub(crate) fn propose_due_questions(&mut self, cx: &Context, out: &mut Sink) {
         // The key orders the questions, so it is the legacy sentence and not the wording.
         let mut by_reason: SortedMap<String, (Reason, SortedSet<GroupName>)> = SortedMap::new();
         while let Some(group) = self.ask_at.take_due(cx.now) {
@@ -255,7 +255,7 @@ mod tests {
         let (mut f, mut questions) = (Fixture::new(shared()), Questions::default());
         for (plane, asked) in [(1, 0), (0, 1), (0, 1)] {
             questions.suspect(&f.cx, &web(), plane, reasons::suspected_by_leader());
-            questions.ask_due(&f.cx, &mut f.out);
+            questions.propose_due_questions(&f.cx, &mut f.out);
             assert_eq!(f.out.commands().len(), asked);
         }
     }
@@ -268,7 +268,7 @@ mod tests {
             questions.on_closed(&f.cx, &shop());
             assert_eq!(questions.next_due(), f.cx.now + pause);
             f.pass(pause);
-            questions.ask_due(&f.cx, &mut f.out);
+            questions.propose_due_questions(&f.cx, &mut f.out);
         }
     }
 

@@ -35,7 +35,7 @@ impl Logins {
     }
 
     /// Says what is due.
-    pub(crate) fn tell(&mut self, cx: &Context, out: &mut Sink, leader_at: LeaderAt) {
+    pub(crate) fn report_to_leader(&mut self, cx: &Context, out: &mut Sink, leader_at: LeaderAt) {
         if self.due.is_none_or(|due| due > cx.now) {
             return;
         }

@@ -8,7 +8,7 @@ use biplane_wire::{Decode, Encode};
 use crate::kernel::controller::question::ask::Questions;
 use crate::kernel::controller::{Context, Sink, limits};
 use crate::kernel::domain::{AskId, Reason, reasons};
-use crate::kernel::ledger::{Ask, AskState, Command, Evidence, Ledger};
+use crate::kernel::ledger::{ApprovalRequest, AskState, Command, Evidence, Ledger};
 
 #[derive(Clone, Debug, Default, Encode, Decode)]
 pub(crate) struct Approvals {
@@ -20,13 +20,13 @@ impl Approvals {
     /// Asks die with their cause; what was approved is asked about anew until ballots decide. Who denied is not asked again
     /// before its time, but may be when the cause was gone in between. So many at a time, one after the other.
     pub(crate) fn watch(&mut self, cx: &Context, out: &mut Sink, questions: &mut Questions) {
-        let current = |ask: &&Arc<Ask>| {
+        let current = |ask: &&Arc<ApprovalRequest>| {
             let denied = matches!(ask.state, AskState::Denied { .. });
             let group = cx.ledger.groups().get(&ask.group);
             ask.state.live() || (denied && group.is_some_and(|state| state.ask == Some(ask.id)))
         };
         let after = self.looked_at.map_or(Bound::Unbounded, Bound::Excluded);
-        let asks: Vec<Arc<Ask>> = cx
+        let asks: Vec<Arc<ApprovalRequest>> = cx
             .ledger
             .asks()
             .range((after, Bound::Unbounded))
@@ -52,7 +52,7 @@ impl Approvals {
 }
 
 /// Why there is nothing to ask about any more, if there is not.
-fn why_over(ledger: &Ledger, ask: &Ask) -> Option<Reason> {
+fn why_over(ledger: &Ledger, ask: &ApprovalRequest) -> Option<Reason> {
     // What people certify is void when its fence ends, and not before.
     if ask.certifies.is_some() {
         return None;

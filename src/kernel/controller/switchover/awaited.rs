@@ -31,15 +31,20 @@ impl Awaited {
     }
 
     /// At the leader.
-    pub(crate) fn tell(&mut self, cx: &Context, out: &mut Sink, awaited: AwaitedShown) {
+    pub(crate) fn report_to_members(
+        &mut self,
+        cx: &Context,
+        out: &mut Sink,
+        awaited: AwaitedShown,
+    ) {
         self.next_look = cx.now + limits::AWAITED_EVERY;
         if !awaited.is_empty() {
             out.broadcast(cx, &PeerMessage::Awaited(awaited.clone()));
         }
-        self.on_told(out, awaited);
+        self.on_member_report(out, awaited);
     }
 
-    pub(crate) fn on_told(&mut self, out: &mut Sink, awaited: AwaitedShown) {
+    pub(crate) fn on_member_report(&mut self, out: &mut Sink, awaited: AwaitedShown) {
         if *self.shown != awaited && awaited.len() <= limits::AWAITED_TOLD {
             self.shown = Arc::new(awaited);
             out.view_changed();

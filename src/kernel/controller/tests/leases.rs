@@ -8,7 +8,7 @@ mod waits;
 use super::*;
 use crate::kernel::domain::{HolderName, HostName, PlaneName};
 use crate::kernel::lease::{
-    Answer, Enforcement, Exclusive, Hold, Holder, Order, Phase, Renewal, Run, Terms,
+    Answer, Enforcement, Exclusive, HeldLease, Holder, Order, Phase, Renewal, Run, Terms,
 };
 use crate::kernel::switchover::{AcceptedLoss, Intervention};
 
@@ -50,7 +50,7 @@ pub(super) fn exclusive(mode: Mode, terms: Terms) -> Cluster {
 
 /// An agent: what it is told and does by itself. It is asked to do its part by the test, as often as that wants.
 pub(super) struct Agent {
-    pub(super) hold: Hold,
+    pub(super) hold: HeldLease,
     holder: Holder,
     plane: PlaneName,
     /// Whether it does what it is ordered to.
@@ -60,7 +60,7 @@ pub(super) struct Agent {
 impl Agent {
     fn new(name: &str, run: u128, at: &str) -> Self {
         let holder = Holder { name: HolderName::new(name).expect("a good name"), run: Run(run) };
-        let hold = Hold::new((holder.clone(), group("shop"), plane(at)), terms(), None);
+        let hold = HeldLease::new((holder.clone(), group("shop"), plane(at)), terms(), None);
         Self { hold, holder, plane: plane(at), able: true }
     }
 

@@ -4,18 +4,18 @@
 use super::leases::{LeaseStatus, Trouble, UnreturnedStatus};
 use crate::kernel::controller::lease::heard::Listener;
 use crate::kernel::domain::{GroupName, PlaneName, Reason, SortedMap, reasons};
-use crate::kernel::lease::{Registration, Seat, Standing, Tenure};
+use crate::kernel::lease::{GroupLease, RegisteredHolder, Registration, RegistrationState};
 use crate::kernel::ledger::{Cluster, Ledger};
 
 impl Listener<'_> {
     /// What is the matter with a live agent. Who has given up asks for nothing, and is silent for that.
     pub(crate) fn trouble(
         &self,
-        tenure: &Tenure,
-        seat: &Seat,
+        tenure: &GroupLease,
+        seat: &RegisteredHolder,
         known: &Registration,
     ) -> Option<Trouble> {
-        if known.gateway || known.standing != (Standing::Live {}) {
+        if known.gateway || known.standing != (RegistrationState::Live {}) {
             return None;
         }
         let fenced = tenure.fence_standing().filter(|fence| fence.plane == seat.plane);
@@ -41,7 +41,8 @@ impl Listener<'_> {
     ) -> Option<LeaseStatus> {
         let exclusive = config.groups.get(group)?.exclusive.as_ref()?;
         let tenure = ledger.tenure(group)?;
-        let trouble = |seat: &Seat, known: &Registration| self.trouble(tenure, seat, known);
+        let trouble =
+            |seat: &RegisteredHolder, known: &Registration| self.trouble(tenure, seat, known);
         let mut status = LeaseStatus::new(config, group, exclusive, tenure, trouble);
         for (host, here) in ledger.unreturned() {
             let of = here.iter().filter(|(_, left)| left.groups.contains(group));
@@ -98,7 +99,7 @@ impl Listener<'_> {
         for (group, tenure) in ledger.tenures() {
             for (seat, known) in tenure.seats() {
                 let Some(trouble) = self.trouble(tenure, seat, known) else { continue };
-                let Seat { plane, holder } = seat;
+                let RegisteredHolder { plane, holder } = seat;
                 let words = trouble.words(group, plane, (&holder.name, &known.host));
                 all.entry(holder.name.to_string()).or_insert_with(|| (group.clone(), words));
             }
@@ -128,8 +129,9 @@ impl Listener<'_> {
 }
 
 /// That nobody would act on a plane, where agents run what acts.
-fn nobody_stands_by(tenure: &Tenure, group: &GroupName, to: &PlaneName) -> Option<Reason> {
-    let is_agent = |known: &Registration| !known.gateway && known.standing == (Standing::Live {});
+fn nobody_stands_by(tenure: &GroupLease, group: &GroupName, to: &PlaneName) -> Option<Reason> {
+    let is_agent =
+        |known: &Registration| !known.gateway && known.standing == (RegistrationState::Live {});
     let mut agents = tenure.seats().iter().filter(|(_, known)| is_agent(known)).peekable();
     agents.peek()?;
     agents.all(|(seat, _)| seat.plane != *to).then(|| reasons::no_standby_agent(&group, &to))

@@ -8,7 +8,9 @@ use crate::kernel::domain::{
     DeviceName, Epoch, GroupName, HolderName, HostName, PlaneName, Reason, Reasons, WallTime,
     reasons, whole_ms,
 };
-use crate::kernel::lease::{Exclusive, FencedBy, Registration, Seat, Standing, Tenure};
+use crate::kernel::lease::{
+    Exclusive, FencedBy, GroupLease, RegisteredHolder, Registration, RegistrationState,
+};
 use crate::kernel::ledger::Cluster;
 use crate::kernel::schema::JsonSchema;
 use crate::kernel::switchover::Fencing;
@@ -169,7 +171,7 @@ impl From<&Fencing> for FencingRecord {
 
 /// Who is missing where the checks of the active plane pass, and what to do; nothing where an agent acts. Checks see what stands by,
 /// too: that a plane is up does not say that anybody acts there.
-pub(crate) fn who_is_missing(group: &GroupName, tenure: &Tenure) -> Option<String> {
+pub(crate) fn who_is_missing(group: &GroupName, tenure: &GroupLease) -> Option<String> {
     let Some((plane, epoch)) = tenure.active() else {
         let plane = &tenure.fence_standing()?.plane;
         if tenure.awaits_certificate() {
@@ -181,8 +183,8 @@ pub(crate) fn who_is_missing(group: &GroupName, tenure: &Tenure) -> Option<Strin
         ));
     };
     let start = format!("start `biplane agent` on its hosts, with [groups.{group}] in agent.toml");
-    let is_agent = |(seat, known): (&Seat, &Registration)| {
-        seat.plane == *plane && !known.gateway && known.standing == Standing::Live {}
+    let is_agent = |(seat, known): (&RegisteredHolder, &Registration)| {
+        seat.plane == *plane && !known.gateway && known.standing == RegistrationState::Live {}
     };
     let agents = tenure.seats().iter().any(is_agent);
     match tenure.acting(plane, epoch) {
@@ -208,8 +210,8 @@ impl LeaseStatus {
         config: &Cluster,
         group: &GroupName,
         settings: &Exclusive,
-        tenure: &Tenure,
-        trouble: impl Fn(&Seat, &Registration) -> Option<Trouble>,
+        tenure: &GroupLease,
+        trouble: impl Fn(&RegisteredHolder, &Registration) -> Option<Trouble>,
     ) -> Self {
         let active = tenure.active();
         let millis = whole_ms(tenure.wait());
@@ -219,8 +221,8 @@ impl LeaseStatus {
             left: tenure.wait_set(&fence.plane).count(),
             wait_ms: (!tenure.keeps()).then_some(millis),
         });
-        let holder = |(seat, known): (&Seat, &Registration)| {
-            let live = known.standing == Standing::Live {};
+        let holder = |(seat, known): (&RegisteredHolder, &Registration)| {
+            let live = known.standing == RegistrationState::Live {};
             let trouble = trouble(seat, known);
             HolderStatus {
                 name: seat.holder.name.clone(),

@@ -12,7 +12,7 @@ use crate::kernel::domain::{
     DrillId, Epoch, GatewayName, GroupName, MemberName, PlaneName, ServiceName, ShiftId, SortedMap,
     WallTime,
 };
-use crate::kernel::ledger::{LoggedEvent, Mode, PlacedBy};
+use crate::kernel::ledger::{LoggedEvent, Mode, RestrictionAuthor};
 use crate::kernel::schema::JsonSchema;
 
 /// The state of the cluster on one screen.
@@ -133,7 +133,7 @@ pub struct GroupRow {
     /// Why it is frozen.
     pub frozen: Option<String>,
     /// By whom, and until when.
-    pub frozen_by: Option<PlacedBy>,
+    pub frozen_by: Option<RestrictionAuthor>,
     /// The switchover that is under way or stuck.
     pub switchover: Option<String>,
     /// The drill that is running.

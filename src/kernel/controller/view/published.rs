@@ -46,7 +46,7 @@ pub struct View {
     /// This node's wall clock when the view was made.
     pub wall: WallTime,
     /// What the members told of themselves.
-    pub cards: Arc<SortedMap<MemberId, MemberCard>>,
+    pub cards: Arc<SortedMap<MemberId, MemberHealth>>,
     /// The settings in force; absent until the first leader has logged them.
     pub cluster: Option<Arc<Cluster>>,
     /// Routes by group.
@@ -88,7 +88,7 @@ pub struct ReadDetails {
 
 /// What a member told of itself.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode)]
-pub struct MemberCard {
+pub struct MemberHealth {
     /// By how much its wall clock is ahead of that of the node that shows it, as it seemed last; its message may have been
     /// late.
     pub clock_ms: i64,

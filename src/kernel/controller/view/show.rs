@@ -17,9 +17,10 @@ use crate::kernel::domain::{
     GroupName, HealthState, MemberId, MemberName, Moment, PlaneName, QuestionId, Reason, Reasons,
     ServiceName, SortedMap, reasons, whole_ms,
 };
-use crate::kernel::lease::Tenure;
+use crate::kernel::lease::GroupLease;
 use crate::kernel::ledger::{
-    self, AlarmKind, Ask, Cluster, Done, Evidence, GoesHome, GroupState, OnSwitch, PlacedBy,
+    self, AlarmKind, ApprovalRequest, Cluster, Done, Evidence, GoesHome, GroupState, OnSwitch,
+    RestrictionAuthor,
 };
 use crate::kernel::policy::Decision;
 use crate::kernel::switchover::{State, Switchover};
@@ -268,7 +269,7 @@ impl View {
             because: self.because(name, &decision, &listener),
             frozen: state.frozen.as_ref().map(ToString::to_string),
             reasons: Reasons::of("frozen", &state.frozen),
-            frozen_by: state.frozen_by.as_ref().map(PlacedBy::from),
+            frozen_by: state.frozen_by.as_ref().map(RestrictionAuthor::from),
             ask: state.ask.filter(|id| self.ask(*id).is_some_and(|ask| ask.left_ms.is_some())),
             drilled: state.drilled,
             drill_overdue: !ledger::drilled_lately(&self.ledger, name, self.wall),
@@ -291,7 +292,7 @@ impl View {
     }
 
     /// A switchover is stuck because nobody acted on its target, and now somebody does.
-    fn users_are_elsewhere(&self, group: &GroupName, tenure: &Tenure) -> Option<String> {
+    fn users_are_elsewhere(&self, group: &GroupName, tenure: &GroupLease) -> Option<String> {
         let last = self.ledger.groups().get(group)?.switchover?;
         let Switchover { id, state, to, from, .. } = &**self.ledger.switchovers().get(&last)?;
         let (active, epoch) = tenure.active()?;
@@ -421,8 +422,8 @@ fn unseen(groups: &[GroupStatus]) -> Option<String> {
 }
 
 /// That a person said no, and what moves the group all the same.
-pub(crate) fn denied(ask: &Ask, done: &Done) -> Reason {
-    let Ask { id, group, to, .. } = ask;
+pub(crate) fn denied(ask: &ApprovalRequest, done: &Done) -> Reason {
+    let ApprovalRequest { id, group, to, .. } = ask;
     reasons::move_denied(&done.by, &id, &group, &to)
 }
 
@@ -432,6 +433,6 @@ fn plane_status(ledger: &ledger::Ledger, plane: &ledger::Plane) -> PlaneStatus {
         site: plane.site.clone(),
         drained: ledger.drained().get(&plane.name).map(ToString::to_string),
         reasons: Reasons::of("drained", &ledger.drained().get(&plane.name)),
-        drained_by: ledger.drains().get(&plane.name).map(PlacedBy::from),
+        drained_by: ledger.drains().get(&plane.name).map(RestrictionAuthor::from),
     }
 }

@@ -11,7 +11,7 @@ use crate::kernel::domain::{
     SortedMap, WallTime,
 };
 use crate::kernel::health::Seen;
-use crate::kernel::ledger::{GoesHome, Mode, PlacedBy};
+use crate::kernel::ledger::{GoesHome, Mode, RestrictionAuthor};
 use crate::kernel::schema::JsonSchema;
 use crate::kernel::shift::Tried;
 use crate::kernel::switchover::{Delay, Hook, KnownLag};
@@ -71,7 +71,7 @@ pub struct PlaneStatus {
     pub drained: Option<String>,
     /// By whom, and until when.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub drained_by: Option<PlacedBy>,
+    pub drained_by: Option<RestrictionAuthor>,
     /// The structured form of the text fields.
     #[serde(default, skip_serializing_if = "Reasons::is_empty")]
     pub reasons: Reasons,
@@ -131,7 +131,7 @@ pub struct GroupStatus {
     pub frozen: Option<String>,
     /// By whom, and until when.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub frozen_by: Option<PlacedBy>,
+    pub frozen_by: Option<RestrictionAuthor>,
     /// The ask that waits for an answer, or for ballots.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub ask: Option<AskId>,

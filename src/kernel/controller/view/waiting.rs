@@ -9,7 +9,9 @@ use crate::kernel::domain::{
     AlarmId, AskId, Epoch, GroupName, LedgerTime, PlaneName, Reasons, SortedMap, SwitchoverId,
     WallTime,
 };
-use crate::kernel::ledger::{Alarm, AlarmKind, Ask, AskState, Certifies, Done, Proposal};
+use crate::kernel::ledger::{
+    Alarm, AlarmKind, ApprovalRequest, AskState, Certifies, Done, Proposal,
+};
 use crate::kernel::schema::JsonSchema;
 
 /// One ask: `GET /v1/asks`.
@@ -123,7 +125,7 @@ impl View {
         self.ledger.asks().get(&id).map(|ask| self.advised(ask))
     }
 
-    fn advised(&self, ask: &Ask) -> AskStatus {
+    fn advised(&self, ask: &ApprovalRequest) -> AskStatus {
         let mut status = ask_status(ask, self.ledger.time());
         if ask.state.live() && ask.certifies.is_none() {
             status.advice = advice::now(&self.ledger, &self.learned, &ask.group).map(Advice::from);
@@ -149,7 +151,7 @@ impl View {
 
     /// What waits for a person, in words.
     pub(crate) fn waiting(&self) -> impl Iterator<Item = String> {
-        let open = |ask: &&std::sync::Arc<Ask>| ask.state == AskState::Open {};
+        let open = |ask: &&std::sync::Arc<ApprovalRequest>| ask.state == AskState::Open {};
         let asks = self.ledger.asks().values().filter(open).count();
         let unseen = |alarm: &&std::sync::Arc<Alarm>| alarm.acknowledged.is_none();
         let alarms = self.ledger.alarms_kept().open.values().filter(unseen).count();
@@ -168,7 +170,7 @@ impl View {
     }
 }
 
-fn ask_status(ask: &Ask, now: LedgerTime) -> AskStatus {
+fn ask_status(ask: &ApprovalRequest, now: LedgerTime) -> AskStatus {
     let left_ms = ask.state.live().then(|| ask.until.0.saturating_sub(now.0));
     let (mut answered, mut switchover, mut why) = (None, None, None);
     match &ask.state {

@@ -6,7 +6,7 @@ use std::time::Duration;
 use biplane_wire::{Decode, Encode};
 
 use super::super::entry::LeaseEntry;
-use super::super::hold::{Hold, Order, Phase};
+use super::super::hold::{HeldLease, Order, Phase};
 use super::super::limits::STANDS_BY;
 use super::super::renewal::{Holder, Renewal};
 use super::super::terms::Terms;
@@ -18,7 +18,7 @@ use crate::kernel::lease::renewal::Unwell;
 /// One group.
 #[derive(Clone, Debug, Encode, Decode)]
 pub(super) struct Held {
-    pub(super) hold: Hold,
+    pub(super) hold: HeldLease,
     pub(super) entry: Option<LeaseEntry>,
     /// Whether what an earlier process may have left was stopped, or whoever ran it while the group had no lease.
     pub(super) cleared: bool,
@@ -74,7 +74,7 @@ impl Held {
         let (margin, renew) = (Duration::ZERO, AGAIN);
         let terms = Terms { lease, stop, margin, renew, drift_ppm: 0, keep: false };
         Self {
-            hold: Hold::new(own, terms, fenced),
+            hold: HeldLease::new(own, terms, fenced),
             entry: None,
             cleared: false,
             anew: false,

@@ -1,6 +1,6 @@
 //! An agent through its life, with hooks and a disk that do what the test says, against a group's lease as the log has it.
 
-use super::super::{LeaseEntry, Proof, Run, Seat, Tenure, answer};
+use super::super::{GroupLease, LeaseEntry, Proof, RegisteredHolder, Run, answer};
 use super::*;
 use crate::kernel::domain::{HolderName, HostName};
 use crate::kernel::lease::{Asked, Terms};
@@ -28,15 +28,15 @@ fn holder() -> Holder {
     Holder { name: HolderName::new("db-1").expect("a name"), run: Run(7) }
 }
 
-fn seat() -> Seat {
-    Seat { plane: plane("east"), holder: holder() }
+fn seat() -> RegisteredHolder {
+    RegisteredHolder { plane: plane("east"), holder: holder() }
 }
 
 /// An agent of the east, the lease of `shop`, and what became of its outputs.
 struct Bench {
     now: Moment,
     agent: Agent,
-    tenure: Tenure,
+    tenure: GroupLease,
     index: u64,
     /// The hook that runs.
     running: Option<(HookKind, Option<Epoch>, Moment)>,
@@ -72,7 +72,7 @@ impl Bench {
         let mut bench = Self {
             now,
             agent: how(agent),
-            tenure: Tenure::new(plane("east"), epoch(1), terms),
+            tenure: GroupLease::new(plane("east"), epoch(1), terms),
             index: 1,
             running: None,
             ran: Vec::new(),
@@ -338,7 +338,7 @@ fn a_start_that_fails_is_stopped_and_tried_again() {
 fn another_process_of_its_name_takes_its_seat_and_it_stops() {
     let mut bench = Bench::acting();
     let other = Holder { run: Run(8), ..holder() };
-    let taken = Seat { plane: plane("east"), holder: other };
+    let taken = RegisteredHolder { plane: plane("east"), holder: other };
     let host = HostName::new("east-2").expect("a name");
     assert_eq!(bench.tenure.register(taken, (host, &SortedSet::new()), 99), Ok(()));
     bench.pass(4_900);

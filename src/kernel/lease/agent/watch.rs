@@ -9,7 +9,7 @@ use std::time::Duration;
 use biplane_wire::{Decode, Encode};
 
 use super::super::entry::LeaseEntry;
-use super::super::hold::{Hold, Phase};
+use super::super::hold::{HeldLease, Phase};
 use super::exchange::AgentOutput;
 use crate::kernel::domain::Moment;
 
@@ -35,13 +35,13 @@ impl Watch {
     }
 
     /// Whether the device would reset the host, set now, before this lease ends.
-    pub(super) fn covers(&self, hold: &Hold, now: Moment) -> bool {
+    pub(super) fn covers(&self, hold: &HeldLease, now: Moment) -> bool {
         hold.granted_until().is_some_and(|ends| now + self.timeout <= ends)
     }
 
     pub(super) fn turn<'a>(
         &mut self,
-        watched: impl Iterator<Item = &'a Hold> + Clone,
+        watched: impl Iterator<Item = &'a HeldLease> + Clone,
         now: Moment,
         out: &mut VecDeque<AgentOutput>,
     ) {
@@ -53,7 +53,7 @@ impl Watch {
             }
         } else if (granted || !self.armed) && runs.clone().all(|hold| self.covers(hold, now)) {
             self.armed = true;
-            let ends = runs.filter_map(Hold::granted_until).min();
+            let ends = runs.filter_map(HeldLease::granted_until).min();
             let by = ends.map_or(now, |ends| now + ends.since(now + self.timeout));
             // Before anything is started.
             out.push_front(AgentOutput::Pet { by });

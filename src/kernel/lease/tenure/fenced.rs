@@ -1,12 +1,12 @@
 //! Hosts that are cut off: by a device that was asked after the fence, or as two people say. Whoever ran there acts no more.
 
-use super::Tenure;
+use super::GroupLease;
 use crate::kernel::domain::{HostName, PlaneName, SortedSet};
 use crate::kernel::lease::fenced_by::Asked;
 use crate::kernel::lease::tenure_error::{Outcome, TenureError};
 use crate::kernel::mutants::{self, Mutant};
 
-impl Tenure {
+impl GroupLease {
     /// The hosts on which somebody is waited for, while a fence is under way.
     pub fn hosts_waited_for(&self) -> SortedSet<&HostName> {
         let Some(fence) = self.fence.as_ref().filter(|fence| fence.done.is_none()) else {

@@ -1,13 +1,13 @@
 //! What a renewal is answered, by what the log says.
 
-use super::{Registration, Seat, Standing, Tenure};
+use super::{GroupLease, RegisteredHolder, Registration, RegistrationState};
 use crate::kernel::lease::renewal::{Refusal, Renewal};
 use crate::kernel::lease::terms::Terms;
 
 /// Seats that are looked through one after the other.
 const FEW: usize = 16;
 
-impl Tenure {
+impl GroupLease {
     /// Whether a renewal may be granted, as of this state.
     ///
     /// # Errors
@@ -17,7 +17,7 @@ impl Tenure {
             return Err(Refusal::Fenced { fence: fence.index, epoch: fence.epoch });
         }
         let known = self.seat_of(renewal);
-        if known.is_none_or(|known| known.standing != Standing::Live {}) {
+        if known.is_none_or(|known| known.standing != RegistrationState::Live {}) {
             return Err(Refusal::NotRegistered {});
         }
         // While a fence stands, the last that did.
@@ -37,10 +37,12 @@ impl Tenure {
     fn seat_of(&self, renewal: &Renewal) -> Option<&Registration> {
         let Renewal { plane, holder, .. } = renewal;
         if self.seats.len() > FEW {
-            return self.seats.get(&Seat { plane: plane.clone(), holder: holder.clone() });
+            return self
+                .seats
+                .get(&RegisteredHolder { plane: plane.clone(), holder: holder.clone() });
         }
         // Thousands of groups are asked about at once: of few processes one is found by its number sooner than by names.
-        let own = |seat: &Seat| {
+        let own = |seat: &RegisteredHolder| {
             seat.holder.run == holder.run && seat.plane == *plane && seat.holder == *holder
         };
         self.seats.iter().find(|(seat, _)| own(seat)).map(|(_, known)| known)

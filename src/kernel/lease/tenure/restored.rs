@@ -3,7 +3,7 @@
 
 use biplane_wire::{Decode, Encode};
 
-use super::{Fence, Tenure};
+use super::{Fence, GroupLease};
 use crate::kernel::domain::{Epoch, PlaneName};
 use crate::kernel::mutants::{self, Mutant};
 
@@ -17,7 +17,7 @@ pub enum RestoredFence {
     Certified,
 }
 
-impl Tenure {
+impl GroupLease {
     /// From entry `index` on nobody may act, up to `epoch`. The fence stands on `standby`, so that holders on the other plane
     /// can take their seats. It waits for no seat: those of the backup prove nothing.
     pub fn restore(

@@ -63,7 +63,7 @@ fn people_speak_for_all_hosts_of_the_plane_and_for_this_fence() {
     assert_eq!(tenure.certified(&plane("east"), 6), Ok(hosts));
     assert_eq!(tenure.fence_done(6, Proof::Accounted), Ok(()));
 
-    let mut nobody = Tenure::new(plane("east"), epoch(1), terms());
+    let mut nobody = GroupLease::new(plane("east"), epoch(1), terms());
     assert_eq!(nobody.fence(3), Ok(()));
     assert_eq!(nobody.certified(&plane("east"), 3), Err(TenureError::NobodyWaitedFor {}));
 }

@@ -4,7 +4,7 @@ use super::*;
 
 #[test]
 fn a_word_of_a_process_that_another_has_followed_takes_nobodys_seat() {
-    let mut tenure = Tenure::new(plane("east"), epoch(1), terms());
+    let mut tenure = GroupLease::new(plane("east"), epoch(1), terms());
     let mut take = |run: u128, after: &[u128]| {
         let after = after.iter().map(|run| Run(*run)).collect();
         tenure.register(seat("agent-e", run, "east"), (host("east-1"), &after), 5)
@@ -27,7 +27,7 @@ fn a_word_of_a_process_that_another_has_followed_takes_nobodys_seat() {
 fn who_was_removed_and_is_waited_for_without_end_takes_its_seat_back_unless_another_has_followed() {
     let again = Err(TenureError::Again {});
     for (keep, back) in [(true, Ok(())), (false, again.clone())] {
-        let mut tenure = Tenure::new(plane("east"), epoch(1), Terms { keep, ..terms() });
+        let mut tenure = GroupLease::new(plane("east"), epoch(1), Terms { keep, ..terms() });
         let own = seat("agent-e", 1, "east");
         assert_eq!(tenure.register(own.clone(), alone("east-1"), 3), Ok(()));
         assert_eq!(tenure.remove(&own.holder.name, 4), Ok(()));
@@ -44,7 +44,7 @@ fn who_was_removed_and_is_waited_for_without_end_takes_its_seat_back_unless_anot
 fn so_many_that_were_followed_are_kept_and_no_more() {
     let most = limits::RUNS_FOLLOWED as u128;
     for (own, late) in [(most - 1, Err(TenureError::Again {})), (most, Ok(()))] {
-        let mut tenure = Tenure::new(plane("east"), epoch(1), terms());
+        let mut tenure = GroupLease::new(plane("east"), epoch(1), terms());
         // The first followed 1000; the second followed the first and others.
         let first: SortedSet<Run> = [Run(1_000)].into();
         let mut take = |run, after: &SortedSet<Run>| {
@@ -80,7 +80,7 @@ fn whoever_has_resigned_is_waited_for_by_no_fence_and_the_others_are() {
     assert_eq!(tenure.fence_done(7, Proof::Accounted), Ok(()));
     // It says nothing of the plane that is opened next, nor of those who may act there.
     assert_eq!(tenure.activate(plane("west"), epoch(2)), Ok(()));
-    let mut nobody = Tenure::new(plane("east"), epoch(1), terms());
+    let mut nobody = GroupLease::new(plane("east"), epoch(1), terms());
     assert_eq!(nobody.fence(3), Ok(()));
     assert_eq!(nobody.accounted(), Err(TenureError::Unaccounted { left: 0 }), "nobody resigned");
     assert_eq!(tenure.fence(9), Ok(()));

@@ -3,7 +3,7 @@
 
 use std::sync::Arc;
 
-use super::ask::{ApprovalKey, Ask, AskState};
+use super::ask::{ApprovalKey, ApprovalRequest, AskState};
 use crate::kernel::domain::{AskId, GroupName, QuestionId, Reason, SwitchoverId, reasons};
 use crate::kernel::ledger::author::Done;
 use crate::kernel::ledger::since::DENIALS_SINCE;
@@ -13,7 +13,10 @@ use crate::kernel::ledger::{Applied, EventKind, Evidence, KINDS_SINCE, Move};
 use crate::kernel::policy::Decision;
 
 /// What a person said no to, of a group that nobody is asked about for that.
-pub fn denied_ask<'a>(ledger: &'a Ledger, group: &GroupName) -> Option<(&'a Ask, &'a Done)> {
+pub fn denied_ask<'a>(
+    ledger: &'a Ledger,
+    group: &GroupName,
+) -> Option<(&'a ApprovalRequest, &'a Done)> {
     let ask = ledger.asks().get(&ledger.groups().get(group)?.ask?)?;
     match &ask.state {
         AskState::Denied { done } => Some((ask, done)),
@@ -66,7 +69,7 @@ fn open_ask(ledger: &mut Ledger, entry: &mut Entry, question: QuestionId, moved:
     }
     let until = ledger.time + expires;
     let (state, certifies, proposes, at) = (AskState::Open {}, None, None, ledger.wall);
-    let ask = Ask { id, group, to, base, cause, at, until, state, certifies, proposes };
+    let ask = ApprovalRequest { id, group, to, base, cause, at, until, state, certifies, proposes };
     insert_ask(ledger, entry, ask);
 }
 
@@ -189,7 +192,7 @@ pub(crate) fn end_proposals(
     by: SwitchoverId,
 ) {
     let of_group = ledger.approvals.live_proposals().filter(|(ask, _)| ask.group == *group);
-    let approved = |ask: &Ask| matches!(ask.state, AskState::Approved { .. });
+    let approved = |ask: &ApprovalRequest| matches!(ask.state, AskState::Approved { .. });
     let all: Vec<(AskId, bool)> = of_group.map(|(ask, _)| (ask.id, approved(ask))).collect();
     for (id, approved) in all {
         let state = if approved {
@@ -225,7 +228,7 @@ pub(crate) fn void_certificates(ledger: &mut Ledger, entry: &mut Entry, group: &
 }
 
 /// Stores a new request for approval and announces it.
-pub(crate) fn insert_ask(ledger: &mut Ledger, entry: &mut Entry, mut ask: Ask) {
+pub(crate) fn insert_ask(ledger: &mut Ledger, entry: &mut Entry, mut ask: ApprovalRequest) {
     ledger.form().convert(&mut ask.cause);
     let (id, group, text) =
         (ask.id, ask.group.clone(), reasons::approval_requested(&ask.id, &ask.question()));

@@ -79,7 +79,7 @@ pub struct Certifies {
 
 /// A question to a person.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
-pub struct Ask {
+pub struct ApprovalRequest {
     /// Its id.
     pub id: AskId,
     /// The group.
@@ -104,7 +104,7 @@ pub struct Ask {
     pub proposes: Option<Arc<Proposal>>,
 }
 
-impl Ask {
+impl ApprovalRequest {
     /// The name of the proposer that made this request. Nothing if the cluster or an operator made it.
     pub fn proposer(&self) -> Option<&str> {
         let switch = &self.proposes.as_ref()?.switch;
@@ -126,24 +126,29 @@ impl Ask {
 store! {
     /// Live requests for approval, and the newest closed ones.
     ApprovalStore {
-        pub(super) asks: Arc<SortedMap<AskId, Arc<Ask>>>,
+        pub(super) asks: Arc<SortedMap<AskId, Arc<ApprovalRequest>>>,
     }
 }
 
 impl ApprovalStore {
     /// What people propose, and nobody has answered yet.
-    pub(crate) fn live_proposals(&self) -> impl Iterator<Item = (&Arc<Ask>, &Arc<Proposal>)> {
+    pub(crate) fn live_proposals(
+        &self,
+    ) -> impl Iterator<Item = (&Arc<ApprovalRequest>, &Arc<Proposal>)> {
         let live = self.asks.values().filter(|ask| ask.state.live());
         live.filter_map(|ask| Some((ask, ask.proposes.as_ref()?)))
     }
 
     /// What people certify, and nobody has answered yet.
-    pub(crate) fn live_certificates(&self) -> impl Iterator<Item = &Arc<Ask>> {
+    pub(crate) fn live_certificates(&self) -> impl Iterator<Item = &Arc<ApprovalRequest>> {
         self.asks.values().filter(|ask| ask.state.live() && ask.certifies.is_some())
     }
 
     /// Requests of proposers whose time is not over, closed ones too.
-    pub(crate) fn recent_of_proposers(&self, now: LedgerTime) -> impl Iterator<Item = &Arc<Ask>> {
+    pub(crate) fn recent_of_proposers(
+        &self,
+        now: LedgerTime,
+    ) -> impl Iterator<Item = &Arc<ApprovalRequest>> {
         self.asks.values().filter(move |ask| ask.proposer().is_some() && ask.until > now)
     }
 
@@ -161,7 +166,7 @@ impl ApprovalStore {
     /// The ask that the same request made, sent again under its key.
     pub(crate) fn proposed_before(&self, switch: &SwitchCommand) -> Option<AskId> {
         let key = switch.idempotency.as_ref()?;
-        let same = |ask: &&Arc<Ask>| {
+        let same = |ask: &&Arc<ApprovalRequest>| {
             ask.proposes.as_ref().is_some_and(|known| {
                 known.switch.by == switch.by && known.switch.idempotency.as_ref() == Some(key)
             })
@@ -171,13 +176,13 @@ impl ApprovalStore {
 
     /// Ended ones are kept for a while, so that who asked or answered can read what became of it. Those of proposers have places
     /// of their own, so that they push out no others.
-    pub(super) fn forget_old(&mut self, needed: impl Fn(&Ask) -> bool) {
+    pub(super) fn forget_old(&mut self, needed: impl Fn(&ApprovalRequest) -> bool) {
         self.keep_newest(limits::ASKS_KEPT, |ask| ask.proposer().is_none() && !needed(ask));
         self.keep_newest(limits::PROPOSALS_KEPT, |ask| ask.proposer().is_some());
     }
 
-    fn keep_newest(&mut self, most: usize, among: impl Fn(&Ask) -> bool) {
-        let ended = |ask: &&Arc<Ask>| !ask.state.live() && among(ask);
+    fn keep_newest(&mut self, most: usize, among: impl Fn(&ApprovalRequest) -> bool) {
+        let ended = |ask: &&Arc<ApprovalRequest>| !ask.state.live() && among(ask);
         let excess = self.asks.values().filter(ended).count().saturating_sub(most);
         let old: Vec<AskId> =
             self.asks.values().filter(ended).map(|ask| ask.id).take(excess).collect();

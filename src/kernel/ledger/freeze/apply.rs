@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use super::placed::{CALENDAR, FreezeKey, Placed};
+use super::placed::{CALENDAR, FreezeKey, Restriction};
 use crate::kernel::domain::{
     FreezeName, GroupName, LedgerTime, Reason, SortedSet, SwitchoverId, WallTime, reasons, whole_ms,
 };
@@ -246,8 +246,8 @@ fn forget_ballots_about(ledger: &mut Ledger, entry: &mut Entry, thawed: &SortedS
 }
 
 /// Of something put in place now, for so many milliseconds.
-pub(super) fn placed_now(ledger: &Ledger, by: &str, for_ms: Option<u64>) -> Placed {
-    Placed {
+pub(super) fn placed_now(ledger: &Ledger, by: &str, for_ms: Option<u64>) -> Restriction {
+    Restriction {
         by: by.to_owned(),
         at: ledger.wall,
         until: for_ms.map(|ms| LedgerTime(ledger.time.0.saturating_add(ms))),
@@ -256,7 +256,12 @@ pub(super) fn placed_now(ledger: &Ledger, by: &str, for_ms: Option<u64>) -> Plac
 }
 
 /// Freezes a group, or thaws it if there is no reason.
-fn set_frozen(ledger: &mut Ledger, group: &GroupName, why: Option<&Reason>, by: Option<&Placed>) {
+fn set_frozen(
+    ledger: &mut Ledger,
+    group: &GroupName,
+    why: Option<&Reason>,
+    by: Option<&Restriction>,
+) {
     let why = why.map(|why| ledger.form().of(why.clone()));
     if let Some(state) = ledger.groups.freeze_mut(group, FreezeKey(())) {
         *state.frozen = why;
@@ -270,7 +275,7 @@ fn frozen_for(name: &FreezeName) -> Reason {
 }
 
 /// Whether a group is not frozen, or no longer than that.
-pub(crate) fn ends_before(state: &GroupState, placed: &Placed) -> bool {
+pub(crate) fn ends_before(state: &GroupState, placed: &Restriction) -> bool {
     let ends = state.frozen_by.as_ref().and_then(|by| by.until);
     state.frozen.is_none()
         || placed.until.is_none_or(|until| ends.is_some_and(|ends| ends <= until))

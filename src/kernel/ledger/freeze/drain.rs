@@ -1,7 +1,7 @@
 //! Drains: a drained plane is not chosen as a target.
 
 use super::apply::placed_now;
-use super::placed::Placed;
+use super::placed::Restriction;
 use crate::kernel::domain::{PlaneName, reasons};
 use crate::kernel::ledger::author::OperatorChange;
 use crate::kernel::ledger::state::{Entry, Ledger};
@@ -54,7 +54,7 @@ pub(crate) fn place_drain(
 
 /// Lifts the drains whose time is over.
 pub(crate) fn expire_drains(ledger: &mut Ledger, entry: &mut Entry) {
-    let over = |placed: &Placed| placed.until.is_some_and(|until| until <= ledger.time);
+    let over = |placed: &Restriction| placed.until.is_some_and(|until| until <= ledger.time);
     let drains: Vec<PlaneName> = ledger
         .drains()
         .iter()

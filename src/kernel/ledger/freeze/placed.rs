@@ -11,7 +11,7 @@ pub const CALENDAR: &str = "calendar";
 
 /// Who put a freeze or a drain in place, and until when.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
-pub struct Placed {
+pub struct Restriction {
     /// Who.
     pub by: String,
     /// When, by the wall clock of the leader.
@@ -26,7 +26,8 @@ pub struct Placed {
 
 /// The same, for those who read `status`.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
-pub struct PlacedBy {
+#[schemars(rename = "PlacedBy")]
+pub struct RestrictionAuthor {
     /// Who.
     pub by: String,
     /// When.
@@ -36,8 +37,8 @@ pub struct PlacedBy {
     pub until: Option<WallTime>,
 }
 
-impl From<&Placed> for PlacedBy {
-    fn from(placed: &Placed) -> Self {
+impl From<&Restriction> for RestrictionAuthor {
+    fn from(placed: &Restriction) -> Self {
         Self { by: placed.by.clone(), at: placed.at, until: placed.until_wall }
     }
 }
@@ -48,7 +49,7 @@ store! {
         /// The last start of each window that was handled.
         pub(super) freeze_windows: SortedMap<FreezeName, WallTime>,
         /// Who drained each plane, and until when.
-        pub(super) drains: SortedMap<PlaneName, Placed>,
+        pub(super) drains: SortedMap<PlaneName, Restriction>,
         /// Why each plane is drained.
         pub(super) drained: SortedMap<PlaneName, Reason>,
     }

@@ -5,12 +5,12 @@ use super::fence::change_lease;
 use crate::kernel::domain::{
     AskId, DeviceName, Field, GroupName, HostName, PlaneName, Reason, SortedMap, SortedSet, reasons,
 };
-use crate::kernel::lease::{Asked, FencedBy, Tenure};
+use crate::kernel::lease::{Asked, FencedBy, GroupLease};
 use crate::kernel::ledger::approval::apply::{end_ask, forget_old_asks, insert_ask};
 use crate::kernel::ledger::author::{Done, shortened};
 use crate::kernel::ledger::state::{Entry, Ledger};
 use crate::kernel::ledger::{
-    Applied, Ask, AskState, Certifies, EventKind, Outcome, RefusalReason, Refused,
+    Applied, ApprovalRequest, AskState, Certifies, EventKind, Outcome, RefusalReason, Refused,
 };
 use crate::kernel::policy::ASK_EXPIRES;
 use crate::kernel::switchover::Fencing;
@@ -128,7 +128,7 @@ pub(crate) fn certify(
     let id = AskId { index: entry.index, nth: entry.asked };
     entry.asked += 1;
     let certifies = Certifies { by: by.to_owned(), plane: plane.clone(), fence };
-    let ask = Ask {
+    let ask = ApprovalRequest {
         id,
         group: group.clone(),
         to,
@@ -150,7 +150,7 @@ pub(crate) fn certify(
 pub(crate) fn approve_certificate(
     ledger: &mut Ledger,
     entry: &mut Entry,
-    ask: &Ask,
+    ask: &ApprovalRequest,
     certifies: &Certifies,
     done: Done,
     reason: &str,
@@ -161,8 +161,8 @@ pub(crate) fn approve_certificate(
     }
     let mut hosts = SortedSet::new();
     let index = entry.index;
-    let restored = ledger.last_tenure(&ask.group).is_some_and(Tenure::awaits_certificate);
-    let certified = |tenure: &mut Tenure| {
+    let restored = ledger.last_tenure(&ask.group).is_some_and(GroupLease::awaits_certificate);
+    let certified = |tenure: &mut GroupLease| {
         hosts = tenure.certified(plane, *fence)?;
         if restored {
             tenure.certify_restore(index);

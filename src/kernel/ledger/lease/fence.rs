@@ -9,7 +9,9 @@ use super::unreturned::{note_replaced, note_silent, silent};
 use crate::kernel::domain::{
     Epoch, GroupName, HolderName, HostName, PlaneName, SortedMap, SortedSet, reasons,
 };
-use crate::kernel::lease::{Holder, LeaseEntry, Proof, Run, Seat, Tenure, TenureError, Unwell};
+use crate::kernel::lease::{
+    GroupLease, Holder, LeaseEntry, Proof, RegisteredHolder, Run, TenureError, Unwell,
+};
 use crate::kernel::ledger::approval::apply::void_certificates;
 use crate::kernel::ledger::author::shortened;
 use crate::kernel::ledger::state::{Entry, Ledger};
@@ -30,7 +32,7 @@ pub(crate) struct Process {
 
 /// What the holders of exclusive groups follow.
 pub fn lease_entries(ledger: &Ledger) -> SortedMap<GroupName, LeaseEntry> {
-    let entry = |(group, tenure): (&GroupName, &Arc<Tenure>)| {
+    let entry = |(group, tenure): (&GroupName, &Arc<GroupLease>)| {
         let exclusive = ledger.config().and_then(|config| config.groups.get(group)?.exclusive);
         let timeout = exclusive.map_or(Duration::ZERO, |exclusive| exclusive.timeout);
         (group.clone(), LeaseEntry::new(tenure, timeout))
@@ -43,7 +45,7 @@ pub(super) fn change_lease(
     ledger: &mut Ledger,
     entry: &mut Entry,
     group: &GroupName,
-    how: impl FnOnce(&mut Tenure) -> Result<(), TenureError>,
+    how: impl FnOnce(&mut GroupLease) -> Result<(), TenureError>,
 ) -> Result<(), RefusalReason> {
     let tenures = Arc::make_mut(&mut ledger.leases.tenures);
     let Some(tenure) = tenures.get_mut(group) else {
@@ -78,7 +80,7 @@ pub(crate) fn register(
             if !known {
                 return Err(RefusalReason::NoSuchGroup(group.clone()));
             }
-            let seat = Seat { plane: plane.clone(), holder: holder.clone() };
+            let seat = RegisteredHolder { plane: plane.clone(), holder: holder.clone() };
             change_lease(ledger, entry, &group, |tenure| {
                 let taken = tenure.register(seat.clone(), (host.clone(), after), index);
                 if gateway {
@@ -114,13 +116,13 @@ pub(crate) fn started(
 ) -> Outcome {
     let mut refused = Refusals::new();
     for (group, (plane, epoch)) in acts {
-        let seat = Seat { plane, holder: holder.clone() };
+        let seat = RegisteredHolder { plane, holder: holder.clone() };
         if let Err(why) = change_lease(ledger, entry, &group, |t| t.started(&seat, epoch)) {
             refused.insert(group, why);
         }
     }
     for (group, said) in unwell {
-        let seat = Seat { plane: said.plane.clone(), holder: holder.clone() };
+        let seat = RegisteredHolder { plane: said.plane.clone(), holder: holder.clone() };
         match change_lease(ledger, entry, &group, |t| t.unwell(&seat, &said)) {
             Ok(()) => tell_unwell(ledger, entry, holder, group, &said),
             Err(why) => drop(refused.insert(group, why)),
@@ -204,7 +206,7 @@ pub(crate) fn forget_seats(
     ledger: &mut Ledger,
     entry: &mut Entry,
     group: &GroupName,
-    seats: &[(Seat, u64)],
+    seats: &[(RegisteredHolder, u64)],
 ) {
     for (seat, since) in seats {
         if let Err(why) = change_lease(ledger, entry, group, |t| t.forget(seat, *since)) {
@@ -340,7 +342,7 @@ pub(crate) fn configure_leases(
         let was_shared = old.is_some_and(|old| old.groups.contains_key(name));
         let other = new.other_plane(&route.plane).filter(|_| was_shared);
         let acts = other.unwrap_or(&route.plane).clone();
-        let mut tenure = Tenure::new(acts, route.epoch, exclusive.terms);
+        let mut tenure = GroupLease::new(acts, route.epoch, exclusive.terms);
         if ruleset >= KINDS_SINCE {
             // It may have had a lease before, whose epochs went further than the route's.
             let last = Epoch { generation, counter: if was_shared { index } else { 1 } };

@@ -4,14 +4,14 @@ use std::sync::Arc;
 
 use super::proof::AllUnreturned;
 use crate::kernel::domain::{GroupName, HolderName, HostName, SortedMap};
-use crate::kernel::lease::Tenure;
+use crate::kernel::lease::GroupLease;
 use crate::kernel::ledger::store::store;
 
 store! {
     /// Who may act for exclusive groups.
     LeaseStore {
         /// Includes removed groups for which a holder may still act.
-        pub(super) tenures: Arc<SortedMap<GroupName, Arc<Tenure>>>,
+        pub(super) tenures: Arc<SortedMap<GroupName, Arc<GroupLease>>>,
         /// Agents that never reported that they had stopped.
         pub(super) unreturned: Arc<AllUnreturned>,
     }

@@ -7,22 +7,27 @@ use super::proof::{FenceProof, Unreturned};
 use crate::kernel::domain::{
     Epoch, GroupName, HolderName, HostName, PlaneName, Reason, SortedMap, SortedSet, reasons,
 };
-use crate::kernel::lease::{Holder, Proof, Registration, Seat, Standing, Tenure};
+use crate::kernel::lease::{
+    GroupLease, Holder, Proof, RegisteredHolder, Registration, RegistrationState,
+};
 use crate::kernel::ledger::{DRILLS_SINCE, Ledger, limits};
 
 /// Who is waited for by time alone, and may have something that runs on.
-pub(crate) fn silent(tenure: &Tenure, proof: Proof) -> Vec<(HolderName, HostName)> {
+pub(crate) fn silent(tenure: &GroupLease, proof: Proof) -> Vec<(HolderName, HostName)> {
     let Some(fence) = tenure.fence_standing().filter(|_| proof == Proof::Waited) else {
         return Vec::new();
     };
     let may_run = |epoch: Epoch, known: &Registration| {
-        !known.gateway && known.standing == (Standing::Live {}) && !known.has_stopped(epoch)
+        !known.gateway
+            && known.standing == (RegistrationState::Live {})
+            && !known.has_stopped(epoch)
     };
     let seats = tenure.seats().iter();
     let left =
         seats.filter(|(seat, known)| seat.plane == fence.plane && may_run(fence.epoch, known));
-    let who =
-        |(seat, known): (&Seat, &Registration)| (seat.holder.name.clone(), known.host.clone());
+    let who = |(seat, known): (&RegisteredHolder, &Registration)| {
+        (seat.holder.name.clone(), known.host.clone())
+    };
     left.map(who).collect()
 }
 
@@ -34,7 +39,7 @@ pub(super) fn note_replaced(
     host: &HostName,
     index: u64,
 ) {
-    let buried = Standing::Tombstone { since: index };
+    let buried = RegistrationState::Tombstone { since: index };
     let Some(tenure) = ledger.last_tenure(group) else { return };
     let left = tenure.seats().iter().filter(|(seat, known)| {
         seat.holder.name == holder.name

@@ -39,7 +39,7 @@ fn members(ledger: &mut Ledger) -> &mut Members {
     Arc::make_mut(&mut ledger.members.members)
 }
 
-fn tell(ledger: &mut Ledger, entry: &mut Entry, text: Reason) {
+fn emit_event(ledger: &mut Ledger, entry: &mut Entry, text: Reason) {
     ledger.emit(entry, EventKind::Member, None, text);
 }
 
@@ -55,7 +55,7 @@ pub(crate) fn grant(
     match wish {
         MemberWish::Replace { file, hold, living, accept_site } => {
             let (old, new) = plan::replacement(ledger, &file, living, accept_site)?;
-            tell(
+            emit_event(
                 ledger,
                 entry,
                 reasons::replacement_planned(&new.name, &new.id, &old, &by, &reason),
@@ -85,7 +85,7 @@ pub(crate) fn grant(
             let change = change.filter(|it| it.step != Step::Cancelling).ok_or_else(none)?;
             (change.hold, change.promoted) = (false, true);
             let text = reasons::replacement_promoted(&change.new.name, &by, &reason);
-            tell(ledger, entry, text);
+            emit_event(ledger, entry, text);
             Ok(())
         }
         MemberWish::Cancel {} => cancel(ledger, entry, &by, &reason),
@@ -107,7 +107,7 @@ fn relocate(
     let config = ledger.config().ok_or(RefusalReason::NotConfigured)?;
     let new = plan::exchanged(config, id, &member);
     members(ledger).moved.insert(id);
-    tell(ledger, entry, reasons::controller_moved(&member.name, &member.member_address, &by));
+    emit_event(ledger, entry, reasons::controller_moved(&member.name, &member.member_address, &by));
     take_config(ledger, entry, new, (by, reason), file.text);
     Ok(())
 }
@@ -128,7 +128,7 @@ fn cancel(
         }
         Step::Cancelling => return Ok(()),
     }
-    tell(ledger, entry, text);
+    emit_event(ledger, entry, text);
     Ok(())
 }
 
@@ -147,7 +147,7 @@ fn take_step(ledger: &mut Ledger, entry: &mut Entry, plan: u64, step: Transition
         (Step::Planned, Transition::Admit) => {
             (change.step, change.since) = (Step::Learner, entry.index);
             let text = reasons::controller_admitted(&change.new.name);
-            tell(ledger, entry, text);
+            emit_event(ledger, entry, text);
         }
         (Step::Learner, Transition::Enter) => {
             (change.step, change.since) = (Step::Joint, entry.index)
@@ -164,7 +164,7 @@ fn finish(ledger: &mut Ledger, entry: &mut Entry) -> Option<()> {
     let config = Arc::clone(ledger.config()?);
     let Replacement { by, reason, old, new, text, .. } = members(ledger).change.take()?;
     let name = config.name_of(old)?.clone();
-    tell(ledger, entry, reasons::controller_replaced(&new.name, &new.id, &name, &old));
+    emit_event(ledger, entry, reasons::controller_replaced(&new.name, &new.id, &name, &old));
     members(ledger).retire(old, Retired { name, index: entry.index, released: false });
     take_config(ledger, entry, plan::exchanged(&config, old, &new), (by, reason), text);
     Some(())

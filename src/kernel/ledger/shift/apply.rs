@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use super::command::{ShiftCommand, Steer, SteerCommand};
+use super::command::{ShiftCommand, ShiftControl, SteerCommand};
 use super::next::{Next, next_of_shift};
 use super::state::ShiftKey;
 use crate::kernel::domain::{
@@ -271,7 +271,7 @@ fn steered(
     ledger: &mut Ledger,
     entry: &mut Entry,
     id: ShiftId,
-    what: Steer,
+    what: ShiftControl,
     by: Reason,
 ) -> Result<(), RefusalReason> {
     let shift = ledger.shifts().kept.get(&id).cloned().ok_or(RefusalReason::NoSuchShift(id))?;
@@ -283,17 +283,17 @@ fn steered(
         return Err(RefusalReason::Held(vec![Hold::InFlight]));
     }
     match (what, shift.state) {
-        (Steer::Pause, State::Comparing) => {
+        (ShiftControl::Pause, State::Comparing) => {
             pause_shift(ledger, entry, id, reasons::shift_paused_by(&by));
         }
-        (Steer::Resume, State::Paused) => {
+        (ShiftControl::Resume, State::Paused) => {
             ledger.shifts.advance(id, Event::Resume);
             let until = LedgerTime(ledger.time.0.saturating_add(shift.bake_ms));
             ledger.shifts.change(id, |shift| (shift.paused, shift.until) = (None, Some(until)));
             let text = reasons::shift_resumed(&id, &by);
             ledger.emit(entry, EventKind::Shift, Some(shift.group.clone()), text);
         }
-        (Steer::Skip, State::Comparing | State::Paused) => {
+        (ShiftControl::Skip, State::Comparing | State::Paused) => {
             if shift.state == State::Paused {
                 ledger.shifts.advance(id, Event::Resume);
                 ledger.shifts.change(id, |shift| shift.paused = None);
@@ -302,10 +302,10 @@ fn steered(
             ledger.emit(entry, EventKind::Shift, Some(shift.group.clone()), text);
             take_next_rung(ledger, entry, id);
         }
-        (Steer::Abort, State::Comparing | State::Paused) => {
+        (ShiftControl::Abort, State::Comparing | State::Paused) => {
             turn_shift_back(ledger, entry, id, Verdict::Interrupted, reasons::aborted_by(&by));
         }
-        (Steer::Abort, State::Switching) => {
+        (ShiftControl::Abort, State::Switching) => {
             let none = || RefusalReason::NoSuchShift(id);
             let last = shift.switchover.ok_or_else(none)?;
             let event = aborted(ledger.switchovers().get(&last).ok_or_else(none)?)?;

@@ -42,7 +42,7 @@ pub struct SteerCommand {
     /// Which.
     pub shift: ShiftId,
     /// What.
-    pub what: Steer,
+    pub what: ShiftControl,
     /// Why.
     #[serde(default)]
     pub reason: String,
@@ -51,7 +51,7 @@ pub struct SteerCommand {
 named! {
     /// What a person does to a shift.
     #[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
-    pub enum Steer {
+    pub enum ShiftControl {
         /// It stays where it is.
         Pause = "pause",
         /// The planes are compared again.

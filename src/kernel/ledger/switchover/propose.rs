@@ -9,7 +9,9 @@ use crate::kernel::ledger::access::proposer::is_from_proposer;
 use crate::kernel::ledger::approval::apply::{end_ask, forget_old_asks, insert_ask};
 use crate::kernel::ledger::author::shortened;
 use crate::kernel::ledger::state::{Entry, Ledger};
-use crate::kernel::ledger::{Ask, AskState, KINDS_SINCE, Outcome, RefusalReason, limits};
+use crate::kernel::ledger::{
+    ApprovalRequest, AskState, KINDS_SINCE, Outcome, RefusalReason, limits,
+};
 use crate::kernel::policy::ASK_EXPIRES;
 
 pub(crate) fn propose(
@@ -61,7 +63,7 @@ pub(crate) fn propose(
     let expires = config.groups.get(&group).map_or(ASK_EXPIRES, |it| it.policy.ask_expires);
     let id = AskId { index: entry.index, nth: entry.asked };
     entry.asked += 1;
-    let ask = Ask {
+    let ask = ApprovalRequest {
         id,
         group: group.clone(),
         to: switch.moved.to.clone(),

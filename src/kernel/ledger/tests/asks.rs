@@ -2,7 +2,7 @@
 
 use super::*;
 
-fn ask_of(book: &Book, id: AskId) -> Ask {
+fn ask_of(book: &Book, id: AskId) -> ApprovalRequest {
     book.ledger.asks()[&id].as_ref().clone()
 }
 

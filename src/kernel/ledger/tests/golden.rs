@@ -10,7 +10,7 @@ use super::months::story_of_months;
 use super::shifts::story_of_shifts;
 use super::*;
 use super::{evacuations::story_of_evacuations, gateways::story_of_gateways};
-use crate::kernel::lease::{Proof, Seat};
+use crate::kernel::lease::{Proof, RegisteredHolder};
 use crate::kernel::ledger::HookReceipt;
 use crate::kernel::switchover::{Hook, Intervention};
 
@@ -178,7 +178,7 @@ fn story_4(mut each: impl FnMut(&str, Vec<u8>)) -> Book {
     take(&mut book, "return-resigns", command);
     let command = book.remove_command(&west);
     let since = take(&mut book, "remove-holder", command);
-    let seats = vec![(Seat { plane: plane("west"), holder: west }, since)];
+    let seats = vec![(RegisteredHolder { plane: plane("west"), holder: west }, since)];
     take(&mut book, "forget-seats", Command::ForgetSeats { group: group("shop"), seats });
     let mut without = exclusive();
     without.groups.remove(&group("shop"));

@@ -3,7 +3,8 @@
 use super::*;
 use crate::kernel::domain::{HolderName, HostName};
 use crate::kernel::lease::{
-    Enforcement, Exclusive, Holder, Proof, Refusal, Renewal, Run, Seat, TenureError, Terms,
+    Enforcement, Exclusive, Holder, Proof, Refusal, RegisteredHolder, Renewal, Run, TenureError,
+    Terms,
 };
 use crate::kernel::ledger::InterveneCommand;
 use crate::kernel::switchover::Intervention;
@@ -335,7 +336,7 @@ fn holders_are_answered_group_by_group_once_and_only_since_ruleset_4() {
     assert_eq!(book.judge(&other, "east", 1), Err(Refusal::NotRegistered {}));
     let again = book.register(&other, "east", "shop");
     assert_eq!(lease_refused(&again), Some(&RefusalReason::Lease(TenureError::Again {})));
-    let seat = Seat { plane: plane("east"), holder: other };
+    let seat = RegisteredHolder { plane: plane("east"), holder: other };
     let forget =
         |since| Command::ForgetSeats { group: group("shop"), seats: vec![(seat.clone(), since)] };
     assert_eq!(super::refused(&book.log(vec![forget(since - 1)])).len(), 1);

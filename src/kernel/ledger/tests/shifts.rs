@@ -39,7 +39,7 @@ fn start_shift(book: &mut Book, name: &str) -> ShiftId {
     }
 }
 
-fn steer_command(book: &mut Book, shift: ShiftId, what: Steer) -> Command {
+fn steer_command(book: &mut Book, shift: ShiftId, what: ShiftControl) -> Command {
     book.counter += 1;
     let (request, by, reason) = (key(1, book.counter), "bob".to_owned(), "a look".to_owned());
     Command::Steer(SteerCommand { request, by, shift, what, reason })
@@ -123,19 +123,19 @@ fn what_cannot_be_told_waits_for_a_person_who_lets_it_go_on_or_takes_it_back() {
     book.compare(id, Found::Fit, 60);
     assert_eq!(share_of(&book), ("east", 5), "it waits");
     for (what, state) in [
-        (Steer::Resume, shift::State::Comparing),
-        (Steer::Pause, shift::State::Paused),
-        (Steer::Skip, shift::State::Comparing),
+        (ShiftControl::Resume, shift::State::Comparing),
+        (ShiftControl::Pause, shift::State::Paused),
+        (ShiftControl::Skip, shift::State::Comparing),
     ] {
         let command = steer_command(&mut book, id, what);
         assert_eq!(book.settle(command), Outcome::Done {});
         assert_eq!(shifted(&book, id).state, state, "{what:?}");
     }
     assert_eq!(share_of(&book), ("east", 50), "a person has looked");
-    let resume = steer_command(&mut book, id, Steer::Resume);
+    let resume = steer_command(&mut book, id, ShiftControl::Resume);
     let is = RefusalReason::ShiftIs(id, shift::State::Comparing);
     assert_eq!(book.settle(resume), Outcome::Refused(is));
-    let abort = steer_command(&mut book, id, Steer::Abort);
+    let abort = steer_command(&mut book, id, ShiftControl::Abort);
     book.log(vec![abort]);
     assert_eq!(share_of(&book), ("east", 5));
     book.pass(secs(10));
@@ -216,7 +216,7 @@ fn a_person_steers_no_shift_whose_users_another_switchover_moves() {
     };
     book.advance(forced, Event::Route);
     book.advance(forced, Event::Verify);
-    for what in [Steer::Skip, Steer::Abort, Steer::Pause] {
+    for what in [ShiftControl::Skip, ShiftControl::Abort, ShiftControl::Pause] {
         let command = steer_command(&mut book, id, what);
         let held = Outcome::Refused(RefusalReason::Held(vec![Hold::InFlight]));
         assert_eq!(book.settle(command), held, "{what:?}");
@@ -232,7 +232,7 @@ fn a_last_step_that_is_aborted_leaves_everybody_at_home() {
     let id = start_shift(&mut book, "shop");
     book.compare(id, Found::Fit, 60);
     book.compare(id, Found::Fit, 60);
-    let abort = steer_command(&mut book, id, Steer::Abort);
+    let abort = steer_command(&mut book, id, ShiftControl::Abort);
     assert_eq!(book.settle(abort), Outcome::Done {});
     assert_eq!(
         (share_of(&book), shifted(&book, id).verdict),
@@ -313,7 +313,7 @@ pub(super) fn story_of_shifts(mut each: impl FnMut(&str, Vec<u8>)) -> Book {
     let id = book.ledger.shifts().live[&group("shop")];
     let command = compared_command(&book, id, Found::Unsure);
     take(&mut book, "compared", command);
-    let command = steer_command(&mut book, id, Steer::Skip);
+    let command = steer_command(&mut book, id, ShiftControl::Skip);
     take(&mut book, "steer", command);
     book
 }
@@ -349,7 +349,7 @@ fn a_trial_that_a_person_hurries_on_has_shown_nothing() {
     let mut command = book.shift_command("shop");
     (command.trial, command.steps) = (true, vec![5]);
     let Outcome::Shift(id) = book.settle(Command::Shift(command)) else { panic!("a shift") };
-    let skip = steer_command(&mut book, id, Steer::Skip);
+    let skip = steer_command(&mut book, id, ShiftControl::Skip);
     book.log(vec![skip]);
     assert_eq!(
         shifted(&book, id).verdict,

@@ -2,7 +2,7 @@
 
 use super::Verb;
 use crate::kernel::drill::DrillKind;
-use crate::kernel::ledger::Steer;
+use crate::kernel::ledger::ShiftControl;
 use crate::kernel::switchover::{AcceptedLoss, Intervention};
 use crate::sim::action::{Action, Who};
 use crate::sim::client::Wish;
@@ -80,7 +80,7 @@ fn read_wish(words: &[&str]) -> Option<Result<Wish, String>> {
         ["shift", name, "for", span] => both(group(name), micros(span))
             .map(|(group, bake)| Wish::Shift { group, bake_ms: bake / MS }),
         [what, "shift"] => {
-            let known = Steer::ALL.into_iter().find(|steer| steer.as_str() == *what);
+            let known = ShiftControl::ALL.into_iter().find(|steer| steer.as_str() == *what);
             known
                 .map(Wish::Steer)
                 .ok_or_else(|| "write pause, resume, skip or abort shift".to_owned())

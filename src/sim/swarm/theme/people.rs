@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use super::{Script, Theme};
 use crate::kernel::drill::DrillKind;
-use crate::kernel::ledger::Steer;
+use crate::kernel::ledger::ShiftControl;
 use crate::kernel::switchover::{Hook, Intervention};
 use crate::sim::action::{Action, Outsider, Who};
 use crate::sim::client::Wish;
@@ -88,7 +88,7 @@ impl Script<'_> {
     pub(super) fn strike_shift(&mut self, rng: &mut Rng, at: Micros) -> Micros {
         let bake_ms = rng.between(1_400, 2_200);
         if rng.chance(700) {
-            self.ask_leader(at - 300 * MS, Wish::Steer(Steer::Abort));
+            self.ask_leader(at - 300 * MS, Wish::Steer(ShiftControl::Abort));
         }
         self.ask_leader(at, Wish::Shift { group: group("shop"), bake_ms });
         let within = at + rng.below(5 * SECOND);
@@ -107,7 +107,7 @@ impl Script<'_> {
                     self.put(at + 10 * SECOND, Action::Gateway { which, up: true });
                 }
             }
-            7 => self.ask_leader(within, Wish::Steer(*rng.pick(&Steer::ALL))),
+            7 => self.ask_leader(within, Wish::Steer(*rng.pick(&ShiftControl::ALL))),
             8 => self.kill(rng, within, Who::Leader),
             _ => {}
         }

@@ -171,7 +171,7 @@ fn nobody_takes_the_name_of_an_agent_that_lives_elsewhere() {
         assert!(matches!(reply, Response::Done), "{reply:?}");
         let view = trio.view(3);
         let tenure = view.ledger.tenure(&group("shop")).expect("it is exclusive");
-        let live = |standing| standing == crate::kernel::lease::Standing::Live {};
+        let live = |standing| standing == crate::kernel::lease::RegistrationState::Live {};
         let of = tenure
             .seats()
             .iter()

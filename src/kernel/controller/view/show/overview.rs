@@ -10,7 +10,7 @@ use crate::kernel::controller::view::overview::{
 use crate::kernel::controller::{AlarmStatus, MemberStatus, SwitchoverRecord, View, limits};
 use crate::kernel::domain::{GroupName, HealthState, Moment, ServiceName, WallTime, whole_ms};
 use crate::kernel::health::Verdict;
-use crate::kernel::ledger::{self, Ask, AskState, Cluster, Evidence, GroupState};
+use crate::kernel::ledger::{self, ApprovalRequest, AskState, Cluster, Evidence, GroupState};
 use crate::kernel::switchover::{State, Switchover};
 
 /// From the worst to the best.
@@ -87,7 +87,7 @@ impl Survey<'_> {
         let ledger = &self.view.ledger;
         let open = || ledger.asks().values().filter(|ask| ask.state == AskState::Open {});
         counts.asks = open().count();
-        let shown = |ask: &Ask| {
+        let shown = |ask: &ApprovalRequest| {
             let mut status = self.view.ask(ask.id)?;
             let expires = ledger.wall().0.saturating_add(status.left_ms.take()?);
             let expires = WallTime(expires / 1_000 * 1_000);

@@ -13,7 +13,7 @@ fn what_others_started_while_there_was_no_lease_is_stopped_before_a_seat_is_take
     bench.pass(2_000);
     assert_eq!(bench.running, None);
     bench.tenure =
-        Tenure::new(plane("east"), epoch(60), *bench.tenure.terms()).beginning(60, epoch(60));
+        GroupLease::new(plane("east"), epoch(60), *bench.tenure.terms()).beginning(60, epoch(60));
     bench.follow();
     assert!(matches!(bench.running, Some((HookKind::Fence, None, _))), "{:?}", bench.running);
     assert_eq!(bench.tenure.seats().len(), 0);
@@ -25,7 +25,7 @@ fn what_others_started_while_there_was_no_lease_is_stopped_before_a_seat_is_take
     bench.follow();
     bench.hook(HookKind::Deactivate, true);
     bench.tenure =
-        Tenure::new(plane("east"), epoch(90), *bench.tenure.terms()).beginning(90, epoch(90));
+        GroupLease::new(plane("east"), epoch(90), *bench.tenure.terms()).beginning(90, epoch(90));
     bench.follow();
     bench.pass(600);
     assert!(matches!(bench.running, Some((HookKind::Fence, None, _))), "{:?}", bench.running);
