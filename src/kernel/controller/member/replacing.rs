@@ -182,3 +182,74 @@ impl Replacing {
         }
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::kernel::controller::tests::fixture::*;
+    use crate::kernel::ledger::{MemberWish, NewFile};
+
+    /// Member 4 is to replace this one.
+    fn planned(old: u64) -> Fixture {
+        let (mut f, mut cluster) = (Fixture::new(shared()), Box::new(shared()));
+        let mut member = cluster.members.remove(&MemberId(old)).unwrap();
+        member.id = MemberId(4);
+        cluster.members.insert(member.id, member);
+        let file = NewFile { base: f.cx.ledger.config_version(), text: "new".to_owned(), cluster };
+        let wish = MemberWish::Replace { file, hold: false, living: true, accept_site: false };
+        let (request, by, reason) = (f.key(), "ann".to_owned(), "disk".to_owned());
+        f.log(Command::Members(MemberCommand::Request { request, by, reason, wish }));
+        f
+    }
+
+    /// These members run, and have applied the whole log.
+    fn peers(f: &Fixture, running: &[u64]) -> Peers {
+        let mut peers = Peers::default();
+        for id in running.iter().copied().map(MemberId) {
+            peers.hear(id, f.cx.now);
+            peers.on_heartbeat(id, f.cx.ledger.index(), 1);
+        }
+        peers
+    }
+
+    /// Logs the step that is due, and names it.
+    fn turn(part: &mut Replacing, f: &mut Fixture, running: &[u64]) -> String {
+        match part.due(&f.cx, &Heard::by(&f.cx, &peers(f, running), &SortedMap::new())) {
+            Some(Due::Step(plan, step, _)) => {
+                f.log(Command::Members(MemberCommand::Step { plan, step }));
+                format!("{step:?}")
+            }
+            Some(Due::HandOver) => "hand over".to_owned(),
+            None => "wait".to_owned(),
+        }
+    }
+
+    #[test]
+    fn a_learner_votes_after_it_has_kept_up_beside_a_majority() {
+        let (part, f) = (&mut Replacing::default(), &mut planned(3));
+        assert_eq!(turn(part, f, &[2]), "wait");
+        assert_eq!(turn(part, f, &[2, 4]), "Admit");
+        assert_eq!(turn(part, f, &[2, 4]), "wait");
+        f.pass(limits::LEARNER_STEADY);
+        assert_eq!(turn(part, f, &[4]), "wait", "member 2 is away");
+        assert_eq!(turn(part, f, &[2, 4]), "wait", "the time counts from zero");
+        f.pass(limits::LEARNER_STEADY);
+        assert_eq!(turn(part, f, &[2, 4]), "Enter");
+        assert_eq!(turn(part, f, &[2, 4]), "Leave");
+        for (running, releases) in [(&[4][..], 0), (&[2, 4], 1), (&[2, 4], 0)] {
+            let peers = peers(f, running);
+            part.release(&f.cx, &mut f.out, &peers);
+            assert_eq!(f.out.take_batch().len(), releases, "{running:?}");
+        }
+    }
+
+    #[test]
+    fn a_leader_that_is_replaced_tries_to_hand_over_for_one_election() {
+        let (part, f, all) = (&mut Replacing::default(), &mut planned(1), &[2, 3, 4]);
+        assert_eq!([turn(part, f, all), turn(part, f, all)], ["Admit", "wait"]);
+        f.pass(limits::LEARNER_STEADY);
+        assert_eq!([turn(part, f, all), turn(part, f, all)], ["Enter", "hand over"]);
+        f.pass(f.cx.timing().election_min);
+        assert_eq!(turn(part, f, all), "Leave");
+    }
+}
