@@ -32,13 +32,13 @@ struct Once<I, E, F> {
     read: F,
 }
 
-impl<I, E, F> Once<I, E, F> {
+impl<I, E: Error, F> Once<I, E, F> {
     const fn new(input: I, read: F) -> Self {
         Self { input: Some(input), error: None, read }
     }
 
     fn result(&mut self, decoded: Decoded<()>) -> Result<(), E> {
-        decoded.ok_or_else(|| self.error.take().expect("`decode` fails only through its source"))
+        decoded.ok_or_else(|| self.error.take().unwrap_or_else(|| E::custom("invalid value")))
     }
 }
 

@@ -10,7 +10,7 @@
 //! |---|---|
 //! | a type | `rename_all`, `deny_unknown_fields`, `default`, `transparent`, `from`, `try_from`, `into` |
 //! | a variant | `rename` |
-//! | a field | `rename`, `default`, `skip`, `skip_serializing_if`, `flatten` (of a struct), `with` (a module with `encode` and `decode`) |
+//! | a field | `rename`, `default`, `skip`, `skip_serializing_if`, `flatten` (of a struct; any other type panics when it is used), `with` (a module with `encode` and `decode`) |
 
 #[cfg(test)]
 extern crate self as biplane_wire;

@@ -249,3 +249,15 @@ fn deep_nesting_and_bytes_that_are_no_text_are_refused() {
     let error = json::from_slice::<String>(b"\"\xff\"").unwrap_err();
     assert!(error.to_string().contains("utf-8"), "{error}");
 }
+
+#[test]
+fn a_type_that_fails_without_a_reason_still_gives_an_error() {
+    #[derive(Debug)]
+    struct Silent;
+    impl Decode for Silent {
+        fn decode(_: &mut dyn super::Source) -> Option<Self> {
+            None
+        }
+    }
+    assert_eq!(json::from_str::<Silent>("1").unwrap_err().to_string(), "invalid value");
+}
