@@ -37,7 +37,7 @@ struct Feed(Points);
 impl Feed {
     fn new(mut points: Points) -> Self {
         points.retain(|(_, value)| value.is_finite() && *value >= 0.0);
-        points.order_by(|a, b| b.0.total_cmp(&a.0).then(a.1.total_cmp(&b.1)));
+        points.sort_by(|a, b| b.0.total_cmp(&a.0).then(a.1.total_cmp(&b.1)));
         points.dedup_by(|a, b| a.0 == b.0);
         Self(points)
     }

@@ -117,7 +117,7 @@ pub(super) fn judge(all: Vec<Series>, labels: &Labels, notes: &mut Vec<String>) 
     for mut series in all {
         missing += series.points.extract_if(.., |(_, value)| !value.is_finite()).count();
         // Sorted by value too, so that the order of the lines never matters.
-        series.points.order_by(|a, b| a.0.total_cmp(&b.0).then(a.1.total_cmp(&b.1)));
+        series.points.sort_by(|a, b| a.0.total_cmp(&b.0).then(a.1.total_cmp(&b.1)));
         series.points.dedup();
         longest = longest.max(span(series.points.iter().map(|(second, _)| *second)));
         report.add(&series, labels.judged_from.unwrap_or(f64::NEG_INFINITY));

@@ -5,7 +5,6 @@ use super::failure::Failure;
 use super::signals::Labels;
 use super::times;
 use super::words::{count, quoted};
-use crate::kernel::domain::Order as _;
 use crate::kernel::domain::{SortedMap, SortedSet};
 
 /// Maximum number of cells in a history file, with those that short rows leave out.
@@ -280,7 +279,7 @@ impl<'a> Rows<'a> {
         notes: &mut Vec<String>,
     ) -> Result<(), Failure> {
         let mut order: Vec<usize> = (0..table.seconds.len()).collect();
-        order.order_by(|a, b| table.seconds[*a].total_cmp(&table.seconds[*b]));
+        order.sort_by(|a, b| table.seconds[*a].total_cmp(&table.seconds[*b]));
         let repeats = || order.windows(2).filter(|it| table.seconds[it[0]] == table.seconds[it[1]]);
         if !text_columns.is_empty() {
             let labels = |cells: Vec<&'a str>| -> Vec<&'a str> {
