@@ -176,8 +176,11 @@ impl HeldLease {
             self.lease = Some(Lease { epoch: echo.epoch, ends, stop });
         }
         let mut known = self.sent.get(&echo.seq).filter(|_| own);
-        if mutants::active(Mutant::M49GrantOfAnotherRenewal) {
-            known = self.sent.last_key_value().map(|(_, sent)| sent);
+        if let Some((last, sent)) = self.sent.last_key_value()
+            && (!own || *last != echo.seq)
+            && mutants::active(Mutant::M49GrantOfAnotherRenewal)
+        {
+            known = Some(sent);
         }
         let same = |sent: &&Sent| {
             (sent.epoch, sent.lease, sent.keep) == (echo.epoch, echo.lease, echo.keep)

@@ -56,8 +56,9 @@ impl FenceTimes {
             return Err(Moment::NEVER);
         }
         let wait = tenure.wait();
-        if mutants::active(Mutant::M51EarlierProofTaken)
+        if mutants::PLANTABLE
             && let Some(earlier) = self.waited_for(group, now, wait)
+            && mutants::active(Mutant::M51EarlierProofTaken)
         {
             return Ok((earlier, Proof::Waited));
         }

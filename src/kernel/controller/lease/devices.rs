@@ -199,7 +199,8 @@ impl Devices {
             _ => None,
         });
         let Some((key, asked, until)) = known.next() else {
-            return mutants::active(Mutant::M55AnyAnswerOfDevice)
+            return matches!(receipt.outcome, Ok(ReceiptOutcome::CutOff { .. }))
+                && mutants::active(Mutant::M55AnyAnswerOfDevice)
                 && self.take_any_answer(cx, out, receipt);
         };
         match &receipt.outcome {

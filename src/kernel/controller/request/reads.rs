@@ -54,8 +54,8 @@ impl Reads {
     }
 
     pub(crate) fn add(&mut self, id: RequestId) {
-        if mutants::active(Mutant::M52JoinsRoundUnderWay)
-            && let Some(round) = &mut self.round
+        if let Some(round) = &mut self.round
+            && mutants::active(Mutant::M52JoinsRoundUnderWay)
         {
             return round.requests.push(id);
         }

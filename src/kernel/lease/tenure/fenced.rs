@@ -39,10 +39,9 @@ impl GroupLease {
     /// # Errors
     /// When that fence does not stand, when the answer is to another request than the last, or nobody is waited for there.
     pub fn confirmed(&mut self, host: &HostName, fence: u64, asked: Asked) -> Outcome {
-        let any = mutants::active(Mutant::M55AnyAnswerOfDevice);
-        let fence = self.fence.as_ref().filter(|_| any).map_or(fence, |stands| stands.index);
+        let fence = self.mistaken(fence, Mutant::M55AnyAnswerOfDevice);
         let plane = self.under_way(fence)?.plane.clone();
-        if self.asked(host) != Some(asked) && !any {
+        if self.asked(host) != Some(asked) && !mutants::active(Mutant::M55AnyAnswerOfDevice) {
             return Err(TenureError::NotAsked {});
         }
         let all = mutants::active(Mutant::M56OneHostForAll);
