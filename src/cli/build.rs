@@ -18,7 +18,7 @@ fn main() {
     }
 }
 
-/// What git says in one line; nothing where there is no git or no repository.
+/// Runs git and returns its output, or `None` without git or a repository.
 fn git(args: &[&str]) -> Option<String> {
     let said = Command::new("git").args(args).output().ok().filter(|said| said.status.success())?;
     let text = String::from_utf8(said.stdout).ok()?.trim().to_owned();

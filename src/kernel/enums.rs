@@ -40,7 +40,7 @@ macro_rules! labelled {
     };
 }
 
-/// Like [`labelled`], for an enum that derives from serde: it is stored and sent under the same names.
+/// Like [`labelled`], for an enum that derives `Encode` or `Decode`: it is stored and sent under the same names.
 #[macro_export]
 macro_rules! named {
     ($(#[$meta:meta])* $vis:vis enum $name:ident { $($(#[$doc:meta])* $variant:ident = $text:literal,)* }) => {

@@ -38,7 +38,7 @@ pub(super) struct Server {
 }
 
 impl Server {
-    /// Each call reads the client's directory anew, so a replaced token needs no restart.
+    /// Each call reads the client's directory again, so a replaced token needs no restart.
     pub(super) fn new(shared: Shared) -> Self {
         Self { shared, calls: Arc::new(Semaphore::new(limits::CALLS)) }
     }
