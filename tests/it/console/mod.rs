@@ -2,6 +2,7 @@
 
 mod actions;
 mod comparison;
+mod logout;
 mod outages;
 mod page;
 mod server;

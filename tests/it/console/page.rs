@@ -181,6 +181,9 @@ impl Page {
     pub(crate) fn logged_no_error(&mut self, expected: bool) {
         let mut errors = self.0.errors();
         errors.retain(|error| !(expected && error["entry"]["source"] == "network"));
-        assert_eq!(errors, [Value::Null; 0]);
+        // Summaries cut long lines, so the address comes first.
+        let lines: Vec<_> =
+            errors.iter().map(|it| format!("{} {it}", it["entry"]["url"])).collect();
+        assert!(lines.is_empty(), "the browser logged errors:\n{}", lines.join("\n"));
     }
 }

@@ -19,18 +19,32 @@ export async function check(answer) {
   throw new Problem(answer.status, said?.detail ? said : { detail: `The controller answered with status ${answer.status}` });
 }
 
+/** One AbortController for each read and dry run that has no answer yet. */
+const reading = new Set();
+
+/** Cancels the requests that change nothing. */
+export function cancelReads() {
+  for (const request of reading) request.abort();
+}
+
 /** Sends a request and returns its JSON. `match` is the entity tag that must still hold, `key` the idempotency key. */
 export async function send({ method = "POST", path, body, match, key, patience = 35000 }) {
   const headers = {};
   if (body) headers["Content-Type"] = "application/json";
   if (match) headers["If-Match"] = `"${match}"`;
   if (key) headers["Idempotency-Key"] = key;
+  const request = new AbortController();
+  const timer = setTimeout(() => request.abort(), patience);
+  if (method === "GET" || body?.dry_run) reading.add(request);
   try {
-    const options = { method, headers, body: body && JSON.stringify(body), signal: AbortSignal.timeout(patience) };
+    const options = { method, headers, body: body && JSON.stringify(body), signal: request.signal };
     const answer = await check(await fetch(path, options));
     return answer.status === 204 ? null : await answer.json();
   } catch (error) {
     throw error instanceof Problem ? error : new Problem(0, { detail: "The controller did not answer" });
+  } finally {
+    clearTimeout(timer);
+    reading.delete(request);
   }
 }
 

@@ -1,6 +1,6 @@
 // What the page knows, and how old that is: one stream for the overview, and reads for what else a view shows.
 
-import { get, query, stream } from "./api.js";
+import { cancelReads, get, query, stream } from "./api.js";
 
 /** The controller ticks every second. After this many milliseconds without a tick, the page is not live. */
 const LATE = 3000;
@@ -12,6 +12,8 @@ const READ_GAP = 500;
 export const live = {
   /** The answer of `whoami`; null after a logout, undefined while that is not known. */
   who: undefined,
+  /** Whether a logout waits for its answer. */
+  leaving: false,
   overview: null,
   tick: null,
   /** Counts the overviews. */
@@ -60,6 +62,22 @@ export function loggedOut(why = "") {
   redraw();
 }
 
+/** Reads nothing until `work` ends. A read that the browser sends after a logout has no cookie, and counts as a failed login. */
+export async function leave(work) {
+  live.leaving = true;
+  cancelReads();
+  connection?.abort();
+  redraw();
+  try {
+    await work();
+    loggedOut();
+  } finally {
+    live.leaving = false;
+    follow();
+    redraw();
+  }
+}
+
 /** Whether this error ends the login. If so, the login form is shown. */
 export function endsLogin(error) {
   if (error.status !== 401 && error.status !== 429) return false;
@@ -72,7 +90,7 @@ let connection = null;
 
 /** Keeps the stream open while somebody is logged in and looks. Browsers allow only six connections to one server. */
 async function follow() {
-  if (connection || !live.who || document.hidden) return;
+  if (connection || !live.who || live.leaving || document.hidden) return;
   const own = (connection = new AbortController());
   let watchdog = setTimeout(() => own.abort(), SILENT);
   let overview = null;

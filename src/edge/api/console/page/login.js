@@ -3,7 +3,7 @@
 import { get, send } from "./api.js";
 import { tell } from "./confirm.js";
 import { h } from "./dom.js";
-import { endsLogin, live, loggedIn, loggedOut, redraw } from "./live.js";
+import { endsLogin, leave, live, loggedIn, loggedOut, redraw } from "./live.js";
 import { prose } from "./parts.js";
 
 let busy = false;
@@ -38,7 +38,7 @@ export async function start() {
 
 /** Asking renews the cookie of a viewer. Another tab may also have logged out, or in as somebody else. */
 export async function renew() {
-  if (!live.who || document.hidden) return;
+  if (!live.who || live.leaving || document.hidden) return;
   try {
     const who = await get("/v1/login");
     if (who) loggedIn(who);
@@ -50,8 +50,7 @@ export async function renew() {
 
 export async function logOut() {
   try {
-    await send({ path: "/v1/logout", patience: 8000 });
-    loggedOut();
+    await leave(() => send({ path: "/v1/logout", patience: 8000 }));
   } catch (error) {
     tell(`You are still logged in. ${error.message}`);
   }

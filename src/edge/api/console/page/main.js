@@ -81,6 +81,8 @@ function page() {
     document.title = "Log in · Biplane";
     return loginView();
   }
+  // Views read while they are drawn.
+  if (live.leaving) return h("main.login", heading("Logging out…"));
   if (!live.overview) return h("main.login", heading("Connecting…", live.refusal));
   const [, word = "", name = ""] = location.hash.split("/");
   // Unlike decodeURIComponent, this does not throw on a broken escape.

@@ -1,0 +1,55 @@
+//! A logout while other requests of the page are on their way.
+
+use super::page::{DESKTOP, Page};
+use super::{cluster, run, token};
+use crate::world::World;
+
+/// Makes the browser slow. Reads stay in its queue until the cookie is gone, and the page hears of that only after `release()`.
+const SLOW: &str = "{
+    const real = fetch;
+    const gone = Promise.withResolvers(), told = Promise.withResolvers();
+    Object.assign(window, { queued: 0, release: told.resolve });
+    window.fetch = async (path, options) => {
+        if (path !== '/v1/logout') {
+            queued++;
+            return gone.promise.then(() => real(path, options)).finally(() => queued--);
+        }
+        const answer = await real(path, options);
+        window.cookieGone = true;
+        gone.resolve();
+        return told.promise.then(() => answer);
+    };
+}; 0";
+
+#[test]
+fn a_logout_causes_no_failed_login_and_one_that_fails_leaves_the_page_live() {
+    let Some(mut page) = Page::open(DESKTOP) else { return };
+    let world = World::steady_of(cluster);
+    page.log_in(world.api_address(0), &token(&world, "vic", &["viewer"]));
+
+    page.0.value(
+        "{ const real = fetch; window.restore = () => { window.fetch = real };
+           window.fetch = (path, options) => path === '/v1/logout' ? Promise.reject() : real(path, options) }; 0",
+    );
+    page.press("Log out");
+    page.shows("You are still logged in.");
+    page.0.value("restore(); 0");
+    run(&world, &["freeze", "shop"]);
+    page.view("group/shop", "Frozen by admin");
+
+    page.0.value(SLOW);
+    page.0.value("location.hash = '#/history'");
+    page.comes("queued > 0");
+    page.press("Log out");
+    page.comes("window.cookieGone");
+    // Each of these starts requests while somebody is logged in.
+    page.0
+        .value("location.hash = '#/audit'; document.dispatchEvent(new Event('visibilitychange'))");
+    page.0.value("new Promise(done => setTimeout(done, 300, 0))");
+    page.comes("queued === 0");
+    page.logged_no_error(false);
+    page.shows("Logging out…");
+    page.0.value("release(); 0");
+    page.shows("Log in to Biplane");
+    assert_eq!(page.0.value("document.querySelectorAll('.notice').length"), 0);
+}
