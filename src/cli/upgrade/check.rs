@@ -14,7 +14,7 @@ use crate::edge::api::ConfigBody;
 use crate::edge::api::client::ApiClient;
 use crate::kernel::controller::{MemberStatus, Status, UpgradeStatus};
 use crate::kernel::domain::{MemberName, Quorum, SortedMap};
-use crate::kernel::ledger::RULESET;
+use crate::kernel::ledger::{Cluster, RULESET, WATCHED_SINCE};
 
 /// The version of this program.
 const VERSION: &str = env!("CARGO_PKG_VERSION");
@@ -107,6 +107,23 @@ fn problems_of(status: &Status, all: &[Controller]) -> Vec<String> {
     problems
 }
 
+/// Lists the settings that this program treats differently from the program of `ruleset`. They do not stop the upgrade: only the
+/// controllers' network shows whether they still work.
+fn warnings_of(cluster: &Cluster, ruleset: u32) -> Vec<String> {
+    if ruleset >= WATCHED_SINCE {
+        return Vec::new();
+    }
+    let warnings = cluster.routes.iter().filter_map(|(name, route)| {
+        Some(format!(
+            "routes.{name}.front_door: this program runs the service's own check at {} instead of `GET /`, and rolls \
+             switchovers back if it fails. Try that check there from a controller. If it fails, remove `front_door` until the \
+             upgrade is finished",
+            route.front_door.as_ref()?
+        ))
+    });
+    warnings.collect()
+}
+
 pub(super) async fn run(
     reach: &Reach,
     files: &[PathBuf],
@@ -117,19 +134,24 @@ pub(super) async fn run(
     let all = controllers(reach, &status).await;
     let mut problems = problems_of(&status, &all);
     let name = format!("configuration {}", config.version);
-    if let Some(Err(faults)) = config.text.map(|text| parse_cluster(&name, &text)) {
-        problems.push(format!("this program rejects the active configuration:\n{faults}"));
-    }
+    let warnings = match config.text.map(|text| parse_cluster(&name, &text)) {
+        Some(Ok(checked)) => warnings_of(&checked.cluster, status.ruleset),
+        Some(Err(faults)) => {
+            problems.push(format!("this program rejects the active configuration:\n{faults}"));
+            Vec::new()
+        }
+        None => Vec::new(),
+    };
     problems.extend(files.iter().filter_map(|file| config_check::faults_of(file)));
     problems.extend(files.iter().filter_map(|file| config_check::tls_fault_of(file)));
     let next = next_of(&all).map(|next| &next.name);
     if context.shared.json {
         print_json(&serde_json::json!({
             "version": VERSION, "knows": RULESET, "ruleset": status.ruleset,
-            "controllers": all, "next": next, "problems": problems,
+            "controllers": all, "next": next, "problems": problems, "warnings": warnings,
         }))?;
     } else {
-        print(&described(&status, &all, &problems));
+        print(&described(&status, &all, &problems, &warnings));
     }
     if problems.is_empty() {
         return Ok(Exit::Done);
@@ -140,7 +162,12 @@ pub(super) async fn run(
     ))
 }
 
-fn described(status: &Status, all: &[Controller], problems: &[String]) -> String {
+fn described(
+    status: &Status,
+    all: &[Controller],
+    problems: &[String],
+    warnings: &[String],
+) -> String {
     let mut table = Table::new(&["CONTROLLER", "ROLE", "VERSION", "KNOWS RULESET", "UPGRADED"]);
     for it in all {
         let [version, ruleset] = [it.version.clone(), it.ruleset.map(|it| it.to_string())]
@@ -154,6 +181,9 @@ fn described(status: &Status, all: &[Controller], problems: &[String]) -> String
         status.ruleset,
         table.render()
     );
+    for warning in warnings {
+        text.push_str(&format!("warning: {warning}\n"));
+    }
     for problem in problems {
         text.push_str(&format!("problem: {problem}\n"));
     }
