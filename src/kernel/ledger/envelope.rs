@@ -12,7 +12,7 @@ pub const FORMAT: u32 = 1;
 /// The newest rules of ratification that this version knows. Two versions that judge a command differently would hold
 /// different states, so a change of any guard is a new ruleset, in force from the entry that raises it. Each new one gets a
 /// golden log.
-pub const RULESET: u32 = 11;
+pub const RULESET: u32 = 12;
 
 /// What every format begins with, for ever: its number can be read without knowing the rest.
 const HEAD: &[u8] = b"{\"format\":";

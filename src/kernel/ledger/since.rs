@@ -68,3 +68,6 @@ pub const INSIGHT_SINCE: u32 = 11;
 
 /// The ruleset from which on a denied request is kept for as long as it stops new requests for its group.
 pub(super) const DENIALS_SINCE: u32 = 11;
+
+/// The first ruleset whose records hold evidence about users, and that has the alarms about readiness.
+pub const EVIDENCE_SINCE: u32 = 12;
