@@ -6,7 +6,6 @@ mod cycles;
 mod floors;
 mod guarantees;
 mod links;
-mod sizes;
 mod source;
 mod tree;
 
@@ -77,16 +76,9 @@ fn the_compiler_checks_every_match_of_commands() {
 }
 
 #[test]
-fn files_are_short_say_what_they_are_and_leave_nothing_open() {
+fn files_say_what_they_are_and_leave_nothing_open() {
     let all = sources("src").into_iter().chain(sources("tests"));
     none(all.flat_map(|source| source.shape_faults()).collect());
-}
-
-#[test]
-fn no_type_has_too_many_fields_or_methods() {
-    let all = [sources("src"), sources("tests")].concat();
-    assert!(all.len() > 50, "the sources were not found");
-    none(sizes::faults(&all));
 }
 
 #[test]

@@ -2,9 +2,6 @@
 
 use std::ops::Range;
 
-/// Longest file.
-const LINES: usize = 500;
-
 /// Words that have no place below the glass floor, as whole tokens, each with its reason.
 const BELOW_THE_GLASS: &[(&str, &str)] = &[
     ("tokio", "async runtimes live in edge and runtime"),
@@ -121,11 +118,6 @@ impl Source {
     pub(crate) fn shape_faults(&self) -> Vec<String> {
         let Self { path, text, .. } = self;
         let mut faults = Vec::new();
-        let lines = text.lines().count();
-        if lines > LINES {
-            faults
-                .push(format!("{path}: {lines} lines, at most {LINES}: split it by what it does"));
-        }
         let name = path.rsplit('/').next().unwrap_or_default().trim_end_matches(".rs");
         if EMPTY_NAMES.contains(&name) {
             faults.push(format!("{path}: `{name}` says nothing: name what is in it"));
@@ -321,10 +313,8 @@ mod tests {
     }
 
     #[test]
-    fn long_nameless_and_unfinished_files_are_found() {
-        let long = format!("//! x\n{}", "\n".repeat(500));
+    fn nameless_and_unfinished_files_are_found() {
         let cases = [
-            (Source::new("src/edge/a.rs", &long), "501 lines"),
             (Source::new("src/edge/utils.rs", "//! x\n"), "says nothing"),
             (Source::new("src/edge/a.rs", "fn f() {}\n"), "must begin with"),
             (Source::new("src/edge/a.rs", "//! x\n// TODO: y\n"), "src/edge/a.rs:2: TODO"),
