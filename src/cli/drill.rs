@@ -13,7 +13,7 @@ use super::show::comparison::labelled;
 use super::{Context, block_on, output, print, print_json, show, typed};
 use crate::edge::api::{DrillBegun, DrillBody};
 use crate::kernel::controller::{DrillPlan, DrillReport};
-use crate::kernel::domain::{DrillId, GroupName, PlaneName, RuleName, Verdict};
+use crate::kernel::domain::{DrillId, GroupName, PlaneName, RuleName, Verdict, VerificationResult};
 use crate::kernel::drill::{Drill, DrillKind, State};
 
 /// Time between two requests about a running drill.
@@ -255,7 +255,12 @@ fn news(drill: &Drill) -> String {
             if *kind == DrillKind::Controllers {
                 return format!("{id}: another controller leads{took}\n");
             }
-            format!("{id}: {group} is served by {to}{took}\n")
+            match &drill.verification {
+                Some(found) if found.result == VerificationResult::Verified => {
+                    format!("{id}: {group} is served by {to}{took}\n")
+                }
+                _ => format!("{id}: the route of {group} leads to {to}{took}, not verified\n"),
+            }
         }
         State::Returning => format!("{id}: {group} returns to {home}\n"),
         State::Ended => words(drill),
@@ -275,7 +280,10 @@ fn ended(drill: &Drill) -> Result<Exit, Failure> {
                 drill.group
             )
         }
-        _ => format!("see every step: biplane drill report {}", drill.id),
+        _ => format!(
+            "see every step: biplane drill report {}; `biplane ready {}` shows what to repair",
+            drill.id, drill.group
+        ),
     };
     Err(Failure::failed(
         format!("drill {} {verdict}: {}", drill.id, printable(&drill.why.to_string())),
@@ -350,8 +358,8 @@ fn waits(report: &DrillReport) -> String {
 }
 
 fn words(drill: &Drill) -> String {
-    let Drill { id, kind, group, home, to, state, by, why, .. } = drill;
-    let word = drill.verdict.map_or(state.as_str(), Verdict::as_str);
+    let Drill { id, kind, group, home, to, by, why, .. } = drill;
+    let word = drill.result();
     let mut text =
         format!("drill {id}: {kind} of {group}, {}, by {}: {word}\n", way(home, to), printable(by));
     let mut line = |label: &str, value: String| {
@@ -367,6 +375,7 @@ fn words(drill: &Drill) -> String {
     );
     let done = match kind {
         DrillKind::Controllers => "another controller led after",
+        _ if drill.is_unverified() || drill.trouble.is_some() => "switchover took",
         _ => "recovery time",
     };
     line(done, drill.took_ms.map(millis).unwrap_or_default());
@@ -387,7 +396,7 @@ fn table(drills: &[Drill]) -> String {
     let mut table =
         Table::new(&["DRILL", "KIND", "GROUP", "BEGAN", "BY", "TOOK", "GOAL", "VERDICT", "WHY"]);
     for drill in drills {
-        let word = drill.verdict.map_or(drill.state.as_str(), Verdict::as_str);
+        let word = drill.result();
         table.row([
             drill.id.to_string(),
             drill.kind.to_string(),

@@ -8,7 +8,8 @@ use super::reach::Reach;
 use super::render::printable;
 use super::{Context, block_on, output, print, typed};
 use crate::edge::api::{EvacuateBody, EvacuationBegun, EvacuationPlan};
-use crate::kernel::domain::{EvacuationId, GroupName, PlaneName};
+use crate::kernel::controller::SwitchoverRecord;
+use crate::kernel::domain::{EvacuationId, GroupName, PlaneName, VerificationResult};
 use crate::kernel::ledger::Evacuation;
 
 /// Time between two requests about a running evacuation.
@@ -76,6 +77,11 @@ async fn follow(reach: &Reach, args: EvacuateArgs, json: bool) -> Result<Exit, F
     let last = until_over(reach, evacuation, json).await?;
     let stay = last.left.len();
     output(json, &last, || words(&last))?;
+    let broken = tell_unverified(reach, evacuation, json).await;
+    if stay == 0 && broken > 0 {
+        let what = format!("{broken} groups have left {plane}, but not all of their users arrive");
+        return Err(Failure::failed(what, "`biplane ready` says what to repair"));
+    }
     if stay == 0 {
         return Ok(Exit::Done);
     }
@@ -85,6 +91,27 @@ async fn follow(reach: &Reach, args: EvacuateArgs, json: bool) -> Result<Exit, F
         "`biplane explain GROUP` says why a group stays; to switch it anyway, use `biplane switch GROUP` with --forced, \
          --override RULE or --with-approval",
     ))
+}
+
+/// Prints the switchovers of an evacuation whose users were not shown to arrive. Returns how many of them are broken.
+async fn tell_unverified(reach: &Reach, id: EvacuationId, json: bool) -> usize {
+    // The evacuation has ended, even if its records cannot be read.
+    let records: Vec<SwitchoverRecord> =
+        reach.client.get_json("/v1/switchovers").await.unwrap_or_default();
+    let mut broken = 0;
+    for record in records.iter().filter(|it| it.evacuation == Some(id) && it.state == "done") {
+        let doubted = record
+            .impact
+            .verification
+            .as_ref()
+            .filter(|it| it.result != VerificationResult::Verified);
+        let Some(found) = doubted else { continue };
+        broken += usize::from(found.is_broken());
+        if !json {
+            print(&format!("{}: {}\n", record.group, printable(&record.outcome)));
+        }
+    }
+    broken
 }
 
 /// Follows an evacuation, and prints its progress.

@@ -45,6 +45,7 @@ mod page;
 mod parent;
 mod programs;
 mod reach;
+mod ready;
 mod remove_gateway;
 mod render;
 mod replay;
@@ -172,6 +173,8 @@ pub enum Command {
     Undrain(freeze::UndrainArgs),
     /// Switch every group away from a plane, and exclude it as a target
     Evacuate(evacuate::EvacuateArgs),
+    /// Show whether groups could fail over right now, and what to do if not
+    Ready(ready::ReadyArgs),
     /// Explain why a group switched or did not, or show one switchover with its votes and steps
     Explain(explain::ExplainArgs),
     /// Compare the planes: which is slower or fails more than usual, the likely culprit, and capacity
@@ -329,6 +332,7 @@ fn run(command: Command, context: &Context) -> Result<Exit, Failure> {
         Command::Undrain(args) => freeze::undrain(args, context),
         Command::Evacuate(args) => evacuate::run(args, context),
         Command::Explain(args) => explain::run(&args, context),
+        Command::Ready(args) => ready::run(&args, context),
         Command::Compare(args) => compare::run(&args, context),
         Command::Report(args) => report::run(args, context),
         Command::Events(args) => events::run(&args, context),

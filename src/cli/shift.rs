@@ -231,10 +231,10 @@ fn news(shift: &Shift) -> String {
     let Shift { id, group, home, to, state, .. } = shift;
     let share = shift.share();
     match state {
-        State::Comparing => format!("{id}: {share} % of the users of {group} are on {to}\n"),
+        State::Comparing => format!("{id}: {share} % of the users of {group} are routed to {to}\n"),
         State::Switching => format!("{id}: the remaining users of {group} switch to {to}\n"),
         State::Returning => {
-            format!("{id}: {group} returns to {home}, {share} % of its users are on {to}\n")
+            format!("{id}: {group} returns to {home}, {share} % of its users are routed to {to}\n")
         }
         State::Paused | State::Ended => words(shift, None),
     }
@@ -297,8 +297,8 @@ fn check_with(verb: &str) -> String {
 }
 
 fn words(shift: &Shift, so_far: Option<&SoFar>) -> String {
-    let Shift { id, group, home, to, by, state, why, .. } = shift;
-    let word = shift.verdict.map_or(state.as_str(), Verdict::as_str);
+    let Shift { id, group, home, to, by, why, .. } = shift;
+    let word = result(shift);
     let mut text =
         format!("shift {id}: {group} from {home} to {to}, by {}: {word}\n", printable(by));
     let mut line = |label: &str, value: &str| {
@@ -349,7 +349,7 @@ fn seen([share, since]: [String; 2], plane: &str, seen: &Seen, found: String) ->
 fn table(shifts: &[Shift]) -> String {
     let mut table = Table::new(&["SHIFT", "GROUP", "TO", "BEGAN", "BY", "SHARE", "VERDICT", "WHY"]);
     for shift in shifts {
-        let word = shift.verdict.map_or(shift.state.as_str(), Verdict::as_str);
+        let word = result(shift);
         let why = shift.paused.as_ref().unwrap_or(&shift.why);
         table.row([
             shift.id.to_string(),
@@ -363,6 +363,17 @@ fn table(shifts: &[Shift]) -> String {
         ]);
     }
     table.render_or("no shift has run yet: `biplane shift plan GROUP` shows what one would do")
+}
+
+/// Its verdict, or its state while it has none.
+fn result(shift: &Shift) -> &'static str {
+    let unverified =
+        shift.reasons.get("why").and_then(|why| why.kind()) == Some("route_not_verified");
+    if unverified {
+        "not verified"
+    } else {
+        shift.verdict.map_or(shift.state.as_str(), Verdict::as_str)
+    }
 }
 
 #[cfg(test)]

@@ -8,6 +8,7 @@ use crate::kernel::domain::SortedMap;
 pub(super) mod comparison;
 mod leases;
 mod no_quorum;
+pub(super) mod readiness;
 
 use no_quorum::no_quorum;
 
@@ -39,6 +40,9 @@ pub(super) fn status(status: &Status) -> String {
     let told = |warning: &&String| !without.is_empty() && warning.starts_with("no quorum:");
     for warning in status.warnings.iter().filter(|warning| !told(warning)) {
         push(&mut text, &format!("warning: {}", printable(warning)));
+    }
+    if status.quorum {
+        text.push_str(&readiness::totals(&status.groups));
     }
     text.push_str(&comparison::totals(&status.groups));
     section(&mut text, &groups(&status.groups, status.quorum));
@@ -213,6 +217,9 @@ pub(super) fn switchover(record: &SwitchoverRecord) -> String {
     line(&mut text, "because", &record.cause);
     text.push_str(&comparison::advice(record.impact.advice.as_ref(), None));
     line(&mut text, "outcome", &record.outcome);
+    text.extend(
+        record.impact.verification.as_ref().filter(|it| it.is_broken()).map(readiness::unproven),
+    );
     line(&mut text, "enforcement", record.handover.enforcement.as_deref().unwrap_or_default());
     line(&mut text, "stuck in", record.stuck_in.as_deref().unwrap_or_default());
     let known = record.handover.known_lag.as_ref().map(lag_words).unwrap_or_default();

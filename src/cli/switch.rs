@@ -12,7 +12,7 @@ use crate::edge::api::client::{Answer, ApiError};
 use crate::edge::api::{AcceptedBody, AskedBody, CertifyBody, SwitchBody};
 use crate::kernel::controller::{GroupStatus, Plan, SwitchKind, SwitchoverRecord};
 use crate::kernel::domain::bits::hex;
-use crate::kernel::domain::{Epoch, GroupName, PlaneName, RuleName};
+use crate::kernel::domain::{Epoch, GroupName, PlaneName, RuleName, VerificationResult};
 use crate::kernel::switchover::{AcceptedLoss, LAGGED};
 use crate::runtime::clock::Clock;
 
@@ -382,14 +382,31 @@ pub(super) fn ended(record: &SwitchoverRecord, json: bool) -> Result<Exit, Failu
     if json {
         print_json(record)?;
     }
-    if record.state == "done" {
+    let SwitchoverRecord { id, state, outcome, group, to, .. } = record;
+    let verification = record.impact.verification.as_ref();
+    if state == "done" {
+        if verification.is_some_and(|it| it.is_broken()) {
+            let next =
+                format!("the route stays on {to}; `biplane ready {group}` says what to repair");
+            return Err(Failure::failed(
+                format!("switchover {id}: {}", render::printable(outcome)),
+                next,
+            ));
+        }
         if !json {
             let epoch = record.epoch.map_or_else(String::new, |epoch| format!(", epoch {epoch}"));
-            print(&format!("{} is on {}{epoch}\n", record.group, record.to));
+            print(&format!("{group} is on {to}{epoch}\n"));
+            if let Some(found) =
+                verification.filter(|it| it.result == VerificationResult::Unverified)
+            {
+                print(&format!(
+                    "route changed, not verified\n{}",
+                    show::readiness::unproven(found)
+                ));
+            }
         }
         return Ok(Exit::Done);
     }
-    let SwitchoverRecord { id, state, outcome, group, to, .. } = record;
     let legacy = record.reasons.legacy("outcome", outcome);
     let mut next = format!("see the full record: biplane explain {id}");
     if record.handover.enforcement.is_some() && legacy.contains("the target is not up") {
@@ -400,6 +417,10 @@ pub(super) fn ended(record: &SwitchoverRecord, json: bool) -> Result<Exit, Failu
     }
     if state == "stuck" {
         next = format!("fix the cause, then retry: biplane switchover retry {id}; {next}");
+    } else if legacy.starts_with("precheck: users cannot reach") {
+        next = format!(
+            "`biplane ready {group}` says what to repair; to switch anyway: biplane switch {group} --to {to} --forced; {next}"
+        );
     } else if legacy.contains("precheck") && record.handover.enforcement.is_none() {
         next = format!(
             "to switch without the prechecks: biplane switch {group} --to {to} --forced; {next}"

@@ -10,8 +10,9 @@ use tokio_util::sync::CancellationToken;
 
 use super::client::Accepted;
 use super::connection::carry;
-use super::http::{self, Front, Tls};
+use super::http::{self, Front, PlaneProtocol, Tls};
 use super::limits;
+use super::path_check::Dialing;
 use super::route::CarriedRoute;
 use super::settings::{GatewayError, Listen};
 use super::shared::Shared;
@@ -92,6 +93,15 @@ impl Doors {
         }
         old.iter().flatten().for_each(OpenListener::end);
         Ok(())
+    }
+
+    /// How the first listener of a route connects to its planes.
+    pub(super) fn dialing(&self, route: &ServiceName) -> Option<Dialing> {
+        let doors = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let OpenListener { listen, tls, .. } =
+            doors.iter().find(|door| door.listen.routes().any(|it| it == route))?;
+        let http = listen.http.as_ref().map(|mode| PlaneProtocol::of(mode, tls, route));
+        Some(Dialing { proxy_protocol: listen.proxy_protocol, http })
     }
 
     /// Accepts connections wherever nobody does yet.

@@ -27,6 +27,7 @@ pub mod limits;
 mod link;
 mod listener;
 mod network;
+mod path_check;
 mod pipes;
 mod proxy;
 mod relay;

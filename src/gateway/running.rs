@@ -1,17 +1,17 @@
 //! The gateway's life: start, follow, report, change, end.
 
-use std::net::SocketAddr;
+use std::net::{IpAddr, SocketAddr};
 use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 use std::time::Duration;
 
 use arc_swap::ArcSwap;
+use futures_util::future::BoxFuture;
 use tokio::net::TcpListener;
 use tokio::sync::{mpsc, watch};
 use tokio_util::sync::{CancellationToken, DropGuard};
 use tokio_util::task::TaskTracker;
 
-use super::admin;
 use super::follow::Followed;
 use super::gate::Gates;
 use super::hints::Hints;
@@ -20,15 +20,18 @@ use super::pipes::Pipes;
 use super::settings::{GatewayError, GatewaySettings};
 use super::shared::{RoutesFrom, Shared, Upstreams};
 use super::sockets::{Bind, Sockets, bind};
+use super::{admin, path_check};
 use crate::edge::names::Names;
+use crate::edge::probe::PathProber;
 use crate::edge::task;
-use crate::kernel::controller::{DataPlaneHint, GatewayReport, RouteTable};
+use crate::kernel::controller::{DataPlaneHint, GatewayReport, PathCheck, PathResult, RouteTable};
 use crate::kernel::domain::{GroupName, Moment, PlaneName, ServiceName, SortedMap, SortedSet};
 
 /// A running gateway. Dropping it cuts every connection.
 pub struct Gateway {
     shared: Arc<Shared>,
     doors: Doors,
+    prober: Arc<PathProber>,
     admin: Mutex<Option<Arc<TcpListener>>>,
     _stop_on_drop: DropGuard,
 }
@@ -99,7 +102,13 @@ impl Gateway {
         });
         shared.listen_for(&shared.settings.load().listeners);
         task::spawn(follow(Arc::clone(&shared), table));
-        Ok(Self { shared, doors, admin: Mutex::new(admin), _stop_on_drop: stop.drop_guard() })
+        Ok(Self {
+            shared,
+            doors,
+            prober: Arc::default(),
+            admin: Mutex::new(admin),
+            _stop_on_drop: stop.drop_guard(),
+        })
     }
 
     /// Finds planes by their names.
@@ -170,6 +179,23 @@ impl Gateway {
     /// The routes that it listens for and knows nothing of yet.
     pub fn unknown_routes(&self) -> Vec<ServiceName> {
         self.shared.unknown_routes()
+    }
+
+    /// Tries a plane of a route as a user's connection would. Gives the result and the address that accepted the connection. None
+    /// for a route that it does not know.
+    pub fn check_path(
+        &self,
+        route: &ServiceName,
+        plane: &PlaneName,
+        check: PathCheck,
+    ) -> Option<BoxFuture<'static, (PathResult, Option<IpAddr>)>> {
+        let (entry, dialing) =
+            (self.shared.route(route)?.entry.borrow().clone()?, self.doors.dialing(route)?);
+        let (shared, prober, plane) =
+            (Arc::clone(&self.shared), Arc::clone(&self.prober), plane.clone());
+        Some(Box::pin(async move {
+            path_check::check(&shared, &prober, &entry, &plane, &dialing, &check).await
+        }))
     }
 
     /// The exclusive groups of the routes that it carries.

@@ -214,6 +214,10 @@ listed! {
         M102OldAuthorityDropped = 102,
         /// Raft is told that a change of members is applied some ticks before it takes effect.
         M103AppliedBeforeChange = 103,
+        /// Users whom a gateway sends back to the old plane do not count against the new one.
+        M104FallbackIgnored = 104,
+        /// A gateway that follows the route counts as proof that users arrive.
+        M105PathsNotJudged = 105,
     }
 }
 

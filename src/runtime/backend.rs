@@ -19,8 +19,8 @@ use crate::edge::audit::page;
 use crate::edge::task;
 use crate::edge::telemetry::Metrics;
 use crate::kernel::controller::{
-    Action, ClientRequest, DataPlaneHint, GatewayReport, NameTable, Offer, Refusal, RefusalKind,
-    Response, View,
+    Action, CarrierReport, ClientRequest, DataPlaneHint, GatewayReport, NameTable, Offer, Refusal,
+    RefusalKind, Response, View,
 };
 use crate::kernel::domain::{Lineage, Moment, WallTime};
 use crate::kernel::ledger::AuditPage;
@@ -142,6 +142,10 @@ impl Backend for NodeBackend {
 
     fn gateway(&self, report: GatewayReport) -> bool {
         self.inbox.gateway(report)
+    }
+
+    fn paths(&self, report: CarrierReport) -> bool {
+        self.inbox.paths(report)
     }
 
     fn hint(&self, hint: DataPlaneHint) -> bool {

@@ -18,6 +18,8 @@ use tokio_util::sync::CancellationToken;
 use super::clock::Clock;
 use super::gateway_ties::upkeep;
 use super::limits::REPORT_EVERY;
+use super::path_checks::carrier;
+use super::path_checks::target::TargetCarrier;
 use super::service;
 use crate::config::DriverSettings;
 use crate::edge::actuate::{
@@ -79,6 +81,8 @@ async fn run_until_stopped(
             incarnation,
             shown.clone(),
         )));
+        let paths = TargetCarrier::new(target, incarnation, shown.clone(), names.clone());
+        tasks.spawn(task::boxed(carrier::run(paths, Arc::clone(client))));
         statuses.push(shown);
     }
     tasks.spawn(task::boxed(follow(clients[0].watch(), settings.owner.to_string(), routes)));

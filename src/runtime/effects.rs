@@ -192,7 +192,7 @@ async fn perform(
 }
 
 /// One check that passes is enough. What is told is why the first did not: it asks as users do.
-async fn knock(checks: Vec<ProbeTarget>, check: &RunCheck) -> Result<(), String> {
+pub(super) async fn knock(checks: Vec<ProbeTarget>, check: &RunCheck) -> Result<(), String> {
     let asked = checks.into_iter().enumerate().map(|(place, target)| {
         let outcome = check(target);
         async move { (place, outcome.await) }

@@ -42,6 +42,8 @@ pub(super) fn view(leader: Option<u64>) -> View {
         seen: SortedMap::new(),
         applied_by: SortedMap::new(),
         warnings: Vec::new(),
+        paths: Arc::default(),
+        wiring: Arc::default(),
     }
 }
 

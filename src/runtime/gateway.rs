@@ -17,6 +17,8 @@ use super::holder_client::HolderClient;
 use super::limits::{
     FAREWELL, HINT_ANSWER, HINTS, LEASE_ANSWER, REPORT_ANSWER, REPORT_CONNECT, WATCH_SILENCE,
 };
+use super::path_checks::carrier;
+use super::path_checks::gateway::GatewayCarrier;
 use super::relay::{Known, Relay, tell};
 use super::{gateway_stored, kernel_gate, service};
 use crate::edge::agent::KeptError;
@@ -108,6 +110,8 @@ impl RunningGateway {
         let telling = tell_each(&reports, &parts, &names);
         let report = report(Arc::clone(&gateway), Arc::clone(&reports), path);
         tasks.spawn(task::boxed(stop.clone().run_until_cancelled_owned(report)));
+        let checks = carrier::run(GatewayCarrier::new(Arc::clone(&gateway)), Arc::clone(&reports));
+        tasks.spawn(task::boxed(stop.clone().run_until_cancelled_owned(checks)));
         let pass_on = pass_on(hint_queue, Arc::clone(&hints));
         tasks.spawn(task::boxed(stop.clone().run_until_cancelled_owned(pass_on)));
         tasks.spawn(task::boxed(

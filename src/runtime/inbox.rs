@@ -13,14 +13,22 @@ use super::limits::{
 };
 use crate::edge::telemetry::names::{QUEUE_DEPTH, QUEUE_DROPPED};
 use crate::kernel::controller::{
-    ClientRequest, CredentialReport, DataPlaneHint, GatewayReport, Input, Receipt, UpkeepReport,
+    CarrierReport, ClientRequest, ControllerReport, CredentialReport, DataPlaneHint, GatewayReport,
+    Input, Receipt, UpkeepReport,
 };
 use crate::kernel::domain::{GatewayName, ProbeResult, SortedMap, WallTime};
 use crate::kernel::ledger::Cluster;
 
 /// The lanes that are taken in turn.
-const LANES: [Lane; 6] =
-    [Lane::Peers, Lane::Probes, Lane::Receipts, Lane::Requests, Lane::Hints, Lane::Gateways];
+const LANES: [Lane; 7] = [
+    Lane::Peers,
+    Lane::Probes,
+    Lane::Receipts,
+    Lane::Requests,
+    Lane::Hints,
+    Lane::Gateways,
+    Lane::Paths,
+];
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Lane {
@@ -30,6 +38,7 @@ enum Lane {
     Requests,
     Hints,
     Gateways,
+    Paths,
 }
 
 impl Lane {
@@ -41,6 +50,7 @@ impl Lane {
             Self::Requests => "requests",
             Self::Hints => "hints",
             Self::Gateways => "gateways",
+            Self::Paths => "paths",
         }
     }
 }
@@ -72,6 +82,8 @@ struct Waiting {
     credentials: Option<Input>,
     /// The newest [`Input::Upkeep`].
     upkeep: Option<Input>,
+    /// The newest [`Input::OwnPaths`].
+    own_paths: Option<Input>,
     /// Failed logins: how many, and from where the last.
     logins: Option<(u64, IpAddr)>,
     peers: VecDeque<Input>,
@@ -81,6 +93,7 @@ struct Waiting {
     requests: VecDeque<ClientRequest>,
     hints: VecDeque<DataPlaneHint>,
     gateways: SortedMap<GatewayName, GatewayReport>,
+    paths: SortedMap<GatewayName, Arc<CarrierReport>>,
     turn: usize,
     /// Whether a source waits for room.
     crowded: bool,
@@ -131,6 +144,11 @@ impl Inbox {
     /// What the node knows of its backups and of old controllers has changed. The newest counts.
     pub fn upkeep(&self, report: UpkeepReport) {
         self.put(|waiting| waiting.upkeep = Some(Input::Upkeep(report)));
+    }
+
+    /// The node has checked paths again. The newest report counts.
+    pub fn own_paths(&self, report: ControllerReport) {
+        self.put(|waiting| waiting.own_paths = Some(Input::OwnPaths(Arc::new(report))));
     }
 
     /// Somebody was not let in at the API. Counted until the kernel takes it.
@@ -226,6 +244,18 @@ impl Inbox {
         })
     }
 
+    /// The path report of a gateway or driver; it replaces one that still waits. False when there is no room.
+    pub fn paths(&self, report: CarrierReport) -> bool {
+        self.offer(Lane::Paths, |waiting| {
+            let room =
+                waiting.paths.contains_key(&report.gateway) || waiting.paths.len() < GATEWAY_INPUTS;
+            if room {
+                waiting.paths.insert(report.gateway.clone(), Arc::new(report));
+            }
+            room
+        })
+    }
+
     /// Ends the kernel: [`Self::take`] says so at once, and nothing is taken any more.
     pub fn close(&self) {
         self.put(|waiting| waiting.closed = true);
@@ -314,6 +344,7 @@ impl Waiting {
             && self.cluster_file.is_none()
             && self.credentials.is_none()
             && self.upkeep.is_none()
+            && self.own_paths.is_none()
             && LANES.iter().all(|lane| self.depth(*lane) == 0)
     }
 
@@ -325,6 +356,7 @@ impl Waiting {
             Lane::Requests => self.requests.len(),
             Lane::Hints => self.hints.len(),
             Lane::Gateways => self.gateways.len(),
+            Lane::Paths => self.paths.len(),
         }
     }
 
@@ -354,7 +386,9 @@ impl Waiting {
         if let Some(cluster) = self.cluster_file.take() {
             return Some(Input::ClusterFile(cluster));
         }
-        if let Some(report) = self.credentials.take().or_else(|| self.upkeep.take()) {
+        if let Some(report) =
+            self.credentials.take().or_else(|| self.upkeep.take()).or_else(|| self.own_paths.take())
+        {
             return Some(report);
         }
         if let Some((count, from)) = self.logins.take() {
@@ -381,6 +415,7 @@ impl Waiting {
             Lane::Requests => self.requests.pop_front().map(Input::Request),
             Lane::Hints => self.hints.pop_front().map(Input::Hint),
             Lane::Gateways => self.gateways.pop_first().map(|(_, report)| Input::Gateway(report)),
+            Lane::Paths => self.paths.pop_first().map(|(_, report)| Input::CarrierPaths(report)),
         }
     }
 }

@@ -201,3 +201,30 @@ pub const LEARNED_SAVED_EVERY: Duration = Duration::from_secs(300);
 
 /// The most bytes of that file that are read. A larger one is ignored, and the comparison learns again.
 pub const LEARNED_BYTES: u64 = 256 << 20;
+
+/// Time between two checks of a path that passes, and between two reports of paths.
+pub const PATH_CHECK_EVERY: Duration = Duration::from_secs(5);
+/// Time between two checks of a path that fails.
+pub const PATH_RECHECK: Duration = Duration::from_secs(1);
+/// Number of consecutive failures after which a path check counts as failed.
+pub const PATH_FAILURES: u32 = 3;
+/// Pause before a failed path check is repeated, until it counts as failed or while its route is new.
+pub const PATH_RETRY: Duration = Duration::from_millis(200);
+/// A route counts as new for this time: the service of an exclusive group may be starting.
+pub const PATH_SETTLES: Duration = Duration::from_secs(10);
+/// Time between two looks of a gateway or driver for path checks that are due, and for news about its users.
+pub const PATH_LOOK: Duration = Duration::from_millis(200);
+/// The same, while a verification may be waiting for the first users.
+pub const PATH_LOOK_SETTLING: Duration = Duration::from_millis(20);
+/// A group that had a user this recently is expected to have more after a switchover.
+pub const USERS_RECENT: Duration = Duration::from_secs(2);
+/// Timeout of a controller's DNS query or connection in a path check.
+pub const PATH_QUERY: Duration = Duration::from_secs(2);
+/// Most host names that a controller resolves at once for path checks, and most name servers that it asks.
+pub const PATHS_AT_ONCE: usize = 32;
+/// Time between two checks of a public endpoint, a name server, a receiver or a host name, while they pass.
+pub const RARE_CHECK_EVERY: Duration = Duration::from_secs(20);
+/// Most public endpoints that a controller checks for readiness.
+pub const PUBLIC_ENDPOINTS_CHECKED: usize = 200;
+/// A secondary whose serial is behind for this time does not follow.
+pub const SECONDARY_STALE: Duration = Duration::from_secs(10);

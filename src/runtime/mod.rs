@@ -52,6 +52,7 @@ mod node_routes;
 pub mod observer;
 pub mod outputs;
 pub mod parties;
+mod path_checks;
 pub mod persist_thread;
 mod previous_runs;
 mod raise_backup;

@@ -26,6 +26,7 @@ use super::node_parts::{NodeParts, by_the_log};
 use super::node_pull::{self, Pull};
 use super::outputs::Publish;
 use super::parties::Parties;
+use super::path_checks::controller::ControllerChecks;
 use super::service;
 use super::shell::{Parts, Shell, ShellError};
 use super::{
@@ -229,7 +230,7 @@ impl Node {
             incoming,
             prober: Box::new(move |order| runner.start(order)),
             probed,
-            tools,
+            tools: tools.clone(),
             publish: publisher(Arc::clone(&desk), in_force, parts.transfers.clone()),
             metrics: parts.metrics.clone(),
             audit: (parts.audit_mib > 0).then(|| (parts.data_dir.clone(), parts.audit_mib << 20)),
@@ -238,7 +239,15 @@ impl Node {
         let asks = task::spawn(known_names::keep(names.clone(), shell.backend().view()));
         let rosters = shell.transport().rosters();
         let links = roster::follow(shell.view(), Arc::clone(&parts.cluster), joins, rosters);
-        let keeps = [keeps, asks, task::spawn(links)].map(AbortOnDropHandle::new).into_iter();
+        let paths = ControllerChecks::new(
+            shell.view(),
+            tools,
+            parts.transfers.clone(),
+            parts.pull.is_some(),
+        );
+        let paths = task::spawn(paths.run(shell.inbox()));
+        let keeps =
+            [keeps, asks, paths, task::spawn(links)].map(AbortOnDropHandle::new).into_iter();
         let keeps = keeps.chain(upkeep::start(&parts, &shell)).collect();
         let stop = CancellationToken::new();
         let follower = Follower {

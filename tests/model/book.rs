@@ -212,6 +212,7 @@ fn commands(page: &Page, said: Said) -> Vec<Command> {
         proof,
         converging: Vec::new(),
         note: Default::default(),
+        verification: None,
     };
     let last = || page.saga.as_ref().map_or(SwitchoverId { index: 0, nth: 0 }, |last| last.0);
     // No other key of an entry is as large.

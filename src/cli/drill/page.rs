@@ -18,8 +18,7 @@ const EARLIER: usize = 53;
 /// The page. `all`: the stored drills, newest first.
 pub(super) fn write(report: &DrillReport, all: &[Drill]) -> String {
     let drill = &report.drill;
-    let word = drill.verdict.map_or("open", Verdict::as_str);
-    let shown = drill.verdict.map_or(drill.state.as_str(), Verdict::as_str);
+    let (word, shown) = (style(drill), drill.result());
     let title = format!("{} of {}: {shown}", drill.id, drill.group);
     let mut page = format!(
         "<h1>Drill {} of {}: <span class=\"verdict {word}\">{shown}</span></h1>\n<p>{}</p>\n",
@@ -34,6 +33,14 @@ pub(super) fn write(report: &DrillReport, all: &[Drill]) -> String {
     page.push_str(&timeline(report));
     page.push_str(&history(drill, all));
     whole(&title, &page)
+}
+
+/// The class of a drill in the page's style sheet.
+fn style(drill: &Drill) -> &'static str {
+    match drill.verdict {
+        Some(Verdict::Succeeded) if drill.is_unverified() => "unverified",
+        verdict => verdict.map_or("open", Verdict::as_str),
+    }
 }
 
 fn facts(report: &DrillReport) -> String {
@@ -197,7 +204,7 @@ fn history(drill: &Drill, all: &[Drill]) -> String {
     let floor = HIGH - 16.0;
     for (place, drill) in (0_u32..).zip(&drills) {
         let (x, height) = (f64::from(place) * step, high(took(drill)).max(1.0));
-        let word = drill.verdict.map_or("open", Verdict::as_str);
+        let word = style(drill);
         let _ = writeln!(
             picture,
             "<rect class=\"{word}\" x=\"{:.1}\" y=\"{:.1}\" width=\"{:.1}\" height=\"{height:.1}\"><title>{} on {}: {} ({word})</title></rect>",

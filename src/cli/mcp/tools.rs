@@ -67,6 +67,15 @@ pub(super) const TOOLS: &[Tool] = &[
         effect: Effect::Reads,
     },
     Tool {
+        name: "ready",
+        title: "Readiness for a failover",
+        about: "Show whether groups could fail over right now: the standby's health, the paths of gateways and DNS addresses to it, \
+                the policy, and the delivery of alarms. Each `no` says what to do.",
+        command: &["ready"],
+        parameters: &[GROUP],
+        effect: Effect::Reads,
+    },
+    Tool {
         name: "compare",
         title: "Compare the planes",
         about: "Show whether one plane is slower or fails more than usual compared with the other, the likely culprits, \

@@ -9,8 +9,11 @@ use crate::cli::render::{duration, millis};
 use crate::cli::show::not_updated;
 use crate::cli::trouble::Trouble;
 use crate::kernel::controller::{StepRecord, SwitchoverRecord};
-use crate::kernel::domain::{HealthState, SortedMap, SortedSet, WallTime, whole_ms};
+use crate::kernel::domain::{
+    HealthState, SortedMap, SortedSet, Verification, VerificationResult, WallTime, whole_ms,
+};
 use crate::kernel::ledger::{self, Months};
+use crate::kernel::switchover::DONE_STEPS;
 
 /// An incident report.
 #[derive(Clone, Debug, Serialize)]
@@ -107,8 +110,9 @@ impl Incident {
         );
         let who = match record.kind.as_str() {
             "approved" => format!("{by} approved the failover to {to}"),
-            "automatic" => format!("Biplane switched users to {to}"),
-            _ => format!("Users were switched to {to}"),
+            "automatic" => format!("Biplane switched the route to {to}"),
+            _ if by_force => format!("The route was switched to {to} by force, without prechecks"),
+            _ => format!("The route was switched to {to}"),
         };
         match state.as_str() {
             "done" => {
@@ -120,16 +124,8 @@ impl Incident {
                         format!(" within {after}")
                     }
                 });
-                said.push(if by_force {
-                    format!(
-                        "{who}{after}. This was forced: Biplane did not check whether {to} serves them, but `biplane \
-                         status` shows it."
-                    )
-                } else if !record.converging.is_empty() {
-                    format!("{who}{after}. These had not followed yet: {}.", not_updated(record).join(", "))
-                } else {
-                    format!("{who}. All users were served there{after}.")
-                });
+                said.push(format!("{who}."));
+                said.extend(arrival(record, &after));
             }
             "undone" => said.push(rolled_back(record)),
             "overtaken" => said.push(format!("Another switchover replaced this one: {outcome}.")),
@@ -146,29 +142,64 @@ impl Incident {
             said.push(format!("Skipped by {by}: {}.", record.skipped.join(", ")));
         }
         said.extend(record.impact.connections_lost.map(connections_lost));
-        said.extend((state == "done" && !by_force).then(|| next_step(record).to_owned()));
+        said.extend((state == "done").then(|| next_step(record)));
         said
     }
 }
 
 fn rolled_back(SwitchoverRecord { steps, from, outcome, .. }: &SwitchoverRecord) -> String {
     let moved = steps.iter().any(|step| step.step == "routed");
-    let users = if moved { "were sent back to" } else { "stayed on" };
-    format!("The switchover failed, and users {users} {from}: {outcome}.")
+    let users = if moved { "was switched back to" } else { "stayed on" };
+    format!("The switchover failed, and the route {users} {from}: {outcome}.")
 }
 
-/// The next step after a switchover that succeeded.
-const fn next_step(record: &SwitchoverRecord) -> &'static str {
-    if record.converging.is_empty() {
-        "No action is needed."
-    } else {
-        "If they still use the old plane, `biplane alarms` shows it."
+/// What is known about the users of a switchover that is done. `after` says how long it took.
+fn arrival(record: &SwitchoverRecord, after: &str) -> Vec<String> {
+    let to = &record.to;
+    let list = |what: &str, all: &[String]| {
+        (!all.is_empty()).then(|| format!("{what}: {}.", all.join("; ")))
+    };
+    let Some(found) = &record.impact.verification else {
+        let routed =
+            format!("The route pointed there{after}. This record has no evidence about users.");
+        return [routed]
+            .into_iter()
+            .chain(list("These had not followed yet", &not_updated(record)))
+            .collect();
+    };
+    let served = match found {
+        Verification { result: VerificationResult::Verified, users_served: true, .. } => Some(
+            format!("Every path to {to} was verified{after}, and gateways counted users there."),
+        ),
+        Verification { result: VerificationResult::Verified, .. } => {
+            Some(format!("Every path to {to} was verified{after}."))
+        }
+        Verification { result: VerificationResult::Broken, .. }
+        | Verification { proven: 0, .. } => None,
+        _ => Some(format!("The paths that could be checked led to {to}{after}.")),
+    };
+    let [broken, unproven] = [&found.broken, &found.unproven]
+        .map(|all| all.iter().map(ToString::to_string).collect::<Vec<_>>());
+    served
+        .into_iter()
+        .chain(list(&format!("Not all users reached {to}"), &broken))
+        .chain(list("Not verified", &unproven))
+        .collect()
+}
+
+/// The next step after a switchover that is done. Its record cannot say whether all is well now.
+fn next_step(SwitchoverRecord { group, from, impact, .. }: &SwitchoverRecord) -> String {
+    if impact.verification.as_ref().is_some_and(Verification::is_broken) {
+        return format!(
+            "`biplane ready {group}` shows whether these paths are still broken, and what to do."
+        );
     }
+    format!("`biplane ready {group}` shows whether {from} could take over again.")
 }
 
 fn connections_lost(lost: u64) -> String {
     match lost {
-        0 => "No connection was lost at the gateways.".to_owned(),
+        0 => "No connection was refused or cut at the gateways.".to_owned(),
         1 => "One connection was lost at the gateways: this user must connect again.".to_owned(),
         lost => {
             format!("{lost} connections were lost at the gateways: these users must connect again.")
@@ -220,8 +251,11 @@ fn stages(record: &SwitchoverRecord, goals: Option<&Goals>) -> Vec<Stage> {
     if let Some(routed) = find(&["routed", "verifying"]) {
         stage("switched", routed, None);
     }
-    if let Some(verified) = find(&["verified", "accepted"]).filter(|_| record.state == "done") {
-        stage("recovered", verified, goals.map(|goals| goals.recover));
+    // Without a path that is known to serve, nothing says that users have recovered.
+    let serves =
+        record.impact.verification.as_ref().is_none_or(|it| it.proven > 0 && !it.is_broken());
+    if let Some(done) = find(&DONE_STEPS).filter(|_| record.state == "done" && serves) {
+        stage("recovered", done, goals.map(|goals| goals.recover));
     }
     stages
 }

@@ -140,7 +140,8 @@ fn targets(
 ) -> SortedMap<PlaneName, Arc<ProbeTarget>> {
     at.into_iter()
         .map(|(plane, endpoint)| {
-            (plane, Arc::new(ProbeTarget { endpoint, kind: kind.clone(), timeout }))
+            let kind = kind.for_plane(&plane);
+            (plane, Arc::new(ProbeTarget { endpoint, kind, timeout }))
         })
         .collect()
 }

@@ -7,8 +7,8 @@ use tokio::sync::watch;
 
 use super::parties::{Party, Visit};
 use crate::kernel::controller::{
-    Action, DataPlaneHint, Explanation, GatewayReport, NameTable, Offer, Response, RouteTable,
-    Status, SwitchoverRecord, View,
+    Action, CarrierReport, DataPlaneHint, Explanation, GatewayReport, NameTable, Offer, Response,
+    RouteTable, Status, SwitchoverRecord, View,
 };
 use crate::kernel::domain::{GroupName, Lineage, Moment, WallTime};
 use crate::kernel::ledger::AuditPage;
@@ -51,6 +51,11 @@ pub trait Backend: Send + Sync + 'static {
 
     /// Hands on a gateway's report. False when the queue is full: nothing was taken.
     fn gateway(&self, report: GatewayReport) -> bool;
+
+    /// Hands on the path report of a gateway or driver. False when the queue is full: nothing was taken.
+    fn paths(&self, _report: CarrierReport) -> bool {
+        true
+    }
 
     /// Hands on a hint. False when the queue is full: nothing was taken.
     fn hint(&self, hint: DataPlaneHint) -> bool;

@@ -323,13 +323,7 @@ pub(super) async fn report(
     payload: Payload,
 ) -> Result<Response, Problem> {
     let body: ReportBody = payload.json(REPORT_BYTES).await?;
-    if body.gateway.as_str() != name {
-        return Err(Problem::new(
-            ProblemKind::Unprocessable,
-            format!("the path says gateway `{name}`, the body says `{}`", body.gateway),
-            "send the same name in both: a gateway may only report for itself",
-        ));
-    }
+    reports_for_itself(&name, &body.gateway)?;
     let ReportBody { gateway, incarnation, groups, connections_failed, lost, traffic } = body;
     let report = GatewayReport { gateway, incarnation, groups, connections_failed, lost, traffic };
     taken(state.backend.gateway(report))
@@ -398,7 +392,19 @@ pub(super) fn out_of_scope(principal: &Caller, why: &str) -> Problem {
     )
 }
 
-fn taken(taken: bool) -> Result<Response, Problem> {
+/// Refuses a report whose path and body name different gateways.
+pub(super) fn reports_for_itself(in_path: &str, in_body: &GatewayName) -> Result<(), Problem> {
+    if in_body.as_str() == in_path {
+        return Ok(());
+    }
+    Err(Problem::new(
+        ProblemKind::Unprocessable,
+        format!("the path says gateway `{in_path}`, the body says `{in_body}`"),
+        "send the same name in both: a gateway may only report for itself",
+    ))
+}
+
+pub(super) fn taken(taken: bool) -> Result<Response, Problem> {
     if taken {
         return Ok(StatusCode::NO_CONTENT.into_response());
     }

@@ -117,15 +117,15 @@ fn plan(view: &View, plane: PlaneName) -> Result<EvacuationPlan, Problem> {
     }
     let ledger = &view.ledger;
     let (mut leave, mut stay) = (SortedSet::new(), SortedMap::new());
+    let to = view.cluster.as_ref().and_then(|config| config.other_plane(&plane));
     for (group, why) in ledger::evacuation_plan(ledger, &plane) {
-        match why {
+        match why.or_else(|| view.unreachable(&group, to?)) {
             Some(why) => drop(stay.insert(group, why)),
             None => drop(leave.insert(group)),
         }
     }
     let against = ledger::against_evacuation(ledger, &plane);
     let obstacles = against.iter().flat_map(RefusalReason::each).collect();
-    let to = view.cluster.as_ref().and_then(|config| config.other_plane(&plane));
     let warnings = leave.iter().flat_map(|group| {
         to.map(|to| ledger::passed_over(ledger, group, to, Kind::Planned)).unwrap_or_default()
     });

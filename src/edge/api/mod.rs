@@ -30,6 +30,7 @@ mod member;
 #[cfg(test)]
 mod openapi;
 mod parties;
+mod paths;
 mod problem;
 mod read;
 mod reauthorize;

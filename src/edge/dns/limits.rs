@@ -84,6 +84,6 @@ pub(super) const NOTIFY_PAUSE: Duration = Duration::from_millis(250);
 /// Longest such pause.
 pub(super) const NOTIFY_PAUSE_MAX: Duration = Duration::from_secs(8);
 /// Interval between two NOTIFY messages for a zone that does not change.
-pub(super) const NOTIFY_AGAIN: Duration = Duration::from_secs(300);
+pub(super) const NOTIFY_AGAIN: Duration = Duration::from_secs(30);
 /// Unanswered NOTIFY messages at once, for each address.
 pub(super) const NOTIFY_AT_ONCE: usize = 8;

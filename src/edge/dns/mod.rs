@@ -31,7 +31,7 @@ pub use client::{NOTHING_LISTENS, ask_addresses, ask_epoch, ask_serial};
 pub use limits::{MAX_TCP_CONNECTIONS, MAX_THREADS, UDP_PAYLOAD};
 pub use server::DnsServer;
 pub use tally::DnsCounters;
-pub use transfer::{Secondary, Transfers, TsigKey};
+pub use transfer::{Secondary, SecondaryAddress, Transfers, TsigKey};
 pub use withheld::{Pulse, Withheld};
 
 use crate::kernel::domain::SortedMap;

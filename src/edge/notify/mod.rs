@@ -7,6 +7,7 @@
 
 mod answer;
 mod format;
+mod preflight;
 mod program;
 mod sign;
 mod webhook;
@@ -69,6 +70,35 @@ pub struct Local {
     pub program: Vec<String>,
 }
 
+impl Local {
+    /// The webhook's address with this node's token in it, unless the node lacks a secret or a token that the format needs.
+    fn url_for(&self, target: &NotifyName, settings: &Notify, url: &str) -> Result<String, String> {
+        let lacks = |key: &str| {
+            format!(
+                "this node has no {key} for `{target}`: write [notify.{target}] {key} = \"FILE\" in its node.toml"
+            )
+        };
+        let format = settings.wording(target).format;
+        if self.secret.is_none() && format == Format::Biplane {
+            return Err(lacks("secret"));
+        }
+        if self.token.is_none() && (format == Format::Pagerduty || url.contains(TOKEN)) {
+            return Err(lacks("token"));
+        }
+        Ok(url.replace(TOKEN, self.token.as_deref().unwrap_or_default()))
+    }
+
+    /// The program and its arguments; never empty.
+    fn program_for(&self, target: &NotifyName) -> Result<&[String], String> {
+        if self.program.is_empty() {
+            return Err(format!(
+                "this node has no program for `{target}`: write [notify.{target}] program = [\"/PATH\"] in its node.toml"
+            ));
+        }
+        Ok(&self.program)
+    }
+}
+
 impl fmt::Debug for Local {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("Local")
@@ -128,20 +158,8 @@ impl Notifier {
         match &told.settings.kind {
             NotifyKind::Webhook { url } => {
                 let wording = told.settings.wording(&told.target);
-                let lacks = |key: &str| {
-                    format!(
-                        "this node has no {key} for `{0}`: write [notify.{0}] {key} = \"FILE\" in its node.toml",
-                        told.target
-                    )
-                };
-                if local.secret.is_none() && wording.format == Format::Biplane {
-                    return Err(NotTold::Failed(lacks("secret")));
-                }
-                let wants = wording.format == Format::Pagerduty || url.contains(TOKEN);
-                if local.token.is_none() && wants {
-                    return Err(NotTold::Failed(lacks("token")));
-                }
-                let url = url.replace(TOKEN, local.token.as_deref().unwrap_or_default());
+                let url =
+                    local.url_for(&told.target, &told.settings, url).map_err(NotTold::Failed)?;
                 let letter = format::write(&told, &wording, local)
                     .map_err(|error| NotTold::Failed(short(error)))?;
                 webhook::post(&url, local.tls.clone(), &letter, &self.names)
@@ -149,13 +167,7 @@ impl Notifier {
                     .map_err(NotTold::shortened)
             }
             NotifyKind::Program {} => {
-                let program = local.program.as_slice();
-                if program.is_empty() {
-                    return Err(NotTold::Failed(format!(
-                        "this node has no program for `{0}`: write [notify.{0}] program = [\"/PATH\"] in its node.toml",
-                        told.target
-                    )));
-                }
+                let program = local.program_for(&told.target).map_err(NotTold::Failed)?;
                 program::run(program, &told).await.map_err(|why| NotTold::Failed(short(why)))
             }
         }

@@ -91,13 +91,22 @@ pub(super) async fn post(
     names: &Names,
 ) -> Result<(), NotTold> {
     let address = Address::parse(url).map_err(|error| NotTold::Failed(error.to_string()))?;
+    exchange(connect(&address, tls, names).await?, &address, letter).await
+}
+
+/// Connects, and completes the TLS handshake if the address has one.
+pub(super) async fn connect(
+    address: &Address,
+    tls: Option<Arc<ClientConfig>>,
+    names: &Names,
+) -> Result<Stream, String> {
     let endpoint = Endpoint { host: address.host.clone(), port: address.port };
     let stream = names
         .connect(&endpoint, Instant::now() + limits::CONNECT)
         .await
         .map_err(|error| format!("no connection to {}: {error}", address.host_field()))?;
     if !address.tls {
-        return exchange(Box::new(stream), &address, letter).await;
+        return Ok(Box::new(stream));
     }
     let tls = tls.ok_or_else(|| {
         "this node trusts no certificate authority: write `ca` in its [notify] table".to_owned()
@@ -108,7 +117,7 @@ pub(super) async fn post(
         .connect(name, stream)
         .await
         .map_err(|error| format!("TLS with {}: {error}", address.host_field()))?;
-    exchange(Box::new(stream), &address, letter).await
+    Ok(Box::new(stream))
 }
 
 async fn exchange(stream: Stream, address: &Address, letter: &Letter) -> Result<(), NotTold> {

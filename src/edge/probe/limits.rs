@@ -53,3 +53,7 @@ pub const AUTHORITIES: usize = 256;
 /// Time for which a connection to a public endpoint must stay open when nothing else is known about the endpoint. A proxy without
 /// a server behind it closes the connection sooner.
 pub const CONNECTION_STAYS: Duration = Duration::from_millis(500);
+/// A path check that is not a gateway's must connect within this time. A gateway uses its `connect_timeout`.
+pub const PATH_CONNECT: Duration = Duration::from_secs(2);
+/// A path check must get its answer within this time after it has connected.
+pub const PATH_ANSWER: Duration = Duration::from_secs(5);

@@ -16,6 +16,7 @@ mod http1;
 mod http2;
 pub mod limits;
 mod odd;
+mod path;
 mod progress;
 mod prometheus;
 mod rate;
@@ -26,6 +27,7 @@ mod verify;
 
 pub use exec::Programs;
 pub use history::{History, RangeSeries};
+pub use path::{PathConnection, PathProber, knock, local_addresses, unconnected};
 pub use runner::{Checks, ProbeRunner, ProbeSettings};
 
 #[cfg(test)]

@@ -147,6 +147,10 @@ metrics_table! {
         "Share of groups with a successful drill within `[goals] drill`, or within 90 days if that is not set.";
     DRILL_OVERDUE = "biplane_drill_overdue", Gauge, "bool", "group",
         "1 while the group has no successful drill within that time.";
+    GROUP_READY = "biplane_group_ready", Gauge, "bool", "group",
+        "1 while the group could fail over now. `biplane ready GROUP` says why not.";
+    GROUP_UNPROVEN = "biplane_group_unproven_checks", Gauge, "checks", "group",
+        "Readiness checks of the group for which Biplane has no evidence.";
     RULESET = "biplane_ruleset", Gauge, "ruleset", "",
         "The ruleset in force.";
     RULESET_KNOWN = "biplane_ruleset_known", Gauge, "ruleset", "",

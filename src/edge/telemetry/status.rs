@@ -2,8 +2,8 @@
 
 use super::names::{
     ACTIVE_PLANE, ALARMS, APPLIED_INDEX, CERTIFICATE_DAYS, CLOCK_DIFFERENCE, DRILL_COVERAGE,
-    DRILL_OVERDUE, DRILLED, LAG, LEADER, OPEN_QUESTIONS, QUORUM, REPLICATION_LAG, REPORT,
-    ROUTE_EPOCH, TERM, TRIED, VERDICT,
+    DRILL_OVERDUE, DRILLED, GROUP_READY, GROUP_UNPROVEN, LAG, LEADER, OPEN_QUESTIONS, QUORUM,
+    REPLICATION_LAG, REPORT, ROUTE_EPOCH, TERM, TRIED, VERDICT,
 };
 use crate::kernel::controller::{GroupStatus, MemberStatus, Status};
 use crate::kernel::domain::{HealthState, SortedMap};
@@ -67,6 +67,11 @@ fn record_group(status: &Status, group: &GroupStatus) {
         metrics::gauge!(DRILLED, "group" => name.to_owned()).set(number(drilled.0) / 1_000.0);
     }
     metrics::gauge!(DRILL_OVERDUE, "group" => name.to_owned()).set(flag(group.drill_overdue));
+    if let Some(readiness) = &group.readiness {
+        metrics::gauge!(GROUP_READY, "group" => name.to_owned()).set(flag(readiness.ready));
+        metrics::gauge!(GROUP_UNPROVEN, "group" => name.to_owned())
+            .set(number(readiness.unproven as u64));
+    }
     if let Some(tried) = &group.tried {
         // Of a trial that went otherwise than the one before it both would stand there.
         for well in [true, false] {

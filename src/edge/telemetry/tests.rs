@@ -99,6 +99,7 @@ fn status(groups: usize) -> Status {
             critical: true,
             planes: [(east.clone(), on("down")), (west.clone(), on("up"))].into(),
         }],
+        readiness: None,
     };
     Status {
         cluster: "test".to_owned(),

@@ -17,6 +17,7 @@ mod front;
 mod headers;
 mod plane;
 mod pool;
+mod protocol;
 mod request;
 mod rules;
 mod server;
@@ -25,6 +26,7 @@ mod settings;
 mod tls;
 
 pub(super) use front::Front;
+pub(super) use protocol::PlaneProtocol;
 pub use rules::{HostPattern, PathPrefix, Rule};
 pub(super) use server::serve;
 pub use settings::{HttpMode, UpstreamSettings, UpstreamTls};

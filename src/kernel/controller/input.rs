@@ -7,6 +7,7 @@ use bytes::Bytes;
 
 use super::credential_report::CredentialReport;
 use super::ids::RequestId;
+use super::paths::report::{CarrierReport, ControllerReport};
 use super::upkeep_report::UpkeepReport;
 use crate::kernel::domain::{
     AlarmId, AskId, DrillId, Epoch, GatewayName, GroupName, HolderName, HostName, Incarnation,
@@ -81,6 +82,10 @@ pub enum Input {
     },
     /// What this node knows about its backups and about old controllers has changed.
     Upkeep(UpkeepReport),
+    /// A gateway or a driver has checked its paths to the planes.
+    CarrierPaths(#[serde(with = "as_text")] Arc<CarrierReport>),
+    /// This node has checked DNS addresses, public endpoints, name servers and receivers.
+    OwnPaths(#[serde(with = "as_text")] Arc<ControllerReport>),
 }
 
 impl Input {
@@ -104,6 +109,7 @@ impl Input {
             Self::ClusterFile(_) => "cluster-file",
             Self::Credentials { .. } => "credentials",
             Self::Upkeep(_) => "upkeep",
+            Self::CarrierPaths(_) | Self::OwnPaths(_) => "paths",
         }
     }
 }

@@ -232,3 +232,36 @@ pub const OVERVIEW_RECENT: Duration = Duration::from_secs(10 * 60);
 
 /// Services whose planes are compared in one turn, in whole groups. The others follow in the next turns, so that no decision waits.
 pub const COMPARED_AT_ONCE: usize = 200;
+
+/// The path report of a gateway, driver or controller counts for this time. They report every five seconds.
+pub const PATH_REPORT_LIFE: Duration = Duration::from_secs(20);
+/// Most routes whose paths one gateway checks. Further ones stay unproven.
+pub const ROUTES_CHECKED: usize = 500;
+/// Most listening addresses in the report of one gateway.
+pub const LISTENERS_REPORTED: usize = 64;
+/// Most characters of the cause of a failed path check.
+pub const PATH_FAULT_CHARS: usize = 200;
+/// Most addresses in DNS answers that controllers check because no health check does. Further ones stay unproven.
+pub const ADDRESSES_CHECKED: usize = 200;
+/// Most ports of a group's routes and checks at which such an address is tried, beside 80 and 443.
+pub const PORTS_CHECKED: usize = 4;
+/// Most host names that a controller resolves to tell which plane an address belongs to.
+pub const HOSTS_RESOLVED: usize = 1_000;
+/// Most paths that a record or an alarm names. Further ones are only counted.
+pub const PATHS_NAMED: usize = 5;
+/// A verification waits this long for the first users at a gateway that had users before.
+pub const USERS_AWAITED: Duration = Duration::from_millis(500);
+/// Fewest failed requests or connections that make a path broken, if they are the majority at their gateway.
+pub const USERS_FAILED: u64 = 3;
+/// For each public endpoint, this many requests between two reports of a gateway may be the controllers' checks, not users.
+pub const OWN_REQUESTS: u64 = 8;
+/// A planned switchover waits this long for a broken path to its target. The path may have been repaired since its last check.
+pub const PATHS_RECHECKED: Duration = Duration::from_secs(3);
+/// Most groups whose readiness the leader inspects in one look, beside those with an open alarm.
+pub const GROUPS_INSPECTED: usize = 200;
+/// A group that could not fail over raises an alarm after this time.
+pub const NOT_READY: Duration = Duration::from_secs(30);
+/// A broken path to the active plane raises an alarm after this time.
+pub const PATH_BROKEN: Duration = Duration::from_secs(5);
+/// A freeze or an excluded plane without an end raises the alarm `not-ready` after this time.
+pub const HOLD_FORGOTTEN: Duration = Duration::from_secs(24 * 3600);

@@ -33,6 +33,7 @@ mod observer;
 mod on_applied;
 mod on_input;
 mod output;
+mod paths;
 mod peer;
 mod publish;
 mod publish_state;
@@ -62,6 +63,7 @@ pub use digest::OutputDigest;
 pub use drill::next::NextDrill;
 pub use drill::report::{DrillPlan, DrillReport};
 pub use following::{Following, Offer, SerialQuestion, Served};
+pub use gateway::registry::GatewaysShown;
 pub use ids::{EffectId, RequestId};
 pub use input::{
     Action, ClientRequest, ConfigRequest, DataPlaneHint, DrillRequest, GatewayReport, Input,
@@ -75,6 +77,15 @@ pub use output::{
     ConfigPlan, Effect, EffectOrder, Event, FenceOrder, Level, Measure, Output, OutputKind, Plan,
     Refusal, RefusalKind, Response, Traffic,
 };
+pub use paths::finding::{ReadinessResult, ReadinessTopic};
+pub use paths::readiness::{Readiness, ReadinessCheck, ReadinessSummary};
+pub use paths::registry::PathReports;
+pub use paths::report::{
+    AddressCheck, AddressChecked, CarrierChecks, CarrierKind, CarrierReport, ControllerReport,
+    GroupUsers, HttpCheck, PathCheck, PathResult, PlaneChecked, RoutePaths, SecondaryChecked,
+    UserCounts,
+};
+pub use paths::wiring::Wiring;
 pub use shift::shown::{ShiftPlan, ShiftReport, SoFar};
 pub(crate) use sink::Sink;
 pub use upkeep_report::{BackupTrouble, UpkeepReport};
@@ -85,7 +96,7 @@ pub use view::names::NameTable;
 pub use view::overview::{
     Counts, GatewayRow, GoalsShown, GroupOrder, GroupPage, GroupRow, OpenAsk, Overview, PlaneHealth,
 };
-pub use view::published::{GatewaysShown, MemberHealth, ReadDetails, RouteEntry, RouteTable, View};
+pub use view::published::{MemberHealth, ReadDetails, RouteEntry, RouteTable, View};
 pub use view::status::{
     DecisionRecord, Explanation, GatewayStatus, GroupStatus, GuardStatus, HandoverRecord,
     HookRecord, ImpactRecord, LagStatus, MemberStatus, ObserverExplained, PlaneStatus,
@@ -232,6 +243,7 @@ impl Controller {
     pub fn handle(&mut self, now: Moment, input: Input) {
         assert!(now >= self.cx.now, "one process's clock never goes back");
         self.cx.now = now;
+        self.soft.paths.cache_wiring(&self.cx.ledger);
         self.on_input(input);
         self.watch_disk();
         self.tick();

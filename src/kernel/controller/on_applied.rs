@@ -190,6 +190,7 @@ impl Controller {
             Applied::GatewayRemoved(name) => {
                 self.soft.gateways.remove(name);
                 self.soft.losses.forget(name);
+                self.soft.paths.remove(name);
             }
             Applied::Drill(id) => tell_drill(&self.cx.ledger, &mut self.out, *id),
             Applied::Shift(id) => tell_shift(&self.cx.ledger, &mut self.out, *id),
@@ -208,6 +209,7 @@ impl Controller {
         self.soft.file.compare(&self.cx, &mut self.out, self.publishing.in_quorum());
         self.soft.local.configure(&self.cx);
         self.soft.comparing.configure(&self.cx);
+        self.soft.paths.configure(&self.cx);
         self.briefs.brief_anew(&self.cx.ledger);
         self.publishing.on_configured();
     }

@@ -1,12 +1,15 @@
 //! One arm per kind of input; each is short and leaves the work to the turn.
 
+use std::sync::Arc;
+
 use bytes::Bytes;
 
 use super::gateway::registry::of_known_groups;
 use super::observer::seen::seen_frame;
 use super::observer::unmade::UNASKED;
+use super::paths::registry::pass_on;
 use super::peer::{PeerMessage, Present};
-use super::{Controller, DataPlaneHint, GatewayReport, Input, Level, Sink};
+use super::{CarrierReport, Controller, DataPlaneHint, GatewayReport, Input, Level, Sink};
 use crate::kernel::consensus::{FORGOTTEN, SnapshotRecord, WireError, is_answer};
 use crate::kernel::domain::{MemberId, ServiceName, read_json, reasons};
 use crate::kernel::ledger::{Command, Ledger, MemberCommand};
@@ -66,6 +69,21 @@ impl Controller {
             }
             Input::Upkeep(report) => {
                 self.soft.upkeep.on_own(&self.cx, &mut self.out, &self.soft.peers, report);
+            }
+            Input::CarrierPaths(report) => {
+                if let Some(kept) = self.on_carrier_paths(Arc::unwrap_or_clone(report)) {
+                    pass_on(
+                        &self.cx,
+                        &mut self.out,
+                        &self.soft.peers,
+                        &kept,
+                        PeerMessage::CarrierPaths,
+                    );
+                }
+            }
+            Input::OwnPaths(report) => {
+                pass_on(&self.cx, &mut self.out, &self.soft.peers, &report, PeerMessage::OwnPaths);
+                self.soft.paths.on_controller(&self.cx, &mut self.out, self.cx.me, report);
             }
             Input::WallClock(wall) => self.cx.wall = (wall, self.cx.now),
             Input::Stopping => {
@@ -140,6 +158,14 @@ impl Controller {
             PeerMessage::Credentials(told) => self.soft.credentials.on_report(&self.cx, from, told),
             PeerMessage::Upkeep(told) => self.soft.upkeep.on_report(&self.cx, from, told),
             PeerMessage::Awaited(told) => self.soft.awaited.on_member_report(&mut self.out, told),
+            PeerMessage::CarrierPaths(json) => {
+                read_json(&json).ok().and_then(|report| self.on_carrier_paths(report));
+            }
+            PeerMessage::OwnPaths(json) => {
+                if let Ok(report) = read_json(&json) {
+                    self.soft.paths.on_controller(&self.cx, &mut self.out, from, report);
+                }
+            }
             PeerMessage::Hint(hint) => self.on_hint(&hint),
             // Members tell each other neither.
             PeerMessage::Present(_) | PeerMessage::Brief(_) => {}
@@ -252,6 +278,16 @@ impl Controller {
         } else {
             self.explaining.on_seen(from, ask, seen);
         }
+    }
+
+    /// Returns the report as it is kept, if it is news.
+    fn on_carrier_paths(&mut self, report: CarrierReport) -> Option<Arc<CarrierReport>> {
+        let kept = self.soft.paths.on_carrier(&self.cx, &mut self.out, report)?;
+        let routes = &self.cx.ledger.config()?.routes;
+        let groups: Vec<_> =
+            kept.routes.keys().filter_map(|it| Some(routes.get(it)?.group.clone())).collect();
+        self.leader.on_gateway(&self.cx.ledger, &groups);
+        Some(kept)
     }
 
     fn on_gateway(&mut self, report: GatewayReport) {

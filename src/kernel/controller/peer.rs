@@ -63,6 +63,10 @@ pub(super) enum PeerMessage {
     Upkeep(UpkeepReport),
     /// From the leader: whom verifications wait for. Since ruleset 10.
     Awaited(SortedMap<SwitchoverId, Vec<String>>),
+    /// The path report of a gateway or driver, as JSON: to everybody who knows ruleset 12.
+    CarrierPaths(#[serde(with = "biplane_wire::byte_string")] Vec<u8>),
+    /// This member's own path report, as JSON: to everybody who knows ruleset 12.
+    OwnPaths(#[serde(with = "biplane_wire::byte_string")] Vec<u8>),
 }
 
 /// What members pass on of a [`GatewayReport`]: what it counted travels by itself, for older members.

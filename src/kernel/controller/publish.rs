@@ -72,6 +72,8 @@ impl Controller {
             zones: self.publishing.zones(),
             ledger: Arc::new(self.cx.ledger.clone()),
             gateways: self.soft.gateways.shown(),
+            paths: Arc::clone(self.soft.paths.reports()),
+            wiring: self.soft.paths.wiring(&self.cx.ledger),
             holders: Arc::clone(self.soft.holders.heard()),
             details,
             seen: SortedMap::new(),

@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use biplane_wire::{Decode, Encode};
 
+use super::Context;
 use super::compare::part::Comparing;
 use super::gateway::registry::Gateways;
 use super::lease::holders::Holders;
@@ -17,6 +18,9 @@ use super::member::raising::Raising;
 use super::member::upkeep::Upkeep;
 use super::observer::turn::LocalObserver;
 use super::observer::unmade::Unmade;
+use super::paths::readiness::Inspector;
+use super::paths::registry::Paths;
+use super::paths::survey::Survey;
 use super::shift::compare::Shifting;
 use super::switchover::awaited::Awaited;
 use super::switchover::losses::Losses;
@@ -47,6 +51,8 @@ pub(crate) struct SoftState {
     pub(crate) awaited: Awaited,
     #[serde(default)]
     pub(crate) comparing: Comparing,
+    #[serde(default)]
+    pub(crate) paths: Paths,
 }
 
 impl SoftState {
@@ -68,6 +74,17 @@ impl SoftState {
             raising: Raising::default(),
             awaited: Awaited::default(),
             comparing: Comparing::default(),
+            paths: Paths::default(),
         }
+    }
+
+    /// What is known about the paths of users. None until there is a configuration.
+    pub(crate) fn survey<'a>(&'a self, cx: &'a Context) -> Option<Survey<'a>> {
+        Survey::new(cx, &self.paths, self.gateways.shown())
+    }
+
+    /// For the leader, which has a quorum.
+    pub(crate) fn inspector<'a>(&'a self, cx: &'a Context) -> Option<Inspector<'a>> {
+        Some(Inspector::new(self.survey(cx)?, self.holders.listener(cx), cx.wall_now(), true))
     }
 }

@@ -30,6 +30,7 @@ mod state;
 mod time;
 pub mod transitions;
 mod verdict;
+mod verification;
 
 pub use crate::kernel::enums::{labelled, listed, named};
 pub use access::{AccessRole, NoSuchRole, Principal};
@@ -67,3 +68,4 @@ pub use time::{
     LedgerTime, Moment, Timer, WallTime, lag_in_words, span_words, spoken_span, whole_ms,
 };
 pub use verdict::{Stamp, Verdict};
+pub use verification::{Verification, VerificationResult};

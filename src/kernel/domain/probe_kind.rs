@@ -2,7 +2,7 @@
 
 use biplane_wire::{Decode, Encode};
 
-use super::{Decimal, RequestFields};
+use super::{Decimal, PlaneName, RequestFields};
 
 /// The ruleset of which members know authorities, request fields, HTTP/2 and several statuses.
 const FIELDS_SINCE: u32 = 8;
@@ -219,6 +219,25 @@ impl ProbeKind {
             Self::Prometheus(_) => "prometheus",
             Self::Exec(_) => "exec",
         }
+    }
+
+    /// The check of one plane: `${plane}` in the expected body or header becomes the plane's name.
+    #[must_use]
+    pub fn for_plane(&self, plane: &PlaneName) -> Self {
+        let mut kind = self.clone();
+        if let Self::Http(http) = &mut kind {
+            let value = http.header.as_mut().map(|(_, value)| value);
+            for text in value.into_iter().chain([&mut http.body_contains]) {
+                *text = text.replace("${plane}", plane.as_str());
+            }
+        }
+        kind
+    }
+
+    /// Whether two checks expect different answers, so that passing one tells a plane from the other.
+    pub fn expects_other_answer(&self, other: &Self) -> bool {
+        let (Self::Http(one), Self::Http(other)) = (self, other) else { return false };
+        one.body_contains != other.body_contains || one.header != other.header
     }
 
     /// The lowest ruleset whose members can read it in the log.

@@ -5,7 +5,7 @@ use biplane_wire::{Decode, Encode};
 use super::table::State;
 use crate::kernel::domain::{
     DrillId, GroupName, LedgerTime, PlaneName, Reason, Reasons, RuleName, SortedSet, Stamp,
-    SwitchoverId, Verdict, WallTime, named, reasons,
+    SwitchoverId, Verdict, Verification, VerificationResult, WallTime, named, reasons,
 };
 use crate::kernel::schema::JsonSchema;
 
@@ -86,6 +86,10 @@ pub struct Drill {
     /// leader decided.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub took_ms: Option<u64>,
+    /// Whether users reached the other plane. A drill can succeed without that evidence, if nothing is known to be broken.
+    /// Since ruleset 12.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub verification: Option<Verification>,
     /// What came of it, once it has ended.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub verdict: Option<Verdict>,
@@ -107,6 +111,7 @@ impl Drill {
     pub fn shown(&self) -> Self {
         let mut shown = self.clone();
         shown.reasons.render("why", &mut shown.why);
+        shown.verification = self.verification.as_ref().map(Verification::shown);
         if let Some(why) = &mut shown.cut_short {
             shown.reasons.render("cut_short", why);
         }
@@ -114,6 +119,19 @@ impl Drill {
             shown.reasons.render("trouble", why);
         }
         shown
+    }
+
+    /// Whether the group was moved, and nothing showed that its users arrived.
+    pub fn is_unverified(&self) -> bool {
+        self.verification.as_ref().is_some_and(|it| it.result == VerificationResult::Unverified)
+    }
+
+    /// Its verdict for people, or its state while it has none.
+    pub fn result(&self) -> &'static str {
+        match self.verdict {
+            Some(Verdict::Succeeded) if self.is_unverified() => "not verified",
+            verdict => verdict.map_or(self.state.as_str(), Verdict::as_str),
+        }
     }
 
     /// What came of one that is home again, and why.
@@ -125,13 +143,19 @@ impl Drill {
             return (Verdict::Failed, trouble.clone());
         }
         let Some(took) = self.took_ms else { return (Verdict::Succeeded, Reason::default()) };
-        let done = match self.kind {
-            DrillKind::Controllers => reasons::new_leader_decided(),
+        let unverified = self.verification.as_ref().filter(|_| self.is_unverified());
+        let done = match &self.verification {
+            _ if self.kind == DrillKind::Controllers => reasons::new_leader_decided(),
+            Some(_) if unverified.is_some() => reasons::drill_switched(&self.to),
+            Some(found) if !found.users_served => reasons::drill_verified(&self.to),
             _ => reasons::users_served(&self.to),
         };
-        match self.goal_ms.filter(|goal| took > *goal) {
-            Some(goal) => (Verdict::Failed, reasons::drill_goal_missed(&done, &took, &goal)),
-            None => (Verdict::Succeeded, reasons::drill_took(&done, &took)),
+        match (self.goal_ms.filter(|goal| took > *goal), unverified) {
+            (Some(goal), _) => (Verdict::Failed, reasons::drill_goal_missed(&done, &took, &goal)),
+            (None, Some(found)) => {
+                (Verdict::Succeeded, reasons::route_not_verified(&found.unproven))
+            }
+            (None, None) => (Verdict::Succeeded, reasons::drill_took(&done, &took)),
         }
     }
 }
@@ -165,6 +189,7 @@ mod tests {
             cut_short: None,
             trouble: None,
             took_ms: Some(took_ms),
+            verification: None,
             verdict: None,
             why: Reason::default(),
             reasons: Reasons::default(),

@@ -1,6 +1,8 @@
 //! What can be logged. Commands are self-describing JSON: unknown fields are kept in the bytes and ignored,
 //! an unknown command is refused with a reason.
 
+use std::sync::Arc;
+
 use biplane_wire::{Decode, Encode};
 
 use super::access::token::TokenChange;
@@ -12,7 +14,8 @@ use super::switchover::command::{HookReceipt, InterveneCommand};
 use crate::kernel::domain::{
     AlarmId, AskId, DeviceName, DrillId, Epoch, EventId, FreezeName, GatewayName, GroupName,
     HolderName, HostName, Incarnation, MemberId, NotifyName, PlaneName, PrincipalName, QuestionId,
-    Reason, ServiceName, ShiftId, SortedMap, SortedSet, StatePair, SwitchoverId, WallTime,
+    Reason, ServiceName, ShiftId, SortedMap, SortedSet, StatePair, SwitchoverId, Verification,
+    WallTime,
 };
 use crate::kernel::lease::{Holder, RegisteredHolder, Run, Unwell};
 use crate::kernel::ledger::alarm::state::Condition;
@@ -131,6 +134,9 @@ pub enum Command {
         /// What happened, or what a person has to do.
         #[serde(default, skip_serializing_if = "Reason::is_empty")]
         note: Reason,
+        /// For the step that ends a verification: what the paths showed. Since ruleset 12.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        verification: Option<Arc<Verification>>,
     },
     /// Nothing automatic for these groups (all, when empty).
     Freeze {

@@ -69,8 +69,8 @@ pub(super) fn apply_command(l: &mut Ledger, e: &mut Entry, command: Command) {
         Command::Switch(it) => once(l, e, it.request, |l, e| switch(l, e, it)),
         Command::Propose(it) => once(l, e, it.request, |l, e| propose(l, e, it).map(Outcome::Asked)),
         Command::Intervene(it) => once(l, e, it.request, |l, e| intervene(l, e, it)),
-        Command::Advance { switchover, event, question, proof, converging, note } =>
-            advance_switchover(l, e, switchover, Step { event, question, proof }, converging, note),
+        Command::Advance { switchover, event, question, proof, converging, note, verification } =>
+            advance_switchover(l, e, switchover, Step { event, question, proof, verification }, converging, note),
         Command::HookEnded { switchover, receipt } => hook_ended(l, e, switchover, receipt),
         Command::Lag { group, plane, lag_ms } => note_lag(l, &group, plane, lag_ms),
         Command::Lost { switchover, connections } => l.switchovers.note_lost(switchover, connections),

@@ -210,7 +210,7 @@ impl Ledger {
     }
 
     /// The last switchover of a group, ended or not.
-    pub(super) fn last_switchover(&self, group: &GroupName) -> Option<&Arc<Switchover>> {
+    pub(crate) fn last_switchover(&self, group: &GroupName) -> Option<&Arc<Switchover>> {
         self.switchovers().get(&self.groups().get(group)?.switchover?)
     }
 

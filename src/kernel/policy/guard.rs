@@ -229,6 +229,20 @@ pub fn drill_holds(facts: &Facts<'_>, outage: bool) -> Vec<Hold> {
     holds
 }
 
+/// What the policy would hold back if every critical service failed now on the active plane. The health of the target is not
+/// among it.
+pub fn holds_in_outage(mut facts: Facts<'_>) -> Vec<Hold> {
+    let critical = facts.source.critical;
+    facts.source = PlaneSum { critical, down: critical, ..PlaneSum::default() };
+    facts.two_sites_voted = true;
+    facts.approved = true;
+    let mut all = holds(&facts);
+    all.retain(|hold| {
+        !matches!(hold, Hold::BothDown | Hold::TargetNotGood(_) | Hold::NotEnoughDown)
+    });
+    all
+}
+
 /// What speaks against an exercise that moves nobody.
 pub fn still_holds(facts: &Facts<'_>) -> Vec<Hold> {
     let in_flight = facts.in_flight.then_some(Hold::InFlight);

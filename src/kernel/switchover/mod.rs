@@ -14,7 +14,9 @@ pub use hooks::{
 pub use plan::{
     FORCED_STEPS, FORCED_STEPS_EXCLUSIVE, PLANNED_STEPS, PLANNED_STEPS_EXCLUSIVE, forced_skips,
 };
-pub use record::{Delay, Fencing, Handover, Impact, Kind, StepTime, Switchover, WorsePlane};
+pub use record::{
+    DONE_STEPS, Delay, Fencing, Handover, Impact, Kind, StepTime, Switchover, WorsePlane,
+};
 pub use table::{Event, IllegalEvent, State, TABLE, picture};
 
 pub use crate::kernel::domain::lag_in_words;

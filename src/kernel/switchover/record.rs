@@ -10,7 +10,7 @@ use super::table::{Event, IllegalEvent, State};
 use crate::kernel::domain::{
     DrillId, Epoch, EvacuationId, Form, GroupName, HostName, LedgerTime, MemberId, PlaneName,
     QuestionId, Reason, Reasons, ServiceName, ShiftId, SortedMap, StatePair, SwitchoverId,
-    WallTime, named,
+    Verification, VerificationResult, WallTime, named,
 };
 use crate::kernel::lease::{Enforcement, FencedBy};
 use crate::kernel::schema::JsonSchema;
@@ -183,6 +183,9 @@ pub struct Impact {
     /// What the comparison of the planes had found when it began. Since ruleset 11.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub worse: Option<WorsePlane>,
+    /// Whether users reached the new plane. Since ruleset 12.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub verification: Option<Arc<Verification>>,
 }
 
 /// A plane that did worse than usual, compared with the other.
@@ -194,6 +197,8 @@ pub struct WorsePlane {
     pub finding: Reason,
 }
 
+/// The names of the steps with which a switchover becomes done.
+pub const DONE_STEPS: [&str; 4] = ["verified", "unverified", "broken", "accepted"];
 /// Most steps that a record keeps. Further ones, such as repeated attempts by an operator, are not recorded.
 const STEPS_MAX: usize = 24;
 /// Most attempts to cut off hosts that a record keeps. The oldest failed attempt is removed first.
@@ -222,7 +227,11 @@ impl Switchover {
             Event::Fence => "fencing",
             Event::Activate => "fenced",
             Event::Route => "routed",
-            Event::Verified => "verified",
+            Event::Verified => match self.impact.verification.as_ref().map(|it| it.result) {
+                None | Some(VerificationResult::Verified) => "verified",
+                Some(VerificationResult::Unverified) => "unverified",
+                Some(VerificationResult::Broken) => "broken",
+            },
             Event::Precheck => "prechecking",
             Event::Verify => "verifying",
             Event::Abandon => "abandoned",
@@ -260,6 +269,16 @@ impl Switchover {
     /// Whether the source is left though it is well: then nothing is done to it that it need not bear.
     pub const fn graceful(&self) -> bool {
         matches!(self.kind, Kind::Planned) || self.drill.is_some()
+    }
+
+    /// Whether a path was found not to lead users to the new plane.
+    pub fn is_broken(&self) -> bool {
+        self.impact.verification.as_ref().is_some_and(|it| it.is_broken())
+    }
+
+    /// The step with which it became done, whether or not users were shown to arrive.
+    pub fn done_step(&self) -> Option<&StepTime> {
+        self.steps.iter().rfind(|it| DONE_STEPS.contains(&it.step.as_str()))
     }
 
     /// The term in which its route was logged.

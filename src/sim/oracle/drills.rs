@@ -93,11 +93,11 @@ fn not_abandoned(book: &Book, view: &View, drill: &Drill, since: u64) -> Finding
 
 /// Whether the group was away for as long as was wanted, as far as the records of its moves are kept.
 fn stayed(view: &View, drill: &Drill) -> bool {
-    let time = |id: Option<SwitchoverId>, step: &str| {
-        let switchover = view.ledger.switchovers().get(&id?)?;
-        switchover.steps.iter().find(|it| it.step == step).map(|it| it.at.0)
-    };
-    let (there, back) = (time(drill.away, "verified"), time(drill.back, "decided"));
+    let switchover = |id: Option<SwitchoverId>| view.ledger.switchovers().get(&id?);
+    let there = switchover(drill.away).and_then(|it| it.done_step()).map(|it| it.at.0);
+    let back =
+        switchover(drill.back).and_then(|it| it.steps.iter().find(|it| it.step == "decided"));
+    let back = back.map(|it| it.at.0);
     there.zip(back).is_none_or(|(there, back)| back >= there.saturating_add(drill.stay_ms))
 }
 

@@ -172,6 +172,8 @@ fn digest_view(into: &mut Digest, states: &mut States, view: &View) {
         upgrade: _,
         awaited: _,
         learned: _,
+        paths: _,
+        wiring: _,
         made: _,
     } = view;
     into.value_of(&(member, applied, term, leader, in_quorum));

@@ -180,6 +180,11 @@ impl ApiClient {
         Self { names, comparison, ..alone }
     }
 
+    /// The controllers that it asks.
+    pub fn controllers(&self) -> Vec<Address> {
+        self.access.load().controllers.clone()
+    }
+
     /// How many controllers it knows.
     fn count(&self) -> usize {
         self.access.load().controllers.len()

@@ -10,6 +10,7 @@ use crate::edge::api::events::{self, EventsBody};
 use crate::edge::api::lifecycle::{self, FinishBody};
 use crate::edge::api::member::{self, MoveBody, ReplaceBody};
 use crate::edge::api::parties::{self, PartiesBody};
+use crate::edge::api::paths;
 use crate::edge::api::read;
 use crate::edge::api::relayed::{self, NamesBody, NamesWanted};
 use crate::edge::api::route::{Route, delete, get, post, put};
@@ -17,8 +18,8 @@ use crate::edge::api::token::{self, NewToken, TokenShown};
 use crate::edge::api::{audit, watch};
 use crate::edge::schema::JsonSchema;
 use crate::kernel::controller::{
-    AlarmStatus, Explanation, GatewayStatus, MemberChanges, MemberStatus, Overview, RouteTable,
-    UpgradeStatus,
+    AlarmStatus, CarrierChecks, CarrierReport, Explanation, GatewayStatus, MemberChanges,
+    MemberStatus, Overview, RouteTable, UpgradeStatus,
 };
 use crate::kernel::domain::{PrincipalName, SortedMap};
 use crate::kernel::ledger::{AuditHead, AuditPage};
@@ -131,6 +132,10 @@ pub(super) fn members() -> Vec<Route> {
             .about("A gateway relays the routes of the DNS names to a controller that may have lost the quorum")
             .takes::<NamesBody>()
             .gives::<NamesWanted>(200, "Whether the controller needs the whole table."),
+        put("/v1/gateways/{name}/paths", TELL, paths::report)
+            .about("A gateway or a driver's target reports whether it reaches each plane")
+            .takes::<CarrierReport>()
+            .gives::<CarrierChecks>(200, "The checks that it is to run."),
         post("/v1/gateways/{name}/remove", OPERATE, command::remove_gateway)
             .about("Remove a gateway that no longer exists")
             .takes::<ReasonBody>()

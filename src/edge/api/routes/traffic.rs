@@ -12,12 +12,13 @@ use crate::edge::api::holder::{
     self, LeasesBody, RegisterBody, RenewBody, ReturnBody, StartedBody,
 };
 use crate::edge::api::intervene::{self, InterveneBody};
+use crate::edge::api::paths;
 use crate::edge::api::read::{self, ServiceInGroup};
 use crate::edge::api::route::{Route, get, post, put};
 use crate::edge::api::shift::{self, ShiftBegun, ShiftBody};
 use crate::kernel::controller::{
-    AskStatus, DrillPlan, DrillReport, GroupComparison, GroupStatus, Plan, PlaneStatus, ShiftPlan,
-    ShiftReport, Status, SwitchoverRecord,
+    AskStatus, DrillPlan, DrillReport, GroupComparison, GroupStatus, Plan, PlaneStatus, Readiness,
+    ShiftPlan, ShiftReport, Status, SwitchoverRecord,
 };
 use crate::kernel::domain::AccessRole::{Proposer, Viewer};
 use crate::kernel::drill::Drill;
@@ -126,6 +127,12 @@ pub(super) fn switchovers() -> Vec<Route> {
         get("/v1/months", READ, read::months)
             .about("The outages of each month, and how many met the goals that were in force")
             .gives::<Months>(200, "By month, as `2026-12`."),
+        get("/v1/readiness", READ, paths::all)
+            .about("Whether each group could fail over now")
+            .gives::<Vec<Readiness>>(200, "By the name of the group."),
+        get("/v1/readiness/{name}", READ, paths::one)
+            .about("Whether one group could fail over now, and what to do if not")
+            .gives::<Readiness>(200, "The answer, with its checks."),
         get("/v1/comparison", READ, comparison::all)
             .about("How the planes of each group compare, as this controller has measured")
             .gives::<Vec<GroupComparison>>(200, "By the name of the group; without excluded groups."),

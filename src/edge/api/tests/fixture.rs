@@ -286,6 +286,7 @@ fn group_status(number: usize) -> GroupStatus {
             critical: true,
             planes: SortedMap::new(),
         }],
+        readiness: None,
     }
 }
 
@@ -406,6 +407,8 @@ pub(super) fn view(applied: u64, in_quorum: bool) -> Arc<View> {
         seen: SortedMap::new(),
         applied_by: SortedMap::new(),
         warnings: Vec::new(),
+        paths: Arc::default(),
+        wiring: Arc::default(),
     })
 }
 

@@ -60,6 +60,23 @@ impl fmt::Debug for Secondary {
     }
 }
 
+/// One address of a secondary.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct SecondaryAddress {
+    /// The secondary's name.
+    pub name: String,
+    /// Where it is notified. None for a secondary that only asks by itself.
+    pub address: Option<SocketAddr>,
+    zones: SortedSet<String>,
+}
+
+impl SecondaryAddress {
+    /// Whether it serves this zone.
+    pub fn has_zone(&self, origin: &str) -> bool {
+        self.zones.is_empty() || self.zones.contains(origin)
+    }
+}
+
 /// The zone transfers of one controller.
 #[derive(Debug)]
 pub struct Transfers {
@@ -72,6 +89,8 @@ pub struct Transfers {
     histories: Mutex<SortedMap<String, History>>,
     running: Semaphore,
     rejected: Count,
+    /// Why the last NOTIFY to a secondary's address failed.
+    notify_faults: Mutex<SortedMap<(String, SocketAddr), String>>,
 }
 
 impl Transfers {
@@ -99,7 +118,32 @@ impl Transfers {
             histories: Mutex::default(),
             running: Semaphore::new(MAX_TRANSFERS),
             rejected: Count::default(),
+            notify_faults: Mutex::default(),
         })
+    }
+
+    /// Every address of every secondary.
+    pub fn addresses(&self) -> Vec<SecondaryAddress> {
+        let mut all = Vec::new();
+        for Secondary { name, notify, zones, .. } in &self.secondaries {
+            let addresses =
+                notify.iter().copied().map(Some).chain(notify.is_empty().then_some(None));
+            all.extend(addresses.map(|address| SecondaryAddress {
+                name: name.clone(),
+                address,
+                zones: zones.clone(),
+            }));
+        }
+        all
+    }
+
+    /// Why the last NOTIFY to this address failed, if it did.
+    pub fn notify_fault(&self, secondary: &SecondaryAddress) -> Option<String> {
+        self.notify_faults().get(&(secondary.name.clone(), secondary.address?)).cloned()
+    }
+
+    fn notify_faults(&self) -> MutexGuard<'_, SortedMap<(String, SocketAddr), String>> {
+        self.notify_faults.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// Runs `publish`, which updates [`Published`] with these zones of the controller's own ledger, and then notifies the

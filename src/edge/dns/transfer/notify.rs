@@ -43,7 +43,7 @@ pub(in crate::edge::dns) async fn announce(
             let (transfers, versions) = (Arc::clone(&transfers), versions.subscribe());
             tasks.spawn(task::boxed(async move {
                 Target { secondary: &transfers.secondaries[index], source, to }
-                    .follow(versions)
+                    .follow(&transfers, versions)
                     .await;
             }));
         }
@@ -85,7 +85,7 @@ struct Target<'a> {
 }
 
 impl Target<'_> {
-    async fn follow(self, mut versions: watch::Receiver<Zones>) {
+    async fn follow(self, transfers: &Transfers, mut versions: watch::Receiver<Zones>) {
         let mut confirmed = SortedMap::new();
         let (mut pause, mut failing) = (NOTIFY_PAUSE, false);
         loop {
@@ -104,6 +104,13 @@ impl Target<'_> {
                     tracing::info!(secondary = self.secondary.name, address = %self.to, "NOTIFY works again");
                 }
                 _ => {}
+            }
+            let key = (self.secondary.name.clone(), self.to);
+            match &round {
+                // One lost packet is no fault.
+                Err(why) if failing => drop(transfers.notify_faults().insert(key, why.clone())),
+                Err(_) => {}
+                Ok(()) => drop(transfers.notify_faults().remove(&key)),
             }
             failing = round.is_err();
             let wait = if failing { pause } else { NOTIFY_AGAIN };

@@ -206,6 +206,8 @@ const fn patience(kind: AlarmKind) -> Duration {
         | AlarmKind::Comparison
         | AlarmKind::DeviceFailed => Duration::ZERO,
         AlarmKind::GatewayBehind | AlarmKind::Ahead => limits::GATEWAY_BEHIND,
+        AlarmKind::NotReady => limits::NOT_READY,
+        AlarmKind::PathBroken => limits::PATH_BROKEN,
         AlarmKind::Agent => limits::AGENT_AWAY,
         AlarmKind::Standby => limits::STANDBY_AWAY,
         _ => limits::ALARM_STANDS,

@@ -13,6 +13,7 @@ use crate::kernel::controller::lease::lags::Lags;
 use crate::kernel::controller::member::health::card_warnings;
 use crate::kernel::controller::member::reach::Reach;
 use crate::kernel::controller::member::replacing::Heard;
+use crate::kernel::controller::paths::alarms::PathAlarms;
 use crate::kernel::controller::question::ask::Questions;
 use crate::kernel::controller::question::standby::{Standby, standby_in_words};
 use crate::kernel::controller::request::logins::conditions_of_tokens;
@@ -46,6 +47,7 @@ pub(crate) struct Survey<'a> {
     pub(crate) lags: &'a Lags,
     pub(crate) dns_behind: &'a DnsBehind,
     pub(crate) notifying: &'a Notifying,
+    pub(crate) path_alarms: &'a PathAlarms,
 }
 
 impl Survey<'_> {
@@ -59,6 +61,7 @@ impl Survey<'_> {
         conditions_of_tokens(self.cx, &mut all);
         self.soft.unmade.conditions(self.cx, &self.soft.local, &mut all);
         self.conditions_of_others(&mut all);
+        self.path_alarms.conditions(&mut all);
         self.soft.upkeep.conditions(self.cx, &mut all);
         self.soft.raising.conditions(self.cx, &mut all);
         advice::conditions(&self.cx.ledger, self.soft.comparing.learned(), &mut all);

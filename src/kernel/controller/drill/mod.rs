@@ -4,3 +4,4 @@ pub(super) mod abort;
 pub(super) mod next;
 pub(super) mod report;
 pub(super) mod schedule;
+pub(crate) mod stay;

@@ -174,6 +174,7 @@ impl View {
             }
         };
         let obstacles = ledger::against_drill(&self.ledger, (group, kind), overrides, stay_ms);
+        let unreachable = self.unreachable(group, &to).filter(|_| to != home);
         let warnings = self.capacity_warning(group, &to).into_iter().collect();
         Some(DrillPlan {
             warnings,
@@ -182,7 +183,7 @@ impl View {
             home,
             to,
             steps,
-            obstacles: obstacles.iter().map(ToString::to_string).collect(),
+            obstacles: obstacles.iter().map(ToString::to_string).chain(unreachable).collect(),
         })
     }
 

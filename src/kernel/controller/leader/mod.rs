@@ -13,6 +13,7 @@ use super::alarm::send::Notifying;
 use super::alarm::watch::Survey;
 use super::drill::abort::Watching;
 use super::drill::schedule::Schedules;
+use super::drill::stay::Stays;
 use super::gateway::newer::outrank_newer;
 use super::lease::devices::Devices;
 use super::lease::fence::{Fencing, SeatRelease};
@@ -20,6 +21,7 @@ use super::lease::lags::Lags;
 use super::member::reach::Reach;
 use super::member::replacing::{Due, Heard, Replacing};
 use super::observer::liveness::Liveness;
+use super::paths::alarms::PathAlarms;
 use super::question::ask::Questions;
 use super::question::standby::Standby;
 use super::soft_state::SoftState;
@@ -31,11 +33,13 @@ use super::switchover::hooks::{RunningHooks, wants_after};
 use super::switchover::precheck::Prechecks;
 use super::switchover::steps::Steps;
 use super::switchover::verify::Verifying;
+use super::switchover::witnesses::Witnesses;
 use super::{Context, Level, Receipt, Sink, limits};
 use crate::kernel::consensus::Consensus;
 use crate::kernel::domain::{GroupName, MemberId, Moment, Reason, ServiceName, Timer};
 use crate::kernel::ledger::{
-    self, ALARMS_SINCE, AlarmKind, Command, Ledger, MemberCommand, limits as ledger_limits,
+    self, ALARMS_SINCE, AlarmKind, Command, EVIDENCE_SINCE, Ledger, MemberCommand,
+    limits as ledger_limits,
 };
 use crate::kernel::mutants::{self, Mutant};
 use crate::kernel::switchover::Switchover;
@@ -68,6 +72,10 @@ pub(crate) struct Leader {
     notifying: Notifying,
     schedules: Schedules,
     watching: Watching,
+    #[serde(default)]
+    stays: Stays,
+    #[serde(default)]
+    path_alarms: PathAlarms,
 }
 
 impl Leader {
@@ -122,13 +130,10 @@ impl Leader {
         self.dns_behind.ask(cx, out);
         self.drive_switchovers(cx, out, soft);
         self.devices.ask(cx, out, &soft.waits);
-        self.verifying.verify(cx, out, &soft.peers, &soft.gateways, &mut self.steps);
+        self.verifying.verify(cx, out, &Witnesses::of(soft), &mut self.steps);
         if soft.awaited.is_due(cx) {
-            soft.awaited.report_to_members(
-                cx,
-                out,
-                self.verifying.awaited(cx, &soft.peers, &soft.gateways),
-            );
+            let awaited = self.verifying.awaited(cx, &Witnesses::of(soft));
+            soft.awaited.report_to_members(cx, out, awaited);
         }
         if soft.raising.is_due(cx, &soft.peers) {
             soft.agreement.raise_ruleset(cx, out, &soft.peers);
@@ -140,12 +145,25 @@ impl Leader {
         self.bootstrap.keep_first_text(cx, out, &soft.file);
         self.office.tick_ledger(cx, out, self.decisions.is_waiting());
         self.watching.watch(cx, out, &soft.losses, &soft.shifting);
+        self.stays.watch(cx, out, &Witnesses::of(soft));
     }
 
     fn drive_switchovers(&mut self, cx: &Context, out: &mut Sink, soft: &SoftState) {
         let Self { questions, steps, prechecks, fencing, hooks, verifying, .. } = self;
-        let waits = &soft.waits;
-        Driver { cx, out, waits, questions, steps, prechecks, fencing, hooks, verifying }.run();
+        let (waits, witnesses) = (&soft.waits, &Witnesses::of(soft));
+        Driver {
+            cx,
+            out,
+            waits,
+            witnesses,
+            questions,
+            steps,
+            prechecks,
+            fencing,
+            hooks,
+            verifying,
+        }
+        .run();
         self.prechecks.ask(&cx.ledger, out, &mut self.questions);
     }
 
@@ -163,6 +181,11 @@ impl Leader {
         soft.shifting.watch(cx, out, self.office.ledger_now(cx));
         self.approvals.watch(cx, out, &mut self.questions);
         self.reach.watch(cx, &soft.peers);
+        if let Some(inspector) =
+            soft.inspector(cx).filter(|_| cx.ledger.ruleset() >= EVIDENCE_SINCE)
+        {
+            self.path_alarms.inspect(&inspector);
+        }
         let conditions = Survey {
             cx,
             soft,
@@ -177,6 +200,7 @@ impl Leader {
             lags: &self.lags,
             dns_behind: &self.dns_behind,
             notifying: &self.notifying,
+            path_alarms: &self.path_alarms,
         }
         .conditions();
         let (raised, left_out) = self.alarming.newly_raised(cx, &conditions);

@@ -60,6 +60,7 @@ impl Controller {
         tell(size("counts of them of one group", self.soft.losses.longest(), counts));
         tell(size("switchovers whose losses are counted", counted, 2 * switchovers));
         tell(size("gateways that count for shifts", self.soft.shifting.size(), limits::GATEWAYS));
+        tell(size("path reports", self.soft.paths.size(), limits::GATEWAYS));
         tell(size("members heard", self.soft.peers.heard().len(), members));
         tell(size("digests", self.soft.agreement.size(), digests));
     }

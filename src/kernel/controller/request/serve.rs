@@ -12,6 +12,7 @@ use crate::kernel::controller::member::raising::against_finish;
 use crate::kernel::controller::{
     Action, ClientRequest, Controller, Refusal, RefusalKind, RequestId, Response, View, limits,
 };
+use crate::kernel::drill::DrillKind;
 
 impl Controller {
     pub(crate) fn on_request(&mut self, request: ClientRequest) {
@@ -50,6 +51,21 @@ impl Controller {
             })
             .or_else(|| self.soft.holders.name_lives(&self.cx, action))
             .or_else(|| gateway_lives(&self.cx, &self.soft.gateways, action))
+            .or_else(|| self.standby_unreachable(action))
+    }
+
+    /// Refuses what has no precheck of a switchover before it: the first step of a shift, and the dry run of a drill.
+    fn standby_unreachable(&self, action: &Action) -> Option<Refusal> {
+        let group = match action {
+            Action::Shift(shift) => &shift.group,
+            Action::Drill(drill) if drill.kind == DrillKind::DryRun => &drill.group,
+            _ => return None,
+        };
+        let ledger = &self.cx.ledger;
+        let standby = ledger.config()?.other_plane(&ledger.routes().get(group)?.plane)?;
+        let why = self.soft.survey(&self.cx)?.unreachable(group, standby)?;
+        let next = format!("`biplane ready {group}` says what to do");
+        Some(Refusal { kind: RefusalKind::Conflict, why, next })
     }
 
     /// How long a request waits for an answer. Where there has been no quorum for all that time already, it is for as long as

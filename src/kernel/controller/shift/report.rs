@@ -13,12 +13,16 @@ impl View {
         let to = self.ledger.config()?.other_plane(&home)?.clone();
         let obstacles = ledger::against_shift(&self.ledger, group, &steps);
         Some(ShiftPlan {
+            obstacles: obstacles
+                .iter()
+                .map(ToString::to_string)
+                .chain(self.unreachable(group, &to))
+                .collect(),
             warnings: self.capacity_warning(group, &to).into_iter().collect(),
             group: group.clone(),
             home,
             to,
             steps,
-            obstacles: obstacles.iter().map(ToString::to_string).collect(),
         })
     }
 

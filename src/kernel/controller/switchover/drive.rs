@@ -7,6 +7,7 @@ use super::hooks::{CatchUp, RunningHooks};
 use super::precheck::{Precheck, Prechecks};
 use super::steps::Steps;
 use super::verify::Verifying;
+use super::witnesses::Witnesses;
 use crate::kernel::controller::lease::fence::Fencing;
 use crate::kernel::controller::lease::waits::LeaseWaits;
 use crate::kernel::controller::question::ask::Questions;
@@ -33,6 +34,7 @@ pub(crate) struct Driver<'a> {
     pub(crate) cx: &'a Context,
     pub(crate) out: &'a mut Sink,
     pub(crate) waits: &'a LeaseWaits,
+    pub(crate) witnesses: &'a Witnesses<'a>,
     pub(crate) questions: &'a Questions,
     pub(crate) steps: &'a mut Steps,
     pub(crate) prechecks: &'a mut Prechecks,
@@ -56,7 +58,7 @@ impl Driver<'_> {
             State::Planned => self.steps.advance(self.out, id, Event::Precheck, Reason::default()),
             State::Prechecking => self.drive_precheck(switchover),
             State::Routing => self.steps.advance(self.out, id, Event::Verify, Reason::default()),
-            State::Verifying => self.verifying.begin(self.cx, switchover),
+            State::Verifying => self.verifying.begin(self.cx, self.witnesses, switchover),
             State::Fencing => self.drive_fencing(switchover),
             State::Activating => self.drive_activating(switchover),
             State::Undoing => {
@@ -87,6 +89,12 @@ impl Driver<'_> {
         if switchover.kind == Kind::Forced {
             return self.steps.advance(self.out, id, event, Reason::default());
         }
+        if let Some(why) = self.unreachable_target(switchover) {
+            if self.prechecks.gives_up_on_paths(self.cx, id) {
+                return self.steps.advance(self.out, id, Event::Abandon, why);
+            }
+            return self.fencing.wait_until(id, self.cx.now + limits::VERIFY_PAUSE);
+        }
         match self.prechecks.judge(&self.cx.ledger, self.questions, switchover) {
             Precheck::Passed(question) => {
                 self.steps.advance_with(
@@ -101,6 +109,12 @@ impl Driver<'_> {
             Precheck::Waiting => {}
             Precheck::Failed(why) => self.steps.advance(self.out, id, Event::Abandon, why),
         }
+    }
+
+    /// Why users could not follow a move that nobody is forced to make. A failover never waits for this.
+    fn unreachable_target(&self, switchover: &Switchover) -> Option<Reason> {
+        let survey = switchover.graceful().then(|| self.witnesses.survey(self.cx))??;
+        survey.unreachable(&switchover.group, &switchover.to)
     }
 
     /// The program that comes before: when it has ended well the prechecks are made anew, for it may have taken long.

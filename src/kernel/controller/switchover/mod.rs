@@ -12,3 +12,4 @@ pub(super) mod plan;
 pub(super) mod precheck;
 pub(super) mod steps;
 pub(super) mod verify;
+pub(crate) mod witnesses;

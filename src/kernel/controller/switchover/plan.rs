@@ -35,6 +35,9 @@ pub(crate) fn plan(cx: &Context, soft: &SoftState, command: &SwitchCommand, by: 
         obstacles.extend(not_up(&facts, exclusive));
     }
     let mut warnings = before_a_switch(cx, &soft.holders, moved, *kind);
+    let unreachable = soft.survey(cx).filter(|_| !there).and_then(|it| it.unreachable(group, to));
+    let list = if *kind == Kind::Planned { &mut obstacles } else { &mut warnings };
+    list.extend(unreachable.map(|why| why.to_string()));
     let learned = soft.comparing.learned();
     warnings.extend(learned.capacity_warning(&cx.ledger, group, to).map(|it| it.to_string()));
     let advice = advice::now(&cx.ledger, learned, group).filter(|_| *to != route.plane);

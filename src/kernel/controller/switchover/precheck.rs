@@ -2,9 +2,11 @@
 
 use biplane_wire::{Decode, Encode};
 
-use crate::kernel::controller::Sink;
 use crate::kernel::controller::question::ask::Questions;
-use crate::kernel::domain::{GroupName, QuestionId, Reason, SortedSet, SwitchoverId, reasons};
+use crate::kernel::controller::{Context, Sink, limits};
+use crate::kernel::domain::{
+    GroupName, Moment, QuestionId, Reason, SortedMap, SortedSet, SwitchoverId, reasons,
+};
 use crate::kernel::health::Verdict;
 use crate::kernel::ledger::{Evidence, Ledger};
 use crate::kernel::switchover::{Kind, Switchover};
@@ -22,6 +24,9 @@ pub(crate) struct Prechecks {
     asked: SortedSet<SwitchoverId>,
     /// Groups to ask about in this turn.
     to_ask: SortedSet<GroupName>,
+    /// When a path to the target of a switchover was first seen to be broken.
+    #[serde(default)]
+    unreachable: SortedMap<SwitchoverId, Moment>,
 }
 
 impl Prechecks {
@@ -31,6 +36,14 @@ impl Prechecks {
 
     pub(crate) fn forget(&mut self, id: SwitchoverId) {
         self.asked.remove(&id);
+        self.unreachable.remove(&id);
+    }
+
+    /// Notes that users cannot reach the target, and returns whether that has lasted for longer than a new check takes.
+    pub(crate) fn gives_up_on_paths(&mut self, cx: &Context, id: SwitchoverId) -> bool {
+        // Health votes from before the wait may have expired by its end.
+        self.asked.remove(&id);
+        cx.now.since(*self.unreachable.entry(id).or_insert(cx.now)) >= limits::PATHS_RECHECKED
     }
 
     pub(crate) fn want(&mut self, group: &GroupName) {

@@ -1,12 +1,26 @@
 //! The work queue of switchovers. Each step is proposed once, until it is applied or refused.
 
+use std::sync::Arc;
+
 use biplane_wire::{Decode, Encode};
 
 use crate::kernel::controller::Sink;
-use crate::kernel::domain::{GroupName, QuestionId, Reason, SortedMap, SortedSet, SwitchoverId};
+use crate::kernel::domain::{
+    GroupName, QuestionId, Reason, SortedMap, SortedSet, SwitchoverId, Verification,
+};
 use crate::kernel::ledger::{Command, FenceProof, Ledger};
 
 use crate::kernel::switchover::Event;
+
+/// How a verification ends.
+#[derive(Debug)]
+pub(crate) struct Conclusion {
+    pub(crate) event: Event,
+    /// The DNS servers, gateways and public endpoints that do not show the route yet.
+    pub(crate) converging: Vec<Reason>,
+    pub(crate) note: Reason,
+    pub(crate) verification: Option<Verification>,
+}
 
 #[derive(Clone, Debug, Default, Encode, Decode)]
 pub(crate) struct Steps {
@@ -48,23 +62,33 @@ impl Steps {
         note: Reason,
     ) {
         if self.proposed.entry(switchover).or_default().insert(event) {
-            let converging = Vec::new();
-            out.propose(Command::Advance { switchover, event, question, proof, converging, note });
+            let (converging, verification) = (Vec::new(), None);
+            out.propose(Command::Advance {
+                switchover,
+                event,
+                question,
+                proof,
+                converging,
+                note,
+                verification,
+            });
         }
     }
 
-    /// Proposes the step that ends a verification. `converging` names those that do not show the route yet.
-    pub(crate) fn conclude(
-        &mut self,
-        out: &mut Sink,
-        switchover: SwitchoverId,
-        event: Event,
-        converging: Vec<Reason>,
-        note: Reason,
-    ) {
+    /// Proposes the step that ends a verification.
+    pub(crate) fn conclude(&mut self, out: &mut Sink, switchover: SwitchoverId, end: Conclusion) {
+        let Conclusion { event, converging, note, verification } = end;
         if self.proposed.entry(switchover).or_default().insert(event) {
-            let (question, proof) = (None, None);
-            out.propose(Command::Advance { switchover, event, question, proof, converging, note });
+            let (question, proof, verification) = (None, None, verification.map(Arc::new));
+            out.propose(Command::Advance {
+                switchover,
+                event,
+                question,
+                proof,
+                converging,
+                note,
+                verification,
+            });
         }
     }
 

@@ -1,13 +1,11 @@
-//! Verifying: the world is asked from outside. Verified = at least half of the members that serve DNS (of an odd
-//! number: a majority), every gateway that was heard from, and the front door show the new epoch; the rest is
-//! *converging* and does not hold up Done.
+//! Verifies a new route from outside, in two stages.
 //!
-//! Gateways are waited for until `verify_timeout`, and no longer: if one of them shows the new epoch, it can be had, and
-//! those that stay behind are converging too, each with an alarm. If none does, a person is told. Users are moved back
-//! only by what members saw themselves: see `docs/development/design-decisions.md#13-gateways-do-not-roll-back`.
+//! First the route must have spread: to at least half of the controllers' DNS servers, to the gateways that still report, and to
+//! the public endpoints. Half is enough, because with a witness there is one DNS server at each of two sites. Gateways are awaited
+//! until `verify_timeout`; if none follows, the switchover is stuck. Only what controllers saw themselves rolls it back: see
+//! `docs/development/design-decisions.md#13-gateways-do-not-roll-back`.
 //!
-//! Half is enough because two of them beside a witness are one at each of two sites: when a site is lost, there is no
-//! more to be had, and users are where the other says.
+//! Then the paths of users are judged by `paths::verdict`. The switchover is verified only if each has shown that the new plane serves.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -16,18 +14,20 @@ use biplane_wire::{Decode, Encode};
 
 use super::awaited::AwaitedShown;
 use super::followers::{Followers, followers};
-use super::steps::Steps;
-use crate::kernel::controller::gateway::registry::Gateways;
+use super::steps::{Conclusion, Steps};
+use super::witnesses::Witnesses;
 use crate::kernel::controller::member::peers::Peers;
+use crate::kernel::controller::paths::survey::Survey;
+use crate::kernel::controller::paths::verdict::{Judged, NewRoute};
 use crate::kernel::controller::question::standby::is_up_by_reports;
 use crate::kernel::controller::{Context, Effect, EffectId, Receipt, ReceiptOutcome, Sink, limits};
 use crate::kernel::domain::{
-    Endpoint, GroupName, MemberId, Moment, ProbeTarget, Quorum, Reason, SortedMap, SortedSet,
-    SwitchoverId, pairs, reasons,
+    Endpoint, GroupName, MemberId, MemberName, Moment, ProbeTarget, Quorum, Reason, SortedMap,
+    SortedSet, SwitchoverId, Verification, VerificationResult, pairs, reasons,
 };
 use crate::kernel::ledger::{Cluster, Ledger};
 use crate::kernel::mutants::{self, Mutant};
-use crate::kernel::switchover::{Event, Switchover};
+use crate::kernel::switchover::{Event, Kind, Switchover};
 
 /// One thing to be asked.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Encode, Decode)]
@@ -38,7 +38,7 @@ enum Vantage {
 
 /// One switchover that is being verified.
 #[derive(Clone, Debug, Encode, Decode)]
-struct Verification {
+struct Running {
     /// The leader had applied so much when it began: with that the route, whatever was decided before.
     since: u64,
     /// When the first of them was asked: until then a crowd of others was before it.
@@ -47,6 +47,12 @@ struct Verification {
     vantages: Arc<[Vantage]>,
     /// Answered as hoped.
     good: SortedSet<Vantage>,
+    /// The serials of the group's zones, which secondaries must reach.
+    #[serde(default)]
+    serials: SortedMap<String, u32>,
+    /// The members at whose DNS address nothing listens. They send no user anywhere.
+    #[serde(default)]
+    absent: SortedSet<MemberId>,
     /// Why a front door was not open when it was asked last.
     shut: SortedMap<String, String>,
     /// Being asked, or not to be asked again before.
@@ -60,7 +66,7 @@ struct Verification {
 /// The switchovers that are being verified.
 #[derive(Clone, Debug, Default, Encode, Decode)]
 pub(crate) struct Verifying {
-    running: SortedMap<SwitchoverId, Verification>,
+    running: SortedMap<SwitchoverId, Running>,
     /// Of them, those that something came for.
     touched: SortedSet<SwitchoverId>,
     /// Of them, those that wait for a place among the effects.
@@ -81,6 +87,8 @@ struct Standing<'a> {
     missing: Vec<Reason>,
     /// Whether DNS servers are among them: one that follows a moment later is not to be called late.
     dns_missing: bool,
+    /// The members whose DNS servers may still answer with the old route.
+    late_dns_servers: Vec<&'a MemberName>,
 }
 
 impl Verifying {
@@ -115,13 +123,23 @@ impl Verifying {
         if self.touched.is_empty() { self.round.unwrap_or(Moment::NEVER) } else { Moment::ZERO }
     }
 
-    pub(crate) fn begin(&mut self, cx: &Context, switchover: &Switchover) {
+    pub(crate) fn begin(
+        &mut self,
+        cx: &Context,
+        witnesses: &Witnesses<'_>,
+        switchover: &Switchover,
+    ) {
         let id = switchover.id;
         if self.running.contains_key(&id) {
             return;
         }
         let vantages = self.vantages(&cx.ledger, &switchover.group);
-        let verification = Verification {
+        let wiring = witnesses.paths.wiring(&cx.ledger);
+        let zones = wiring.group(&switchover.group).into_iter().flat_map(|group| &group.zones);
+        let serial = |zone: &String| Some((zone.clone(), *cx.ledger.serials().get(zone)?));
+        let running = Running {
+            serials: zones.filter_map(serial).collect(),
+            absent: SortedSet::new(),
             since: cx.ledger.index(),
             started: vantages.is_empty().then_some(cx.now),
             vantages,
@@ -130,7 +148,7 @@ impl Verifying {
             not_before: SortedMap::new(),
             asked_by: SortedMap::new(),
         };
-        self.running.insert(id, verification);
+        self.running.insert(id, running);
         self.touch(id);
     }
 
@@ -161,6 +179,13 @@ impl Verifying {
         if let (Vantage::FrontDoor(endpoint), Err(why)) = (&vantage, &receipt.outcome) {
             running.shut.insert(endpoint.to_string(), why.clone());
         }
+        if let Vantage::Dns(member, _) = vantage {
+            if receipt.outcome == Ok(ReceiptOutcome::Absent) {
+                running.absent.insert(member);
+            } else {
+                running.absent.remove(&member);
+            }
+        }
         let shows = match receipt.outcome {
             Ok(ReceiptOutcome::Dns(record)) => {
                 record.group == switchover.group
@@ -189,8 +214,7 @@ impl Verifying {
         &mut self,
         cx: &Context,
         out: &mut Sink,
-        peers: &Peers,
-        gateways: &Gateways,
+        witnesses: &Witnesses<'_>,
         steps: &mut Steps,
     ) {
         let all = self.round.is_none_or(|round| round <= cx.now);
@@ -204,12 +228,20 @@ impl Verifying {
             self.round = self.round.filter(|_| !all);
             return;
         }
+        let survey = witnesses.survey(cx);
         for id in ids {
             let Some(switchover) = cx.ledger.switchovers().get(&id).cloned() else {
                 self.forget(id);
                 continue;
             };
-            self.verify_one(cx, out, peers, gateways, steps, &switchover);
+            let Some((config, running)) = cx.ledger.config().zip(self.running.get(&id)) else {
+                continue;
+            };
+            let standing = standing(cx, witnesses, config, &switchover, running);
+            match conclusion(cx, survey.as_ref(), &switchover, running, standing) {
+                Some(end) => steps.conclude(out, id, end),
+                None => self.ask_vantages(cx, out, config, &switchover),
+            }
         }
         if all {
             self.round = Some(cx.now + limits::VERIFY_PAUSE);
@@ -217,52 +249,20 @@ impl Verifying {
     }
 
     /// Whom the oldest verifications wait for, of those that did not succeed at once.
-    pub(crate) fn awaited(&self, cx: &Context, peers: &Peers, gateways: &Gateways) -> AwaitedShown {
-        let of = |(id, running): (&SwitchoverId, &Verification)| {
+    pub(crate) fn awaited(&self, cx: &Context, witnesses: &Witnesses<'_>) -> AwaitedShown {
+        let survey = (!self.running.is_empty()).then(|| witnesses.survey(cx)).flatten();
+        let of = |(id, running): (&SwitchoverId, &Running)| {
             running.started.filter(|at| cx.now.since(*at) >= limits::VERIFY_LINGERS)?;
             let (config, switchover) = (cx.ledger.config()?, cx.ledger.switchovers().get(id)?);
-            let missing = standing(cx, peers, gateways, config, switchover, running).missing;
+            let mut missing = standing(cx, witnesses, config, switchover, running).missing;
+            if let Some(judged) =
+                survey.as_ref().and_then(|it| judge(cx, it, switchover, running, Vec::new()))
+            {
+                missing.extend(judged.verification.broken.into_iter().chain(judged.awaited));
+            }
             Some((*id, missing.iter().map(ToString::to_string).collect()))
         };
         self.running.iter().take(limits::AWAITED_TOLD).filter_map(of).collect()
-    }
-
-    fn verify_one(
-        &mut self,
-        cx: &Context,
-        out: &mut Sink,
-        peers: &Peers,
-        gateways: &Gateways,
-        steps: &mut Steps,
-        switchover: &Switchover,
-    ) {
-        let Some(config) = cx.ledger.config() else { return };
-        let id = switchover.id;
-        let Some(running) = self.running.get(&id) else { return };
-        let started = running.started;
-        let Standing { shown, followers, missing, dns_missing } =
-            standing(cx, peers, gateways, config, switchover, running);
-        let lingered = started.is_some_and(|at| cx.now.since(at) >= limits::VERIFY_LINGERS);
-        let (worst, some_follow) = (followers.worst(), followers.showing > 0);
-        let worst = worst.filter(|_| !mutants::active(Mutant::M79NoGatewayWaited));
-        let late = started.is_some_and(|at| cx.now.since(at) >= config.timing.verify_timeout);
-        let to = &switchover.to;
-        match worst {
-            None if shown && (lingered || !dns_missing) => {
-                let note = reasons::verified(&to);
-                steps.conclude(out, id, Event::Verified, missing, note);
-            }
-            Some(worst) if shown && late && some_follow => {
-                let note = reasons::verified_with_late_gateways(&to, &worst);
-                steps.conclude(out, id, Event::Verified, missing, note);
-            }
-            Some(worst) if shown && late => {
-                let note = reasons::no_gateway_follows(&to, &worst);
-                steps.conclude(out, id, Event::Strand, missing, note);
-            }
-            _ if late => verification_failed(&cx.ledger, out, steps, switchover, missing),
-            _ => self.ask_vantages(cx, out, config, switchover),
-        }
     }
 
     fn ask_vantages(
@@ -314,40 +314,106 @@ impl Verifying {
     }
 }
 
-fn verification_failed(
-    ledger: &Ledger,
-    out: &mut Sink,
-    steps: &mut Steps,
-    switchover: &Switchover,
-    missing: Vec<Reason>,
-) {
-    let Switchover { id, group, from, .. } = switchover;
-    let up =
-        is_up_by_reports(ledger, group, from) || mutants::active(Mutant::M80WayBackNotLookedAt);
+impl Running {
+    fn age(&self, now: Moment) -> Duration {
+        self.started.map(|at| now.since(at)).unwrap_or_default()
+    }
+}
 
+/// How a verification ends. None while evidence is still awaited.
+fn conclusion(
+    cx: &Context,
+    survey: Option<&Survey<'_>>,
+    switchover: &Switchover,
+    running: &Running,
+    standing: Standing<'_>,
+) -> Option<Conclusion> {
+    let Standing { shown, followers, missing, dns_missing, late_dns_servers } = standing;
+    let age = running.age(cx.now);
+    let late = running.started.is_some() && age >= cx.timing().verify_timeout;
+    let worst = followers.worst().filter(|_| !mutants::active(Mutant::M79NoGatewayWaited));
+    let to = &switchover.to;
+    let end =
+        |event, note| Conclusion { event, converging: missing.clone(), note, verification: None };
+    let spread = match worst {
+        None if shown && (late || age >= limits::VERIFY_LINGERS || !dns_missing) => {
+            end(Event::Verified, reasons::verified(to))
+        }
+        Some(worst) if shown && late && followers.showing > 0 => {
+            end(Event::Verified, reasons::verified_with_late_gateways(to, &worst))
+        }
+        Some(worst) if shown && late => {
+            return Some(end(Event::Strand, reasons::no_gateway_follows(to, &worst)));
+        }
+        _ if late => {
+            let (event, note) = after_failure(&cx.ledger, switchover, &missing);
+            return Some(end(event, note));
+        }
+        _ => return None,
+    };
+    let Some(judged) = survey.and_then(|it| judge(cx, it, switchover, running, late_dns_servers))
+    else {
+        return Some(spread);
+    };
+    // A broken path may heal: a service that has just been started may not listen yet. A drill does not make users wait for that.
+    let shared_drill = switchover.drill.is_some() && cx.ledger.tenure(&switchover.group).is_none();
+    let gives_up =
+        late || (shared_drill && age >= limits::PATHS_RECHECKED && judged.verification.is_broken());
+    if !gives_up && (judged.verification.is_broken() || !judged.awaited.is_empty()) {
+        return None;
+    }
+    let Verification { result, broken, unproven, .. } = &judged.verification;
+    let note = match result {
+        VerificationResult::Verified => reasons::verified(to),
+        VerificationResult::Unverified => reasons::route_not_verified(unproven),
+        VerificationResult::Broken => reasons::route_broken(to, broken),
+    };
+    // A drill that is done returns by itself, and whoever forced a switchover has decided already.
+    let stuck = judged.cut_off && switchover.drill.is_none() && switchover.kind != Kind::Forced;
+    let event = if stuck { Event::Strand } else { Event::Verified };
+    Some(Conclusion { event, note, verification: Some(judged.verification), ..spread })
+}
+
+fn judge(
+    cx: &Context,
+    survey: &Survey<'_>,
+    switchover: &Switchover,
+    running: &Running,
+    late_dns_servers: Vec<&MemberName>,
+) -> Option<Judged> {
+    Some(survey.verify(&NewRoute {
+        group: &switchover.group,
+        plane: &switchover.to,
+        epoch: switchover.epoch?,
+        serials: &running.serials,
+        late_dns_servers,
+        age: running.age(cx.now),
+        drill: switchover.drill.is_some(),
+    }))
+}
+
+/// The step and the note for a route that too few DNS servers or public endpoints have shown.
+fn after_failure(ledger: &Ledger, switchover: &Switchover, missing: &[Reason]) -> (Event, Reason) {
+    let Switchover { group, from, to, .. } = switchover;
     if ledger.tenure(group).is_some() {
-        let note = reasons::unverified_exclusive(&missing, &switchover.to);
-        return steps.conclude(out, *id, Event::Strand, missing, note);
+        return (Event::Strand, reasons::unverified_exclusive(&missing, to));
     }
-    if up {
-        let note = reasons::unverified(&missing);
-        steps.conclude(out, *id, Event::Undo, missing, note);
-    } else {
-        let note = reasons::unverified_source_down(&missing, &from);
-        steps.conclude(out, *id, Event::Strand, missing, note);
+    if is_up_by_reports(ledger, group, from) || mutants::active(Mutant::M80WayBackNotLookedAt) {
+        return (Event::Undo, reasons::unverified(&missing));
     }
+    (Event::Strand, reasons::unverified_source_down(&missing, from))
 }
 
 /// Counts who shows the new epoch.
 fn standing<'a>(
     cx: &Context,
-    peers: &Peers,
-    gateways: &'a Gateways,
-    config: &Cluster,
+    witnesses: &Witnesses<'a>,
+    config: &'a Cluster,
     switchover: &Switchover,
-    running: &Verification,
+    running: &Running,
 ) -> Standing<'a> {
-    let mut missing = Vec::new();
+    let Witnesses { peers, gateways, .. } = *witnesses;
+    let (mut missing, mut late_dns_servers) = (Vec::new(), Vec::new());
     let vantages = &running.vantages;
     let named = vantages.iter().any(|vantage| matches!(vantage, Vantage::Dns(..)));
     let (mut showing, mut serving) = (0, 0);
@@ -362,10 +428,16 @@ fn standing<'a>(
             showing += 1;
         } else {
             missing.push(reasons::member(&settings.name));
+            late_dns_servers
+                .extend((named && !running.absent.contains(member)).then_some(&settings.name));
         }
     }
     let mut shown = showing >= enough(serving);
     let dns_missing = named && showing < serving;
+    if shown && !named {
+        // No user of a group without a name asks a DNS server.
+        missing.clear();
+    }
     let in_time = config.timing.verify_timeout;
     let followers =
         switchover.epoch.map(|new| followers(cx, gateways, &switchover.group, new, in_time));
@@ -381,7 +453,7 @@ fn standing<'a>(
             shown = false;
         }
     }
-    Standing { shown, followers, missing, dns_missing }
+    Standing { shown, followers, missing, dns_missing, late_dns_servers }
 }
 
 /// A member whose names are asked shows it in its answers; for a group without names its word counts.
@@ -432,17 +504,18 @@ mod tests {
     use super::*;
     use crate::kernel::controller::tests::fixture::*;
     use crate::kernel::ledger::Command;
-    use crate::kernel::switchover::{Kind, State};
+    use crate::kernel::switchover::State;
 
     fn begun(cluster: Cluster) -> (Fixture, Verifying) {
         let (mut f, mut verifying) = (Fixture::new(cluster), Verifying::default());
         let switchover = f.switch(Kind::Planned, State::Verifying);
-        verifying.begin(&f.cx, &switchover);
+        verifying.begin(&f.cx, &Witnesses::of(&f.soft), &switchover);
         (f, verifying)
     }
 
     fn verify(f: &mut Fixture, verifying: &mut Verifying, peers: &Peers) -> Option<Event> {
-        verifying.verify(&f.cx, &mut f.out, peers, &Gateways::default(), &mut Steps::default());
+        let witnesses = Witnesses { peers, ..Witnesses::of(&f.soft) };
+        verifying.verify(&f.cx, &mut f.out, &witnesses, &mut Steps::default());
         let [Command::Advance { event, .. }] = f.out.commands() else { return None };
         Some(*event)
     }

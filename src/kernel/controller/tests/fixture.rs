@@ -8,11 +8,13 @@ use super::*;
 use crate::kernel::controller::lease::fence::Fencing;
 use crate::kernel::controller::lease::waits::LeaseWaits;
 use crate::kernel::controller::question::ask::Questions;
+use crate::kernel::controller::soft_state::SoftState;
 use crate::kernel::controller::switchover::drive::Driver;
 use crate::kernel::controller::switchover::hooks::RunningHooks;
 use crate::kernel::controller::switchover::precheck::Prechecks;
-use crate::kernel::controller::switchover::steps::Steps;
+use crate::kernel::controller::switchover::steps::{Conclusion, Steps};
 use crate::kernel::controller::switchover::verify::Verifying;
+use crate::kernel::controller::switchover::witnesses::Witnesses;
 pub(crate) use crate::kernel::domain::HealthState::{Down, Up};
 use crate::kernel::domain::{
     GroupName, HolderName, HostName, LedgerTime, Reason, ServiceName, StatePair,
@@ -53,6 +55,7 @@ pub(crate) fn failed(id: EffectId) -> Receipt {
 pub(crate) struct Fixture {
     pub(crate) cx: Context,
     pub(crate) out: Sink,
+    pub(crate) soft: SoftState,
 }
 
 impl Fixture {
@@ -68,7 +71,7 @@ impl Fixture {
             wall: (WallTime(1_700_000_000_000), now),
             ledger: Ledger::default(),
         };
-        Self { cx, out: Sink::default() }
+        Self { cx, out: Sink::default(), soft: SoftState::new("".into(), None, 1) }
     }
 
     /// Member 1 of a cluster whose observers report both planes as up.
@@ -200,6 +203,7 @@ impl Fixture {
             cx: &self.cx,
             out: &mut self.out,
             waits,
+            witnesses: &Witnesses::of(&self.soft),
             questions: &Questions::default(),
             steps: &mut steps,
             prechecks: &mut Prechecks::default(),
@@ -214,7 +218,11 @@ impl Fixture {
     /// Ends the verification.
     pub(crate) fn verified(&mut self, converging: Vec<Reason>) {
         let (id, event) = (self.switchover().id, switchover::Event::Verified);
-        Steps::default().conclude(&mut self.out, id, event, converging, Reason::default());
+        Steps::default().conclude(
+            &mut self.out,
+            id,
+            Conclusion { event, converging, note: Reason::default(), verification: None },
+        );
         self.commit();
     }
 

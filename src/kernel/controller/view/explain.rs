@@ -22,7 +22,7 @@ impl View {
     /// `GET /v1/explain/{group}`; nothing for an unknown group.
     pub fn explain(&self, now: Moment, group: &GroupName) -> Option<Explanation> {
         let config = self.cluster.as_ref()?;
-        let status = self.group_status(config, group, now)?;
+        let status = self.group_status(config, group, self.inspector(now).as_ref(), now)?;
         let facts = self.ledger.facts(group, self.evidence(group))?;
         let guards = ledger::guards_of(&self.ledger, group, self.evidence(group))?;
         let last = self.ledger.groups().get(group)?.switchover;

@@ -8,6 +8,7 @@ pub(super) mod members;
 pub(super) mod names;
 pub(super) mod overview;
 pub(super) mod published;
+mod readiness;
 pub(super) mod show;
 pub(super) mod status;
 pub(super) mod upgrade;

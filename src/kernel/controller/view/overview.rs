@@ -8,6 +8,7 @@ use super::status::{MemberStatus, PlaneStatus, SwitchoverRecord};
 use super::waiting::{AlarmStatus, AskStatus};
 use crate::kernel::controller::compare::shown::ComparisonSummary;
 use crate::kernel::controller::drill::next::NextDrill;
+use crate::kernel::controller::paths::readiness::ReadinessSummary;
 use crate::kernel::domain::{
     DrillId, Epoch, GatewayName, GroupName, MemberName, PlaneName, ServiceName, ShiftId, SortedMap,
     WallTime,
@@ -72,6 +73,9 @@ pub struct Counts {
     pub unhealthy: usize,
     /// Other groups that are not healthy on their standby plane.
     pub without_standby: usize,
+    /// Groups that are healthy on both planes, and could not fail over because of a fault.
+    #[serde(default)]
+    pub not_ready: usize,
     /// Groups for which the comparison of the planes has found something unusual.
     #[serde(default)]
     pub unusual: usize,
@@ -146,6 +150,9 @@ pub struct GroupRow {
     pub drill_overdue: bool,
     /// The next scheduled drill.
     pub next_drill: Option<NextDrill>,
+    /// Whether it could fail over now.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub readiness: Option<ReadinessSummary>,
     /// Its health on each plane.
     pub health: SortedMap<PlaneName, PlaneHealth>,
     /// How its planes compare, if that is unusual.

@@ -5,21 +5,21 @@ use std::sync::Arc;
 use biplane_wire::{Decode, Encode};
 
 use crate::kernel::controller::compare::learned::Learned;
+use crate::kernel::controller::gateway::registry::GatewaysShown;
 use crate::kernel::controller::lease::heard::HoldersHeard;
+use crate::kernel::controller::paths::registry::PathReports;
+use crate::kernel::controller::paths::wiring::Wiring;
 use crate::kernel::controller::shift::shown::SoFar;
 use crate::kernel::controller::versions::UpgradeShown;
 use crate::kernel::domain::{
-    Endpoint, Epoch, GatewayName, GroupName, MemberId, Moment, PlaneName, Route, ServiceName,
-    ShiftId, SortedMap, SortedSet, SwitchoverId, WallTime,
+    Endpoint, Epoch, GroupName, MemberId, Moment, PlaneName, Route, ServiceName, ShiftId,
+    SortedMap, SortedSet, SwitchoverId, WallTime,
 };
 use crate::kernel::health::{Prober, Seen};
 use crate::kernel::lease::LeaseEntry;
 use crate::kernel::ledger::{Cluster, Ledger, OnSwitch, ProxyProtocol};
 use crate::kernel::schema::JsonSchema;
 use crate::kernel::zone::Zone;
-
-/// Gateways: which epoch of each group each follows, and when it said so.
-pub type GatewaysShown = SortedMap<GatewayName, (SortedMap<GroupName, Epoch>, Moment)>;
 
 /// The published state of one node.
 #[derive(Clone, Debug)]
@@ -57,6 +57,10 @@ pub struct View {
     pub ledger: Arc<Ledger>,
     /// The gateways heard of: which epoch of each group they follow, and when they said so.
     pub gateways: Arc<GatewaysShown>,
+    /// What gateways, drivers and controllers have reported about the paths of users.
+    pub paths: Arc<PathReports>,
+    /// The routes and addresses of each group.
+    pub wiring: Arc<Wiring>,
     /// When agents and gateways that hold leases were heard last, by any member.
     pub holders: Arc<HoldersHeard>,
     /// Only in the answer to a read.

@@ -13,6 +13,7 @@ use crate::kernel::controller::drill::next::next_drill;
 use crate::kernel::controller::lease::heard::Listener;
 use crate::kernel::controller::member::health::{CardWarnings, card_warnings, days_left};
 use crate::kernel::controller::member::participation::{BEHIND, SLOW_DISK};
+use crate::kernel::controller::paths::readiness::Inspector;
 use crate::kernel::domain::{
     GroupName, HealthState, MemberId, MemberName, Moment, PlaneName, QuestionId, Reason, Reasons,
     ServiceName, SortedMap, reasons, whole_ms,
@@ -33,10 +34,11 @@ impl View {
     pub fn status(&self, now: Moment) -> Status {
         let mut status = Status { gateways: self.gateway_statuses(now), ..self.summary(now) };
         let Some(config) = &self.cluster else { return status };
+        let inspector = self.inspector(now);
         status.groups = config
             .groups
             .keys()
-            .filter_map(|group| self.group_status(config, group, now))
+            .filter_map(|group| self.group_status(config, group, inspector.as_ref(), now))
             .collect();
         status.warnings.extend(unseen(&status.groups));
         status.warnings.extend(self.stuck());
@@ -251,6 +253,7 @@ impl View {
         &self,
         config: &Cluster,
         name: &GroupName,
+        inspector: Option<&Inspector<'_>>,
         now: Moment,
     ) -> Option<GroupStatus> {
         let listener = Listener { heard: &self.holders, since: self.started, now };
@@ -287,6 +290,7 @@ impl View {
             lease: listener.lease_status(&self.ledger, config, name),
             lag: ledger::known_lag(&self.ledger, name).map(LagStatus::from),
             comparison: self.comparison_summary(name),
+            readiness: inspector.map(|it| it.summary(name)),
             services,
         })
     }

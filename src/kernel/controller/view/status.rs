@@ -5,10 +5,11 @@ use biplane_wire::{Decode, Encode};
 use super::leases::{FencingRecord, LeaseStatus};
 use crate::kernel::controller::compare::shown::{Advice, ComparisonSummary, GroupComparison};
 use crate::kernel::controller::drill::next::NextDrill;
+use crate::kernel::controller::paths::readiness::ReadinessSummary;
 use crate::kernel::domain::{
     AskId, CheckName, DrillId, Epoch, EvacuationId, GatewayName, GroupName, HealthState,
     LedgerTime, MemberId, MemberName, PlaneName, Reasons, ServiceName, ShiftId, SiteName,
-    SortedMap, WallTime,
+    SortedMap, Verification, WallTime,
 };
 use crate::kernel::health::Seen;
 use crate::kernel::ledger::{GoesHome, Mode, RestrictionAuthor};
@@ -164,6 +165,9 @@ pub struct GroupStatus {
     /// How its planes compare; absent if the group is excluded from the comparison.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub comparison: Option<ComparisonSummary>,
+    /// Whether it could fail over now.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub readiness: Option<ReadinessSummary>,
     /// Its services.
     pub services: Vec<ServiceStatus>,
     /// The structured form of the text fields.
@@ -342,6 +346,9 @@ pub struct ImpactRecord {
     /// Whether it could help the users, by what was known when it began; absent in records of rulesets below 3.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub advice: Option<Advice>,
+    /// Whether users reached the new plane; absent until that is judged, and in records of rulesets below 12.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub verification: Option<Verification>,
 }
 
 /// What came of a program of a switchover.
@@ -371,7 +378,7 @@ pub struct HookRecord {
 /// One step of a switchover.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
 pub struct StepRecord {
-    /// `detected`, `decided`, `routed`, `verified`, …
+    /// `detected`, `decided`, `routed`, … A switchover that is done ends with `verified`, `unverified`, `broken` or `accepted`.
     pub step: String,
     /// Ledger time.
     pub at: LedgerTime,

@@ -9,7 +9,7 @@ use super::kind::AlarmKind;
 use super::state::{Alarm, Condition};
 use crate::kernel::domain::{
     Field, GroupName, HealthState, PlaneName, Reason, ServiceName, SortedMap, SortedSet,
-    SwitchoverId, reasons,
+    SwitchoverId, VerificationResult, reasons,
 };
 use crate::kernel::ledger::outage::times::seen_within_ms;
 use crate::kernel::ledger::state::{Entry, Ledger};
@@ -155,10 +155,15 @@ fn ended(ledger: &Ledger, alarm: &Alarm, group: &GroupName) -> Option<Reason> {
     let Switchover { id, from, to, outcome, by, .. } = &**switchover;
     let what = if by == FAILBACK { reasons::failback() } else { reasons::failover() };
     match switchover.state {
-        State::Done => {
-            let outage_ms = out_for(ledger, switchover);
-            Some(reasons::failover_done(&group, &from, &to, &outage_ms))
-        }
+        State::Done => Some(match switchover.impact.verification.as_deref() {
+            Some(found) if found.is_broken() => {
+                reasons::failover_done_broken(&group, &from, &to, &found.broken)
+            }
+            Some(found) if found.result == VerificationResult::Unverified => {
+                reasons::failover_done_unverified(&group, &from, &to, &found.unproven)
+            }
+            _ => reasons::failover_done(&group, &from, &to, &out_for(ledger, switchover)),
+        }),
         State::Undone => Some(reasons::failover_undone(&what, &group, &to, &from, &outcome)),
         State::Stuck => Some(reasons::failover_stuck(&what, &group, &from, &to, &outcome, &id)),
         State::Overtaken => Some(reasons::failover_overtaken(&what, &group, &to, &outcome)),
@@ -168,9 +173,8 @@ fn ended(ledger: &Ledger, alarm: &Alarm, group: &GroupName) -> Option<Reason> {
 
 /// How long users were without service, at the most: from before it was seen until their new plane was verified.
 fn out_for(ledger: &Ledger, switchover: &Switchover) -> Option<u64> {
-    let steps = &switchover.steps;
-    let detected = steps.iter().find(|step| step.step == "detected")?;
-    let end = steps.iter().find(|step| matches!(&*step.step, "verified" | "accepted"))?;
+    let detected = switchover.steps.iter().find(|step| step.step == "detected")?;
+    let end = switchover.done_step()?;
     let before = seen_within_ms(ledger, &switchover.group).unwrap_or_default();
     Some(before.saturating_add(end.at.0.saturating_sub(detected.at.0)))
 }
@@ -189,12 +193,17 @@ fn all_ended(ledger: &Ledger, alarm: &Alarm) -> Option<Reason> {
         return None;
     }
     let (mut moved, mut stuck, mut others) = (SortedSet::new(), Vec::new(), Vec::new());
-    let mut longest = None;
+    let (mut longest, mut unverified, mut broken) = (None, Vec::new(), Vec::new());
     for switchover in switchovers_since(ledger, alarm).filter(own) {
         let group = &switchover.group;
         match switchover.state {
             State::Done => {
                 moved.insert(group);
+                match switchover.impact.verification.as_ref().map(|it| it.result) {
+                    Some(VerificationResult::Unverified) => unverified.push(group),
+                    Some(VerificationResult::Broken) => broken.push(group),
+                    Some(VerificationResult::Verified) | None => {}
+                }
                 longest = longest.max(out_for(ledger, switchover));
             }
             State::Stuck => stuck.push(group),
@@ -205,7 +214,20 @@ fn all_ended(ledger: &Ledger, alarm: &Alarm) -> Option<Reason> {
     let stuck = (!stuck.is_empty()).then(|| reasons::failovers_stuck(&stuck.len(), &few(&stuck)));
     let unfinished =
         (!others.is_empty()).then(|| reasons::failovers_unfinished(&others.len(), &few(&others)));
-    Some(reasons::failovers_done(&moved.len(), &way, &longest, &stuck, &unfinished))
+    if unverified.is_empty() && broken.is_empty() {
+        return Some(reasons::failovers_done(&moved.len(), &way, &longest, &stuck, &unfinished));
+    }
+    let verified = moved.len().saturating_sub(unverified.len() + broken.len());
+    let [unverified, broken] = [unverified, broken].map(|it| (!it.is_empty()).then(|| few(&it)));
+    Some(reasons::failovers_not_verified(
+        &moved.len(),
+        &way,
+        &verified,
+        &unverified,
+        &broken,
+        &stuck,
+        &unfinished,
+    ))
 }
 
 #[cfg(test)]

@@ -3,7 +3,7 @@
 use biplane_wire::{Decode, Encode};
 
 use crate::kernel::domain::named;
-use crate::kernel::ledger::{INSIGHT_SINCE, RESTORE_SINCE, WATCHED_SINCE};
+use crate::kernel::ledger::{EVIDENCE_SINCE, INSIGHT_SINCE, RESTORE_SINCE, WATCHED_SINCE};
 use crate::kernel::schema::JsonSchema;
 
 named! {
@@ -66,6 +66,10 @@ named! {
         Upgrade = "upgrade",
         /// One plane responds more slowly or fails more often than usual, compared with the other.
         Comparison = "comparison",
+        /// A group could not fail over now.
+        NotReady = "not-ready",
+        /// A gateway, a driver's target or a DNS address does not lead users to the active plane, although that is healthy.
+        PathBroken = "path-broken",
         /// More of a kind stands against the cluster than alarms of it are kept.
         More = "more",
     }
@@ -89,12 +93,21 @@ impl AlarmKind {
                 | Self::Restore
                 | Self::Upgrade
                 | Self::Comparison
+                | Self::NotReady
         )
     }
 
     /// Whether its text is kept true while it stands: how many there are, or who is concerned, may change.
     pub const fn is_reworded(self) -> bool {
-        matches!(self, Self::More | Self::Check | Self::DnsBehind | Self::Backup)
+        matches!(
+            self,
+            Self::More
+                | Self::Check
+                | Self::DnsBehind
+                | Self::Backup
+                | Self::NotReady
+                | Self::PathBroken
+        )
     }
 
     /// The lowest ruleset whose members can read it in the log.
@@ -103,6 +116,7 @@ impl AlarmKind {
             Self::Failover | Self::Check | Self::DnsBehind | Self::Ahead => WATCHED_SINCE,
             Self::Backup | Self::Restore | Self::OldController | Self::Upgrade => RESTORE_SINCE,
             Self::Comparison => INSIGHT_SINCE,
+            Self::NotReady | Self::PathBroken => EVIDENCE_SINCE,
             Self::Ask
             | Self::Held
             | Self::Budget

@@ -87,6 +87,7 @@ pub(super) fn begin_drill(
         cut_short: None,
         trouble: None,
         took_ms: None,
+        verification: None,
         verdict: None,
         why: Reason::default(),
         reasons: Reasons::default(),
@@ -159,6 +160,10 @@ pub(crate) fn end_drill(
         drill.ended = Some(stamp);
         drill.until = None;
         drill.verdict = Some(verdict);
+        if verdict == Verdict::Failed {
+            // What went wrong during the stay outweighs what the paths showed on arrival.
+            drill.verification.take_if(|it| !it.is_broken());
+        }
         drill.why.clone_from(&why);
     });
     Arc::make_mut(&mut ledger.drills.drills).live.retain(|_, live| *live != id);
@@ -169,7 +174,12 @@ pub(crate) fn end_drill(
         *state.drilled = Some(stamp.wall);
     }
     let group = Some(drill.group.clone());
-    ledger.emit(entry, EventKind::Drill, group, reasons::ended_with_verdict(&id, &verdict, &why));
+    let text = if verdict == Verdict::Succeeded && drill.is_unverified() {
+        reasons::drill_ended_unverified(&id, &why)
+    } else {
+        reasons::ended_with_verdict(&id, &verdict, &why)
+    };
+    ledger.emit(entry, EventKind::Drill, group, text);
     ledger.drills.forget_old(id);
 }
 
@@ -294,8 +304,16 @@ fn take_next(ledger: &mut Ledger, entry: &mut Entry, drill: &Drill, next: Next) 
     let later = now + drill::limits::HOME_PAUSE;
     match next {
         Next::Arrived(at, skipped) => {
+            let away = drill.away.and_then(|away| ledger.switchovers().get(&away));
+            let verification = away.and_then(|away| away.impact.verification.as_deref().cloned());
             ledger.drills.advance(id, Event::Arrive);
             ledger.drills.change(id, |drill| {
+                if let Some(found) = verification.as_ref().filter(|it| it.is_broken()) {
+                    drill
+                        .trouble
+                        .get_or_insert_with(|| reasons::route_broken(&drill.to, &found.broken));
+                }
+                drill.verification = verification;
                 drill.took_ms = Some(at.0.saturating_sub(drill.began.at.0));
                 let ends = drill.cut_short.is_some()
                     || drill.trouble.is_some()

@@ -168,6 +168,10 @@ fn next_of_leaving(drill: &Drill, group: &GroupState, away: &Arc<Switchover>) ->
 fn next_of_returning(drill: &Drill, back: &Switchover) -> Option<Next> {
     let changed = |step: &str| matches!(step, "fencing" | "routed");
     match back.state {
+        switchover::State::Done if back.is_broken() && drill.trouble.is_none() => Some(Next::End(
+            Verdict::Failed,
+            reasons::drill_return_ended(&back.state, &back.outcome),
+        )),
         switchover::State::Done => {
             let (verdict, why) = drill.judged();
             Some(Next::End(verdict, why))
@@ -186,7 +190,9 @@ fn next_of_returning(drill: &Drill, back: &Switchover) -> Option<Next> {
 
 /// When users were seen to follow a switchover that is done.
 fn verified_at(switchover: &Switchover) -> LedgerTime {
-    let seen = |step: &str| matches!(step, "verified" | "accepted");
-    let step = switchover.steps.iter().rev().find(|step| seen(&step.step));
-    step.or_else(|| switchover.steps.last()).map(|step| step.at).unwrap_or_default()
+    switchover
+        .done_step()
+        .or_else(|| switchover.steps.last())
+        .map(|step| step.at)
+        .unwrap_or_default()
 }

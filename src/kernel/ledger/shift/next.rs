@@ -1,6 +1,6 @@
 //! What comes next of a shift, from what the ledger knows: read-only, the same on every node.
 
-use crate::kernel::domain::{Reason, Verdict, reasons};
+use crate::kernel::domain::{Reason, Verdict, VerificationResult, reasons};
 use crate::kernel::ledger::facts::is_out;
 use crate::kernel::ledger::{Evidence, Ledger, MONTHS_SINCE};
 use crate::kernel::shift::{Shift, State};
@@ -62,7 +62,15 @@ fn next_of_switched(ledger: &Ledger, shift: &Shift, last: &Switchover) -> Option
     let own = shift.switchover == Some(last.id);
     let there = ledger.routes().get(&shift.group).is_some_and(|route| route.plane == shift.to);
     if own && last.state == switchover::State::Done && there {
-        return Some(Next::End(Verdict::Succeeded, reasons::shift_complete(&shift.to)));
+        return Some(match last.impact.verification.as_ref().map(|it| it.result) {
+            None | Some(VerificationResult::Verified) => {
+                Next::End(Verdict::Succeeded, reasons::shift_complete(&shift.to))
+            }
+            Some(VerificationResult::Unverified) => {
+                Next::End(Verdict::Succeeded, last.outcome.clone())
+            }
+            Some(VerificationResult::Broken) => Next::End(Verdict::Failed, last.outcome.clone()),
+        });
     }
     let Switchover { id, kind, state, outcome, .. } = last;
 

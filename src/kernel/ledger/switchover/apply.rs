@@ -11,7 +11,8 @@ use super::kept::SwitchoverKey;
 use super::passed_over::passed_over_by;
 use super::step::Step;
 use crate::kernel::domain::{
-    Epoch, GroupName, PlaneName, QuestionId, Reason, Route, SortedMap, SwitchoverId, reasons,
+    Epoch, GroupName, PlaneName, QuestionId, Reason, Route, SortedMap, SwitchoverId, Verification,
+    reasons,
 };
 use crate::kernel::ledger::approval::apply::{ask_is_moot, end_proposals};
 use crate::kernel::ledger::drill::status::{drill_leaves_healthy, of_drill};
@@ -22,7 +23,7 @@ use crate::kernel::ledger::outage::months::{begin_outage, detection_times, end_o
 use crate::kernel::ledger::question::verdicts::{Evidence, ballots_about};
 use crate::kernel::ledger::state::{Entry, Ledger};
 use crate::kernel::ledger::{
-    Applied, EventKind, GUARDS_SINCE, LEASES_SINCE, RefusalReason, Refused,
+    Applied, EVIDENCE_SINCE, EventKind, GUARDS_SINCE, LEASES_SINCE, RefusalReason, Refused,
 };
 use crate::kernel::mutants::{self, Mutant};
 use crate::kernel::switchover::{Event, Handover, Impact, Kind, State, Switchover};
@@ -184,7 +185,7 @@ pub(super) fn take_step(
     ledger: &mut Ledger,
     entry: &mut Entry,
     id: SwitchoverId,
-    Step { event, question, proof }: Step,
+    Step { event, question, proof, verification }: Step,
 ) -> Result<(), RefusalReason> {
     let switchover =
         ledger.switchovers().get(&id).cloned().ok_or(RefusalReason::NoSuchSwitchover(id))?;
@@ -249,8 +250,33 @@ pub(super) fn take_step(
         | Event::UndoRouted
         | Event::Overtake => {}
     }
+    note_verification(ledger, id, event, verification);
     record_step(ledger, &switchover, event, entry.term);
     Ok(())
+}
+
+/// Keeps what the paths showed. A retry drops it, because the paths are asked again.
+fn note_verification(
+    ledger: &mut Ledger,
+    id: SwitchoverId,
+    event: Event,
+    found: Option<Arc<Verification>>,
+) {
+    if ledger.ruleset() < EVIDENCE_SINCE {
+        return;
+    }
+    match event {
+        Event::Verified | Event::Undo | Event::Strand if found.is_some() => {
+            ledger.switchovers.change(id, |s| s.impact.verification = found);
+        }
+        Event::RetryVerifying => ledger.switchovers.change(id, |s| s.impact.verification = None),
+        Event::Accept => ledger.switchovers.change(id, |s| {
+            let unproven = vec![reasons::verification_skipped()];
+            s.impact.verification =
+                Some(Arc::new(Verification { unproven, ..Verification::default() }));
+        }),
+        _ => {}
+    }
 }
 
 /// A switchover took a step that its table allows.

@@ -16,7 +16,7 @@ impl Cluster {
         let Some(door) = &route.front_door else { return Vec::new() };
         let at_door = |kind, timeout| ProbeTarget { endpoint: door.clone(), kind, timeout };
         if let Some(DoorCheck { kind, timeout }) = route.door_check.as_deref() {
-            return vec![at_door(kind.clone(), *timeout)];
+            return vec![at_door(kind.for_plane(to), *timeout)];
         }
         let behind = self.checks_behind(route, to);
         if behind.is_empty() {

@@ -1,21 +1,24 @@
 //! One step of a switchover, at apply.
 
-use crate::kernel::domain::QuestionId;
+use std::sync::Arc;
+
+use crate::kernel::domain::{QuestionId, Verification};
 use crate::kernel::ledger::{FenceProof, RefusalReason};
 use crate::kernel::switchover::{Event, State, Switchover};
 
 /// A step of a switchover, and what it rests on.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Debug)]
 pub(crate) struct Step {
     pub(crate) event: Event,
     pub(crate) question: Option<QuestionId>,
     pub(crate) proof: Option<FenceProof>,
+    pub(crate) verification: Option<Arc<Verification>>,
 }
 
 impl Step {
     /// One that rests on nothing.
     pub(crate) const fn without_proof(event: Event) -> Self {
-        Self { event, question: None, proof: None }
+        Self { event, question: None, proof: None, verification: None }
     }
 }
 

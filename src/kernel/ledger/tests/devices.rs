@@ -81,7 +81,15 @@ fn step_forced(
     proof: Option<FenceProof>,
 ) -> Vec<Applied> {
     let (switchover, question, converging, note) = (id, None, Vec::new(), Reason::default());
-    book.log(vec![Command::Advance { switchover, event, question, proof, converging, note }])
+    book.log(vec![Command::Advance {
+        switchover,
+        event,
+        question,
+        proof,
+        converging,
+        note,
+        verification: None,
+    }])
 }
 
 fn approve_by(book: &mut Book, by: &str, ask: AskId) -> Outcome {

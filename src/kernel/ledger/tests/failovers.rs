@@ -141,6 +141,7 @@ fn one_that_is_stuck_says_so_and_what_to_do() {
         proof,
         converging,
         note: note.into(),
+        verification: None,
     }]);
     let (_, text) = notices(&book).pop().expect("it has ended");
     assert!(text.contains("is stuck, and a person has to act: no gateway follows"), "{text}");

@@ -60,6 +60,7 @@ fn story() -> Vec<(&'static str, Command)> {
                 proof: None,
                 converging: vec!["gateway edge-1".into()],
                 note: "a note".into(),
+                verification: None,
             },
         ),
         (
@@ -155,7 +156,15 @@ fn story_4(mut each: impl FnMut(&str, Vec<u8>)) -> Book {
     };
     let advance = |event, proof| {
         let (converging, note) = (Vec::new(), Reason::default());
-        Command::Advance { switchover, event, question: None, proof, converging, note }
+        Command::Advance {
+            switchover,
+            event,
+            question: None,
+            proof,
+            converging,
+            note,
+            verification: None,
+        }
     };
     let fence = take(&mut book, "advance-fence", advance(Event::Fence, None));
     let (hook, text) = (Hook::Replication, "14s".to_owned());

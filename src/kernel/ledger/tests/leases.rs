@@ -121,6 +121,7 @@ impl Book {
             proof,
             converging: Vec::new(),
             note: Reason::default(),
+            verification: None,
         }])
     }
 

@@ -381,7 +381,7 @@ fn report(observer: u64, word: (u64, u64), isolated: bool, said: &str) -> Comman
 
 fn advance(switchover: SwitchoverId, event: Event, question: Option<QuestionId>) -> Command {
     let (proof, converging, note) = (None, Vec::new(), Reason::default());
-    Command::Advance { switchover, event, question, proof, converging, note }
+    Command::Advance { switchover, event, question, proof, converging, note, verification: None }
 }
 
 fn refused(applied: &[Applied]) -> Vec<&RefusalReason> {

@@ -37,6 +37,7 @@ fn story() -> Vec<u8> {
         proof: None,
         converging: vec![reasons::gateway(&"edge-1")],
         note: reasons::verified(&"west"),
+        verification: None,
     });
     let alarm = Condition {
         text: reasons::budget_exhausted(&"shop"),

@@ -78,6 +78,7 @@ fn what_a_leader_wrote_in_vain_is_seen_and_what_was_committed_is_not() {
         proof: None,
         converging: Vec::new(),
         note: Default::default(),
+        verification: None,
     };
     assert_eq!(tried(true, 4, route(), 5), [1, 0]);
     assert_eq!(tried(false, 5, route(), 5), [0, 1]);

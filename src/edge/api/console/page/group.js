@@ -10,6 +10,7 @@ import { switchoverTable } from "./history.js";
 import { live, read } from "./live.js";
 import { askCard, frozenWords } from "./now.js";
 import { bad, condition, good, heading, loaded, planes, prose, section, table, timeline, verdict, when } from "./parts.js";
+import { readinessSection } from "./ready.js";
 import { card, fenceWords, hasEnded } from "./switchover.js";
 
 const GUARDS = {
@@ -97,6 +98,7 @@ export function groupView(name) {
     buttons({ ...switchTo(row, otherPlane(row.plane)), main: !ask }, closed && switchTo(row, row.plane),
       row.frozen == null ? freeze(name) : thaw(name)),
     running.map(card),
+    readinessSection(name),
     loaded(explained, data => details(data, name)),
   ];
 }

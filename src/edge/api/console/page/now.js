@@ -11,6 +11,7 @@ import {
   ago, bad, condition, groupLink, heading, loaded, moving, planes, prose, section, switchoverLink, table, timeline, usersTag, verdict,
   when,
 } from "./parts.js";
+import { isBroken } from "./ready.js";
 import { card, hasEnded, isOutage, needsPerson, title } from "./switchover.js";
 
 function question({ ask, group }) {
@@ -29,31 +30,37 @@ export function headline() {
   const running = switchovers.find(it => !hasEnded(it));
   const sick = groups.find(it => it.unhealthy);
   const exposed = groups.find(it => Object.values(it.health).some(health => health.verdict !== "up"));
+  const cutOff = alarms.find(it => it.kind === "path-broken");
+  const notReady = counts.not_ready && groups.find(it => it.readiness?.ready === false);
   const [last] = switchovers;
   const slow = groups.find(it => it.comparison);
   if (counts.asks) return [counts.asks > 1 ? `${count(counts.asks, "decision")} are waiting for an answer` : question(asks[0]), true];
   if (stuck) return [title(stuck), true];
+  if (cutOff) return [`Not all users of ${cutOff.group} reach its active plane`, true];
   if (counts.unhealthy > 1) return [`${count(counts.unhealthy, "group")} are unhealthy on their active plane`, true];
   if (sick && running?.group !== sick.name) return [condition(sick), true];
   if (running) return [counts.moving > 1 ? `${count(counts.moving, "group")} are moving` : title(running), false];
   if (slow) return [counts.unusual > 1 ? `${count(counts.unusual, "group")} are worse than usual` : unusual(slow), true];
   if (last?.state === "undone") return [title(last), true];
-  if (last && isOutage(last) && last.state === "done") return [title(last), false];
-  if (counts.without_standby > 1) return [`Users are served, but ${count(counts.without_standby, "group")} have no healthy standby`, true];
-  if (exposed) return [`Users are served, but ${exposed.name} has no healthy standby`, true];
-  if (alarms.some(it => !it.acknowledged)) return ["Users are served, but an alarm needs attention", true];
+  if (last && isOutage(last) && last.state === "done") return [title(last), isBroken(last)];
+  if (counts.without_standby > 1) return [`The active planes are healthy, but ${count(counts.without_standby, "group")} have no healthy standby`, true];
+  if (exposed) return [`${exposed.name} is healthy, but has no healthy standby`, true];
+  if (counts.not_ready > 1) return [`${count(counts.not_ready, "group")} could not fail over now`, true];
+  if (notReady) return [`${notReady.name} could not fail over now`, true];
+  if (alarms.some(it => !it.acknowledged)) return ["The active planes are healthy, but an alarm needs attention", true];
   if (counts.groups === 0) return ["The cluster has no groups yet", false];
   return [counts.groups === 1 ? `${groups[0].name} is healthy` : `All ${count(counts.groups, "group")} are healthy`, false];
 }
 
 /** The totals, in one line. */
 export function totals() {
-  const { groups, unhealthy, without_standby: exposed, unusual: slow, frozen, alarms } = live.overview.counts;
+  const { groups, unhealthy, without_standby: exposed, not_ready: notReady, unusual: slow, frozen, alarms } = live.overview.counts;
   const waiting = live.overview.switchovers.filter(needsPerson).length;
   return [
     `${(groups - unhealthy).toLocaleString("en")} of ${count(groups, "group")} healthy`,
     waiting && `${count(waiting, "switchover")} waiting for an operator`,
     exposed && `${exposed.toLocaleString("en")} without a standby`,
+    notReady && `${notReady.toLocaleString("en")} not ready to fail over`,
     slow && `${slow.toLocaleString("en")} worse than usual`,
     frozen && `${frozen.toLocaleString("en")} frozen`,
     alarms && count(alarms, "open alarm"),
@@ -101,7 +108,9 @@ function doing(row) {
   if (row.comparison) return h("b.wrong", `Worse than usual on ${row.comparison.plane ?? "both planes"}`);
   if (frozen != null) return frozenWords(row);
   if (standby) return `Healthy, but it cannot fail over to ${standby[0]}`;
-  return h("span.soft", mode === "observe" ? "Healthy; only observed" : "Healthy");
+  if (mode === "observe") return h("span.soft", "Healthy; only observed");
+  if (row.readiness?.because) return [h("b.wrong", "Not ready to fail over: "), prose(row.readiness.because)];
+  return h("span.soft", row.readiness?.unproven ? "Healthy; ready to fail over, with unproven paths" : "Healthy; ready to fail over");
 }
 
 function groupTable(rows) {

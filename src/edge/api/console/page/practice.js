@@ -5,7 +5,7 @@ import { buttons, field, open, whyNot } from "./confirm.js";
 import { h } from "./dom.js";
 import { clock, day, moment, span, stop } from "./format.js";
 import { live, now, read, redraw } from "./live.js";
-import { ago, bad, good, groupLink, heading, loaded, moving, prose, section, switchoverLink, table } from "./parts.js";
+import { ago, bad, good, groupLink, heading, loaded, marked, moving, prose, section, switchoverLink, table } from "./parts.js";
 
 const KINDS = {
   switch: "Drill: switch and come back",
@@ -22,7 +22,7 @@ function drillCard(listed) {
   const doing = { leaving: `is moving to ${to}`, away: `is on ${to}`, returning: `is returning to ${home}` }[state] ?? "has ended";
   return h("section.card.running", { key: id },
     h("div.head", h("h2", moving(`Drill: ${group} ${doing}`)), h("p.small.soft", `${id}, by ${by}`)),
-    h("p", took != null && `Users were served there after ${span(took)}. `, left != null && `It stays for ${span(drill.stay_ms)} in all. `,
+    h("p", took != null && `${drill.verification?.result === "verified" ? "Every path was verified" : "The route changed, not verified,"} after ${span(took)}. `, left != null && `It stays for ${span(drill.stay_ms)} in all. `,
       waits && ["It waits: ", prose(stop(waits))]),
     buttons(abortDrill(drill)));
 }
@@ -68,7 +68,11 @@ function form(rows) {
     h("div.actions", h("button.main", { type: "submit", disabled: !!why, title: why }, "Show the plan…"), why && h("p.why.small", why)));
 }
 
-const outcome = ({ verdict }) => (!verdict ? moving : verdict === "succeeded" ? good : bad)(verdict ?? "running");
+function outcome({ verdict, verification, reasons }) {
+  const unverified = verification?.result === "unverified" || reasons?.why?.kind === "route_not_verified";
+  if (verdict === "succeeded" && unverified) return marked("wrong", "warn", "not verified");
+  return (!verdict ? moving : verdict === "succeeded" ? good : bad)(verdict ?? "running");
+}
 
 /** Months from the current one. */
 let offset = 0;

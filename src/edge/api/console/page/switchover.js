@@ -9,9 +9,11 @@ import { isCurrent, live, now, read } from "./live.js";
 import {
   ago, bad, eventWords, good, groupLink, heading, isEcho, loaded, moving, prose, section, switchoverLink, table, timeline,
 } from "./parts.js";
+import { arrival, isBroken, isUnverified } from "./ready.js";
 
 export const hasEnded = ({ state }) => ["done", "undone", "overtaken"].includes(state);
 const step = (record, ...names) => record.steps.find(it => names.includes(it.step));
+const doneStep = record => record.state === "done" && step(record, "verified", "unverified", "broken", "accepted");
 /** Whether a plane had really failed. */
 export const isOutage = record => !record.drill && (["automatic", "approved"].includes(record.kind) || !!step(record, "detected"));
 
@@ -22,7 +24,10 @@ export const needsPerson = ({ state, group }) => state === "stuck" || state === 
 export function title(record) {
   const { group, from, to, state } = record;
   if (state === "fencing" && needsPerson(record)) return `${group} cannot start on ${to} yet, and needs an operator`;
-  if (state === "done") return `${group} ${isOutage(record) ? "failed over" : "switched"} from ${from} to ${to}`;
+  if (state === "done" && isBroken(record)) return `${group} was switched to ${to}, but not all users arrived`;
+  if (state === "done") {
+    return `${group} ${isOutage(record) ? "failed over" : "switched"} from ${from} to ${to}${isUnverified(record) ? ", not verified" : ""}`;
+  }
   if (state === "undone") return `${group} did not move to ${to}`;
   if (state === "overtaken") return `The move of ${group} to ${to} was replaced by another`;
   if (state === "undoing") return `${group} is going back to ${from}`;
@@ -34,12 +39,13 @@ export function title(record) {
 export function stages(record) {
   const [outage, first, goals] = [isOutage(record), record.steps[0], live.overview.goals];
   const before = outage ? record.seen_within_ms ?? 0 : 0;
+  const serves = !record.verification || (record.verification.proven > 0 && !isBroken(record));
   return [
     ["Detected", outage && first, goals.detect_ms],
     ["Located", outage && (step(record, "located") ?? step(record, "decided")), goals.locate_ms],
     ["Decided", step(record, "decided")],
     ["Switched", step(record, "routed", "verifying")],
-    ["Recovered", record.state === "done" && step(record, "verified", "accepted"), goals.recover_ms],
+    ["Recovered", serves && doneStep(record), goals.recover_ms],
   ].filter(([, at]) => at).map(([name, at, goal]) => ({ name, wall: at.wall, ms: before + at.at - first.at, goal: outage && goal }));
 }
 
@@ -53,8 +59,8 @@ const WAITS = {
   activating: "Starting the new plane", routing: "Changing the route", verifying: "Verifying", undoing: "Rolling back",
 };
 const STRIP = {
-  detected: "Failure detected", decided: "Decided", fenced: "Old plane stopped", routed: "Users moved", verified: "Verified",
-  accepted: "Not verified", abandoned: "Aborted", undone: "Rolled back",
+  detected: "Failure detected", decided: "Decided", fenced: "Old plane stopped", routed: "Route changed", verified: "Verified",
+  unverified: "Not verified", broken: "Users cut off", accepted: "Not verified", abandoned: "Aborted", undone: "Rolled back",
 };
 
 function strip(record) {
@@ -71,13 +77,14 @@ function strip(record) {
 /** What happened, in sentences that can be read out to a colleague. */
 export function summary(record) {
   const { group, from, to, by, cause, kind, state, outcome, drill, converging, connections_lost: lost, delayed, skipped } = record;
-  const recovered = stages(record).find(it => it.name === "Recovered");
+  const done = doneStep(record);
   const failed = Object.values(record.ballots).flatMap(services => Object.keys(services)
     .filter(service => ["down", "degraded"].includes(services[service][from])));
   const what = [...new Set(failed)].join(", ") || group;
   const unseen = isOutage(record) && record.seen_within_ms
     ? `, which may have begun ${span(record.seen_within_ms)} before it was seen` : "";
-  const within = recovered && `${span(recovered.ms)}${isOutage(record) ? ` of the failure${unseen}` : ""}`;
+  const took = done && (isOutage(record) ? record.seen_within_ms ?? 0 : 0) + done.at - record.steps[0].at;
+  const within = done && `${span(took)}${isOutage(record) ? ` of the failure${unseen}` : ""}`;
   return [
     isOutage(record) && `${what} failed on ${from} at ${moment(record.steps[0].wall)}.`,
     drill ? `This was drill ${drill}: nothing had failed.`
@@ -87,12 +94,11 @@ export function summary(record) {
       : `A ${kind} switchover to ${to} was started by ${by}${cause ? ` (${cause})` : ""}.`,
     record.advice && `By what was known then, ${record.advice.text}.`,
     delayed && `It was held back for ${span(delayed.ms)}: ${stop(delayed.why)}`,
-    within && (kind === "forced" || step(record, "accepted") ? `Users were sent there within ${within}, without all checks.`
-      : converging.length ? `Users were sent there within ${within}.` : `Users were served there within ${within}.`),
+    ...(done ? arrival(record, within) : []),
     state !== "done" && outcome && `${hasEnded(record) ? "Why" : "Now"}: ${stop(outcome)}`,
-    converging.length > 0 && `These had not confirmed the new route yet: ${converging.join(", ")}.`,
+    !record.verification && converging.length > 0 && `These had not confirmed the new route yet: ${converging.join(", ")}.`,
     skipped.length > 0 && `Skipped: ${skipped.join("; ")}.`,
-    lost != null && (lost ? `Gateways lost ${count(lost, "connection")}.` : "Gateways lost no connection."),
+    lost != null && (lost ? `Gateways lost ${count(lost, "connection")}.` : "Gateways refused or cut no connection."),
   ].filter(Boolean);
 }
 
@@ -119,7 +125,7 @@ function progress(record) {
 }
 
 export function card(record) {
-  const mark = needsPerson(record) || record.state === "undone" ? bad : hasEnded(record) ? good : moving;
+  const mark = needsPerson(record) || record.state === "undone" || isBroken(record) ? bad : hasEnded(record) ? good : moving;
   return h("section.card", { key: record.id, class: needsPerson(record) ? "urgent" : !hasEnded(record) && "running" },
     h("div.head", h("h2", mark(title(record))), h("p.small.soft", ago(record.steps.at(-1).wall))),
     progress(record),

@@ -4,13 +4,16 @@ use std::cmp::Reverse;
 
 use crate::kernel::controller::drill::next::next_drill;
 use crate::kernel::controller::lease::heard::Listener;
+use crate::kernel::controller::paths::readiness::Inspector;
 use crate::kernel::controller::view::overview::{
     Counts, GatewayRow, GoalsShown, GroupOrder, GroupPage, GroupRow, OpenAsk, Overview, PlaneHealth,
 };
 use crate::kernel::controller::{AlarmStatus, MemberStatus, SwitchoverRecord, View, limits};
 use crate::kernel::domain::{GroupName, HealthState, Moment, ServiceName, WallTime, whole_ms};
 use crate::kernel::health::Verdict;
-use crate::kernel::ledger::{self, ApprovalRequest, AskState, Cluster, Evidence, GroupState};
+use crate::kernel::ledger::{
+    self, AlarmKind, ApprovalRequest, AskState, Cluster, Evidence, GroupState,
+};
 use crate::kernel::switchover::{State, Switchover};
 
 /// From the worst to the best.
@@ -51,7 +54,7 @@ impl View {
         };
         overview.warnings.extend(self.evacuating().into_iter().chain(self.obstacles(now)));
         overview.warnings.truncate(limits::OVERVIEW_ITEMS);
-        let survey = Survey { view: self, config, now };
+        let survey = Survey { view: self, config, inspector: self.inspector(now), now };
         overview.gateways = survey.gateways(counts);
         overview.asks = survey.asks(counts);
         overview.alarms = survey.alarms(counts);
@@ -65,6 +68,7 @@ impl View {
 struct Survey<'a> {
     view: &'a View,
     config: &'a Cluster,
+    inspector: Option<Inspector<'a>>,
     now: Moment,
 }
 
@@ -138,13 +142,17 @@ impl Survey<'_> {
             counts.groups += 1;
             counts.unhealthy += usize::from(unhealthy);
             counts.without_standby += usize::from(exposed && !unhealthy);
+            let not_ready = !unhealthy && !exposed && self.is_not_ready(name);
+            counts.not_ready += usize::from(not_ready);
             counts.frozen += usize::from(state.frozen.is_some());
             counts.unusual += usize::from(self.view.learned.is_unusual(name));
             if !name.as_str().contains(&search) {
                 continue;
             }
             let rank = match page.order {
-                GroupOrder::Attention => (self.rank(name, state, unhealthy, exposed), 0),
+                GroupOrder::Attention => {
+                    (self.rank(name, state, unhealthy, exposed || not_ready), 0)
+                }
                 GroupOrder::Drill => match next_drill(ledger, name) {
                     Some(next) => (0, next.at.0),
                     None => (1, state.drilled.map_or(0, |at| at.0)),
@@ -157,6 +165,16 @@ impl Survey<'_> {
         let mut heap = std::collections::BinaryHeap::from(ranked);
         let in_order = std::iter::from_fn(|| heap.pop()).skip(page.skip);
         in_order.take(limits::OVERVIEW_GROUPS).filter_map(|Reverse((_, it))| self.row(it)).collect()
+    }
+
+    /// Whether something is wrong that has no other place in the overview. In a large cluster only the alarm tells: the overview
+    /// is made several times a second.
+    fn is_not_ready(&self, name: &GroupName) -> bool {
+        let ledger = &self.view.ledger;
+        if ledger.groups().len() > limits::GROUPS_INSPECTED {
+            return ledger.alarms_kept().about(AlarmKind::NotReady, name.as_str()).is_some();
+        }
+        self.inspector.as_ref().is_some_and(|it| !it.faults(name).is_empty())
     }
 
     /// Whether a group is unhealthy on its active plane, and on its standby plane.
@@ -198,7 +216,7 @@ impl Survey<'_> {
 
     fn row(&self, name: &GroupName) -> Option<GroupRow> {
         let ledger = &self.view.ledger;
-        let group = self.view.group_status(self.config, name, self.now)?;
+        let group = self.view.group_status(self.config, name, self.inspector.as_ref(), self.now)?;
         let planes = self.config.planes.iter().enumerate();
         let health = planes.filter_map(|(at, it)| Some((it.name.clone(), self.health(name, at)?)));
         Some(GroupRow {
@@ -220,6 +238,7 @@ impl Survey<'_> {
             drilled: group.drilled,
             drill_overdue: group.drill_overdue,
             next_drill: group.next_drill,
+            readiness: group.readiness,
             health: health.collect(),
         })
     }

@@ -1,0 +1,122 @@
+//! Readiness and verification as text for a terminal of 80 columns. Pure.
+
+use super::comparison::labelled;
+use crate::cli::render::{printable, wrapped};
+use crate::kernel::controller::{GroupStatus, Readiness, ReadinessCheck, ReadinessResult};
+use crate::kernel::domain::Verification;
+
+/// Most groups that `status` names as not ready.
+const NOT_READY_SHOWN: usize = 5;
+/// Lines of a check begin here, after its result.
+const INDENT: &str = "            ";
+
+/// `biplane ready GROUP`.
+pub(in crate::cli) fn one(readiness: &Readiness) -> String {
+    headline(readiness)
+        + &readiness.checks.iter().map(|it| check(readiness, it)).collect::<String>()
+}
+
+/// `biplane ready`: groups that are not ready come last, where a terminal leaves them in sight.
+pub(in crate::cli) fn all(groups: &[Readiness]) -> String {
+    if let [only] = groups {
+        return one(only);
+    }
+    let (ready, not_ready): (Vec<_>, Vec<_>) = groups.iter().partition(|it| it.ready);
+    let mut text = String::new();
+    for readiness in ready.iter().chain(&not_ready) {
+        text.push_str(&headline(readiness));
+        let doubts = readiness.checks.iter().filter(|it| it.result <= ReadinessResult::Unproven);
+        text.extend(doubts.map(|it| check(readiness, it)));
+    }
+    text + &format!(
+        "{} of {} groups are ready; `biplane ready GROUP` shows every check\n",
+        ready.len(),
+        groups.len()
+    )
+}
+
+fn headline(Readiness { group, active, standby, ready, .. }: &Readiness) -> String {
+    let answer = if *ready { "ready" } else { "NOT READY" };
+    format!("{group}: {answer} to fail over from {active} to {standby}\n")
+}
+
+fn check(
+    readiness: &Readiness,
+    ReadinessCheck { result, text, next, .. }: &ReadinessCheck,
+) -> String {
+    // The indent counts as a word, so that the first line is as short as the others.
+    let paragraph = |text: &str| {
+        let padding = "_".repeat(INDENT.len() - 1);
+        wrapped(&format!("{padding} {}", printable(text)), INDENT).split_off(INDENT.len())
+    };
+    let mut lines = format!("  {result:<10}{}", paragraph(text));
+    if !next.is_empty() {
+        let next = next
+            .replace("GROUP", readiness.group.as_str())
+            .replace("PLANE", readiness.standby.as_str());
+        lines.push_str(&format!("{INDENT}{}", paragraph(&format!("next: {next}"))));
+    }
+    lines
+}
+
+/// The lines of `status`. Empty if the controller is too old to say.
+pub(super) fn totals(groups: &[GroupStatus]) -> String {
+    let known = || groups.iter().filter_map(|group| Some((&group.name, group.readiness.as_ref()?)));
+    let (all, ready) = (known().count(), known().filter(|(_, it)| it.ready).count());
+    if all == 0 {
+        return String::new();
+    }
+    let unproven = known().filter(|(_, it)| it.ready && it.unproven > 0).count();
+    let doubts =
+        if unproven > 0 { format!(", {unproven} with unproven paths") } else { String::new() };
+    let more = if ready < all || unproven > 0 { " (`biplane ready`)" } else { "" };
+    let mut text = format!("ready to fail over: {ready} of {all} groups{doubts}{more}\n");
+    let faults = known().filter_map(|(name, it)| Some(format!("{name}: {}", it.because.as_ref()?)));
+    text.extend(faults.take(NOT_READY_SHOWN).map(|fault| labelled("not ready", &fault)));
+    text
+}
+
+/// The paths of a switchover that showed nothing.
+pub(in crate::cli) fn unproven(verification: &Verification) -> String {
+    verification.unproven.iter().map(|it| labelled("unproven", &it.to_string())).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn readiness(group: &str, result: &str) -> Readiness {
+        let text = "gateway edge-1 cannot reach west at 192.0.2.20:8008: connection refused\u{1b}[2J, again and again";
+        serde_json::from_value(serde_json::json!({
+            "group": group, "active": "east", "standby": "west", "ready": result != "no",
+            "checks": [{ "topic": "gateway", "result": result, "text": text, "next": "run `biplane explain GROUP`" }],
+        }))
+        .unwrap()
+    }
+
+    #[test]
+    fn a_check_fits_80_columns_and_its_advice_names_the_group() {
+        let text = one(&readiness("shop", "no"));
+        assert!(
+            text.starts_with(
+                "shop: NOT READY to fail over from east to west\n  no        gateway edge-1"
+            ),
+            "{text}"
+        );
+        assert!(
+            text.contains("next: run `biplane explain shop`") && !text.contains('\u{1b}'),
+            "{text}"
+        );
+        assert!(text.lines().all(|line| line.chars().count() < 80), "{text}");
+    }
+
+    #[test]
+    fn the_list_hides_checks_that_pass_and_ends_with_groups_that_are_not_ready() {
+        let text = all(&[readiness("api", "no"), readiness("shop", "ok")]);
+        assert!(
+            text.starts_with("shop: ready to fail over from east to west\napi: NOT READY"),
+            "{text}"
+        );
+        assert!(text.contains("1 of 2 groups are ready"), "{text}");
+    }
+}

@@ -1,0 +1,42 @@
+// Whether a group could fail over now, and what the paths of a switchover showed.
+
+import { h } from "./dom.js";
+import { stop } from "./format.js";
+import { read } from "./live.js";
+import { bad, good, loaded, marked, prose, section } from "./parts.js";
+
+const RESULTS = {
+  no: () => bad("no"),
+  unproven: () => marked("wrong", "warn", "unproven"),
+  note: () => marked("soft", "unknown", "note"),
+  ok: () => good("ok"),
+};
+
+/** The answer for one group, with every check. */
+export function readinessSection(name) {
+  return section("Could it fail over now?", loaded(read(`/v1/readiness/${name}`, { every: 3000 }), ({ ready, standby, checks }) => {
+    const advice = next => next.replace("GROUP", name).replace("PLANE", standby);
+    return [
+      h("p", h("b", ready ? good(`Yes, ${name} is ready to fail over to ${standby}.`) : bad(`No, ${name} could not fail over to ${standby}.`))),
+      h("dl.pairs.readiness", checks.map(({ result, text, next }) => [
+        h("dt", (RESULTS[result] ?? RESULTS.note)()),
+        h("dd", prose(stop(text)), next && h("span.small.soft.sample", "Next: ", prose(stop(advice(next))))),
+      ])),
+    ];
+  }));
+}
+
+export const isBroken = ({ verification }) => verification?.result === "broken";
+export const isUnverified = ({ verification }) => verification?.result === "unverified";
+
+/** What is known about the users of a switchover that is done. `within` says how long it took. */
+export function arrival({ to, verification: found }, within) {
+  if (!found) return [`The route pointed there within ${within}. This record has no evidence about users.`];
+  const { result, proven, users_served: served, broken = [], unproven = [] } = found;
+  return [
+    result === "verified" && `Every path to ${to} was verified within ${within}${served ? ", and gateways counted users there" : ""}.`,
+    result === "unverified" && (proven ? `The paths that could be checked led to ${to} within ${within}.` : `The route changed within ${within}.`),
+    broken.length > 0 && `Not all users reached ${to}: ${broken.join("; ")}.`,
+    unproven.length > 0 && `Not verified: ${unproven.join("; ")}.`,
+  ];
+}

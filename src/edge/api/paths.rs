@@ -1,0 +1,49 @@
+//! Readiness, and the reports of gateways and drivers about their paths to the planes.
+
+use std::sync::Arc;
+
+use axum::extract::State;
+use axum::http::StatusCode;
+use axum::response::Response;
+
+use super::ApiState;
+use super::command::{rendered, reports_for_itself, taken};
+use super::extract::{Named, Payload};
+use super::limits::REPORT_BYTES;
+use super::problem::{Problem, ProblemKind};
+use super::read::{Seen, no_such_group};
+use crate::kernel::controller::CarrierReport;
+use crate::kernel::domain::GroupName;
+
+/// `GET /v1/readiness`.
+pub(super) async fn all(seen: Seen) -> Result<Response, Problem> {
+    let view = Arc::clone(seen.view());
+    seen.answer(move |_, now| Ok(view.readiness(now))).await
+}
+
+/// `GET /v1/readiness/{name}`.
+pub(super) async fn one(Named(name): Named, seen: Seen) -> Result<Response, Problem> {
+    let view = Arc::clone(seen.view());
+    seen.answer(move |_, now| {
+        let readiness = GroupName::new(&name).ok().and_then(|it| view.group_readiness(now, &it));
+        readiness.ok_or_else(|| no_such_group(&name, view.cluster.as_deref()))
+    })
+    .await
+}
+
+/// `PUT /v1/gateways/{name}/paths`.
+pub(super) async fn report(
+    State(state): State<Arc<ApiState>>,
+    Named(name): Named,
+    payload: Payload,
+) -> Result<Response, Problem> {
+    let report: CarrierReport = payload.json(REPORT_BYTES).await?;
+    reports_for_itself(&name, &report.gateway)?;
+    let view = state.backend.view().borrow().clone();
+    let checks = view.and_then(|view| view.carrier_checks(&report)).ok_or_else(|| {
+        let why = "this node has no configuration yet: it has just started";
+        Problem::new(ProblemKind::Unavailable, why, "ask another node, or try again")
+    })?;
+    taken(state.backend.paths(report))?;
+    rendered(StatusCode::OK, &checks)
+}

@@ -1,0 +1,52 @@
+//! Finds out whether this node could notify a receiver, without sending it a message.
+
+use std::os::unix::fs::PermissionsExt as _;
+
+use super::webhook::{self, Address};
+use super::{Notifier, limits, short};
+use crate::edge::probe::knock;
+use crate::kernel::controller::PathResult;
+use crate::kernel::domain::{Endpoint, NotifyName};
+use crate::kernel::ledger::{Notify, NotifyKind};
+
+impl Notifier {
+    /// Checks that this node has the receiver's secret, token or program, and can connect to it. Only a message shows whether the
+    /// receiver accepts them.
+    ///
+    /// # Errors
+    /// What is missing, in words.
+    pub async fn preflight(&self, target: &NotifyName, settings: &Notify) -> Result<(), String> {
+        let local = self.local.get(target).unwrap_or(&self.others);
+        let NotifyKind::Webhook { url } = &settings.kind else {
+            let path = &local.program_for(target)?[0];
+            let file = tokio::fs::metadata(path)
+                .await
+                .map_err(|error| short(format_args!("`{path}`: {error}")))?;
+            let runs = file.is_file() && file.permissions().mode() & 0o111 != 0;
+            return if runs {
+                Ok(())
+            } else {
+                Err(short(format_args!("`{path}` is not executable")))
+            };
+        };
+        let url = local.url_for(target, settings, url)?;
+        // The error would repeat the address, which may hold the token.
+        let address = Address::parse(&url)
+            .map_err(|_| "its address is no URL with this node's token".to_owned())?;
+        if address.tls {
+            let handshake = tokio::time::timeout(
+                settings.timeout,
+                webhook::connect(&address, local.tls.clone(), &self.names),
+            );
+            let late = || Err(format!("no TLS handshake with {} in time", address.host_field()));
+            return handshake.await.unwrap_or_else(|_| late()).map(drop).map_err(short);
+        }
+        let endpoint = Endpoint { host: address.host.clone(), port: address.port };
+        let why = match knock(&self.names, &endpoint, limits::CONNECT).await {
+            Ok(_) | Err(PathResult::Skipped(_)) => return Ok(()),
+            Err(PathResult::Unreachable(why)) => why,
+            Err(_) => "connection refused".to_owned(),
+        };
+        Err(short(format_args!("no connection to {}: {why}", address.host_field())))
+    }
+}

@@ -1,0 +1,68 @@
+//! The alarms `not-ready` and `path-broken`.
+
+use biplane_wire::{Decode, Encode};
+
+use super::readiness::Inspector;
+use super::survey::texts;
+use crate::kernel::controller::alarm::conditions::Conditions;
+use crate::kernel::controller::limits;
+use crate::kernel::domain::{GroupName, Reason, SortedMap, SortedSet, reasons};
+use crate::kernel::ledger::AlarmKind;
+
+const KINDS: [AlarmKind; 2] = [AlarmKind::NotReady, AlarmKind::PathBroken];
+
+/// The leader's findings. It inspects a few groups in each look, so that ten thousand delay no decision.
+#[derive(Clone, Debug, Default, Encode, Decode)]
+pub(crate) struct PathAlarms {
+    /// The last group that was inspected in turn.
+    cursor: Option<GroupName>,
+    not_ready: SortedMap<GroupName, Reason>,
+    broken: SortedMap<GroupName, Reason>,
+}
+
+impl PathAlarms {
+    /// Inspects the next groups, and those with an open alarm: a new leader must not clear these.
+    pub(crate) fn inspect(&mut self, inspector: &Inspector<'_>) {
+        let ledger = inspector.survey.ledger;
+        let groups = ledger.groups();
+        self.not_ready.retain(|group, _| groups.contains_key(group));
+        self.broken.retain(|group, _| groups.contains_key(group));
+        let next =
+            groups.keys().skip_while(|it| self.cursor.as_ref().is_some_and(|last| *it <= last));
+        let mut due: SortedSet<&GroupName> = next.take(limits::GROUPS_INSPECTED).collect();
+        self.cursor =
+            due.last().filter(|_| due.len() == limits::GROUPS_INSPECTED).map(|it| (*it).clone());
+        let open = KINDS.into_iter().flat_map(|kind| ledger.alarms_kept().of_kind(kind));
+        due.extend(open.filter_map(|alarm| alarm.condition.group.as_ref()));
+        for group in due {
+            self.not_ready.remove(group);
+            self.broken.remove(group);
+            let Some(active) = ledger.routes().get(group).map(|route| &route.plane) else {
+                continue;
+            };
+            let why = inspector.faults(group);
+            if !why.is_empty() {
+                let standby = inspector.survey.config.other_plane(active);
+                self.not_ready
+                    .insert(group.clone(), reasons::group_not_ready(group, &standby, &why));
+            }
+            // A switchover that is under way or stuck says so itself, and so does an exclusive group that nobody runs.
+            let settled = ledger
+                .last_switchover(group)
+                .is_none_or(|it| it.state.ended() && it.stuck_in.is_none());
+            let runs = ledger
+                .tenure(group)
+                .is_none_or(|it| it.active().is_some_and(|(plane, _)| plane == active));
+            let why = texts(inspector.survey.broken_paths(group, active).iter());
+            if settled && runs && !why.is_empty() {
+                self.broken.insert(group.clone(), reasons::users_cut_off(group, active, &why));
+            }
+        }
+    }
+
+    pub(crate) fn conditions(&self, all: &mut Conditions) {
+        for (kind, found) in KINDS.into_iter().zip([&self.not_ready, &self.broken]) {
+            found.iter().for_each(|(group, text)| all.add_of_group(kind, group, text.clone()));
+        }
+    }
+}

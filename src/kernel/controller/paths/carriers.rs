@@ -1,0 +1,223 @@
+//! Judges the paths through gateways and drivers' targets. Both are *carriers* of a route.
+
+use super::finding::{Finding, ReadinessTopic};
+use super::location::Location;
+use super::report::{CarrierKind, CarrierReport, PathResult, PlaneChecked, RoutePaths};
+use super::survey::{Survey, Target};
+use crate::kernel::controller::limits;
+use crate::kernel::domain::{Endpoint, Epoch, GatewayName, Reason, ServiceName, reasons};
+use crate::kernel::lease::Enforcement;
+use crate::kernel::ledger::GatewayRoute;
+use crate::kernel::mutants::{self, Mutant};
+
+pub(super) const NAME_THE_PLANE: &str = "use the address of a health check, or add an HTTP check whose answer names the plane: \
+                                         body_contains = \"${plane}\"";
+const CORRECT_UPSTREAM: &str = "correct `upstream` of the route in the cluster file";
+const OPEN_THE_PATH: &str = "check `upstream` of the route in the cluster file, and the firewalls between that host and the plane";
+
+/// A gateway or a driver's target that follows a group.
+pub(super) struct Carrier<'a> {
+    pub(super) name: &'a GatewayName,
+    pub(super) kind: CarrierKind,
+    /// The epoch that it follows.
+    pub(super) epoch: Epoch,
+    pub(super) silent: bool,
+    /// None for an older version, and until its first report.
+    pub(super) report: Option<&'a CarrierReport>,
+}
+
+impl Carrier<'_> {
+    pub(super) fn topic(&self) -> ReadinessTopic {
+        if self.kind == CarrierKind::Gateway {
+            ReadinessTopic::Gateway
+        } else {
+            ReadinessTopic::Driver
+        }
+    }
+
+    /// How messages name it.
+    pub(super) fn label(&self) -> Reason {
+        label(self.kind, self.name)
+    }
+}
+
+pub(super) fn label(kind: CarrierKind, name: &GatewayName) -> Reason {
+    if kind == CarrierKind::Gateway { reasons::gateway(name) } else { reasons::driver_target(name) }
+}
+
+/// One route at one carrier.
+#[derive(Clone, Copy)]
+struct Leg<'a> {
+    carrier: &'a Carrier<'a>,
+    route: &'a GatewayRoute,
+    upstream: &'a Endpoint,
+    paths: &'a RoutePaths,
+}
+
+impl Survey<'_> {
+    pub(super) fn carriers<'s>(&'s self, target: Target<'s>) -> impl Iterator<Item = Carrier<'s>> {
+        self.gateways.iter().filter_map(move |(name, (groups, heard))| {
+            Some(Carrier {
+                name,
+                epoch: *groups.get(target.group)?,
+                kind: self.reports.last_of(name).map(|report| report.kind).unwrap_or_default(),
+                silent: self.now.since(*heard) > limits::GATEWAY_LOST,
+                report: self.reports.carrier(name, self.now),
+            })
+        })
+    }
+
+    /// Whether some carrier follows this route. One that has sent no path report may follow any route of its groups.
+    pub(super) fn is_carried(&self, target: Target<'_>, route: &ServiceName) -> bool {
+        self.carriers(target).any(|carrier| {
+            self.reports.last_of(carrier.name).is_none_or(|report| {
+                report.routes.contains_key(route) || report.routes.len() >= limits::ROUTES_CHECKED
+            })
+        })
+    }
+
+    /// Whether each carrier that still reports reaches the plane. After a switchover, only those that follow it are asked.
+    pub(super) fn carrier_paths(&self, target: Target<'_>) -> Vec<Finding> {
+        let mut findings = Vec::new();
+        for carrier in self.carriers(target).filter(|it| !it.silent && target.is_current(it.epoch))
+        {
+            let before = findings.len();
+            for name in &target.wiring.routes {
+                let paths = carrier.report.and_then(|report| report.routes.get(name));
+                let Some((paths, route)) = paths.zip(self.config.routes.get(name)) else {
+                    continue;
+                };
+                let Some(upstream) = route.upstream.get(target.plane) else { continue };
+                findings.push(
+                    self.judge_leg(target, &Leg { carrier: &carrier, route, upstream, paths }),
+                );
+            }
+            if findings.len() == before {
+                let text = reasons::path_not_checked(&carrier.label(), target.plane);
+                findings.push(Finding::unproven(
+                    carrier.topic(),
+                    text,
+                    "upgrade it to the controllers' version",
+                ));
+            }
+        }
+        findings
+    }
+
+    fn judge_leg(&self, target: Target<'_>, leg: &Leg<'_>) -> Finding {
+        let (topic, path, plane) = (leg.carrier.topic(), leg.carrier.label(), target.plane);
+        let checked = leg.paths.planes.get(plane);
+        let checked =
+            checked.filter(|it| it.upstream == *leg.upstream && target.is_current(it.epoch));
+        let result = checked.map(|checked| &checked.result);
+        let reaches = || Finding::ok(topic, format!("{path} reaches {plane} at {}", leg.upstream));
+        if result == Some(&PathResult::Identified) || mutants::active(Mutant::M105PathsNotJudged) {
+            return reaches();
+        }
+        let location = self.locate_upstream(target, leg, checked);
+        if location == Location::Other || result == Some(&PathResult::OtherPlane) {
+            let text = reasons::path_leads_to_other_plane(&path, plane, leg.upstream, target.other);
+            return Finding::no(topic, text, CORRECT_UPSTREAM);
+        }
+        let unknown = || {
+            Finding::unproven(
+                topic,
+                reasons::path_plane_unknown(&path, leg.upstream, plane),
+                NAME_THE_PLANE,
+            )
+        };
+        match result {
+            _ if leg.carrier.kind == CarrierKind::RemoteTarget && location == Location::Own => {
+                self.by_health(target, topic, &path)
+            }
+            _ if leg.carrier.kind == CarrierKind::RemoteTarget => unknown(),
+            None => Finding::unproven(topic, reasons::path_not_checked(&path, plane), "")
+                .pending_if(true),
+            Some(PathResult::Passed) if location == Location::Own => reaches(),
+            Some(PathResult::Passed) => unknown(),
+            Some(failure) => self.judge_failure(target, leg, failure),
+        }
+    }
+
+    /// Where the upstream of the target plane leads, by its address.
+    fn locate_upstream(
+        &self,
+        target: Target<'_>,
+        leg: &Leg<'_>,
+        checked: Option<&PlaneChecked>,
+    ) -> Location {
+        let (locator, Leg { upstream, route, .. }) = (self.locator(target.group), *leg);
+        let other = route.upstream.get(target.other);
+        // The gateway may resolve a name differently than the controllers do.
+        let peer = checked.and_then(|it| it.peer);
+        let seen = peer.map(|ip| Endpoint { host: ip.to_string(), port: upstream.port });
+        let exact = seen.and_then(|seen| locator.endpoint(target.plane, &seen));
+        let exact = exact.or_else(|| locator.endpoint(target.plane, upstream));
+        let other_peer = leg.paths.planes.get(target.other).and_then(|it| it.peer);
+        let same_peer = peer.is_some()
+            && peer == other_peer
+            && other.is_some_and(|it| it.port == upstream.port);
+        match exact {
+            Some(Location::Unknown) | None if same_peer && self.is_standby(target) => {
+                Location::Other
+            }
+            Some(location) => location,
+            None => match locator.host(target.plane, &upstream.host) {
+                // The other plane is checked at its upstream, and this one is not: the port may be another service's.
+                Location::Own
+                    if other.is_some_and(|it| locator.endpoint(target.other, it).is_some()) =>
+                {
+                    Location::Unknown
+                }
+                location => location,
+            },
+        }
+    }
+
+    fn is_standby(&self, target: Target<'_>) -> bool {
+        self.ledger.routes().get(target.group).is_some_and(|route| route.plane != *target.plane)
+    }
+
+    fn judge_failure(&self, target: Target<'_>, leg: &Leg<'_>, failure: &PathResult) -> Finding {
+        let (topic, path, plane) = (leg.carrier.topic(), leg.carrier.label(), target.plane);
+        if self.is_stopped(target, leg, failure) {
+            let text = reasons::standby_service_stopped(&path, plane);
+            return Finding::unproven(topic, text, "only a drill can prove this path");
+        }
+        let why = failure.to_string();
+        let text = match failure {
+            PathResult::Skipped(_) => {
+                return Finding::unproven(
+                    topic,
+                    reasons::check_not_possible(&path, plane, &why),
+                    "see its log",
+                );
+            }
+            PathResult::Failed(_) => reasons::path_check_fails(&path, plane, leg.upstream, &why),
+            _ => reasons::path_unreachable(&path, plane, leg.upstream, &why),
+        };
+        // Users' connections are the gateway's own. In every other case, a check that has never passed may be barred to the sender.
+        let connects_users =
+            leg.carrier.kind == CarrierKind::Gateway && !matches!(failure, PathResult::Failed(_));
+        if connects_users || leg.paths.has_passed || !self.is_healthy(target.group, plane) {
+            return Finding::no(topic, text, OPEN_THE_PATH);
+        }
+        let advice = "the check passes on neither plane from that host: allow it there, or correct `upstream`";
+        Finding::unproven(topic, reasons::check_not_possible(&path, plane, &why), advice)
+    }
+
+    /// Whether a failure is what the standby of an exclusive group is expected to show: its service is stopped, or a packet filter
+    /// keeps users away. That does not apply to an upstream that passes the controllers' health checks.
+    fn is_stopped(&self, target: Target<'_>, leg: &Leg<'_>, failure: &PathResult) -> bool {
+        let exclusive = self.config.groups.get(target.group).and_then(|group| group.exclusive);
+        let Some(exclusive) = exclusive.filter(|_| self.is_standby(target)) else { return false };
+        let is_checked = self.locator(target.group).endpoint(target.plane, leg.upstream).is_some();
+        match failure {
+            PathResult::Skipped(_) => true,
+            PathResult::Unreachable(_) => {
+                !is_checked && exclusive.enforcement != Enforcement::Cooperative
+            }
+            _ => !is_checked,
+        }
+    }
+}

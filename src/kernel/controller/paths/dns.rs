@@ -1,0 +1,236 @@
+//! Judges the paths through DNS: the addresses in answers, the name servers, and the secondaries.
+
+use super::carriers::NAME_THE_PLANE;
+use super::finding::Finding;
+use super::finding::ReadinessTopic::{Address, Dns, Secondary};
+use super::location::Location;
+use super::report::{AddressChecked, PathResult, SecondaryChecked};
+use super::survey::{Survey, Target};
+use crate::kernel::domain::{MemberId, SortedMap, reasons};
+use crate::kernel::zone::is_newer;
+
+const CORRECT_ADDRESS: &str = "correct the plane's address for this name in the cluster file";
+const OPEN_THE_ADDRESS: &str =
+    "check the address in the cluster file, and the firewalls in front of it";
+const CHECK_SECONDARY: &str = "check that it lists every controller as a primary, with the same key, and may transfer the zone";
+
+impl Survey<'_> {
+    /// Whether each address in the group's DNS answers leads to the plane.
+    pub(super) fn address_paths(&self, target: Target<'_>) -> Vec<Finding> {
+        let hosts = target.wiring.addresses.get(target.plane).into_iter().flatten();
+        hosts.map(|host| self.judge_address(target, host)).collect()
+    }
+
+    fn judge_address(&self, target: Target<'_>, host: &str) -> Finding {
+        let Target { plane, other, .. } = target;
+        let location = self.locator(target.group).host(plane, host);
+        if location == Location::Own {
+            return self.by_health(target, Address, &format_args!("the DNS address {host}"));
+        }
+        let wrong_plane = reasons::address_of_other_plane(&host, plane, other);
+        if self.is_gateway_address(target, host) {
+            if location == Location::Other {
+                let advice = "a gateway listens there, but it fails with that plane: publish another address";
+                return Finding::unproven(Address, wrong_plane, advice);
+            }
+            return Finding::note(
+                Address,
+                format!("the DNS address {host} belongs to a gateway or a public endpoint"),
+            );
+        }
+        let results: Vec<&PathResult> = (self.address_results(target))
+            .filter(|it| it.plane == *plane && it.host == host && target.is_current(it.epoch))
+            .map(|it| &it.result)
+            .collect();
+        if results.contains(&&PathResult::Identified) {
+            return Finding::ok(Address, format!("the DNS address {host} leads to {plane}"));
+        }
+        if location == Location::Other {
+            return Finding::no(Address, wrong_plane, CORRECT_ADDRESS);
+        }
+        if results.contains(&&PathResult::OtherPlane) {
+            // A proxy that follows the route answers as the active plane, and rightly so.
+            let may_follow = target.since.is_none() && !target.wiring.routes.is_empty();
+            let advice = "correct it, unless it belongs to a proxy that follows the route: then make it the route's `front_door`";
+            return if may_follow {
+                Finding::unproven(Address, wrong_plane, advice)
+            } else {
+                Finding::no(Address, wrong_plane, CORRECT_ADDRESS)
+            };
+        }
+        if results.contains(&&PathResult::Passed) {
+            return Finding::unproven(
+                Address,
+                reasons::address_plane_unknown(&host, plane),
+                NAME_THE_PLANE,
+            );
+        }
+        self.judge_silent_address(target, host, results.first().copied())
+    }
+
+    fn judge_silent_address(
+        &self,
+        target: Target<'_>,
+        host: &str,
+        failure: Option<&PathResult>,
+    ) -> Finding {
+        let Some(why) =
+            failure.filter(|it| !matches!(it, PathResult::Skipped(_))).map(ToString::to_string)
+        else {
+            let coming = failure.is_none()
+                && target.wiring.addresses_checked
+                && !self.controllers.is_empty();
+            return Finding::unproven(Address, reasons::address_not_checked(&host), NAME_THE_PLANE)
+                .pending_if(coming);
+        };
+        let text = reasons::address_unreachable(&host, target.plane, &why);
+        // Controllers often cannot reach public addresses. Silence counts only if they reach, or have reached, one of this group.
+        let locator = self.locator(target.group);
+        let mut published = target.wiring.addresses.iter();
+        let covered = published
+            .any(|(plane, hosts)| hosts.iter().any(|it| locator.host(plane, it) == Location::Own));
+        if covered || self.address_results(target).any(|it| it.has_passed) {
+            return Finding::no(Address, text, OPEN_THE_ADDRESS);
+        }
+        let advice = "they reach no address of this group: check the addresses, or let the controllers connect to them";
+        Finding::unproven(Address, text, advice)
+    }
+
+    fn address_results<'s>(
+        &'s self,
+        target: Target<'s>,
+    ) -> impl Iterator<Item = &'s AddressChecked> {
+        self.controllers
+            .iter()
+            .filter_map(move |(_, report)| report.addresses.get(target.group))
+            .flatten()
+    }
+
+    /// Users at such an address follow the route, and the gateway or the public endpoint is judged by itself.
+    fn is_gateway_address(&self, target: Target<'_>, host: &str) -> bool {
+        let routes = target.wiring.routes.iter().filter_map(|name| self.config.routes.get(name));
+        let public = routes.filter_map(|route| route.front_door.as_ref());
+        let reports =
+            self.carriers(target).filter_map(|carrier| self.reports.last_of(carrier.name));
+        let mut known = public.chain(reports.flat_map(|report| &report.listeners));
+        known.any(|endpoint| self.locator(target.group).same_host(&endpoint.host, host))
+    }
+
+    /// Whether the name servers answer other hosts than their own.
+    pub(super) fn name_servers(&self) -> Vec<Finding> {
+        let mut faults: SortedMap<&String, Option<&String>> = SortedMap::new();
+        for (id, report) in &self.controllers {
+            for (server, fault) in &report.name_servers {
+                let is_own = self.dns_member(server) == Some(*id);
+                if !is_own || self.controllers.len() == 1 {
+                    let known = faults.entry(server).or_insert(fault.as_ref());
+                    *known = known.filter(|_| fault.is_some());
+                }
+            }
+        }
+        let failing = faults.iter().filter_map(|(server, fault)| Some((*server, (*fault)?)));
+        let mut findings: Vec<Finding> =
+            failing.map(|(server, why)| self.silent_name_server(server, why)).collect();
+        let answering = faults.len() - findings.len();
+        if answering > 0 {
+            findings.push(Finding::ok(
+                Dns,
+                format!("{answering} of {} name servers answer", faults.len()),
+            ));
+        }
+        findings
+    }
+
+    fn silent_name_server(&self, server: &str, why: &str) -> Finding {
+        let text = reasons::dns_server_silent(&server, &why);
+        let lost = |id| self.ledger.observers().get(&id).is_some_and(|state| state.lost);
+        match self.dns_member(server) {
+            Some(id) => {
+                let advice = "check `dns` of this controller in the cluster file, and open that port for UDP and TCP";
+                Finding::no(Dns, text, advice).quiet_if(lost(id))
+            }
+            None => {
+                let advice = "check `name_servers` of the zone; behind NAT, controllers may not reach a correct address";
+                Finding::unproven(Dns, text, advice)
+            }
+        }
+    }
+
+    fn dns_member(&self, server: &str) -> Option<MemberId> {
+        let mut members = self.config.members.values();
+        members
+            .find(|it| it.dns_address.as_ref().is_some_and(|at| at.to_string() == server))
+            .map(|it| it.id)
+    }
+
+    /// What the controllers know of each secondary of the group's zones, by its name and zone.
+    fn secondaries<'s>(
+        &'s self,
+        target: Target<'s>,
+    ) -> SortedMap<(&'s str, &'s str), Vec<(MemberId, &'s SecondaryChecked)>> {
+        let mut all: SortedMap<_, Vec<_>> = SortedMap::new();
+        for (id, report) in &self.controllers {
+            for checked in
+                report.secondaries.iter().filter(|it| target.wiring.zones.contains(&it.zone))
+            {
+                all.entry((checked.name.as_str(), checked.zone.as_str()))
+                    .or_default()
+                    .push((*id, checked));
+            }
+        }
+        all
+    }
+
+    /// Whether each secondary would follow the next change, whichever controller is left to announce it.
+    pub(super) fn secondaries_ready(&self, target: Target<'_>) -> Vec<Finding> {
+        let judge = |((name, zone), checks): ((&str, &str), Vec<(MemberId, &SecondaryChecked)>)| {
+            if let Some(serial) = checks.iter().find_map(|(_, it)| it.serial.filter(|_| it.stale)) {
+                return Finding::no(
+                    Secondary,
+                    reasons::secondary_behind(&name, &zone, &serial),
+                    CHECK_SECONDARY,
+                );
+            }
+            if let Some((id, why)) =
+                checks.iter().find_map(|(id, it)| Some((id, it.notify_fault.as_ref()?)))
+            {
+                let text = reasons::secondary_not_notified(&name, &self.config.name_of(*id), why);
+                return Finding::no(Secondary, text, CHECK_SECONDARY);
+            }
+            if checks.iter().any(|(_, it)| it.serial.is_some()) {
+                return Finding::ok(Secondary, format!("secondary {name} follows {zone}"));
+            }
+            silent_secondary(name, &checks)
+        };
+        self.secondaries(target).into_iter().map(judge).collect()
+    }
+
+    /// Whether each secondary has at least these serials.
+    pub(super) fn secondaries_following(
+        &self,
+        target: Target<'_>,
+        serials: &SortedMap<String, u32>,
+    ) -> Vec<Finding> {
+        let judge = |((name, zone), checks): ((&str, &str), Vec<(MemberId, &SecondaryChecked)>)| {
+            let seen = || checks.iter().filter_map(|(_, it)| it.serial);
+            let wanted = serials.get(zone).copied().unwrap_or_default();
+            if seen().any(|serial| !is_newer(wanted, serial)) {
+                return Finding::note(Secondary, format!("secondary {name} follows {zone}"));
+            }
+            seen().next().map_or_else(
+                || silent_secondary(name, &checks),
+                |serial| {
+                    let text = reasons::secondary_behind(&name, &zone, &serial);
+                    Finding::unproven(Secondary, text, CHECK_SECONDARY).pending_if(true)
+                },
+            )
+        };
+        self.secondaries(target).into_iter().map(judge).collect()
+    }
+}
+
+fn silent_secondary(name: &str, checks: &[(MemberId, &SecondaryChecked)]) -> Finding {
+    let why = checks.iter().find_map(|(_, it)| it.query_fault.as_ref());
+    let advice = "name its address in `notify`, and let the controllers query the zone there";
+    Finding::unproven(Secondary, reasons::secondary_silent(&name, &why), advice)
+}

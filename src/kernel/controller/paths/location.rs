@@ -1,0 +1,69 @@
+//! Tells which plane an address belongs to, by comparing it with the endpoints of the group's health checks.
+
+use std::net::IpAddr;
+
+use super::wiring::checks_of;
+use crate::kernel::domain::{Endpoint, GroupName, PlaneName, SortedMap};
+use crate::kernel::ledger::Cluster;
+
+/// Where an address that is meant for one plane leads.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Location {
+    /// Only this plane's checks go there.
+    Own,
+    /// Only the other plane's checks go there.
+    Other,
+    /// The checks of both planes go there, or of neither.
+    Unknown,
+}
+
+/// The addresses of host names, as one controller has resolved them.
+pub(super) type Resolved = SortedMap<String, Vec<IpAddr>>;
+
+pub(super) struct Locator<'a> {
+    pub(super) config: &'a Cluster,
+    pub(super) group: &'a GroupName,
+    pub(super) resolved: &'a [&'a Resolved],
+}
+
+impl Locator<'_> {
+    /// The location of a host, whatever the port.
+    pub(super) fn host(&self, plane: &PlaneName, host: &str) -> Location {
+        let by_name = self.by(plane, |it| it.host.eq_ignore_ascii_case(host));
+        by_name
+            .or_else(|| self.by(plane, |it| self.same_host(&it.host, host)))
+            .unwrap_or(Location::Unknown)
+    }
+
+    /// The location of exactly this host and port. None if no check goes there.
+    pub(super) fn endpoint(&self, plane: &PlaneName, endpoint: &Endpoint) -> Option<Location> {
+        self.by(plane, |it| it.port == endpoint.port && self.same_host(&it.host, &endpoint.host))
+    }
+
+    fn by(&self, plane: &PlaneName, matches: impl Fn(&Endpoint) -> bool) -> Option<Location> {
+        let (mut own, mut other) = (false, false);
+        for (checked, target) in checks_of(self.config, self.group).flat_map(|it| &it.targets) {
+            if matches(&target.endpoint) {
+                own |= checked == plane;
+                other |= checked != plane;
+            }
+        }
+        match (own, other) {
+            (true, false) => Some(Location::Own),
+            (false, true) => Some(Location::Other),
+            (true, true) => Some(Location::Unknown),
+            (false, false) => None,
+        }
+    }
+
+    /// Whether two names or addresses are equal, or share an address.
+    pub(super) fn same_host(&self, one: &str, other: &str) -> bool {
+        one.eq_ignore_ascii_case(other)
+            || self.ips(one).any(|ip| self.ips(other).any(|known| known == ip))
+    }
+
+    fn ips(&self, host: &str) -> impl Iterator<Item = IpAddr> {
+        let resolved = self.resolved.iter().filter_map(move |names| names.get(host));
+        host.parse().ok().into_iter().chain(resolved.flatten().copied())
+    }
+}

@@ -1,0 +1,28 @@
+//! The paths by which users reach a plane, and what is known of each.
+//!
+//! Health checks show that a plane is up. They do not show that users get there: a gateway may have a wrong port or a firewall in
+//! its way, and a DNS answer may have a wrong address. So gateways, drivers and controllers check their own paths and report the
+//! results. Verification, the precheck of a planned switchover and readiness all judge the same reports. No automatic failover waits
+//! for them.
+//!
+//! | file | job |
+//! |---|---|
+//! | `report` | what gateways, drivers and controllers report, and which checks they run |
+//! | `wiring` | the routes and addresses of each group, from the configuration |
+//! | `registry` | the newest report of each sender |
+//! | `survey` | the findings about one group and plane; `carriers` and `dns` judge each kind of path |
+//! | `verdict` | the result of a verification |
+//! | `readiness` | whether a group could fail over now |
+//! | `alarms` | the alarms about both |
+
+pub(crate) mod alarms;
+mod carriers;
+mod dns;
+pub(crate) mod finding;
+mod location;
+pub(crate) mod readiness;
+pub(crate) mod registry;
+pub(crate) mod report;
+pub(crate) mod survey;
+pub(crate) mod verdict;
+pub(crate) mod wiring;

@@ -1,0 +1,515 @@
+//! Whether a group could fail over right now. It moves nobody, and no decision about a failover reads it.
+
+use biplane_wire::{Decode, Encode};
+
+use super::carriers::{Carrier, label};
+use super::finding::ReadinessTopic::{
+    Agents, Alarms, Endpoint, Gateway, Policy, Quorum, Route, Standby, Users,
+};
+use super::finding::{Finding, ReadinessResult, ReadinessTopic};
+use super::survey::{Survey, Target, texts};
+use crate::kernel::controller::lease::heard::Listener;
+use crate::kernel::controller::limits;
+use crate::kernel::domain::{
+    Field, GroupName, HealthState, MemberId, MemberName, Order, PlaneName, ProbeKind, Reason,
+    Reasons, ServiceName, SiteName, WallTime, reasons, whole_ms,
+};
+use crate::kernel::lease::RegistrationState;
+use crate::kernel::ledger::{self, AlarmKind, Evidence, Group, Mode};
+use crate::kernel::policy::{Hold, holds_in_outage};
+use crate::kernel::schema::JsonSchema;
+
+/// Whether a group could fail over now: `GET /v1/readiness/{name}`.
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
+pub struct Readiness {
+    /// The group.
+    pub group: GroupName,
+    /// The plane that serves it.
+    pub active: PlaneName,
+    /// The plane to which it would fail over.
+    pub standby: PlaneName,
+    /// Whether no check has the result `no`.
+    pub ready: bool,
+    /// When gateways last counted users that the standby plane answered.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub last_served: Option<WallTime>,
+    /// The checks, the worst results first.
+    pub checks: Vec<ReadinessCheck>,
+}
+
+/// One precondition of a failover.
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
+pub struct ReadinessCheck {
+    /// What it is about.
+    pub topic: ReadinessTopic,
+    /// Its result.
+    pub result: ReadinessResult,
+    /// What was found.
+    pub text: String,
+    /// What to do about it.
+    #[serde(default, skip_serializing_if = "String::is_empty")]
+    pub next: String,
+    /// The structured form of the text fields.
+    #[serde(default, skip_serializing_if = "Reasons::is_empty")]
+    pub reasons: Reasons,
+}
+
+/// The readiness of a group in `status` and the console.
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
+pub struct ReadinessSummary {
+    /// Whether no check has the result `no`.
+    pub ready: bool,
+    /// The first check with that result.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub because: Option<String>,
+    /// The number of checks for which Biplane has no evidence.
+    #[serde(default)]
+    pub unproven: usize,
+}
+
+/// Judges the readiness of groups.
+pub(crate) struct Inspector<'a> {
+    pub(super) survey: Survey<'a>,
+    agents: Listener<'a>,
+    wall: WallTime,
+    /// Whether the controller that judges is in touch with a quorum.
+    in_quorum: bool,
+    /// The findings that are the same for every group.
+    of_cluster: Vec<Finding>,
+    name_servers: Vec<Finding>,
+}
+
+/// The group that is judged.
+#[derive(Clone, Copy)]
+struct Subject<'a> {
+    name: &'a GroupName,
+    settings: &'a Group,
+    active: &'a PlaneName,
+    standby: &'a PlaneName,
+    /// The place of the standby plane in the configuration.
+    standby_index: usize,
+    /// The site whose loss the group must survive.
+    active_site: &'a SiteName,
+}
+
+impl<'a> Inspector<'a> {
+    pub(crate) fn new(
+        survey: Survey<'a>,
+        agents: Listener<'a>,
+        wall: WallTime,
+        in_quorum: bool,
+    ) -> Self {
+        let mut of_cluster = receivers(&survey);
+        of_cluster.extend(strays(&survey));
+        Self { name_servers: survey.name_servers(), survey, agents, wall, in_quorum, of_cluster }
+    }
+
+    pub(crate) fn readiness(&self, name: &GroupName) -> Option<Readiness> {
+        let group = self.subject(name)?;
+        let mut findings = self.findings(name);
+        let (last_served, history) = self.last_served(group);
+        findings.push(history);
+        let on_active = self.survey.broken_paths(name, group.active);
+        findings.extend(
+            on_active.into_iter().map(|it| Finding { result: ReadinessResult::Note, ..it }),
+        );
+        findings.order_by_key(|finding| finding.result);
+        findings.dedup_by(|one, other| one.text == other.text);
+        let check = |Finding { topic, result, text, advice, .. }| ReadinessCheck {
+            topic,
+            result,
+            reasons: Reasons::of("text", &text),
+            text: text.to_string(),
+            next: advice.to_owned(),
+        };
+        Some(Readiness {
+            group: name.clone(),
+            active: group.active.clone(),
+            standby: group.standby.clone(),
+            ready: !findings.iter().any(Finding::is_no),
+            last_served,
+            checks: findings.into_iter().map(check).collect(),
+        })
+    }
+
+    pub(crate) fn summary(&self, name: &GroupName) -> ReadinessSummary {
+        let findings = self.findings(name);
+        let because = findings.iter().find(|it| it.is_no()).map(|it| it.text.to_string());
+        let unproven = findings.iter().filter(|it| it.result == ReadinessResult::Unproven).count();
+        ReadinessSummary { ready: because.is_none(), because, unproven }
+    }
+
+    /// Why a group is not ready, without what an operator has chosen and what has an alarm of its own.
+    pub(crate) fn faults(&self, name: &GroupName) -> Vec<Reason> {
+        texts(self.findings(name).iter().filter(|it| it.is_no() && !it.quiet))
+    }
+
+    fn subject<'s>(&'s self, name: &'s GroupName) -> Option<Subject<'s>> {
+        let config = self.survey.config;
+        let active_index = config.plane_index(&self.survey.ledger.routes().get(name)?.plane)?;
+        let [active, standby] = [active_index, 1 - active_index].map(|index| &config.planes[index]);
+        Some(Subject {
+            name,
+            settings: config.groups.get(name)?,
+            active: &active.name,
+            standby: &standby.name,
+            standby_index: 1 - active_index,
+            active_site: &active.site,
+        })
+    }
+
+    fn findings(&self, name: &GroupName) -> Vec<Finding> {
+        let Some(group) = self.subject(name) else { return Vec::new() };
+        let healthy = self.survey.is_healthy(name, group.standby);
+        let mut all = vec![self.standby(group)];
+        all.extend(self.quorum(group, healthy));
+        all.extend(self.policy(group));
+        all.extend(self.exclusive(group));
+        match self.survey.target(name, group.standby) {
+            None => {
+                all.push(self.not_carried(group, reasons::group_not_carried(name), ADD_CARRIER))
+            }
+            Some(target) => {
+                if healthy {
+                    all.extend(self.survey.paths(target));
+                }
+                all.extend(self.survey.carriers(target).filter_map(|it| self.carrier(group, &it)));
+                all.extend(
+                    target.wiring.routes.iter().filter_map(|it| self.route(group, target, it)),
+                );
+                if !target.wiring.zones.is_empty() {
+                    all.extend(self.name_servers.iter().cloned());
+                    all.extend(self.survey.secondaries_ready(target));
+                }
+            }
+        }
+        all.extend(self.of_cluster.iter().cloned());
+        all
+    }
+
+    fn standby(&self, group: Subject<'_>) -> Finding {
+        let Subject { name, standby, standby_index, settings, .. } = group;
+        let (ledger, config) = (self.survey.ledger, self.survey.config);
+        let health = ledger.sum(name, standby_index, Evidence::Reports);
+        if !health.good() {
+            let text = reasons::plane_not_healthy(standby, &health.reason());
+            let advice = "`biplane explain GROUP` shows what the checks see: repair the plane, or correct its endpoints";
+            return Finding::no(Standby, text, advice).quiet_if(health.down > 0);
+        }
+        let same_on_both = |service: &ServiceName| {
+            let checks = &config.services.get(service).filter(|it| it.critical)?.checks;
+            let same = |check: &crate::kernel::health::Check| {
+                let [one, other] = [group.active, standby].map(|plane| check.targets.get(plane));
+                // A program is told which plane it checks only by the endpoint, so that counts too.
+                one.filter(|it| one == other && !matches!(it.kind, ProbeKind::Prometheus(_)))
+                    .cloned()
+            };
+            let all: Option<Vec<_>> = checks.values().map(same).collect();
+            Some(reasons::endpoints_equal(service, &all?.first()?.endpoint))
+        };
+        match settings.services.iter().find_map(same_on_both) {
+            Some(text) => {
+                Finding::no(Standby, text, "give each plane its own address in `endpoints`")
+            }
+            None => Finding::ok(Standby, format!("{standby} is healthy")),
+        }
+    }
+
+    /// Whether enough controllers and health votes would remain if the active plane took its whole site down.
+    fn quorum(&self, group: Subject<'_>, healthy: bool) -> Option<Finding> {
+        let Survey { ledger, config, .. } = self.survey;
+        if !self.in_quorum {
+            let advice = "a majority of the controllers must run and reach each other; the other checks may be outdated";
+            return Some(
+                Finding::no(Quorum, "this controller has no quorum".into(), advice).quiet_if(true),
+            );
+        }
+        let site = group.active_site;
+        let is_live = |id: MemberId| ledger.observers().get(&id).is_some_and(|state| !state.lost);
+        let elsewhere = config.members.values().filter(|member| member.site != *site);
+        let needed = config.voting().majority();
+        let left = elsewhere.clone().filter(|member| is_live(member.id)).count();
+        let too_few = || reasons::controllers_too_few(site, &left, &needed);
+        if elsewhere.count() < needed {
+            return Some(Finding::note(Quorum, too_few()));
+        }
+        if left < needed {
+            let advice =
+                "`biplane status` shows which controller is unreachable: start it, or replace it";
+            return Some(Finding::no(Quorum, too_few(), advice).quiet_if(true));
+        }
+        let critical =
+            |name: &&ServiceName| config.services.get(*name).is_some_and(|it| it.critical);
+        let confirms = |id: MemberId| {
+            let voice = |service| ledger.voice(id, service, group.standby_index, Evidence::Reports);
+            group.settings.services.iter().filter(critical).all(|it| voice(it) == HealthState::Up)
+        };
+        let (seeing, blind): (Vec<_>, Vec<_>) = config
+            .all_observers()
+            .filter(|(.., at)| *at != site)
+            .partition(|(id, ..)| confirms(*id));
+        if healthy && !blind.is_empty() && seeing.len() < config.observing().majority() {
+            let names: Vec<&MemberName> = blind.into_iter().map(|(_, name, _)| name).collect();
+            let advice = "`biplane explain GROUP` shows what their checks see: open their paths to the plane";
+            return Some(Finding::no(
+                Quorum,
+                reasons::observers_miss_standby(&names, group.standby, site),
+                advice,
+            ));
+        }
+        healthy.then(|| Finding::ok(Quorum, format!("a majority would remain without site {site}")))
+    }
+
+    fn policy(&self, group: Subject<'_>) -> Vec<Finding> {
+        let Some(facts) = self.survey.ledger.facts(group.name, Evidence::Reports) else {
+            return Vec::new();
+        };
+        let mode = facts.mode();
+        let held = |hold: &Hold| {
+            let advice = match hold {
+                Hold::Frozen(_) => "`biplane thaw GROUP` allows a failover again",
+                Hold::Observed => "set mode = \"auto\" or \"ask\" for the group",
+                Hold::TargetDrained(_) => "`biplane undrain PLANE` allows the plane again",
+                Hold::TooFewSites => "run an observer at a third site, or set mode = \"ask\"",
+                Hold::InFlight
+                | Hold::Dwell { .. }
+                | Hold::Budget { .. }
+                | Hold::TargetUnstable => {
+                    "wait for it to end; `biplane explain GROUP` shows the details"
+                }
+                _ => "`biplane explain GROUP` shows what must change",
+            };
+            Finding::no(Policy, hold.reason(), advice).quiet_if(!self.is_forgotten(group, hold))
+        };
+        let mut findings: Vec<Finding> = holds_in_outage(facts).iter().map(held).collect();
+        if findings.is_empty() {
+            findings.push(match mode {
+                Mode::Auto => {
+                    Finding::ok(Policy, "nothing holds back an automatic failover".to_owned())
+                }
+                _ => Finding::note(Policy, "a person must approve the failover"),
+            });
+        }
+        findings
+    }
+
+    /// Most holds are chosen, pass by themselves, or have their own alarm. A freeze or an exclusion without an end may be forgotten.
+    fn is_forgotten(&self, group: Subject<'_>, hold: &Hold) -> bool {
+        let ledger = self.survey.ledger;
+        let placed = match hold {
+            Hold::Frozen(_) => {
+                ledger.groups().get(group.name).and_then(|state| state.frozen_by.as_ref())
+            }
+            Hold::TargetDrained(_) => ledger.drains().get(group.standby),
+            _ => None,
+        };
+        let age_ms =
+            placed.filter(|it| it.until.is_none()).map(|it| self.wall.0.saturating_sub(it.at.0));
+        age_ms.is_some_and(|age| age >= whole_ms(limits::HOLD_FORGOTTEN))
+    }
+
+    fn exclusive(&self, group: Subject<'_>) -> Vec<Finding> {
+        let Subject { name, standby, settings, .. } = group;
+        let ledger = self.survey.ledger;
+        let Some(tenure) = ledger.tenure(name) else { return Vec::new() };
+        let live =
+            tenure.seats().iter().filter(|(_, it)| it.standing == (RegistrationState::Live {}));
+        let agents = live.filter(|(_, it)| !it.gateway);
+        let standing_by = agents.clone().any(|(seat, known)| {
+            seat.plane == *standby && self.agents.trouble(tenure, seat, known).is_none()
+        });
+        let mut findings = Vec::new();
+        if standing_by {
+            findings.push(Finding::ok(Agents, format!("an agent stands by on {standby}")));
+        } else if agents.count() > 0 || tenure.seats().is_empty() {
+            let advice = "start `biplane agent` there; if it runs, its log says why the controllers do not hear it";
+            let has_alarm = !tenure.seats().is_empty();
+            findings.push(
+                Finding::no(Agents, reasons::no_agent_on_standby(name, standby), advice)
+                    .quiet_if(has_alarm),
+            );
+        }
+        let lag = ledger::known_lag(ledger, name).filter(|lag| lag.plane == *standby);
+        if let Some((lag, hook)) = lag.zip(settings.hooks.replication.as_ref())
+            && lag.lag_ms > whole_ms(hook.max_lag)
+        {
+            let text = reasons::standby_lags(standby, &lag.lag_ms, &hook.max_lag);
+            findings.push(Finding::no(Agents, text, "repair the replication").quiet_if(true));
+        }
+        findings
+    }
+
+    /// Whether a gateway or driver would learn of a new route, and follow it.
+    fn carrier(&self, group: Subject<'_>, carrier: &Carrier<'_>) -> Option<Finding> {
+        let (topic, path) = (carrier.topic(), carrier.label());
+        if carrier.silent {
+            let advice = "check its log and its token; if it is gone for good: `biplane gateway remove NAME`";
+            return Some(Finding::no(topic, reasons::path_silent(&path), advice).quiet_if(true));
+        }
+        if let Some(why) = carrier.report.and_then(|report| report.fault.as_ref()) {
+            let advice = "correct the target in driver.toml; `biplane driver check` tries it";
+            return Some(
+                Finding::no(topic, reasons::driver_failing(&path, why), advice).quiet_if(true),
+            );
+        }
+        if self
+            .survey
+            .ledger
+            .routes()
+            .get(group.name)
+            .is_some_and(|route| carrier.epoch < route.epoch)
+        {
+            let text = reasons::path_behind(&path, &carrier.epoch);
+            return Some(Finding::no(topic, text, "if this lasts, check its log").quiet_if(true));
+        }
+        let reached = &carrier.report?.controllers;
+        let is_live = |id| self.survey.ledger.observers().get(&id).is_some_and(|state| !state.lost);
+        let mut survivors = self
+            .survey
+            .config
+            .serving()
+            .filter(|it| it.site != *group.active_site && is_live(it.id))
+            .peekable();
+        let cut_off = !reached.is_empty()
+            && survivors.peek().is_some()
+            && !survivors.any(|it| reached.contains(&it.name));
+        let advice =
+            "list every controller under `controllers` in its file, and open its paths to them";
+        cut_off.then(|| {
+            Finding::no(topic, reasons::path_knows_one_site(&path, group.active_site), advice)
+        })
+    }
+
+    /// Whether a route's public endpoint works, and whether anything follows a route without one.
+    fn route(&self, group: Subject<'_>, target: Target<'_>, name: &ServiceName) -> Option<Finding> {
+        let Some(endpoint) = &self.survey.config.routes.get(name)?.front_door else {
+            let uncarried = !self.survey.is_carried(target, name);
+            return uncarried
+                .then(|| self.not_carried(group, reasons::route_not_carried(name), ADD_LISTENER));
+        };
+        let reports = self.survey.controllers.iter();
+        let faults: Vec<_> = reports.filter_map(|(_, it)| it.public_endpoints.get(name)).collect();
+        if faults.iter().any(|fault| fault.is_none()) {
+            return Some(Finding::ok(
+                Endpoint,
+                format!("the public endpoint {endpoint} passes its check"),
+            ));
+        }
+        // While the active plane is down, so is its public endpoint.
+        let why = faults.first().filter(|_| self.survey.is_healthy(group.name, group.active))?;
+        let advice = "a switchover would be rolled back: correct `front_door` of the route, or open the controllers' path to it";
+        Some(Finding::no(Endpoint, reasons::public_endpoint_fails(endpoint, why), advice))
+    }
+
+    /// Hooks, agents and the clients of pull interfaces may move users in ways that Biplane cannot see.
+    fn not_carried(&self, group: Subject<'_>, text: Reason, advice: &'static str) -> Finding {
+        let pulled = self.survey.controllers.iter().any(|(_, report)| report.serves_pull);
+        let has_routes = self.survey.wiring.group(group.name).is_some();
+        let by_programs = group.settings.exclusive.is_some() || !group.settings.hooks.is_empty();
+        if pulled || (by_programs && !has_routes) {
+            let advice =
+                "if your own proxy or program moves its users, give it a route with a `front_door`";
+            return Finding::unproven(Route, text, advice);
+        }
+        Finding::no(Route, text, advice)
+    }
+
+    fn last_served(&self, group: Subject<'_>) -> (Option<WallTime>, Finding) {
+        let Subject { name, standby, .. } = group;
+        let ledger = self.survey.ledger;
+        let newest_first = ledger.switchovers().values().rev();
+        let mut departures = newest_first
+            .filter(|it| it.group == *name && it.from == *standby && it.routed_in().is_some());
+        let left = departures.next();
+        let recorded = left.and_then(|it| it.impact.verification.as_ref()?.source_served);
+        let tried = ledger.groups().get(name).and_then(|state| state.tried.as_ref());
+        let tried = tried.filter(|it| it.well && it.plane == *standby).map(|it| it.at);
+        let served = self.survey.reports.served(name, standby).max(recorded).max(tried);
+        let text = match (served, left.and_then(|it| it.steps.last())) {
+            (Some(at), _) => format!("{standby} last served users at {at}"),
+            (None, Some(step)) => format!(
+                "{standby} was active until {}, but no gateway counted users there",
+                step.wall
+            ),
+            (None, None) => format!("Biplane has no record of users on {standby}"),
+        };
+        let advice = if served.is_some() {
+            ""
+        } else {
+            "`biplane drill start GROUP` sends them there and back"
+        };
+        (served, Finding { advice, ..Finding::note(Users, text) })
+    }
+}
+
+const ADD_CARRIER: &str =
+    "add a DNS name for it, or a route and a gateway or driver for that route";
+const ADD_LISTENER: &str = "add a [[listen]] table for it to gateway.toml, or a target to driver.toml; if there is one, check the log, \
+                            token and `controllers` of that process";
+
+/// Whether each controller could deliver alarms, if it became the leader.
+fn receivers(survey: &Survey<'_>) -> Vec<Finding> {
+    if survey.config.notify.is_empty() {
+        return vec![Finding::note(Alarms, "no receiver is configured, so alarms reach nobody")];
+    }
+    let mut findings = Vec::new();
+    for name in survey.config.notify.keys() {
+        let checked = || {
+            survey.controllers.iter().filter_map(|(id, it)| Some((*id, it.receivers.get(name)?)))
+        };
+        let before = findings.len();
+        for (id, why) in checked().filter_map(|(id, fault)| Some((id, fault.as_ref()?))) {
+            let text = reasons::receiver_unusable(&survey.config.name_of(id), name, why);
+            findings.push(Finding::no(
+                Alarms,
+                text,
+                "correct it, then run `biplane notify test` on that controller",
+            ));
+        }
+        if let Some(alarm) = survey.ledger.alarms_kept().about(AlarmKind::Notify, name.as_str()) {
+            let advice = "check the receiver's address and secret with `biplane notify test`";
+            findings.push(Finding::no(Alarms, alarm.condition.text.clone(), advice).quiet_if(true));
+        }
+        if findings.len() == before {
+            let (able, all) = (checked().count(), survey.config.members.len());
+            let text =
+                format!("{able} of {all} controllers have what they need to notify `{name}`");
+            findings.push(if able == all {
+                Finding::ok(Alarms, text)
+            } else {
+                Finding::note(Alarms, text)
+            });
+        }
+    }
+    findings
+}
+
+/// Gateways and drivers that cannot be assigned to a group, and so may be missing from any.
+fn strays(survey: &Survey<'_>) -> Vec<Finding> {
+    let mut findings = Vec::new();
+    for report in survey.reports.carriers(survey.now) {
+        let unknown =
+            report.routes.keys().filter(|route| !survey.config.routes.contains_key(*route));
+        findings.extend(unknown.map(|route| {
+            let text = reasons::listener_without_route(&label(report.kind, &report.gateway), route);
+            Finding::unproven(
+                Gateway,
+                text,
+                "correct `route` in its file, or add the route to the cluster file",
+            )
+        }));
+    }
+    let alarms = survey.ledger.alarms_kept();
+    let lost = alarms.of_kind(AlarmKind::GatewayLost);
+    let unheard =
+        lost.filter(|alarm| !survey.gateways.contains_key(alarm.condition.subject.as_str()));
+    findings
+        .extend(unheard.map(|alarm| Finding::unproven(Gateway, alarm.condition.text.clone(), "")));
+    findings.extend(alarms.of_kind(AlarmKind::Logins).take(1).map(|alarm| {
+        let advice =
+            "if a gateway, driver or agent has a wrong token, it will not follow a failover";
+        Finding::unproven(Gateway, alarm.condition.text.clone(), advice)
+    }));
+    findings.truncate(limits::PATHS_NAMED);
+    findings
+}

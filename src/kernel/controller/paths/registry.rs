@@ -1,0 +1,245 @@
+//! The newest path report of each gateway, driver and controller. Every controller keeps them, because any of them may lead next.
+
+use std::sync::Arc;
+
+use biplane_wire::{Decode, Encode, json};
+
+use super::report::{CarrierReport, ControllerReport, PathResult};
+use super::wiring::Wiring;
+use crate::kernel::controller::member::peers::Peers;
+use crate::kernel::controller::peer::PeerMessage;
+use crate::kernel::controller::{Context, Sink, limits};
+use crate::kernel::domain::{
+    GatewayName, GroupName, MemberId, Moment, PlaneName, SortedMap, WallTime,
+};
+use crate::kernel::ledger::{Cluster, EVIDENCE_SINCE, Ledger};
+
+/// A report, and when it arrived.
+#[derive(Clone, Debug, Encode, Decode)]
+pub(crate) struct Received<T> {
+    pub(crate) report: Arc<T>,
+    pub(crate) at: Moment,
+}
+
+/// The reports that a controller has received.
+#[derive(Clone, Debug, Default, Encode, Decode)]
+pub struct PathReports {
+    carriers: SortedMap<GatewayName, Received<CarrierReport>>,
+    controllers: SortedMap<MemberId, Received<ControllerReport>>,
+    /// When gateways last counted users that a plane answered, as far as this process has seen.
+    served: SortedMap<GroupName, SortedMap<PlaneName, WallTime>>,
+}
+
+impl PathReports {
+    /// The reports of gateways and drivers that still count.
+    pub(super) fn carriers(&self, now: Moment) -> impl Iterator<Item = &CarrierReport> {
+        self.carriers.values().filter_map(move |it| it.current(now))
+    }
+
+    pub(super) fn carrier(&self, name: &GatewayName, now: Moment) -> Option<&CarrierReport> {
+        self.carriers.get(name)?.current(now)
+    }
+
+    /// The last report of a gateway or driver, however old.
+    pub(super) fn last_of(&self, name: &GatewayName) -> Option<&CarrierReport> {
+        Some(&self.carriers.get(name)?.report)
+    }
+
+    /// The reports of controllers that still count.
+    pub(super) fn controllers(
+        &self,
+        now: Moment,
+    ) -> impl Iterator<Item = (MemberId, &ControllerReport)> {
+        self.controllers.iter().filter_map(move |(id, it)| Some((*id, it.current(now)?)))
+    }
+
+    pub(super) fn served(&self, group: &GroupName, plane: &PlaneName) -> Option<WallTime> {
+        self.served.get(group)?.get(plane).copied()
+    }
+}
+
+impl<T> Received<T> {
+    fn current(&self, now: Moment) -> Option<&T> {
+        (now.since(self.at) <= limits::PATH_REPORT_LIFE).then_some(&self.report)
+    }
+}
+
+/// Receives path reports, and passes them on to the other controllers.
+#[derive(Clone, Debug, Default, Encode, Decode)]
+pub(crate) struct Paths {
+    reports: Arc<PathReports>,
+    #[serde(skip)]
+    wiring: Arc<Wiring>,
+}
+
+impl Paths {
+    pub(crate) const fn reports(&self) -> &Arc<PathReports> {
+        &self.reports
+    }
+
+    pub(crate) fn size(&self) -> usize {
+        self.reports.carriers.len()
+    }
+
+    /// The wiring of the configuration in force.
+    pub(crate) fn wiring(&self, ledger: &Ledger) -> Arc<Wiring> {
+        let version = ledger.config_version();
+        match ledger.config() {
+            Some(config) if self.wiring.version != version => {
+                Arc::new(Wiring::new(config, version))
+            }
+            _ => Arc::clone(&self.wiring),
+        }
+    }
+
+    /// Keeps the wiring for later calls. A checkpoint of the journal does not hold it.
+    pub(crate) fn cache_wiring(&mut self, ledger: &Ledger) {
+        if self.wiring.version != ledger.config_version() {
+            self.wiring = self.wiring(ledger);
+        }
+    }
+
+    /// Forgets groups and controllers that have left the configuration.
+    pub(crate) fn configure(&mut self, cx: &Context) {
+        let reports = Arc::make_mut(&mut self.reports);
+        reports.served.retain(|group, _| cx.ledger.routes().contains_key(group));
+        reports.controllers.retain(|id, _| cx.roster().get(*id).is_some());
+        self.cache_wiring(&cx.ledger);
+    }
+
+    pub(crate) fn remove(&mut self, name: &GatewayName) {
+        Arc::make_mut(&mut self.reports).carriers.remove(name);
+    }
+
+    /// Takes the report of a gateway or driver. Returns it as it is kept, unless a newer one is known.
+    pub(crate) fn on_carrier(
+        &mut self,
+        cx: &Context,
+        out: &mut Sink,
+        report: CarrierReport,
+    ) -> Option<Arc<CarrierReport>> {
+        let config = cx.ledger.config()?;
+        let known = self.reports.carriers.get(&report.gateway).cloned();
+        if known.as_ref().is_some_and(|known| is_outdated(&report, known, cx.now)) {
+            return None;
+        }
+        let reports = Arc::make_mut(&mut self.reports);
+        if known.is_none() && reports.carriers.len() >= limits::GATEWAYS {
+            reports.carriers.retain(|_, it| it.current(cx.now).is_some());
+            if reports.carriers.len() >= limits::GATEWAYS {
+                return None;
+            }
+        }
+        let report = Arc::new(bounded(report, config));
+        if let Some(known) = &known {
+            note_served(cx, &self.wiring, reports, &known.report, &report);
+        }
+        if known
+            .is_none_or(|it| it.report.routes != report.routes || it.report.fault != report.fault)
+        {
+            out.view_changed();
+        }
+        let received = Received { report: Arc::clone(&report), at: cx.now };
+        reports.carriers.insert(report.gateway.clone(), received);
+        Some(report)
+    }
+
+    /// Takes the report of this controller or another one.
+    pub(crate) fn on_controller(
+        &mut self,
+        cx: &Context,
+        out: &mut Sink,
+        from: MemberId,
+        report: Arc<ControllerReport>,
+    ) {
+        let known = self.reports.controllers.get(&from);
+        // The controller's own report comes regularly, so published views never hold only expired reports.
+        if from == cx.me || known.is_none_or(|known| known.report != report) {
+            out.view_changed();
+        }
+        let received = Received { report, at: cx.now };
+        Arc::make_mut(&mut self.reports).controllers.insert(from, received);
+    }
+}
+
+/// Sends a report to the other controllers. It travels as JSON, so that later versions can add fields.
+pub(in crate::kernel::controller) fn pass_on(
+    cx: &Context,
+    out: &mut Sink,
+    peers: &Peers,
+    report: &impl Encode,
+    message: fn(Vec<u8>) -> PeerMessage,
+) {
+    let bytes = json::to_vec(report).expect("reports hold only text keys: all JSON");
+    peers.broadcast_since(cx, out, EVIDENCE_SINCE, &message(bytes).encode());
+}
+
+/// Reports arrive directly and through other controllers, in any order. An incarnation comes from a wall clock, which may have
+/// stepped back: so a newer report wins only while its sender still reports.
+fn is_outdated(report: &CarrierReport, known: &Received<CarrierReport>, now: Moment) -> bool {
+    if report.incarnation == known.report.incarnation {
+        return report.sequence <= known.report.sequence;
+    }
+    report.incarnation < known.report.incarnation && known.current(now).is_some()
+}
+
+/// A report comes from outside the cluster: it is cut to the limits, and to the planes and groups that exist.
+fn bounded(mut report: CarrierReport, config: &Cluster) -> CarrierReport {
+    let is_plane = |plane: &PlaneName| config.plane_index(plane).is_some();
+    report.routes = report.routes.into_iter().take(limits::ROUTES_CHECKED).collect();
+    for route in report.routes.values_mut() {
+        route.planes.retain(|plane, _| is_plane(plane));
+        for checked in route.planes.values_mut() {
+            if let PathResult::Failed(why)
+            | PathResult::Unreachable(why)
+            | PathResult::Skipped(why) = &mut checked.result
+            {
+                shorten(why);
+            }
+        }
+    }
+    report.users.retain(|group, _| config.groups.contains_key(group));
+    report.users.values_mut().for_each(|users| users.planes.retain(|plane, _| is_plane(plane)));
+    report.listeners.truncate(limits::LISTENERS_REPORTED);
+    report.controllers.retain(|name| config.members.values().any(|member| member.name == *name));
+    report.fault.iter_mut().for_each(shorten);
+    report
+}
+
+fn shorten(text: &mut String) {
+    *text = text.chars().filter(|c| !c.is_control()).take(limits::PATH_FAULT_CHARS).collect();
+}
+
+/// Notes the planes that have answered users between two reports of one gateway.
+fn note_served(
+    cx: &Context,
+    wiring: &Wiring,
+    reports: &mut PathReports,
+    before: &CarrierReport,
+    now: &CarrierReport,
+) {
+    let Some(config) = cx.ledger.config() else { return };
+    for (group, users) in &now.users {
+        let earlier = before.users.get(group);
+        let earlier =
+            earlier.filter(|it| it.epoch == users.epoch && before.incarnation == now.incarnation);
+        for (plane, counts) in &users.planes {
+            let known = earlier.and_then(|it| it.planes.get(plane)).map_or(0, |it| it.answered);
+            if counts.answered.saturating_sub(known) > own_requests(config, wiring, group) {
+                reports
+                    .served
+                    .entry(group.clone())
+                    .or_default()
+                    .insert(plane.clone(), cx.wall_now());
+            }
+        }
+    }
+}
+
+/// How many requests at a gateway may be the controllers' checks of a public endpoint, and not users.
+pub(super) fn own_requests(config: &Cluster, wiring: &Wiring, group: &GroupName) -> u64 {
+    let routes = wiring.group(group).into_iter().flat_map(|it| &it.routes);
+    let checked =
+        routes.filter(|name| config.routes.get(*name).is_some_and(|it| it.front_door.is_some()));
+    limits::OWN_REQUESTS * checked.count() as u64
+}

@@ -1,0 +1,148 @@
+//! Everything that is known about the paths of groups at one moment.
+
+use std::sync::Arc;
+
+use super::finding::{Finding, ReadinessTopic};
+use super::location::{Locator, Resolved};
+use super::registry::PathReports;
+use super::report::ControllerReport;
+use super::wiring::{GroupWiring, Wiring};
+use crate::kernel::controller::gateway::registry::GatewaysShown;
+use crate::kernel::controller::{Context, limits};
+use crate::kernel::domain::{Epoch, GroupName, MemberId, Moment, PlaneName, Reason, reasons};
+use crate::kernel::ledger::{Cluster, EVIDENCE_SINCE, Evidence, Ledger};
+
+/// The reports, with the state by which they are judged.
+pub(crate) struct Survey<'a> {
+    pub(super) ledger: &'a Ledger,
+    pub(super) config: &'a Cluster,
+    pub(super) wiring: Arc<Wiring>,
+    pub(super) reports: &'a PathReports,
+    pub(super) gateways: Arc<GatewaysShown>,
+    pub(super) controllers: Vec<(MemberId, &'a ControllerReport)>,
+    resolved: Vec<&'a Resolved>,
+    pub(super) now: Moment,
+}
+
+/// The plane that a survey asks about.
+#[derive(Clone, Copy)]
+pub(super) struct Target<'a> {
+    pub(super) group: &'a GroupName,
+    pub(super) plane: &'a PlaneName,
+    pub(super) other: &'a PlaneName,
+    pub(super) wiring: &'a GroupWiring,
+    /// After a switchover, only checks that began at its epoch count.
+    pub(super) since: Option<Epoch>,
+}
+
+impl Target<'_> {
+    pub(super) fn is_current(&self, checked_at: Epoch) -> bool {
+        self.since.is_none_or(|since| checked_at >= since)
+    }
+}
+
+impl<'a> Survey<'a> {
+    /// None until there is a configuration.
+    pub(crate) fn new(
+        cx: &'a Context,
+        paths: &'a super::registry::Paths,
+        gateways: Arc<GatewaysShown>,
+    ) -> Option<Self> {
+        Self::of(&cx.ledger, paths.wiring(&cx.ledger), paths.reports(), gateways, cx.now)
+    }
+
+    pub(crate) fn of(
+        ledger: &'a Ledger,
+        wiring: Arc<Wiring>,
+        reports: &'a PathReports,
+        gateways: Arc<GatewaysShown>,
+        now: Moment,
+    ) -> Option<Self> {
+        let config = ledger.config()?;
+        let controllers: Vec<_> = reports.controllers(now).collect();
+        let resolved = controllers.iter().map(|(_, report)| &report.resolved).collect();
+        Some(Self { ledger, config, wiring, reports, gateways, controllers, resolved, now })
+    }
+
+    pub(super) fn locator<'s>(&'s self, group: &'s GroupName) -> Locator<'s> {
+        Locator { config: self.config, group, resolved: &self.resolved }
+    }
+
+    /// None for a group without a route and without a DNS name.
+    pub(super) fn target<'s>(
+        &'s self,
+        group: &'s GroupName,
+        plane: &'s PlaneName,
+    ) -> Option<Target<'s>> {
+        let (wiring, other) = (self.wiring.group(group)?, self.config.other_plane(plane)?);
+        Some(Target { group, plane, other, wiring, since: None })
+    }
+
+    /// Whether each gateway, driver's target and DNS address leads to the plane.
+    pub(super) fn paths(&self, target: Target<'_>) -> Vec<Finding> {
+        let mut findings = self.carrier_paths(target);
+        findings.extend(self.address_paths(target));
+        findings
+    }
+
+    /// Whether a majority of the observers reports every critical service as up.
+    pub(super) fn is_healthy(&self, group: &GroupName, plane: &PlaneName) -> bool {
+        let plane = self.config.plane_index(plane);
+        plane.is_some_and(|plane| self.ledger.sum(group, plane, Evidence::Reports).good())
+    }
+
+    /// The finding about a path that leads to the endpoints of the plane's health checks.
+    pub(super) fn by_health(
+        &self,
+        target: Target<'_>,
+        topic: ReadinessTopic,
+        path: &dyn std::fmt::Display,
+    ) -> Finding {
+        let Target { group, plane, .. } = target;
+        let index = self.config.plane_index(plane).unwrap_or_default();
+        let health = self.ledger.sum(group, index, Evidence::Reports);
+        if health.good() {
+            return Finding::ok(topic, format!("{path} leads to {plane}"));
+        }
+        let text = reasons::plane_not_healthy(plane, &health.reason());
+        if health.down > 0 {
+            Finding::no(topic, text, "repair the plane")
+        } else {
+            Finding::unproven(topic, text, "repair the plane, or the observers' paths to it")
+        }
+    }
+
+    /// The broken paths to a plane that is healthy. An unhealthy one is left to the health checks.
+    pub(super) fn broken_paths(&self, group: &GroupName, plane: &PlaneName) -> Vec<Finding> {
+        let target = self.target(group, plane).filter(|_| self.is_healthy(group, plane));
+        let mut paths = target.map(|target| self.paths(target)).unwrap_or_default();
+        paths.retain(Finding::is_no);
+        paths
+    }
+
+    /// Why a planned move must not send users to this plane. None if nothing is known against it.
+    pub(crate) fn unreachable(&self, group: &GroupName, plane: &PlaneName) -> Option<Reason> {
+        if self.ledger.ruleset() < EVIDENCE_SINCE {
+            return None;
+        }
+        let broken = texts(self.broken_paths(group, plane).iter());
+        (!broken.is_empty()).then(|| reasons::precheck_unreachable(plane, &broken))
+    }
+}
+
+/// The texts of the first few findings, each once, and the number of the others.
+pub(super) fn texts<'f>(findings: impl Iterator<Item = &'f Finding>) -> Vec<Reason> {
+    let (mut named, mut more) = (Vec::new(), 0_usize);
+    for Finding { text, .. } in findings {
+        if named.contains(text) {
+            continue;
+        }
+        if named.len() < limits::PATHS_NAMED {
+            named.push(text.clone());
+        } else {
+            more += 1;
+        }
+    }
+    named.extend((more > 0).then(|| reasons::more_paths(&more)));
+    named
+}

@@ -1,0 +1,219 @@
+//! Sums up the findings about a new route: verified, not verified, or broken.
+
+use std::time::Duration;
+
+use super::carriers::{Carrier, NAME_THE_PLANE};
+use super::finding::{Finding, ReadinessResult, ReadinessTopic};
+use super::registry::own_requests;
+use super::report::{GroupUsers, UserCounts};
+use super::survey::{Survey, Target, texts};
+use crate::kernel::controller::limits;
+use crate::kernel::domain::{
+    Epoch, GroupName, MemberName, PlaneName, Reason, ServiceName, SortedMap, Verification,
+    VerificationResult, reasons,
+};
+use crate::kernel::ledger::{Evidence, GatewayRoute};
+use crate::kernel::mutants::{self, Mutant};
+
+/// A route whose paths are to be judged.
+pub(crate) struct NewRoute<'a> {
+    pub(crate) group: &'a GroupName,
+    pub(crate) plane: &'a PlaneName,
+    pub(crate) epoch: Epoch,
+    /// The serials of the zones that hold the route.
+    pub(crate) serials: &'a SortedMap<String, u32>,
+    /// The controllers whose DNS servers may still answer with the old route.
+    pub(crate) late_dns_servers: Vec<&'a MemberName>,
+    /// For how long evidence has been awaited.
+    pub(crate) age: Duration,
+    /// Whether a drill made it. A drill is to show that the new plane serves everybody, so users who stay on the old plane count
+    /// against it. In an outage they are merely not verified.
+    pub(crate) drill: bool,
+}
+
+/// The result so far.
+pub(crate) struct Judged {
+    pub(crate) verification: Verification,
+    /// The paths whose evidence is on its way.
+    pub(crate) awaited: Vec<Reason>,
+    /// Whether the plane is healthy and no path leads there: only a person can mend that.
+    pub(crate) cut_off: bool,
+}
+
+impl Survey<'_> {
+    /// Judges a route that the public endpoints and enough DNS servers have shown.
+    pub(crate) fn verify(&self, route: &NewRoute<'_>) -> Judged {
+        let NewRoute { group, plane, epoch, .. } = *route;
+        let target = self.target(group, plane).map(|it| Target { since: Some(epoch), ..it });
+        let mut findings = target.map(|it| self.findings_since(it, route)).unwrap_or_default();
+        if findings.iter().all(|it| it.result == ReadinessResult::Note) {
+            findings.push(Finding::unproven(
+                ReadinessTopic::Route,
+                reasons::group_not_carried(group),
+                "",
+            ));
+        }
+        let with = |result| findings.iter().filter(move |it| it.result == result);
+        let (broken, unproven) =
+            (texts(with(ReadinessResult::No)), texts(with(ReadinessResult::Unproven)));
+        let result = match (broken.is_empty(), unproven.is_empty()) {
+            (false, _) => VerificationResult::Broken,
+            (true, false) => VerificationResult::Unverified,
+            (true, true) => VerificationResult::Verified,
+        };
+        let proven = u32::try_from(with(ReadinessResult::Ok).count()).unwrap_or(u32::MAX);
+        let other = self.config.other_plane(plane);
+        let verification = Verification {
+            result,
+            proven,
+            users_served: target.is_some_and(|it| {
+                self.answered(it) > own_requests(self.config, &self.wiring, group)
+            }),
+            broken,
+            unproven,
+            source_served: other.and_then(|other| self.reports.served(group, other)),
+            ..Verification::default()
+        };
+        let cut_off = verification.is_broken() && proven == 0 && self.is_healthy(group, plane);
+        Judged { verification, awaited: texts(findings.iter().filter(|it| it.pending)), cut_off }
+    }
+
+    /// What speaks against a plane on which a drill keeps a group: broken paths, and users that it did not serve.
+    pub(crate) fn against_stay(
+        &self,
+        group: &GroupName,
+        plane: &PlaneName,
+        epoch: Epoch,
+    ) -> Option<Reason> {
+        let target = self.target(group, plane).filter(|_| self.is_healthy(group, plane))?;
+        let target = Target { since: Some(epoch), ..target };
+        let mut findings = self.paths(target);
+        let users =
+            self.carriers(target).filter_map(|it| judge_users(target, &it, Duration::MAX, true));
+        findings.extend(users);
+        let broken = texts(findings.iter().filter(|it| it.is_no()));
+        (!broken.is_empty()).then(|| reasons::route_broken(plane, &broken))
+    }
+
+    fn findings_since(&self, target: Target<'_>, route: &NewRoute<'_>) -> Vec<Finding> {
+        let mut findings = self.address_paths(target);
+        let (mut through_carriers, mut failing) = (self.carrier_paths(target), false);
+        for carrier in self.carriers(target) {
+            let finding = if carrier.epoch < route.epoch {
+                Some(not_following(&carrier, route.drill))
+            } else if carrier.silent {
+                Some(Finding::unproven(carrier.topic(), reasons::path_silent(&carrier.label()), ""))
+            } else {
+                judge_users(target, &carrier, route.age, route.drill)
+            };
+            failing |= finding.as_ref().is_some_and(Finding::is_no);
+            findings.extend(finding);
+        }
+        if failing && self.answered(target) == 0 {
+            // A health check that passes proves nothing where every user fails.
+            through_carriers.retain(|it| it.result != ReadinessResult::Ok);
+        }
+        findings.extend(through_carriers);
+        findings.extend(self.uncarried_routes(target));
+        findings.extend(self.secondaries_following(target, route.serials));
+        let late =
+            route.late_dns_servers.iter().map(|name| reasons::dns_server_not_following(name));
+        findings.extend(late.map(|text| Finding::unproven(ReadinessTopic::Dns, text, "")));
+        findings
+    }
+
+    /// The routes that no gateway or driver reports on. Their public endpoint has passed its check, if they have one.
+    fn uncarried_routes(&self, target: Target<'_>) -> Vec<Finding> {
+        let uncarried = target.wiring.routes.iter().filter(|name| !self.is_carried(target, name));
+        let judge = |name: &ServiceName| {
+            let route = self.config.routes.get(name)?;
+            let (topic, plane) = (ReadinessTopic::Endpoint, target.plane);
+            Some(match &route.front_door {
+                None => {
+                    Finding::unproven(ReadinessTopic::Route, reasons::route_not_carried(name), "")
+                }
+                Some(endpoint) if self.endpoint_shows_plane(target, route) => {
+                    Finding::ok(topic, format!("the public endpoint {endpoint} leads to {plane}"))
+                }
+                Some(endpoint) => Finding::unproven(
+                    topic,
+                    reasons::public_endpoint_plane_unknown(endpoint, plane),
+                    NAME_THE_PLANE,
+                ),
+            })
+        };
+        uncarried.filter_map(judge).collect()
+    }
+
+    /// Whether only the target plane can have passed the check of a public endpoint: the check names the plane, or the other plane
+    /// fails it.
+    fn endpoint_shows_plane(&self, target: Target<'_>, route: &GatewayRoute) -> bool {
+        let [own, other] =
+            [target.plane, target.other].map(|plane| self.config.door_checks(route, plane));
+        let names_plane =
+            own.iter().zip(&other).all(|(own, other)| own.kind.expects_other_answer(&other.kind));
+        let source = self.config.plane_index(target.other).unwrap_or_default();
+        let source_is_dead = self.ledger.sum(target.group, source, Evidence::Reports).dead();
+        names_plane || (source_is_dead && route.door_check.is_none())
+    }
+
+    /// The users that the target plane has answered since the route changed, at all gateways.
+    fn answered(&self, target: Target<'_>) -> u64 {
+        let users = self.carriers(target).filter_map(|carrier| users_since(target, &carrier));
+        users.fold(0, |sum, users| sum.saturating_add(counts(users, target.plane).answered))
+    }
+}
+
+fn not_following(carrier: &Carrier<'_>, drill: bool) -> Finding {
+    let (topic, path) = (carrier.topic(), carrier.label());
+    if carrier.silent {
+        return Finding::unproven(topic, reasons::path_silent(&path), "");
+    }
+    let text = match carrier.report.and_then(|report| report.fault.as_ref()) {
+        Some(why) => reasons::driver_failing(&path, why),
+        None => reasons::path_behind(&path, &carrier.epoch),
+    };
+    if drill { Finding::no(topic, text, "") } else { Finding::unproven(topic, text, "") }
+}
+
+fn users_since<'a>(target: Target<'_>, carrier: &Carrier<'a>) -> Option<&'a GroupUsers> {
+    carrier.report?.users.get(target.group).filter(|users| target.since == Some(users.epoch))
+}
+
+fn counts(users: &GroupUsers, plane: &PlaneName) -> UserCounts {
+    users.planes.get(plane).copied().unwrap_or_default()
+}
+
+/// What real users got at one gateway since the route changed. None if nothing speaks against the plane.
+fn judge_users(
+    target: Target<'_>,
+    carrier: &Carrier<'_>,
+    age: Duration,
+    drill: bool,
+) -> Option<Finding> {
+    let users = users_since(target, carrier)?;
+    let (topic, path, plane) = (ReadinessTopic::Users, carrier.label(), target.plane);
+    let UserCounts { answered, failed } = counts(users, plane);
+    let fell_back = counts(users, target.other).answered;
+    if fell_back > 0 && !mutants::active(Mutant::M104FallbackIgnored) {
+        let text = reasons::path_fell_back(&path, &fell_back, target.other, plane);
+        let broken = drill || fell_back > answered;
+        return Some(if broken {
+            Finding::no(topic, text, "")
+        } else {
+            Finding::unproven(topic, text, "")
+        });
+    }
+    let failing =
+        || reasons::path_requests_fail(&path, &failed, &failed.saturating_add(answered), plane);
+    if failed >= limits::USERS_FAILED && failed > answered {
+        return Some(Finding::no(topic, failing(), ""));
+    }
+    let young = age < limits::USERS_AWAITED;
+    if answered == 0 && failed > 0 {
+        return Some(Finding::unproven(topic, failing(), "").pending_if(young));
+    }
+    let awaits_users = answered == 0 && users.busy && young;
+    awaits_users
+        .then(|| Finding::note(topic, format!("the first users at {path}")).pending_if(true))
+}

@@ -1,0 +1,199 @@
+//! The routes and addresses of each group, and how they are checked. All of it follows from the configuration.
+
+use super::location::{Location, Locator};
+use super::report::{AddressCheck, HttpCheck, PathCheck};
+use crate::kernel::controller::limits;
+use crate::kernel::domain::{
+    Endpoint, GroupName, HttpProbe, PlaneName, ProbeKind, ProbeTarget, ServiceName, SortedMap,
+    SortedSet,
+};
+use crate::kernel::health::Check;
+use crate::kernel::ledger::{Cluster, GatewayRoute};
+
+/// How users reach one group.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub(crate) struct GroupWiring {
+    pub(crate) routes: Vec<ServiceName>,
+    /// The origins of the zones that have a name for it.
+    pub(crate) zones: SortedSet<String>,
+    /// The addresses and CNAME targets of those names, by plane.
+    pub(crate) addresses: SortedMap<PlaneName, SortedSet<String>>,
+    /// Whether controllers check those of its addresses that no health check covers. Beyond a limit they do not.
+    pub(crate) addresses_checked: bool,
+}
+
+/// How users reach each group. Made once for each configuration.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Wiring {
+    /// The number of that configuration.
+    pub(crate) version: u64,
+    groups: SortedMap<GroupName, GroupWiring>,
+    address_checks: Vec<AddressCheck>,
+    host_names: SortedSet<String>,
+}
+
+impl Wiring {
+    pub(crate) fn new(config: &Cluster, version: u64) -> Self {
+        let mut wiring = Self { version, ..Self::default() };
+        for (name, route) in &config.routes {
+            wiring.groups.entry(route.group.clone()).or_default().routes.push(name.clone());
+        }
+        for (origin, zone) in &config.zones {
+            for name in &zone.names {
+                let group = wiring.groups.entry(name.group.clone()).or_default();
+                group.zones.insert(origin.clone());
+                for (plane, ips) in &name.addresses {
+                    let known = group.addresses.entry(plane.clone()).or_default();
+                    known.extend(ips.iter().map(ToString::to_string));
+                }
+                for (plane, alias) in &name.aliases {
+                    group.addresses.entry(plane.clone()).or_default().insert(alias.clone());
+                }
+            }
+        }
+        for (name, group) in wiring.groups.iter_mut() {
+            let checks = address_checks(config, name, group);
+            group.addresses_checked =
+                wiring.address_checks.len() + checks.len() <= limits::ADDRESSES_CHECKED;
+            if group.addresses_checked {
+                wiring.address_checks.extend(checks);
+            }
+            let room = limits::HOSTS_RESOLVED.saturating_sub(wiring.host_names.len());
+            wiring.host_names.extend(host_names(config, name, group).take(room).cloned());
+        }
+        wiring
+    }
+
+    pub(crate) fn group(&self, name: &GroupName) -> Option<&GroupWiring> {
+        self.groups.get(name)
+    }
+
+    /// The addresses in DNS answers that controllers check.
+    pub fn address_checks(&self) -> &[AddressCheck] {
+        &self.address_checks
+    }
+
+    /// The host names that controllers resolve, to tell which plane an address belongs to.
+    pub const fn host_names(&self) -> &SortedSet<String> {
+        &self.host_names
+    }
+}
+
+fn host_names<'a>(
+    config: &'a Cluster,
+    name: &GroupName,
+    group: &'a GroupWiring,
+) -> impl Iterator<Item = &'a String> {
+    let targets = checks_of(config, name).flat_map(|check| check.targets.values());
+    let routes = group.routes.iter().filter_map(|route| config.routes.get(route));
+    let endpoints =
+        targets.map(|it| &it.endpoint).chain(routes.flat_map(|it| it.upstream.values()));
+    let hosts = endpoints.map(|it| &it.host).chain(group.addresses.values().flatten());
+    hosts.filter(|host| host.parse::<std::net::IpAddr>().is_err())
+}
+
+/// The health checks of a group that connect to its planes. A Prometheus server is at neither.
+pub(super) fn checks_of<'a>(
+    config: &'a Cluster,
+    group: &GroupName,
+) -> impl Iterator<Item = &'a Check> + Clone + use<'a> {
+    let services = config.groups.get(group).into_iter().flat_map(|group| &group.services);
+    let services = services.filter_map(|name| config.services.get(name));
+    services.flat_map(|service| service.checks.values()).filter(|check| {
+        check.targets.values().all(|target| !matches!(target.kind, ProbeKind::Prometheus(_)))
+    })
+}
+
+/// A check that sends credentials cannot be run by a gateway, and must not be sent to an address that may be wrong.
+fn portable(target: &ProbeTarget) -> Option<&HttpProbe> {
+    match &target.kind {
+        ProbeKind::Http(http) if http.fields.is_none() => Some(http),
+        _ => None,
+    }
+}
+
+/// Whether a check expects another answer from each plane, as with `${plane}` in `body_contains` or `header`.
+fn names_plane(check: &Check) -> bool {
+    let mut planes = check.targets.values().filter(|target| portable(target).is_some());
+    planes
+        .next()
+        .zip(planes.next())
+        .is_some_and(|(one, other)| one.kind.expects_other_answer(&other.kind))
+}
+
+fn path_check(check: Option<&Check>, plane: &PlaneName) -> PathCheck {
+    let Some(check) = check else { return PathCheck::default() };
+    let http = |target: &ProbeTarget| {
+        let http = portable(target)?;
+        let host = &http.host;
+        Some(HttpCheck {
+            path: http.path.clone(),
+            host: if host.is_empty() { target.endpoint.authority(http.tls) } else { host.clone() },
+            tls: http.tls,
+            http2: http.http2,
+            statuses: [http.status].into_iter().chain(http.also.iter().copied()).collect(),
+            body_contains: http.body_contains.clone(),
+            header: http.header.clone(),
+        })
+    };
+    let other = check.targets.iter().find(|(other, _)| *other != plane && names_plane(check));
+    PathCheck {
+        http: check.targets.get(plane).and_then(|target| http(target)),
+        other_plane: other.and_then(|(_, target)| http(target)),
+    }
+}
+
+/// How gateways check each plane of a route.
+///
+/// A health check at the upstream of either plane tells the protocol of both, also if the other upstream has a typo. Failing that,
+/// a check that names the plane is the only way to learn where the upstream leads.
+pub(crate) fn route_checks(
+    config: &Cluster,
+    route: &GatewayRoute,
+) -> SortedMap<PlaneName, PathCheck> {
+    let at_upstream = |check: &Check| {
+        let mut targets = check.targets.iter();
+        targets.any(|(plane, target)| route.upstream.get(plane) == Some(&target.endpoint))
+    };
+    let usable = checks_of(config, &route.group)
+        .filter(|check| check.targets.values().all(|target| portable(target).is_some()));
+    let covered = checks_of(config, &route.group).any(at_upstream);
+    let best = (usable.clone().find(|check| at_upstream(check) && names_plane(check)))
+        .or_else(|| usable.clone().find(|check| at_upstream(check)))
+        .or_else(|| usable.clone().find(|check| !covered && names_plane(check)));
+    route.upstream.keys().map(|plane| (plane.clone(), path_check(best, plane))).collect()
+}
+
+fn address_checks(config: &Cluster, name: &GroupName, group: &GroupWiring) -> Vec<AddressCheck> {
+    let locator = Locator { config, group: name, resolved: &[] };
+    let naming = checks_of(config, name).find(|check| names_plane(check));
+    let mut all = Vec::new();
+    for (plane, hosts) in &group.addresses {
+        let uncovered = hosts.iter().filter(|host| locator.host(plane, host) != Location::Own);
+        all.extend(uncovered.map(|host| AddressCheck {
+            group: name.clone(),
+            plane: plane.clone(),
+            host: host.clone(),
+            ports: user_ports(config, name, group, plane),
+            check: path_check(naming, plane),
+        }));
+    }
+    all
+}
+
+/// The ports at which users may connect to an address in a DNS answer.
+fn user_ports(
+    config: &Cluster,
+    name: &GroupName,
+    group: &GroupWiring,
+    plane: &PlaneName,
+) -> Vec<u16> {
+    let routes = group.routes.iter().filter_map(|route| config.routes.get(route));
+    let routed = routes.flat_map(|route| route.front_door.iter().chain(route.upstream.get(plane)));
+    let checked = checks_of(config, name).filter_map(|check| check.targets.get(plane));
+    let known = routed.chain(checked.map(|target| &target.endpoint));
+    let ports: SortedSet<u16> = known.map(|endpoint: &Endpoint| endpoint.port).collect();
+    let ports: SortedSet<u16> =
+        ports.into_iter().take(limits::PORTS_CHECKED).chain([80, 443]).collect();
+    ports.into_iter().collect()
+}

@@ -1,0 +1,30 @@
+//! The parts of a controller that know whether users follow a route.
+
+use crate::kernel::controller::Context;
+use crate::kernel::controller::gateway::registry::Gateways;
+use crate::kernel::controller::member::peers::Peers;
+use crate::kernel::controller::paths::registry::Paths;
+use crate::kernel::controller::paths::survey::Survey;
+use crate::kernel::controller::soft_state::SoftState;
+use crate::kernel::ledger::EVIDENCE_SINCE;
+
+#[derive(Clone, Copy)]
+pub(crate) struct Witnesses<'a> {
+    pub(crate) peers: &'a Peers,
+    pub(crate) gateways: &'a Gateways,
+    pub(crate) paths: &'a Paths,
+}
+
+impl<'a> Witnesses<'a> {
+    pub(crate) const fn of(soft: &'a SoftState) -> Self {
+        Self { peers: &soft.peers, gateways: &soft.gateways, paths: &soft.paths }
+    }
+
+    /// None below ruleset 12, whose records have no place for what a survey finds.
+    pub(crate) fn survey(&self, cx: &'a Context) -> Option<Survey<'a>> {
+        if cx.ledger.ruleset() < EVIDENCE_SINCE {
+            return None;
+        }
+        Survey::new(cx, self.paths, self.gateways.shown())
+    }
+}

@@ -1,0 +1,51 @@
+//! Readiness and path checks, as the API shows them.
+
+use super::published::View;
+use crate::kernel::controller::lease::heard::Listener;
+use crate::kernel::controller::limits;
+use crate::kernel::controller::paths::readiness::{Inspector, Readiness};
+use crate::kernel::controller::paths::report::{CarrierChecks, CarrierReport};
+use crate::kernel::controller::paths::survey::Survey;
+use crate::kernel::controller::paths::wiring::route_checks;
+use crate::kernel::domain::{GroupName, Moment, PlaneName};
+
+impl View {
+    fn survey(&self, now: Moment) -> Option<Survey<'_>> {
+        Survey::of(&self.ledger, self.wiring.clone(), &self.paths, self.gateways.clone(), now)
+    }
+
+    pub(super) fn inspector(&self, now: Moment) -> Option<Inspector<'_>> {
+        let agents = Listener { heard: &self.holders, since: self.started, now };
+        Some(Inspector::new(self.survey(now)?, agents, self.wall, self.in_quorum))
+    }
+
+    /// Whether each group could fail over now.
+    pub fn readiness(&self, now: Moment) -> Vec<Readiness> {
+        let Some(inspector) = self.inspector(now) else { return Vec::new() };
+        self.routes.keys().filter_map(|group| inspector.readiness(group)).collect()
+    }
+
+    /// Whether one group could fail over now.
+    pub fn group_readiness(&self, now: Moment, group: &GroupName) -> Option<Readiness> {
+        self.inspector(now)?.readiness(group)
+    }
+
+    /// Why a planned move would refuse this plane, if users cannot reach it.
+    pub fn unreachable(&self, group: &GroupName, plane: &PlaneName) -> Option<String> {
+        Some(self.survey(self.made)?.unreachable(group, plane)?.to_string())
+    }
+
+    /// The checks that the sender of this report is to run. None until there is a configuration.
+    pub fn carrier_checks(&self, report: &CarrierReport) -> Option<CarrierChecks> {
+        let config = self.cluster.as_ref()?;
+        let routes = report.routes.keys().take(limits::ROUTES_CHECKED);
+        let routes = routes.filter_map(|name| {
+            Some((name.clone(), route_checks(config, config.routes.get(name)?)))
+        });
+        Some(CarrierChecks {
+            controller: config.name_of(self.member)?.clone(),
+            config: self.ledger.config_version(),
+            routes: routes.collect(),
+        })
+    }
+}

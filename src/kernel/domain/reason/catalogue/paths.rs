@@ -1,0 +1,59 @@
+//! The reasons about the paths by which users reach a plane: verification and readiness.
+
+use super::entry::{Entry, build, catalogue};
+
+catalogue! {
+    address_not_checked(address) = "the DNS address {address} has not been checked";
+    address_of_other_plane(address, plane, other) = "the DNS address {address} of {plane} leads to {other}";
+    address_plane_unknown(address, plane) = "the DNS address {address} answers, but no check shows that it leads to {plane}";
+    address_unreachable(address, plane, why) = "the DNS address {address} of {plane} does not answer the controllers: {why}";
+    check_not_possible(path, plane, why) = "{path} could not check {plane}: {why}";
+    controllers_too_few(site, left, needed) =
+        "without site {site}, {left} of the {needed} controllers that a decision needs would remain";
+    dns_server_not_following(name) = "the DNS server of controller {name} has not shown the new route";
+    dns_server_silent(name, why) = "the name server {name} does not answer: {why}";
+    drill_ended_unverified(id, why) = "{id} ended: {why}";
+    drill_switched(to) = "the switchover to {to} ended";
+    drill_verified(to) = "every path to {to} was verified";
+    driver_failing(path, why) = "{path} cannot follow the route: {why}";
+    driver_target(name) = "driver target {name}";
+    endpoints_equal(service, endpoint) = "both planes of {service} are checked at {endpoint}";
+    failover_done_broken(group, from, to, why) =
+        "the route of {group} has moved from {from} to {to}, but not all users arrive: {why:clauses}; see `biplane explain {group}`";
+    failover_done_unverified(group, from, to, why) = "the route of {group} has moved from {from} to {to}, not verified: {why:clauses}";
+    failovers_not_verified(count, way, verified, unverified, broken, stuck, unfinished) =
+        "the routes of {count} groups have moved from {way}, {verified} of them verified[; not verified: {unverified}][; not all \
+         users arrive: {broken}][; {stuck}][; {unfinished}]; `biplane status` shows all";
+    group_not_carried(group) = "no DNS name, gateway or driver carries {group}";
+    group_not_ready(group, plane, why) = "{group} could not fail over to {plane} now: {why:clauses}; `biplane ready {group}` says what to do";
+    listener_without_route(path, route) = "{path} is set up for the route `{route}`, which the configuration lacks";
+    more_paths(count) = "{count} more paths";
+    no_agent_on_standby(group, plane) = "no agent of {group} is registered on {plane}";
+    observers_miss_standby(observers, plane, site) =
+        "{observers} cannot confirm that {plane} is up, so too few health votes would remain without site {site}";
+    path_behind(path, epoch) = "{path} still follows epoch {epoch}";
+    path_check_fails(path, plane, address, why) = "{path} reaches {plane} at {address}, but the health check fails there: {why}";
+    path_fell_back(path, count, other, plane) = "{path} sent {count} requests or connections to {other}, because {plane} did not serve them";
+    path_knows_one_site(path, site) = "{path} reaches only controllers at site {site}, and would get no new route if that site failed";
+    path_leads_to_other_plane(path, plane, address, other) = "for {path}, the address {address} of {plane} leads to {other}";
+    path_not_checked(path, plane) = "{path} has reported no check of {plane}";
+    path_plane_unknown(path, address, plane) = "{path} sends users to {address}, but no check shows that this is {plane}";
+    path_requests_fail(path, failed, total, plane) = "at {path}, {failed} of {total} requests or connections failed on {plane}";
+    path_silent(path) = "{path} has stopped reporting";
+    path_unreachable(path, plane, address, why) = "{path} cannot reach {plane} at {address}: {why}";
+    plane_not_healthy(plane, health) = "{plane} is not healthy: {health}";
+    precheck_unreachable(to, why) = "precheck: users cannot reach {to}: {why:clauses}";
+    public_endpoint_fails(endpoint, why) = "the public endpoint {endpoint} fails its check: {why}";
+    public_endpoint_plane_unknown(endpoint, plane) = "the public endpoint {endpoint} answers, but no check shows that it leads to {plane}";
+    receiver_unusable(controller, receiver, why) = "controller {controller} cannot deliver alarms to `{receiver}`: {why}";
+    route_broken(to, why) = "route changed, but not all users reach {to}: {why:clauses}";
+    route_not_carried(route) = "no gateway or driver carries the route {route}";
+    route_not_verified(why) = "route changed, not verified: {why:clauses}";
+    secondary_behind(name, zone, serial) = "secondary {name} still has serial {serial} of {zone}";
+    secondary_not_notified(name, controller, why) = "controller {controller} cannot notify secondary {name}: {why}";
+    secondary_silent(name, why) = "secondary {name} does not tell its serial: {why}";
+    standby_lags(plane, lag_ms, max_ms) = "{plane} is {lag_ms:lag} behind, and max_lag is {max_ms:span}";
+    standby_service_stopped(path, plane) = "{path} cannot check {plane} while the service is stopped or fenced there";
+    users_cut_off(group, plane, why) = "not all users of {group} reach {plane}, its active plane: {why:clauses}; `biplane ready {group}` says what to do";
+    verification_skipped() = "an operator skipped the verification";
+}

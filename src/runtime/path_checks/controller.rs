@@ -1,0 +1,352 @@
+//! A controller's checks beside the planes' health: addresses in DNS answers, public endpoints, name servers, secondaries and
+//! receivers. Each kind has its own loop, so that a silent host delays no other kind.
+
+use std::net::{IpAddr, SocketAddr};
+use std::sync::Arc;
+use std::time::Duration;
+
+use futures_util::future::{join_all, select_ok};
+use futures_util::{FutureExt as _, StreamExt as _, stream};
+use tokio::sync::watch;
+use tokio::time::{Instant, sleep, timeout};
+
+use super::secondaries;
+use crate::edge::dns::{Transfers, ask_serial};
+use crate::edge::names::Names;
+use crate::edge::probe::{PathProber, knock};
+use crate::kernel::controller::{
+    AddressCheck, AddressChecked, ControllerReport, HttpCheck, PathCheck, PathResult, View,
+};
+use crate::kernel::domain::{Address, Endpoint, Epoch, GroupName, SortedMap, SortedSet};
+use crate::kernel::ledger::Cluster;
+use crate::runtime::effects::{Tools, knock as check_public_endpoint};
+use crate::runtime::inbox::Inbox;
+use crate::runtime::limits::{
+    PATH_CHECK_EVERY, PATH_FAILURES, PATH_QUERY, PATH_RECHECK, PATH_RETRY, PATHS_AT_ONCE,
+    PUBLIC_ENDPOINTS_CHECKED, RARE_CHECK_EVERY,
+};
+
+pub(super) type Views = watch::Receiver<Option<Arc<View>>>;
+
+/// What the loops of one controller share.
+pub(in crate::runtime) struct ControllerChecks {
+    views: Views,
+    tools: Tools,
+    transfers: Option<Arc<Transfers>>,
+    report: watch::Sender<ControllerReport>,
+}
+
+impl ControllerChecks {
+    pub(in crate::runtime) fn new(
+        views: Views,
+        tools: Tools,
+        transfers: Option<Arc<Transfers>>,
+        serves_pull: bool,
+    ) -> Self {
+        let report =
+            watch::Sender::new(ControllerReport { serves_pull, ..ControllerReport::default() });
+        Self { views, tools, transfers, report }
+    }
+
+    /// Checks, and reports to the kernel, until it is dropped.
+    pub(in crate::runtime) async fn run(self, inbox: Inbox) {
+        tokio::join!(
+            self.tell_kernel(inbox),
+            self.addresses(),
+            self.host_names(),
+            self.public_endpoints(),
+            self.name_servers(),
+            self.receivers(),
+            secondaries::watch(self.transfers.as_deref(), self.views.clone(), &self.report),
+        );
+    }
+
+    async fn tell_kernel(&self, inbox: Inbox) {
+        let mut report = self.report.subscribe();
+        loop {
+            inbox.own_paths(report.borrow_and_update().clone());
+            // The sender is a field of this value.
+            let _ = timeout(PATH_CHECK_EVERY, report.changed()).await;
+            // Many checks end together.
+            sleep(Duration::from_millis(10)).await;
+        }
+    }
+
+    /// The newest view that has a configuration, and that configuration.
+    async fn configured(&self) -> (Arc<View>, Arc<Cluster>) {
+        let mut views = self.views.clone();
+        let found =
+            views.wait_for(|view| view.as_ref().is_some_and(|view| view.cluster.is_some())).await;
+        match found.ok().and_then(|view| Some((view.clone()?, view.as_ref()?.cluster.clone()?))) {
+            Some(found) => found,
+            None => std::future::pending().await,
+        }
+    }
+
+    /// Waits for the next round, or for another configuration than that of `last`.
+    async fn pause(&self, last: &View, span: Duration) {
+        let (mut views, version) = (self.views.clone(), last.ledger.config_version());
+        let other = views.wait_for(|view| {
+            view.as_ref().is_some_and(|view| view.ledger.config_version() != version)
+        });
+        if timeout(span, other).await.is_ok_and(|changed| changed.is_err()) {
+            sleep(span).await;
+        }
+    }
+
+    fn set<T: PartialEq>(&self, field: fn(&mut ControllerReport) -> &mut T, value: T) {
+        self.report.send_if_modified(|report| {
+            let changed = *field(report) != value;
+            *field(report) = value;
+            changed
+        });
+    }
+
+    async fn addresses(&self) {
+        let prober = PathProber::default();
+        loop {
+            let (view, _) = self.configured().await;
+            let checks = view.wiring.address_checks();
+            self.report.send_if_modified(|report| forget_addresses(report, checks));
+            let round = async {
+                let each = checks
+                    .iter()
+                    .map(|check| self.address(&prober, check, epoch(&view, &check.group)));
+                let all_pass = join_all(each).await.into_iter().all(|passed| passed);
+                self.pause(&view, if all_pass { PATH_CHECK_EVERY } else { PATH_RECHECK }).await;
+            };
+            // A verification waits for checks that began after its route had changed.
+            let mut views = self.views.clone();
+            let moved = |now: &Option<Arc<View>>| {
+                now.as_ref().is_some_and(|now| {
+                    checks.iter().any(|it| epoch(now, &it.group) != epoch(&view, &it.group))
+                })
+            };
+            tokio::select! {
+                () = round => {}
+                true = views.wait_for(moved).map(|moved| moved.is_ok()) => {}
+            }
+        }
+    }
+
+    /// Checks one address, and reports the result. Returns whether it passed.
+    async fn address(&self, prober: &PathProber, check: &AddressCheck, epoch: Epoch) -> bool {
+        let attempt = || async {
+            let result = check_address(prober, &self.tools.names, check).await;
+            if result.passed() { Ok(result) } else { Err(result) }
+        };
+        let result = confirmed(attempt).await.unwrap_or_else(|failure| failure);
+        let passed = result.passed();
+        self.report.send_if_modified(|report| {
+            let all = report.addresses.entry(check.group.clone()).or_default();
+            let place = all.iter().position(|it| it.plane == check.plane && it.host == check.host);
+            let before = place.map(|place| all.remove(place));
+            let has_passed = passed
+                || result == PathResult::OtherPlane
+                || before.as_ref().is_some_and(|it| it.has_passed);
+            let checked = AddressChecked {
+                plane: check.plane.clone(),
+                host: check.host.clone(),
+                epoch,
+                result,
+                has_passed,
+            };
+            all.insert(place.unwrap_or(all.len()), checked.clone());
+            before != Some(checked)
+        });
+        passed
+    }
+
+    async fn host_names(&self) {
+        loop {
+            let (view, _) = self.configured().await;
+            let resolve = |host: String| async move {
+                let endpoint = Endpoint { host, port: 0 };
+                let found = self
+                    .tools
+                    .names
+                    .addresses(&endpoint, Instant::now() + PATH_QUERY)
+                    .await
+                    .ok()?;
+                let ips: SortedSet<IpAddr> = found.iter().map(SocketAddr::ip).collect();
+                Some((endpoint.host, ips.into_iter().collect::<Vec<_>>()))
+            };
+            let hosts: Vec<String> = view.wiring.host_names().iter().cloned().collect();
+            let found: Vec<_> =
+                stream::iter(hosts).map(resolve).buffer_unordered(PATHS_AT_ONCE).collect().await;
+            self.set(|report| &mut report.resolved, found.into_iter().flatten().collect());
+            self.pause(&view, RARE_CHECK_EVERY).await;
+        }
+    }
+
+    /// These checks pass through gateways like users, so they are rare while they pass.
+    async fn public_endpoints(&self) {
+        loop {
+            let (view, config) = self.configured().await;
+            let routes = config.routes.iter().filter(|(_, route)| route.front_door.is_some());
+            let check = |(name, route)| {
+                let (config, route): (&Cluster, &crate::kernel::ledger::GatewayRoute) =
+                    (&config, route);
+                // During a shift, either plane may answer.
+                let checks: Vec<_> = match view.routes.get(&route.group) {
+                    Some(active) if active.share == 0 => config.door_checks(route, &active.plane),
+                    _ => config
+                        .planes
+                        .iter()
+                        .flat_map(|plane| config.door_checks(route, &plane.name))
+                        .collect(),
+                };
+                let fault = confirmed(move || {
+                    check_public_endpoint(checks.clone(), &self.tools.front_door)
+                });
+                fault.map(move |fault| (Clone::clone(name), fault.err()))
+            };
+            let faults: SortedMap<_, _> =
+                join_all(routes.take(PUBLIC_ENDPOINTS_CHECKED).map(check))
+                    .await
+                    .into_iter()
+                    .collect();
+            let pause = pause_after(faults.values());
+            self.set(|report| &mut report.public_endpoints, faults);
+            self.pause(&view, pause).await;
+        }
+    }
+
+    async fn name_servers(&self) {
+        loop {
+            let (view, config) = self.configured().await;
+            let ask = |(server, origin): (Address, String)| async move {
+                let attempt = || async {
+                    let socket =
+                        self.tools.names.socket(&server, Instant::now() + PATH_QUERY).await?;
+                    ask_serial(socket, &origin, PATH_QUERY).await
+                };
+                (server.to_string(), confirmed(attempt).await.err())
+            };
+            let faults: SortedMap<_, _> =
+                join_all(name_servers(&config).into_iter().map(ask)).await.into_iter().collect();
+            let pause = pause_after(faults.values());
+            self.set(|report| &mut report.name_servers, faults);
+            self.pause(&view, pause).await;
+        }
+    }
+
+    async fn receivers(&self) {
+        loop {
+            let (view, config) = self.configured().await;
+            let notifier = &self.tools.notifier;
+            let each = config.notify.iter().map(|(name, settings)| {
+                confirmed(move || notifier.preflight(name, settings))
+                    .map(move |fault| (name.clone(), fault.err()))
+            });
+            let faults: SortedMap<_, _> = join_all(each).await.into_iter().collect();
+            let pause = pause_after(faults.values());
+            self.set(|report| &mut report.receivers, faults);
+            self.pause(&view, pause).await;
+        }
+    }
+}
+
+fn epoch(view: &View, group: &GroupName) -> Epoch {
+    view.routes.get(group).map_or(Epoch { generation: 0, counter: 0 }, |route| route.epoch)
+}
+
+/// A repair should show soon.
+fn pause_after<'a>(mut faults: impl Iterator<Item = &'a Option<String>>) -> Duration {
+    if faults.any(Option::is_some) { 2 * PATH_RECHECK } else { RARE_CHECK_EVERY }
+}
+
+/// Repeats an attempt that fails: one lost packet must not make a group "not ready".
+pub(super) async fn confirmed<T, E, F: Future<Output = Result<T, E>>>(
+    attempt: impl Fn() -> F,
+) -> Result<T, E> {
+    for _ in 1..PATH_FAILURES {
+        if let Ok(passed) = attempt().await {
+            return Ok(passed);
+        }
+        sleep(PATH_RETRY).await;
+    }
+    attempt().await
+}
+
+/// Drops the results of addresses that are no longer published. Returns whether there were any.
+fn forget_addresses(report: &mut ControllerReport, checks: &[AddressCheck]) -> bool {
+    let before = report.addresses.clone();
+    report.addresses.retain(|group, all| {
+        all.retain(|it| {
+            checks.iter().any(|check| {
+                check.group == *group && check.plane == it.plane && check.host == it.host
+            })
+        });
+        !all.is_empty()
+    });
+    before != report.addresses
+}
+
+/// Tries every port at which users may connect. The most telling result counts.
+async fn check_address(prober: &PathProber, names: &Names, address: &AddressCheck) -> PathResult {
+    let at = |port: &u16| Endpoint { host: address.host.clone(), port: *port };
+    let endpoints: Vec<Endpoint> = address.ports.iter().map(at).collect();
+    if address.check.http.is_none() {
+        let knocks = endpoints.iter().map(|endpoint| knock(names, endpoint, PATH_QUERY).boxed());
+        return select_ok(knocks)
+            .await
+            .map_or_else(|failure| at_ports(failure, &address.ports), |_| PathResult::Passed);
+    }
+    let ask = |endpoint| {
+        async move {
+            let (result, peer) =
+                prober.check(names, endpoint, &on_port(&address.check, endpoint)).await;
+            (result, peer.is_some())
+        }
+        .boxed()
+    };
+    let mut results: stream::FuturesUnordered<_> = endpoints.iter().map(ask).collect();
+    let (mut failure, mut connects) = (PathResult::Refused, false);
+    while let Some((result, connected)) = results.next().await {
+        if matches!(result, PathResult::Identified | PathResult::OtherPlane) {
+            return result;
+        }
+        (failure, connects) = (result, connects || connected);
+    }
+    // A load balancer may hide the health page. It answers, but does not show which plane it leads to.
+    if connects { PathResult::Passed } else { at_ports(failure, &address.ports) }
+}
+
+/// The check as users of a well-known port would speak it, whatever the health port speaks.
+fn on_port(check: &PathCheck, endpoint: &Endpoint) -> PathCheck {
+    let adapt = |http: &HttpCheck| HttpCheck {
+        tls: endpoint.port == 443 || (http.tls && endpoint.port != 80),
+        ..http.clone()
+    };
+    PathCheck {
+        http: check.http.as_ref().map(adapt),
+        other_plane: check.other_plane.as_ref().map(adapt),
+    }
+}
+
+fn at_ports(failure: PathResult, ports: &[u16]) -> PathResult {
+    if let PathResult::Skipped(_) = failure {
+        return failure;
+    }
+    let ports: Vec<String> = ports.iter().map(u16::to_string).collect();
+    PathResult::Unreachable(format!("{failure} (ports {})", ports.join(", ")))
+}
+
+/// The controllers' DNS servers and the zones' other name server addresses, each with a zone to ask for.
+fn name_servers(config: &Cluster) -> SortedMap<Address, String> {
+    let mut servers = SortedMap::new();
+    let own = || config.serving().filter_map(|member| member.dns_address.clone());
+    // Resolvers ask only port 53. Controllers on other ports stand behind something that a check cannot know.
+    let public = own().all(|address| address.to_string().ends_with(":53"));
+    for (origin, zone) in &config.zones {
+        let published =
+            zone.name_servers.iter().flat_map(|server| &server.addresses).filter(|_| public);
+        for server in own().chain(published.map(|ip| Address::Socket(SocketAddr::new(*ip, 53)))) {
+            if servers.len() < PATHS_AT_ONCE {
+                servers.entry(server).or_insert_with(|| origin.clone());
+            }
+        }
+    }
+    servers
+}

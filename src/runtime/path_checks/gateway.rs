@@ -1,0 +1,128 @@
+//! A gateway as a carrier: its routes, its checks, and what its users got.
+
+use std::sync::Arc;
+
+use futures_util::FutureExt as _;
+use futures_util::future::BoxFuture;
+use tokio::sync::watch;
+use tokio::time::Instant;
+
+use super::carrier::{Carrier, Checked, Followed};
+use crate::edge::probe::local_addresses;
+use crate::gateway::Gateway;
+use crate::kernel::controller::limits::LISTENERS_REPORTED;
+use crate::kernel::controller::{CarrierKind, CarrierReport, GroupUsers, PathCheck, UserCounts};
+use crate::kernel::domain::{
+    Endpoint, Epoch, GroupName, PlaneName, ServiceName, SortedMap, SortedSet,
+};
+use crate::kernel::shift::Traffic;
+use crate::runtime::limits::{PATH_CHECK_EVERY, USERS_RECENT};
+
+pub(in crate::runtime) struct GatewayCarrier {
+    gateway: Arc<Gateway>,
+    changes: watch::Receiver<u64>,
+    activity: SortedMap<GroupName, Activity>,
+    /// Where it listens, and until when that is taken as current.
+    listeners: (Vec<Endpoint>, Instant),
+}
+
+/// When a group last had users, to tell whether more are to be expected after a switchover.
+struct Activity {
+    epoch: Epoch,
+    count: u64,
+    last_user: Option<Instant>,
+    busy: bool,
+}
+
+impl Activity {
+    fn users(&mut self, epoch: Epoch, traffic: Option<&Traffic>) -> GroupUsers {
+        if epoch != self.epoch {
+            (self.epoch, self.count) = (epoch, 0);
+            self.busy = self.last_user.is_some_and(|at| at.elapsed() < USERS_RECENT);
+        }
+        let tallies = traffic.filter(|it| it.epoch == epoch).into_iter().flat_map(|it| &it.planes);
+        let count = tallies.clone().map(|(_, tally)| tally.all()).sum();
+        if std::mem::replace(&mut self.count, count) < count {
+            self.last_user = Some(Instant::now());
+        }
+        let planes = tallies.map(|(plane, it)| {
+            (plane.clone(), UserCounts { answered: it.answered, failed: it.failed })
+        });
+        GroupUsers { epoch, busy: self.busy, planes: planes.collect() }
+    }
+}
+
+impl GatewayCarrier {
+    pub(in crate::runtime) fn new(gateway: Arc<Gateway>) -> Self {
+        Self {
+            changes: gateway.changes(),
+            gateway,
+            activity: SortedMap::new(),
+            listeners: (Vec::new(), Instant::now()),
+        }
+    }
+
+    fn listeners(&mut self) -> Vec<Endpoint> {
+        if Instant::now() >= self.listeners.1 {
+            let (mut all, local) = (SortedSet::new(), local_addresses());
+            for (address, _) in self.gateway.listening() {
+                let ips =
+                    if address.ip().is_unspecified() { local.clone() } else { vec![address.ip()] };
+                all.extend(
+                    ips.into_iter()
+                        .map(|ip| Endpoint { host: ip.to_string(), port: address.port() }),
+                );
+            }
+            self.listeners = (
+                all.into_iter().take(LISTENERS_REPORTED).collect(),
+                Instant::now() + PATH_CHECK_EVERY,
+            );
+        }
+        self.listeners.0.clone()
+    }
+}
+
+impl Carrier for GatewayCarrier {
+    fn routes(&self) -> SortedMap<ServiceName, Option<Followed>> {
+        let known = self.gateway.followed().routes.into_iter();
+        let known = known
+            .map(|(name, it)| (name, Some(Followed { epoch: it.epoch, upstream: it.upstream })));
+        known.chain(self.gateway.unknown_routes().into_iter().map(|name| (name, None))).collect()
+    }
+
+    fn check(
+        &self,
+        route: &ServiceName,
+        plane: &PlaneName,
+        check: PathCheck,
+    ) -> Option<BoxFuture<'static, Checked>> {
+        self.gateway.check_path(route, plane, check)
+    }
+
+    fn describe(&mut self) -> CarrierReport {
+        let report = self.gateway.report();
+        self.activity.retain(|group, _| report.groups.contains_key(group));
+        let mut users = SortedMap::new();
+        for (group, &epoch) in &report.groups {
+            let idle = || Activity { epoch, count: 0, last_user: None, busy: false };
+            let of_group = self
+                .activity
+                .entry(group.clone())
+                .or_insert_with(idle)
+                .users(epoch, report.traffic.get(group));
+            if of_group.busy || !of_group.planes.is_empty() {
+                users.insert(group.clone(), of_group);
+            }
+        }
+        CarrierReport {
+            users,
+            listeners: self.listeners(),
+            ..CarrierReport::new(report.gateway, report.incarnation, CarrierKind::Gateway)
+        }
+    }
+
+    fn changed(&mut self) -> BoxFuture<'_, ()> {
+        // The sender lives as long as the gateway.
+        self.changes.changed().map(drop).boxed()
+    }
+}

@@ -1,0 +1,10 @@
+//! Checks the paths by which users reach the planes, and reports the results to the kernel, which judges them.
+//!
+//! Gateways and drivers check their upstreams (`carrier`). Controllers check the rest (`controller`).
+
+pub(super) mod carrier;
+pub(super) mod controller;
+pub(super) mod gateway;
+mod secondaries;
+mod senders;
+pub(super) mod target;

@@ -1,0 +1,98 @@
+//! Sends a carrier's path reports to each controller, and keeps the checks with which they answer.
+//!
+//! Each controller is asked separately. That shows which of them the carrier could follow after the loss of a site.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use tokio::sync::watch;
+use tokio::task::JoinSet;
+use tokio::time::Instant;
+
+use crate::edge::api::client::ApiClient;
+use crate::kernel::controller::limits::PATH_REPORT_LIFE;
+use crate::kernel::controller::{CarrierChecks, CarrierReport};
+use crate::kernel::domain::{Address, MemberName, SortedMap, SortedSet};
+
+type Reports = watch::Receiver<Option<Arc<CarrierReport>>>;
+
+/// The last answer of each controller, and when it came.
+type Answers = SortedMap<MemberName, (Arc<CarrierChecks>, Instant)>;
+
+pub(super) struct Senders {
+    client: Arc<ApiClient>,
+    /// The controllers and the credentials with which the tasks were started.
+    started: Option<(Vec<Address>, ApiClient)>,
+    tasks: JoinSet<()>,
+    reports: Reports,
+    answers: watch::Sender<Answers>,
+    news: watch::Receiver<Answers>,
+}
+
+impl Senders {
+    pub(super) fn new(client: Arc<ApiClient>, reports: Reports) -> Self {
+        let (answers, news) = watch::channel(Answers::new());
+        Self { client, started: None, tasks: JoinSet::new(), reports, answers, news }
+    }
+
+    /// Starts the tasks, and starts them again after a reload of the client's controllers, authorities or token.
+    pub(super) fn follow_client(&mut self) {
+        let controllers = self.client.controllers();
+        if self.started.as_ref().is_some_and(|(known, access)| {
+            *known == controllers && access.has_access_of(&self.client)
+        }) {
+            return;
+        }
+        let send = |controller: &Address| {
+            send(self.client.of(controller.clone()), self.reports.clone(), self.answers.clone())
+        };
+        self.tasks = controllers.iter().map(send).collect();
+        self.started = controllers
+            .first()
+            .map(|first| self.client.of(first.clone()))
+            .map(|access| (controllers, access));
+    }
+
+    /// The controllers that have accepted a report lately.
+    pub(super) fn reached(&self) -> SortedSet<MemberName> {
+        let answers = self.answers.borrow();
+        answers
+            .iter()
+            .filter(|(_, (_, at))| at.elapsed() < PATH_REPORT_LIFE)
+            .map(|(name, _)| name.clone())
+            .collect()
+    }
+
+    /// The checks of the newest configuration that a controller has named lately. Without controllers, the last ones stay.
+    pub(super) fn checks(&self) -> Option<Arc<CarrierChecks>> {
+        let answers = self.answers.borrow();
+        let newest = answers
+            .values()
+            .max_by_key(|(checks, at)| (at.elapsed() < PATH_REPORT_LIFE, checks.config, *at));
+        newest.map(|(checks, _)| Arc::clone(checks))
+    }
+
+    /// Ends when a controller has answered for the first time, or with other checks.
+    pub(super) async fn answered(&mut self) {
+        // The sender is a field of this value.
+        let _ = self.news.changed().await;
+    }
+}
+
+async fn send(client: ApiClient, mut reports: Reports, answers: watch::Sender<Answers>) {
+    reports.mark_changed();
+    while reports.changed().await.is_ok() {
+        let Some(report) = reports.borrow_and_update().clone() else { continue };
+        let path = format!("/v1/gateways/{}/paths", report.gateway);
+        match client.put_json_for::<_, CarrierChecks>(&path, &report, Duration::MAX).await {
+            Ok(checks) => drop(answers.send_if_modified(|answers| {
+                let checks = Arc::new(checks);
+                let before = answers
+                    .insert(checks.controller.clone(), (Arc::clone(&checks), Instant::now()));
+                before.is_none_or(|(known, _)| known != checks)
+            })),
+            // The report of the routes says when no controller is reached, and an older controller does not know this one.
+            Err(error) => tracing::debug!("a controller did not take the report of paths: {error}"),
+        }
+    }
+}

@@ -1,0 +1,79 @@
+//! A driver's target as a carrier. The driver checks the planes only if the target runs on its own host.
+
+use std::sync::Arc;
+
+use futures_util::FutureExt as _;
+use futures_util::future::BoxFuture;
+use tokio::sync::watch;
+
+use super::carrier::{Carrier, Checked, Followed};
+use crate::edge::actuate::{Kind, State, Status, TargetSettings};
+use crate::edge::names::Names;
+use crate::edge::probe::PathProber;
+use crate::kernel::controller::{CarrierKind, CarrierReport, PathCheck};
+use crate::kernel::domain::{Incarnation, PlaneName, ServiceName, SortedMap};
+
+pub(in crate::runtime) struct TargetCarrier {
+    route: ServiceName,
+    blank: CarrierReport,
+    status: watch::Receiver<Status>,
+    names: Names,
+    prober: Arc<PathProber>,
+}
+
+impl TargetCarrier {
+    pub(in crate::runtime) fn new(
+        target: &TargetSettings,
+        incarnation: Incarnation,
+        status: watch::Receiver<Status>,
+        names: Names,
+    ) -> Self {
+        let kind = if matches!(target.kind, Kind::File(_)) {
+            CarrierKind::LocalTarget
+        } else {
+            CarrierKind::RemoteTarget
+        };
+        let blank = CarrierReport::new(target.gateway.clone(), incarnation, kind);
+        Self { route: target.route.clone(), blank, status, names, prober: Arc::default() }
+    }
+}
+
+impl Carrier for TargetCarrier {
+    fn routes(&self) -> SortedMap<ServiceName, Option<Followed>> {
+        let wanted = self.status.borrow().wanted.clone();
+        let followed = wanted.map(|it| Followed { epoch: it.epoch, upstream: it.upstream.clone() });
+        [(self.route.clone(), followed)].into()
+    }
+
+    fn check(
+        &self,
+        _: &ServiceName,
+        plane: &PlaneName,
+        check: PathCheck,
+    ) -> Option<BoxFuture<'static, Checked>> {
+        if self.blank.kind != CarrierKind::LocalTarget {
+            return None;
+        }
+        let upstream = self.status.borrow().wanted.as_ref()?.upstream.get(plane)?.clone();
+        let (prober, names) = (Arc::clone(&self.prober), self.names.clone());
+        Some(Box::pin(async move { prober.check(&names, &upstream, &check).await }))
+    }
+
+    fn describe(&mut self) -> CarrierReport {
+        let fault = match &self.status.borrow().state {
+            State::Failed(failure) => Some(failure.to_string()),
+            State::Ahead(epoch) => Some(format!("it has the newer epoch {epoch}")),
+            State::NoRoute | State::Converging | State::InSync => None,
+        };
+        CarrierReport { fault, ..self.blank.clone() }
+    }
+
+    fn changed(&mut self) -> BoxFuture<'_, ()> {
+        async {
+            if self.status.changed().await.is_err() {
+                std::future::pending().await
+            }
+        }
+        .boxed()
+    }
+}
