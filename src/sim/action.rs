@@ -4,6 +4,7 @@ use super::certificates::CertificateAction;
 use super::client::Wish;
 use super::frame::Kind;
 use super::lifecycle::LifecycleAction;
+use super::paths::{PathState, Via};
 use super::plane::ServiceState;
 use super::programs::Does;
 use super::queue::Micros;
@@ -395,6 +396,15 @@ pub enum Action {
         which: usize,
         /// Starts.
         up: bool,
+    },
+    /// A path from users to a plane changes its state.
+    Path {
+        /// Which gateway, or the address in DNS answers.
+        via: Via,
+        /// 0 or 1.
+        plane: usize,
+        /// Its state from now on.
+        state: PathState,
     },
     /// Cuts the way between a node's API and gateways, or clients; or opens it.
     CutApi {

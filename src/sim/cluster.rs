@@ -237,7 +237,7 @@ fn observer((id, (name, at)): (u64, (&str, &str))) -> (MemberId, Observer) {
     (id, Observer { id, name: MemberName::new(name).expect(PROOF), site: site(at) })
 }
 
-/// `web` answers HTTP and TCP, the others TCP; `log` is a supporting one.
+/// `web` answers HTTP with the name of its plane, and TCP; the others answer TCP; `log` is a supporting one.
 fn services(shape: &Shape) -> SortedMap<ServiceName, Service> {
     let names: &[&str] =
         if shape.two_groups { &["log", "pay", "web", "web-mail"] } else { &["log", "pay", "web"] };
@@ -248,7 +248,7 @@ fn services(shape: &Shape) -> SortedMap<ServiceName, Service> {
             let http = HttpProbe {
                 path: "/healthz".to_owned(),
                 status: (200, 299),
-                body_contains: "well".to_owned(),
+                body_contains: "${plane} is well".to_owned(),
                 ..HttpProbe::default()
             };
             let http = check(shape, place, 8080, ProbeKind::Http(http));
@@ -261,10 +261,10 @@ fn services(shape: &Shape) -> SortedMap<ServiceName, Service> {
 }
 
 fn check(shape: &Shape, place: usize, port: u16, kind: ProbeKind) -> Check {
-    let target = |plane: usize| {
+    let target = |nth: usize| {
         Arc::new(ProbeTarget {
-            endpoint: Endpoint { host: format!("10.2.{plane}.{}", place + 1), port },
-            kind: kind.clone(),
+            endpoint: Endpoint { host: format!("10.2.{nth}.{}", place + 1), port },
+            kind: kind.for_plane(&plane(PLANES[nth])),
             timeout: Duration::from_millis(200),
         })
     };

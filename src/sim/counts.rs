@@ -57,6 +57,16 @@ labelled! {
         DuplicateMessage = "duplicate-message",
         /// An answer to a read round was held up.
         HeldReadAnswer = "held-read-answer",
+        /// A path of users led to the wrong plane.
+        WrongWiring = "wrong-wiring",
+        /// A path of users accepted no connections.
+        BlockedPath = "blocked-path",
+        /// A gateway sent users to the other plane, because their own accepted no connection.
+        FallbackAtGateway = "fallback-at-gateway",
+        /// A switchover was verified on every path of users.
+        VerifiedSwitchover = "verified-switchover",
+        /// A switchover ended with a broken path.
+        BrokenSwitchover = "broken-switchover",
         /// A service on a plane was sick.
         SickService = "sick-service",
         /// A whole plane was sick.

@@ -66,6 +66,11 @@ impl Gateway {
         &self.name
     }
 
+    /// Its process.
+    pub const fn incarnation(&self) -> Incarnation {
+        self.incarnation
+    }
+
     /// Which epochs it follows.
     pub const fn epochs(&self) -> &SortedMap<GroupName, Epoch> {
         &self.epochs

@@ -25,6 +25,7 @@ pub mod host;
 pub mod lifecycle;
 pub mod network;
 pub mod oracle;
+pub mod paths;
 pub mod picture;
 pub mod plane;
 pub mod programs;

@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use super::cuts::Cuts;
 use super::gateway::Served;
+use super::paths::Paths;
 use super::queue::{MS, Micros};
 use crate::kernel::domain::{
     Endpoint, GroupName, ProbeFault, ProbeKind, ProbeOrder, ProbeTarget, ServiceName, SortedMap,
@@ -67,6 +68,8 @@ pub struct Planes {
     cut: Vec<[Cuts; 2]>,
     /// Of a thousand probes so many are lost, and the others take up to so much longer; by observer, then plane.
     rough: Vec<[(u32, Micros); 2]>,
+    /// The paths that users take.
+    pub paths: Paths,
 }
 
 /// What a probe meets at one instant.
@@ -118,6 +121,7 @@ impl Planes {
             load: [0; 2],
             cut: vec![<[Cuts; 2]>::default(); places],
             rough: vec![[(0, 0); 2]; places],
+            paths: Paths::default(),
         };
         planes.adopt(cluster);
         planes
@@ -277,6 +281,7 @@ impl Planes {
             && !self.overloaded(0)
             && !self.overloaded(1)
             && !self.any_cut()
+            && self.paths.all_open()
             && self.rough.iter().flatten().all(|rough| *rough == (0, 0))
     }
 

@@ -39,6 +39,8 @@ pub enum Stream {
     Members = 15,
     /// When the cluster is restored or upgraded.
     Lifecycle = 16,
+    /// Which paths of users fail.
+    Paths = 17,
     /// What befalls drivers and their targets.
     Drivers = 35,
 }

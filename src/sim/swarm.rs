@@ -11,6 +11,7 @@ mod fault;
 mod lease;
 mod lifecycle;
 mod members;
+mod paths;
 mod program;
 mod requests;
 mod strike;
@@ -132,6 +133,9 @@ impl Plan {
             plan.draw_programs(&mut Rng::stream(seed, Stream::Programs));
             plan.draw_devices(&mut devices);
             plan.draw_carriers(&mut carriers);
+        }
+        if matches!(profile, Profile::Swarm | Profile::Planes) {
+            plan.draw_paths(&mut Rng::stream(seed, Stream::Paths));
         }
         let replaces = profile == Profile::Swarm && plan.draw_upkeep(seed);
         plan.draw_rest(&mut rng, replaces);

@@ -12,6 +12,7 @@ use super::files::GROUPS;
 use super::history::{Ask, Operation, Told};
 use super::linear::Timed;
 use super::users::{Shown, teller};
+use super::witness::Claim;
 
 /// The cluster's records at the end of a run.
 #[derive(Debug)]
@@ -54,6 +55,21 @@ impl Records {
             truth.switchovers.insert(id, fate);
         }
         Ok(truth)
+    }
+
+    /// The switchovers that claim that users arrive.
+    pub(crate) fn claims(&self) -> Vec<Claim> {
+        let verified =
+            self.switchovers.iter().filter(|record| record["verification"]["result"] == "verified");
+        let claim = |record: &Value| {
+            Some(Claim {
+                id: record["id"].clone(),
+                group: GROUPS.iter().position(|(name, ..)| record["group"] == *name)?,
+                epoch: counter(&record["epoch"])?,
+                to: PLANES.iter().position(|plane| record["to"] == *plane)?,
+            })
+        };
+        verified.filter_map(claim).collect()
     }
 
     fn of<'a>(&'a self, kind: &'a str) -> impl Iterator<Item = &'a Value> {

@@ -126,9 +126,10 @@ impl Sums {
         self.slowest = self.slowest.max(converged);
         self.automatic += result["automatic"].as_u64().unwrap_or(0);
         println!(
-            "seed {seed}: {}; {} automatic; longest outage {longest} ms; converged in {converged} ms; {}",
+            "seed {seed}: {}; {} automatic; {} verified; longest outage {longest} ms; converged in {converged} ms; {}",
             operations.join(", "),
             result["automatic"],
+            result["verified"],
             kinds.join(" ")
         );
         let findings = result["findings"].as_array().into_iter().flatten();

@@ -152,6 +152,7 @@ fn cluster_file() -> String {
             let _ = writeln!(
                 text,
                 "[services.{service}]\nendpoints = {}\n[services.{service}.checks.page]\nkind = \"http\"\npath = \"/\"\n\
+                 body_contains = \"${{plane}}\"\n\
                  interval = \"300ms\"\nfast_interval = \"150ms\"\ntimeout = \"500ms\"\nfall = 3\nrise = 2",
                 both(service)
             );

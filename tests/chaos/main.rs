@@ -34,6 +34,7 @@ mod strike;
 mod users;
 mod verdict;
 mod watchers;
+mod witness;
 mod world;
 
 use std::path::PathBuf;

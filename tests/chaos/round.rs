@@ -66,7 +66,7 @@ pub(crate) fn run(plan: &Plan) -> Result<Value, String> {
     let (seen, watched) = (users::AllSeen::default(), watchers::AllWatched::default());
     let stop = Arc::new(AtomicBool::new(false));
     let mut threads = watchers::start(world.began, &tls, &admin, &watched, &stop);
-    threads.extend(users::start(&world.lives, &seen, &stop));
+    threads.extend(users::start(world.began, &world.lives, &seen, &stop));
     threads.extend(admins::start(plan.seed, &tls, &tokens, &history, &stop));
     let (watched_too, history_too) = (Arc::clone(&watched), history.clone());
     let mut strikes = Strikes::new(world, watched_too, history_too, tls.clone(), admin.clone());
@@ -95,7 +95,7 @@ pub(crate) fn run(plan: &Plan) -> Result<Value, String> {
         strikes.counts.iter().map(|(kind, counts)| (kind.name(), *counts)).collect();
     let seen = seen.lock().unwrap_or_else(PoisonError::into_inner);
     Ok(json!({
-        "seed": plan.seed, "kinds": kinds, "operations": counts, "automatic": verdict.automatic, "replayed": verdict.replayed,
+        "seed": plan.seed, "kinds": kinds, "operations": counts, "automatic": verdict.automatic, "verified": verdict.verified, "replayed": verdict.replayed,
         "converged_ms": verdict.converged_ms,
         "outage_ms": seen.longest, "served": seen.served, "failed": seen.failed,
         "resolved": seen.resolved, "findings": verdict.findings,

@@ -72,6 +72,8 @@ kinds! {
     CutGateway "cut-gateway" 2_000 6_000;
     /// The gateway's way to a plane.
     CutUpstream "cut-upstream" 2_000 5_000;
+    /// The gateway's connections to each plane arrive at the other one.
+    SwapUpstreams "swap-upstreams" 3_000 6_000;
     /// Some of a node's packets.
     LosePackets "lose-packets" 3_000 8_000;
     /// A node's disk is full.
@@ -154,6 +156,7 @@ impl Trouble {
             || (plane(a) && plane(b) && self.plane == other.plane)
             || (clock(a) && clock(b))
             || (gateway(a) && gateway(b))
+            || (a == b && a == Kind::SwapUpstreams)
             || (a == b && a == Kind::SlowDisk && self.node == other.node)
     }
 }

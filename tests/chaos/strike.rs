@@ -7,6 +7,7 @@ use std::sync::{Arc, PoisonError};
 use std::thread::JoinHandle;
 
 use biplane_harness::cluster::{NODES, PLANES};
+use biplane_harness::network::Network;
 
 use super::api::{Api, Tls, told_group};
 use super::bulk::{self, Configured};
@@ -54,6 +55,8 @@ pub(crate) struct Strikes {
     pub(crate) healed: u64,
     /// How often each kind was begun, and how often its effect was seen.
     pub(crate) counts: BTreeMap<Kind, (u64, u64)>,
+    /// The times at which a trouble was being begun or ended, ten milliseconds apart.
+    pub(crate) changes: Vec<u64>,
     held: BTreeMap<usize, (Trouble, Held)>,
     watched: AllWatched,
     history: History,
@@ -77,6 +80,7 @@ impl Strikes {
             configured: Vec::new(),
             healed: 0,
             counts: BTreeMap::new(),
+            changes: Vec::new(),
             held: BTreeMap::new(),
             watched,
             history,
@@ -93,7 +97,9 @@ impl Strikes {
             let watched = self.watched.lock().unwrap_or_else(PoisonError::into_inner);
             trouble.plane = watched.routes[drawn.plane].1;
         }
+        let before = self.world.now();
         let held = self.strike(number, &trouble)?;
+        self.changes.extend((before..=self.world.now()).step_by(10));
         self.counts.entry(trouble.kind).or_default().0 += 1;
         self.held.insert(number, (trouble, held));
         Ok(())
@@ -140,6 +146,7 @@ impl Strikes {
                 self.world.preloads[node].slow(amount.unsigned_abs())?;
                 return Ok(Held::Slowed(before));
             }
+            Kind::SwapUpstreams => Network::swap_planes(true)?,
             Kind::StepClock => self.world.preloads[node].wall(amount)?,
             Kind::DriftClock => {
                 let before = self.world.preloads[node].ahead();
@@ -188,6 +195,13 @@ impl Strikes {
 
     /// Ends a trouble.
     pub(crate) fn end(&mut self, number: usize) -> Result<(), String> {
+        let before = self.world.now();
+        self.lift(number)?;
+        self.changes.extend((before..=self.world.now()).step_by(10));
+        Ok(())
+    }
+
+    fn lift(&mut self, number: usize) -> Result<(), String> {
         let Some((trouble, held)) = self.held.remove(&number) else { return Ok(()) };
         let Trouble { kind, node, plane, .. } = trouble;
         let mut seen = matches!(held, Held::Struck);
@@ -203,6 +217,7 @@ impl Strikes {
                 self.findings.extend(missing);
                 self.world.reload_gateway();
             }
+            Kind::SwapUpstreams => Network::swap_planes(false)?,
             Kind::KillPlane => self.world.start_plane(plane)?,
             Kind::StopPlane => self.world.stop_plane(plane, false),
             Kind::FullDisk => {

@@ -14,6 +14,7 @@ use biplane_harness::wait::block_on;
 
 use super::api::counter;
 use super::files::{GROUPS, address, name};
+use super::witness::Answer;
 use super::world::{GATEWAY, Lives, dns, front_door};
 
 /// A user who waited for this long has gone.
@@ -39,6 +40,8 @@ pub(crate) struct Seen {
     pub(crate) resolved: u64,
     /// Every epoch that a DNS server showed, once.
     pub(crate) shown: Vec<Shown>,
+    /// Answers through the gateway, with the epoch that it followed.
+    pub(crate) answers: Vec<Answer>,
     /// What must not happen.
     pub(crate) faults: Vec<String>,
 }
@@ -83,7 +86,12 @@ pub(crate) fn resolve_address(node: usize, group: usize) -> Result<usize, String
 }
 
 /// Starts them. `lives` counts how often each node was killed.
-pub(crate) fn start(lives: &Lives, seen: &AllSeen, stop: &Arc<AtomicBool>) -> Vec<JoinHandle<()>> {
+pub(crate) fn start(
+    began: Instant,
+    lives: &Lives,
+    seen: &AllSeen,
+    stop: &Arc<AtomicBool>,
+) -> Vec<JoinHandle<()>> {
     let mut threads = Vec::new();
     for group in 0..GROUPS.len() {
         let (seen, stop) = (Arc::clone(seen), Arc::clone(stop));
@@ -94,7 +102,7 @@ pub(crate) fn start(lives: &Lives, seen: &AllSeen, stop: &Arc<AtomicBool>) -> Ve
         threads.push(std::thread::spawn(move || resolves(node, &lives[node], &seen, &stop)));
     }
     let (seen, stop, lives) = (Arc::clone(seen), Arc::clone(stop), Arc::clone(lives));
-    threads.push(std::thread::spawn(move || follows(&lives[GATEWAY], &seen, &stop)));
+    threads.push(std::thread::spawn(move || follows(began, &lives[GATEWAY], &seen, &stop)));
     threads
 }
 
@@ -174,12 +182,21 @@ fn resolves(node: usize, life: &AtomicU64, seen: &AllSeen, stop: &AtomicBool) {
     }
 }
 
-/// The gateway's own word, asked on its host.
-fn follows(life: &AtomicU64, seen: &AllSeen, stop: &AtomicBool) {
+/// The gateway's own word, asked on its host, and the answer that a user gets meanwhile.
+fn follows(began: Instant, life: &AtomicU64, seen: &AllSeen, stop: &AtomicBool) {
     Network::enter(Host::Gateway).expect("its namespace was made");
     let mut shown = NeverOlder::new(GATEWAY, life);
+    let now = || u64::try_from(began.elapsed().as_millis()).unwrap_or(u64::MAX);
     while !stop.load(Ordering::Relaxed) {
         for (group, (name, ..)) in GROUPS.iter().enumerate() {
+            let (before, sent) = (gateway_route(name), now());
+            let (answer, received) = (fetch(group), now());
+            let after = gateway_route(name);
+            if let (Ok((epoch, _)), Ok(plane), true) = (&after, answer, before == after) {
+                note(seen, |seen| {
+                    seen.answers.push(Answer { group, epoch: *epoch, sent, received, plane })
+                });
+            }
             shown.look(group, seen, || gateway_route(name));
         }
         std::thread::sleep(PAUSE);

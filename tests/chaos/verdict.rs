@@ -20,6 +20,7 @@ use super::revoke::is_refusal;
 use super::strike::Strikes;
 use super::users::{self, AllSeen};
 use super::watchers::AllWatched;
+use super::witness::false_claims;
 use super::world::World;
 
 /// Healed, the cluster agrees within this.
@@ -54,6 +55,8 @@ pub(crate) struct Verdict {
     pub(crate) findings: Vec<String>,
     /// Automatic switchovers.
     pub(crate) automatic: usize,
+    /// Switchovers that were called verified, and compared with what users got.
+    pub(crate) verified: usize,
     /// Journals that replayed.
     pub(crate) replayed: usize,
     /// How long it took until all agreed, after everything was healed. Clients worked on meanwhile, for a second.
@@ -74,6 +77,7 @@ pub(crate) fn judge(evidence: Evidence<'_>) -> Verdict {
         findings.push(format!("not converged {why}"));
         findings.extend(diagnosis::take(&strikes.world, &apis).err());
     }
+    findings.extend(until(LIMIT, || ready(&apis[0])).err());
     for (name, token) in &strikes.revoked {
         let refused = until(LIMIT, || refused_everywhere(name, token, tls));
         findings.extend(refused.err());
@@ -88,13 +92,16 @@ pub(crate) fn judge(evidence: Evidence<'_>) -> Verdict {
         receiver.missing(&shown["events"])
     });
     findings.extend(told.err());
-    let mut automatic = 0;
+    let (mut automatic, mut verified) = (0, 0);
     match records(&apis, first) {
         Ok(records) => {
             findings.extend(audit(&operations, &records));
             let seen = seen.lock().unwrap_or_else(PoisonError::into_inner);
             findings.extend(seen.faults.iter().cloned());
             findings.extend(shown(&seen.shown, &records));
+            let claims = records.claims();
+            findings.extend(false_claims(&claims, &seen.answers, &strikes.changes));
+            verified = claims.len();
             let own = records.switchovers.iter().filter(|record| record["kind"] == "automatic");
             automatic = own.clone().count();
             let causeless = |record| causeless(record, &strikes.world, watched, halted);
@@ -106,7 +113,7 @@ pub(crate) fn judge(evidence: Evidence<'_>) -> Verdict {
     findings.extend(panics(&strikes.world));
     let (replayed, faults) = replays(strikes, biplane);
     findings.extend(faults);
-    Verdict { findings, automatic, replayed, converged_ms }
+    Verdict { findings, automatic, verified, replayed, converged_ms }
 }
 
 /// Ends every freeze and drain.
@@ -171,6 +178,18 @@ fn agreed(apis: &[Api]) -> Result<(), String> {
         }
     }
     Ok(())
+}
+
+/// No path may stay broken when every trouble has ended.
+fn ready(api: &Api) -> Result<(), String> {
+    let groups = api.get("/v1/readiness").map_err(|error| error.to_string())?;
+    let mut groups = groups.as_array().into_iter().flatten();
+    match groups.find(|group| group["ready"] != true) {
+        Some(group) => {
+            Err(format!("{} is not ready: {}", group["group"], group["checks"][0]["text"]))
+        }
+        None => Ok(()),
+    }
 }
 
 fn group_of<'a>(status: &'a Value, name: &str) -> &'a Value {

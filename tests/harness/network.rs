@@ -168,6 +168,24 @@ impl Network {
         Ok(self.stopped.remove(&number).unwrap_or(0))
     }
 
+    /// Sends the gateway's TCP packets for each plane to the other one, as a wrong NAT rule would; or ends that.
+    pub fn swap_planes(on: bool) -> Result<(), String> {
+        if !on {
+            return filter("delete table ip swap\n");
+        }
+        let [gateway, east, west] =
+            [Host::Gateway, Host::Plane(0), Host::Plane(1)].map(Host::address);
+        let swapped = format!("map {{ {east} : {west}, {west} : {east} }}");
+        // A delayed packet passes the hub twice, the second time from the device `wan`.
+        let once = "iifname != \"wan\" meta l4proto tcp";
+        filter(&format!(
+            "add table ip swap\n\
+             add chain ip swap before {{ type filter hook prerouting priority -400; }}\n\
+             add rule ip swap before {once} ip saddr {gateway} ip daddr set ip daddr {swapped}\n\
+             add rule ip swap before {once} ip daddr {gateway} ip saddr set ip saddr {swapped}\n"
+        ))
+    }
+
     /// All rules anew, in one transaction. Their counters begin again, so they are read before.
     fn apply(&self) -> Result<(), String> {
         let mut text = String::from("flush chain inet chaos forward\n");

@@ -53,6 +53,7 @@ mod verified;
 mod waits;
 mod way_back;
 mod weights;
+mod witness;
 
 use std::fmt::Debug;
 use std::sync::Arc;
@@ -67,6 +68,7 @@ pub use settings::Settings;
 use super::certificates::Party;
 use super::client::Op;
 use super::gateway::Gateway;
+use super::paths::{PathState, Via, Visit};
 use super::queue::Micros;
 use crate::kernel::consensus::{Membership, PersistBatch};
 use crate::kernel::controller::{Effect, Size, View};
@@ -261,6 +263,22 @@ pub trait Oracle: Debug {
         Ok(())
     }
 
+    /// A user received an answer, or none.
+    fn visited(&mut self, _book: &Book, _at: Micros, _visit: &Visit) -> Finding {
+        Ok(())
+    }
+
+    /// A path of users changed its state.
+    fn path_changed(
+        &mut self,
+        _at: Micros,
+        _via: Via,
+        _plane: usize,
+        _state: PathState,
+    ) -> Finding {
+        Ok(())
+    }
+
     /// The run is over.
     fn ended(&mut self, _book: &Book, _end: &End<'_>) -> Finding {
         Ok(())
@@ -301,6 +319,7 @@ pub fn all(cluster: &Arc<Cluster>, compared: u64) -> Vec<Box<dyn Oracle>> {
         Box::new(homes::Homes::default()),
         Box::new(rules::Rules::default()),
         Box::new(verified::Verified::default()),
+        Box::new(witness::Witness::default()),
         Box::new(way_back::WayBack::default()),
         Box::new(paused::Paused::default()),
         Box::new(programs::Programs::default()),

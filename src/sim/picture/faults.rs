@@ -9,6 +9,7 @@ use crate::sim::action::{Action, Doom, Frames};
 use crate::sim::frame::Kind;
 use crate::sim::gateway::{Gateway, NAMES};
 use crate::sim::network::{Network, Weather};
+use crate::sim::paths::Via;
 use crate::sim::plane::Planes;
 use crate::sim::programs::Does;
 use crate::sim::queue::Micros;
@@ -325,6 +326,15 @@ impl Recorder {
                 let text = format!("gateway {name} {}", if *up { "starts" } else { "stops" });
                 // A world may have fewer.
                 (self.gateway((*which).min(self.gateways - 1)), "gateway", text)
+            }
+            Action::Path { via, plane, state } => {
+                let from = match via {
+                    Via::Gateway(which) => {
+                        format!("gateway {}", NAMES.get(*which).copied().unwrap_or_default())
+                    }
+                    Via::Dns => "its address in DNS".to_owned(),
+                };
+                (self.plane(*plane), "path", format!("the path from {from} is {state}"))
             }
             Action::Calm => (network, "calm", "all faults end".to_owned()),
             _ => return None,

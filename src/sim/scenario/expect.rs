@@ -4,7 +4,7 @@ use std::fmt;
 
 use super::words::{group, micros, plane, plane_name, service_name, time};
 use crate::kernel::controller::View;
-use crate::kernel::domain::{GroupName, PlaneName, ServiceName, Verdict};
+use crate::kernel::domain::{GroupName, PlaneName, ServiceName, Verdict, VerificationResult};
 use crate::kernel::health::Verdict as Health;
 use crate::kernel::ledger::Evidence;
 use crate::kernel::switchover::{Kind, State};
@@ -33,6 +33,8 @@ pub enum Fact {
     Switchover(Option<Kind>, Option<GroupName>, Option<PlaneName>),
     /// A switchover ended so.
     Ended(State),
+    /// A verification had this result.
+    Verification(VerificationResult),
     /// A leader held a decision.
     Held,
     /// A leader asked.
@@ -69,6 +71,8 @@ pub enum Fact {
     Users(GroupName, PlaneName),
     /// Something acts for an exclusive group on a plane (or nothing does).
     Acts(GroupName, PlaneName, bool),
+    /// Every living node shows that the group could fail over. In the end only.
+    Ready(GroupName),
     /// Somebody leads. In the end only.
     Leader,
 }
@@ -138,6 +142,7 @@ impl Expectation {
                 | Fact::Gateway(..)
                 | Fact::Users(..)
                 | Fact::Acts(..)
+                | Fact::Ready(_)
                 | Fact::Leader
         );
         if in_the_end && !state {
@@ -150,6 +155,9 @@ impl Expectation {
         }
         if !in_the_end && fact == Fact::Leader {
             return Err("write `must hold a leader`, or `must see leader change`".to_owned());
+        }
+        if !in_the_end && matches!(fact, Fact::Ready(_)) {
+            return Err(format!("write `must hold {text}`, or `must hold not {text}`"));
         }
         Ok(Self { claim, fact, after, before, text })
     }
@@ -215,6 +223,7 @@ impl Expectation {
     fn is_past(&self, world: &World) -> bool {
         match &self.fact {
             Fact::Leader | Fact::Acts(..) => !self.holds(world),
+            Fact::Ready(group) => all_show(world, |view| !is_ready(view, group)),
             Fact::Gateway(group, plane) => {
                 let planes = world.gateways().iter().map(|gateway| gateway.plane(group));
                 planes.clone().any(|on| on.is_some()) && planes.clone().all(|on| on != Some(plane))
@@ -237,6 +246,7 @@ impl Expectation {
     fn holds(&self, world: &World) -> bool {
         match &self.fact {
             Fact::Leader => world.leader().is_some(),
+            Fact::Ready(group) => all_show(world, |view| is_ready(view, group)),
             Fact::Gateway(group, plane) => {
                 world.gateways().iter().all(|gateway| gateway.plane(group) == Some(plane))
             }
@@ -260,6 +270,10 @@ impl Expectation {
     }
 }
 
+fn is_ready(view: &View, group: &GroupName) -> bool {
+    view.group_readiness(view.made, group).is_some_and(|it| it.ready)
+}
+
 /// Whether somebody lives, and all who do show it.
 fn all_show(world: &World, shows: impl Fn(&View) -> bool) -> bool {
     let mut living =
@@ -279,6 +293,7 @@ impl Fact {
                     && plane.as_ref().is_none_or(|plane| plane == to)
             }
             (Self::Ended(wanted), Mark::Ended(_, state, _)) => wanted == state,
+            (Self::Verification(wanted), Mark::Verification(_, result)) => wanted == result,
             (Self::Drill(wanted), Mark::Drilled(_, verdict, _))
             | (Self::Shift(wanted), Mark::Shifted(_, verdict, _)) => wanted == verdict,
             (Self::Rotation(wanted), Mark::Rotated(step)) => wanted == step,
@@ -331,6 +346,10 @@ fn fact(words: &[&str]) -> Result<Fact, String> {
         ["old", "write", "refused"] => Fact::OldWrite,
         ["a", "leader"] => Fact::Leader,
         ["switchover", "done"] => Fact::Ended(State::Done),
+        ["switchover", "verified"] => Fact::Verification(VerificationResult::Verified),
+        ["switchover", "unverified"] => Fact::Verification(VerificationResult::Unverified),
+        ["switchover", "broken"] => Fact::Verification(VerificationResult::Broken),
+        [name, "ready"] => Fact::Ready(group(name)?),
         ["switchover", "undone"] => Fact::Ended(State::Undone),
         ["switchover", "stuck"] => Fact::Ended(State::Stuck),
         ["switchover", "overtaken"] => Fact::Ended(State::Overtaken),
@@ -348,7 +367,7 @@ fn fact(words: &[&str]) -> Result<Fact, String> {
         _ => {
             return Err(format!(
                 "`{}` cannot be seen: write [automatic|planned|forced|approved] switchover [of GROUP] [to PLANE], \
-                 switchover done|undone|stuck|overtaken, held decision, question, leader change, resumed \
+                 switchover done|undone|stuck|overtaken|verified|unverified|broken, GROUP ready, held decision, question, leader change, resumed \
                  switchover, people asked, replacement, new ruleset, rotate-ca prepare|issue|finish, old controller stopped, old write refused, drill or shift succeeded|failed|interrupted|refused, crash, GROUP on PLANE, GROUP acts|rests on PLANE, SERVICE down on PLANE, gateway GROUP on PLANE, users of GROUP on PLANE or a leader",
                 words.join(" ")
             ));

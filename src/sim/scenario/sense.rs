@@ -10,6 +10,7 @@ use crate::sim::client::Wish;
 use crate::sim::cluster::{EXTRA, OTHERS, WITH_EXTRA, WITH_EXTRA_SHARED};
 use crate::sim::holders::{AGENTS, gateway_at};
 use crate::sim::lifecycle::LifecycleAction;
+use crate::sim::paths::Via;
 use crate::sim::queue::Micros;
 use crate::sim::world::Params;
 
@@ -94,7 +95,9 @@ fn lacks(params: &Params, extra: bool, action: &Action) -> Option<&'static str> 
             }
             (who(*w), OBSERVERS)
         }
-        Action::Gateway { which, .. } => (*which < params.gateways, GATEWAYS),
+        Action::Gateway { which, .. } | Action::Path { via: Via::Gateway(which), .. } => {
+            (*which < params.gateways, GATEWAYS)
+        }
         Action::Plane { service: Some(service), .. } => (two || *service != SECOND.1, GROUPS),
         Action::Agent { which, .. } | Action::AgentDoom { which, .. } => {
             let (there, carriers) = (params.shape.exclusive.is_some(), params.shape.carriers);

@@ -4,11 +4,12 @@ use super::World;
 use super::certificates::{act_on_certificates, shake_hands};
 use super::drawing::{draw_action, draw_truth};
 use super::lifecycle::act_on_cluster;
-use super::truth::{note_truth, set_plane};
+use super::truth::{note_truth, set_path, set_plane};
 use crate::kernel::controller::Input;
 use crate::sim::action::{Action, Who};
 use crate::sim::counts::Class;
 use crate::sim::network::Weather;
+use crate::sim::paths::PathState;
 use crate::sim::queue::{MS, Micros};
 use crate::sim::trace::Note;
 
@@ -44,6 +45,9 @@ impl World {
                 self.planes.set_room(plane, groups);
                 self.gateways.carry_traffic(&mut self.env, &mut self.planes);
                 note_truth(&mut self.env, &self.planes);
+            }
+            Action::Path { via, plane, state } => {
+                set_path(&mut self.env, &mut self.planes, via, plane, state)
             }
             Action::Program { hook, does } => self.programs.set(hook, does),
             Action::RoughApi { who, from, rough } => {
@@ -170,6 +174,9 @@ impl World {
         self.env.network.spare_kinds();
         self.env.ways.smooth_all();
         self.planes.smooth_all();
+        for (via, plane) in self.planes.paths.faulty() {
+            set_path(&mut self.env, &mut self.planes, via, plane, PathState::Open);
+        }
         self.env.params.probe_loss = 0;
         for node in &mut self.processes.nodes {
             node.disk.pace = crate::sim::disk::Pace::FAIR;

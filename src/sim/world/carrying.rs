@@ -246,6 +246,7 @@ impl World {
         self.processes.nodes[place].view = Some(Arc::clone(&view));
         self.dns.published(&mut self.env, &self.processes, place, &view);
         self.gateways.show_tables(&mut self.env, &self.processes, place);
+        self.path_checks.published(&mut self.env, &self.processes, &self.planes, place);
     }
 }
 

@@ -62,6 +62,7 @@ pub(super) enum Event {
         which: usize,
     },
     UsersTick,
+    PathsTick,
     GatewayTake {
         which: usize,
         from: usize,

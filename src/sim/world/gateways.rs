@@ -10,7 +10,8 @@ use crate::kernel::controller::{Input, View};
 use crate::kernel::domain::PlaneName;
 use crate::sim::action::Outsider;
 use crate::sim::counts::Class;
-use crate::sim::gateway::Gateway;
+use crate::sim::gateway::{Gateway, Served};
+use crate::sim::paths::Via;
 use crate::sim::plane::Planes;
 use crate::sim::queue::{MS, Micros, SECOND};
 
@@ -74,7 +75,7 @@ impl Gateways {
         env.queue.put(*shown, Event::GatewayTake { which, from, view });
     }
 
-    /// A table arrives at a gateway.
+    /// A table arrives at a gateway. Returns whether it changed a route.
     pub(super) fn take(
         &mut self,
         env: &mut Env,
@@ -83,14 +84,14 @@ impl Gateways {
         which: usize,
         from: usize,
         view: &Arc<View>,
-    ) {
+    ) -> bool {
         let shut = env.ways.is_shut(from, Outsider::Gateway);
         if !self.all[which].up || self.all[which].follows != from || shut {
-            return;
+            return false;
         }
         self.count_old_table(env, which, view);
         if !self.all[which].take(view) {
-            return;
+            return false;
         }
         env.trace.digest.word(which as u64);
         for epoch in self.all[which].epochs().values() {
@@ -107,6 +108,7 @@ impl Gateways {
             }
         }
         self.tell_gateway(env, processes, which, from);
+        true
     }
 
     /// Traffic goes where the gateways send it, and a plane may not be able to carry it.
@@ -165,8 +167,10 @@ impl Gateways {
             env.see(Class::GatewayMoved);
         }
         let (planes, names) = (&planes, &env.cluster.planes);
-        self.all[which]
-            .carry([&names[0].name, &names[1].name], |group, plane| planes.served(group, plane));
+        self.all[which].carry([&names[0].name, &names[1].name], |group, plane| {
+            let arrives = planes.paths.user_arrives(Via::Gateway(which), plane);
+            arrives.map_or(Served::Failed, |plane| planes.served(group, plane))
+        });
         let follows = self.all[which].follows;
         self.show_table(env, processes, which, follows, 0);
         self.tell_gateway(env, processes, which, follows);

@@ -115,6 +115,9 @@ fn idles(
         {
             Some("that way was smooth")
         }
+        Action::Path { via, plane, state } if planes.paths.state(*via, *plane) == *state => {
+            Some("that path was in this state")
+        }
         Action::Gateway { which, up } => {
             let same = gateways.all.get(*which).is_some_and(|gateway| gateway.up == *up);
             same.then_some(if *up { "it was up" } else { "it was down" })

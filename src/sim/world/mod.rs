@@ -29,6 +29,7 @@ mod lifecycle;
 mod node;
 mod old_controllers;
 mod params;
+mod paths;
 mod probes;
 mod processes;
 mod replacing;
@@ -75,6 +76,7 @@ use idle::IdleActions;
 use lifecycle::Lifecycle;
 use node::Node;
 use old_controllers::OldControllers;
+use paths::PathChecks;
 use processes::Processes;
 use replacing::Replacements;
 use truth::note_truth;
@@ -92,6 +94,7 @@ pub struct World {
     processes: Processes,
     planes: Planes,
     gateways: Gateways,
+    path_checks: PathChecks,
     holders: Holders,
     dns: DnsServers,
     resolvers: Resolvers,
@@ -127,6 +130,7 @@ impl World {
             env,
             processes: Processes::default(),
             gateways,
+            path_checks: PathChecks::default(),
             holders: Holders::default(),
             dns: DnsServers::new(machines.members.len()),
             resolvers: Resolvers::new(members),
@@ -180,6 +184,7 @@ impl World {
             self.env.queue.put(0, Event::GatewayTick { which });
         }
         self.env.queue.put(0, Event::UsersTick);
+        self.env.queue.put(0, Event::PathsTick);
         self.env.queue.put(0, Event::DesksLook);
         self.holders.make_hosts(&mut self.env, &mut self.gateways);
         note_hearing(&mut self.env, &self.processes, &self.gateways);

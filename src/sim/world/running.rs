@@ -55,8 +55,11 @@ impl World {
             Event::UsersTick => self.resolvers.tick(env, processes, planes, gateways, dns),
             Event::DesksLook => dns.look(env, processes, gateways),
             Event::GatewayTake { which, from, view } => {
-                gateways.take(env, processes, planes, which, from, &view)
+                if gateways.take(env, processes, planes, which, from, &view) {
+                    self.path_checks.at_gateway(env, processes, planes, gateways, which);
+                }
             }
+            Event::PathsTick => self.path_checks.tick(env, processes, planes, gateways),
             Event::ClientAsks { op, node } => {
                 if let Some(request) = self.clients.arrives(env, processes, &self.goals, op, node) {
                     self.feed(node, request);

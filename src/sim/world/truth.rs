@@ -6,6 +6,7 @@ use super::env::Env;
 use super::gateways::Gateways;
 use crate::kernel::domain::GroupName;
 use crate::sim::counts::Class;
+use crate::sim::paths::{PathState, Via};
 use crate::sim::plane::{Planes, ServiceState};
 use crate::sim::queue::Micros;
 
@@ -27,6 +28,24 @@ pub(super) fn set_plane(
     if sick(0) && sick(1) {
         env.see(Class::BothPlanesSick);
     }
+    note_truth(env, planes);
+}
+
+pub(super) fn set_path(
+    env: &mut Env,
+    planes: &mut Planes,
+    via: Via,
+    plane: usize,
+    state: PathState,
+) {
+    planes.paths.set(via, plane, state);
+    match state {
+        PathState::Open => {}
+        PathState::Crossed => env.see(Class::WrongWiring),
+        PathState::Blocked | PathState::Saturated => env.see(Class::BlockedPath),
+    }
+    let now = env.now;
+    env.ask_oracles(|oracle, _| oracle.path_changed(now, via, plane, state));
     note_truth(env, planes);
 }
 

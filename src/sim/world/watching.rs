@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use crate::kernel::controller::View;
 use crate::kernel::domain;
+use crate::kernel::domain::VerificationResult;
 use crate::kernel::domain::{
     AskId, DrillId, GroupName, MemberId, MemberName, PlaneName, Route, ServiceName, ShiftId,
     SortedMap, SortedSet, SwitchoverId,
@@ -30,6 +31,8 @@ pub enum Mark {
     Routed(GroupName, Kind, PlaneName),
     /// A switchover ended, and why so, where it did not end well.
     Ended(GroupName, State, String),
+    /// The result of its verification.
+    Verification(GroupName, VerificationResult),
     /// People are asked about a group.
     Asked(GroupName),
     /// A drill ended so, and why.
@@ -95,6 +98,7 @@ impl Mark {
             Self::Ended(group, state, why) => {
                 format!("the switchover of {group} is {state}: {why}")
             }
+            Self::Verification(group, result) => format!("the new route of {group} is {result}"),
             Self::Asked(group) => format!("approval is requested for {group}"),
             Self::Resumed(group) => {
                 format!("the switchover of {group} continues under another leader")
@@ -395,7 +399,15 @@ impl Watch {
             if s.state.ended() {
                 let well = s.state == State::Done;
                 let why = if well { String::new() } else { s.outcome.to_string() };
-                self.mark(at, Mark::Ended(group, s.state, why));
+                self.mark(at, Mark::Ended(group.clone(), s.state, why));
+                if let Some(verification) = s.impact.verification.as_ref() {
+                    match verification.result {
+                        VerificationResult::Verified => counts.see(Class::VerifiedSwitchover),
+                        VerificationResult::Broken => counts.see(Class::BrokenSwitchover),
+                        VerificationResult::Unverified => {}
+                    }
+                    self.mark(at, Mark::Verification(group, verification.result));
+                }
             }
         }
     }

@@ -8,8 +8,11 @@ mod blame;
 mod linear;
 #[path = "../../chaos/schedule.rs"]
 mod schedule;
+#[path = "../../chaos/witness.rs"]
+mod witness;
 
 mod admin_model_tests;
 mod blame_tests;
 mod linear_tests;
 mod schedule_tests;
+mod witness_tests;

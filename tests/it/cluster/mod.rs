@@ -21,6 +21,7 @@ mod metrics;
 mod modes;
 mod observers;
 mod pasts;
+mod paths;
 mod released;
 pub(crate) mod senses;
 mod service;

@@ -26,3 +26,6 @@ pub(crate) mod report;
 pub(crate) mod survey;
 pub(crate) mod verdict;
 pub(crate) mod wiring;
+
+#[cfg(test)]
+mod tests;

@@ -63,12 +63,16 @@ impl Survey<'_> {
         };
         let proven = u32::try_from(with(ReadinessResult::Ok).count()).unwrap_or(u32::MAX);
         let other = self.config.other_plane(plane);
+        // A gateway counts users by the upstream that it chose, so its counts prove nothing unless that upstream is the plane's.
+        let mut gateways = findings.iter().filter(|it| it.topic == ReadinessTopic::Gateway);
+        let arrives = gateways.all(|it| it.result == ReadinessResult::Ok);
         let verification = Verification {
             result,
             proven,
-            users_served: target.is_some_and(|it| {
-                self.answered(it) > own_requests(self.config, &self.wiring, group)
-            }),
+            users_served: arrives
+                && target.is_some_and(|it| {
+                    self.answered(it) > own_requests(self.config, &self.wiring, group)
+                }),
             broken,
             unproven,
             source_served: other.and_then(|other| self.reports.served(group, other)),
@@ -114,6 +118,10 @@ impl Survey<'_> {
             through_carriers.retain(|it| it.result != ReadinessResult::Ok);
         }
         findings.extend(through_carriers);
+        if !self.is_healthy(target.group, target.plane) {
+            // A path that leads to the plane is of no use while another critical service is down there.
+            findings.push(self.by_health(target, ReadinessTopic::Standby, &"the route"));
+        }
         findings.extend(self.uncarried_routes(target));
         findings.extend(self.secondaries_following(target, route.serials));
         let late =

@@ -45,7 +45,7 @@ fn process(name: &str, word: &str) -> Option<Result<Action, String>> {
     Some(gateway(name).map(|which| Action::Gateway { which, up }))
 }
 
-fn gateway(name: &str) -> Result<usize, String> {
+pub(super) fn gateway(name: &str) -> Result<usize, String> {
     NAMES
         .iter()
         .position(|known| *known == name)

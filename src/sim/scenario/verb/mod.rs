@@ -16,6 +16,7 @@ mod frames;
 mod gateway;
 mod lifecycle;
 mod member;
+mod path;
 mod pause;
 mod plane;
 mod program;
@@ -35,7 +36,7 @@ pub(super) struct Verb {
 }
 
 /// All of them.
-pub(super) const VERBS: [Verb; 20] = [
+pub(super) const VERBS: [Verb; 21] = [
     plane::VERB,
     room::VERB,
     sight::VERB,
@@ -51,6 +52,7 @@ pub(super) const VERBS: [Verb; 20] = [
     clock::VERB,
     disk::VERB,
     gateway::VERB,
+    path::VERB,
     agent::VERB,
     program::VERB,
     device::VERB,

@@ -1,0 +1,284 @@
+//! Verification and readiness, from reports as gateways and controllers send them.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use super::finding::{ReadinessResult, ReadinessTopic};
+use super::readiness::{Inspector, Readiness};
+use super::report::*;
+use super::survey::Survey;
+use super::verdict::{Judged, NewRoute};
+use crate::kernel::controller::lease::heard::{HoldersHeard, Listener};
+use crate::kernel::controller::tests::fixture::*;
+use crate::kernel::controller::{GatewayReport, limits};
+use crate::kernel::domain::VerificationResult::{Broken, Unverified, Verified};
+use crate::kernel::domain::{Endpoint, Epoch, GatewayName, Incarnation, MemberId, SortedMap};
+use crate::kernel::ledger::{Cluster, GatewayRoute};
+use crate::kernel::switchover::{Kind, State};
+
+/// The endpoints of the health checks.
+const EAST: &str = "10.0.0.1:80";
+const WEST: &str = "10.0.0.2:80";
+
+fn endpoint(text: &str) -> Endpoint {
+    let (host, port) = text.split_once(':').unwrap();
+    Endpoint { host: host.to_owned(), port: port.parse().unwrap() }
+}
+
+/// A cluster without a DNS name, whose route has this upstream for west.
+fn routed(west: &str) -> Cluster {
+    let route = GatewayRoute {
+        group: shop(),
+        upstream: SortedMap::from([
+            (plane("east"), endpoint(EAST)),
+            (plane("west"), endpoint(west)),
+        ]),
+        front_door: None,
+        proxy_protocol: None,
+        door_check: None,
+    };
+    Cluster { routes: SortedMap::from([(web(), route)]), zones: SortedMap::new(), ..shared() }
+}
+
+/// A cluster without a route, whose DNS name has this address for west.
+fn named(west: &str) -> Cluster {
+    let mut cluster = shared();
+    for name in cluster.zones.values_mut().flat_map(|zone| &mut zone.names) {
+        name.addresses.insert(plane("west"), vec![west.parse().unwrap()]);
+    }
+    cluster
+}
+
+fn epoch(f: &Fixture) -> Epoch {
+    f.cx.ledger.routes()[&shop()].epoch
+}
+
+/// The gateway `front` follows the route, passes its check of east, and has this result for west.
+fn gateway_reports(f: &mut Fixture, west: PathResult, users: &[(&str, UserCounts)]) {
+    let (name, epoch) = (GatewayName::new("front").unwrap(), epoch(f));
+    let follows = GatewayReport {
+        gateway: name.clone(),
+        incarnation: Incarnation(1),
+        groups: SortedMap::from([(shop(), epoch)]),
+        connections_failed: 0,
+        lost: SortedMap::new(),
+        traffic: SortedMap::new(),
+    };
+    f.soft.gateways.on_report(&f.cx, &mut f.out, follows);
+    let upstreams = &f.cx.file.routes[&web()].upstream;
+    let checked = |(name, result)| {
+        (
+            plane(name),
+            PlaneChecked { epoch, upstream: upstreams[&plane(name)].clone(), peer: None, result },
+        )
+    };
+    let planes = [("east", PathResult::Passed), ("west", west)].map(checked).into();
+    let users = users.iter().map(|(name, counts)| (plane(name), *counts)).collect();
+    f.pass(MS);
+    let report = CarrierReport {
+        sequence: f.cx.now.as_micros(),
+        routes: SortedMap::from([(web(), RoutePaths { planes, has_passed: true })]),
+        users: SortedMap::from([(shop(), GroupUsers { epoch, busy: false, planes: users })]),
+        controllers: f.cx.file.members.values().map(|it| it.name.clone()).collect(),
+        ..CarrierReport::new(name, Incarnation(1), CarrierKind::Gateway)
+    };
+    f.soft.paths.on_carrier(&f.cx, &mut f.out, report);
+}
+
+fn controller_reports(f: &mut Fixture, host: &str, result: PathResult) {
+    let checked = AddressChecked {
+        plane: plane("west"),
+        host: host.to_owned(),
+        epoch: epoch(f),
+        has_passed: false,
+        result,
+    };
+    let report = ControllerReport {
+        addresses: SortedMap::from([(shop(), vec![checked])]),
+        ..ControllerReport::default()
+    };
+    f.soft.paths.on_controller(&f.cx, &mut f.out, MemberId(1), Arc::new(report));
+}
+
+fn survey(f: &Fixture) -> Survey<'_> {
+    Survey::new(&f.cx, &f.soft.paths, f.soft.gateways.shown()).unwrap()
+}
+
+fn on_west(cluster: Cluster) -> Fixture {
+    let mut f = Fixture::new(cluster);
+    f.switch(Kind::Forced, State::Verifying);
+    f
+}
+
+fn judged(f: &Fixture, drill: bool) -> Judged {
+    survey(f).verify(&NewRoute {
+        group: &shop(),
+        plane: &plane("west"),
+        epoch: epoch(f),
+        serials: &SortedMap::new(),
+        late_dns_servers: Vec::new(),
+        age: Duration::from_secs(1),
+        drill,
+    })
+}
+
+fn readiness(f: &Fixture) -> Readiness {
+    let agents = Listener { heard: &HoldersHeard::default(), since: f.cx.started, now: f.cx.now };
+    Inspector::new(survey(f), agents, f.cx.wall_now(), true).readiness(&shop()).unwrap()
+}
+
+const fn users(answered: u64, failed: u64) -> UserCounts {
+    UserCounts { answered, failed }
+}
+
+#[test]
+fn a_gateway_without_users_proves_its_path_by_its_own_check() {
+    let mut f = on_west(routed(WEST));
+    gateway_reports(&mut f, PathResult::Passed, &[]);
+    let verification = judged(&f, false).verification;
+    assert_eq!((verification.result, verification.users_served), (Verified, false));
+    gateway_reports(&mut f, PathResult::Passed, &[("west", users(4, 0))]);
+    assert!(judged(&f, false).verification.users_served);
+}
+
+#[test]
+fn a_check_from_before_the_route_changed_proves_nothing() {
+    let mut f = Fixture::new(routed(WEST));
+    gateway_reports(&mut f, PathResult::Passed, &[]);
+    f.switch(Kind::Forced, State::Verifying);
+    assert_eq!(judged(&f, false).verification.result, Unverified);
+}
+
+#[test]
+fn a_gateway_that_cannot_connect_breaks_the_route_and_is_named() {
+    let mut f = on_west(routed("10.0.0.2:8"));
+    gateway_reports(&mut f, PathResult::Refused, &[]);
+    let Judged { verification, cut_off, .. } = judged(&f, false);
+    assert!(verification.is_broken() && cut_off);
+    assert_eq!(
+        verification.broken[0].to_string(),
+        "gateway front cannot reach west at 10.0.0.2:8: connection refused"
+    );
+}
+
+#[test]
+fn an_upstream_is_proven_by_its_address_or_by_the_answer_and_not_by_any_answer() {
+    for (upstream, check, result) in [
+        (EAST, PathResult::Passed, Broken),
+        ("10.0.0.9:80", PathResult::Passed, Unverified),
+        ("10.0.0.2:8080", PathResult::Passed, Unverified),
+        ("10.0.0.9:80", PathResult::Identified, Verified),
+        (WEST, PathResult::OtherPlane, Broken),
+    ] {
+        let mut f = on_west(routed(upstream));
+        gateway_reports(&mut f, check, &[("west", users(9, 0))]);
+        let verification = judged(&f, false).verification;
+        assert_eq!(
+            (verification.result, verification.users_served),
+            (result, result == Verified),
+            "{upstream}"
+        );
+    }
+}
+
+#[test]
+fn one_fallback_counts_against_a_drill_and_a_majority_against_any_switchover() {
+    let mut f = on_west(routed(WEST));
+    gateway_reports(&mut f, PathResult::Passed, &[("west", users(50, 0)), ("east", users(1, 0))]);
+    assert_eq!(
+        [true, false].map(|drill| judged(&f, drill).verification.result),
+        [Broken, Unverified]
+    );
+    assert!(survey(&f).against_stay(&shop(), &plane("west"), epoch(&f)).is_some());
+    gateway_reports(&mut f, PathResult::Passed, &[("east", users(1, 0))]);
+    assert_eq!(judged(&f, false).verification.result, Broken);
+}
+
+#[test]
+fn users_who_get_errors_outweigh_a_check_that_passes() {
+    let mut f = on_west(routed(WEST));
+    gateway_reports(&mut f, PathResult::Passed, &[("west", users(0, limits::USERS_FAILED))]);
+    let Judged { verification, cut_off, .. } = judged(&f, false);
+    assert!(verification.is_broken() && cut_off, "{verification:?}");
+    gateway_reports(&mut f, PathResult::Passed, &[("west", users(100, limits::USERS_FAILED))]);
+    assert_eq!(judged(&f, false).verification.result, Verified);
+}
+
+#[test]
+fn a_route_to_a_plane_whose_health_checks_fail_is_not_verified() {
+    let mut f = on_west(routed(WEST));
+    gateway_reports(&mut f, PathResult::Passed, &[]);
+    f.report([Up, Down]);
+    let Judged { verification, cut_off, .. } = judged(&f, false);
+    assert!(verification.is_broken() && !cut_off, "{verification:?}");
+}
+
+#[test]
+fn a_group_that_nothing_carries_is_neither_verified_nor_ready() {
+    for cluster in [Cluster { zones: SortedMap::new(), ..shared() }, routed(WEST)] {
+        assert!(!readiness(&Fixture::new(cluster.clone())).ready);
+        let verification = judged(&on_west(cluster), true).verification;
+        assert_eq!(verification.result, Unverified);
+        assert!(
+            verification.unproven[0].to_string().contains("gateway or driver carries"),
+            "{verification:?}"
+        );
+    }
+}
+
+#[test]
+fn a_dns_address_that_no_health_check_covers_needs_a_check_by_a_controller() {
+    assert_eq!(judged(&on_west(named("10.0.0.2")), false).verification.result, Verified);
+    assert_eq!(judged(&on_west(named("10.0.0.1")), false).verification.result, Broken);
+    for (check, result) in [
+        (PathResult::Identified, Verified),
+        (PathResult::Passed, Unverified),
+        (PathResult::Refused, Broken),
+    ] {
+        let mut f = on_west(named("10.0.0.9"));
+        assert_eq!(judged(&f, false).verification.result, Unverified);
+        controller_reports(&mut f, "10.0.0.9", check);
+        assert_eq!(judged(&f, false).verification.result, result);
+    }
+}
+
+#[test]
+fn readiness_follows_the_reports_and_each_no_says_what_to_do() {
+    let mut f = Fixture::new(routed(WEST));
+    gateway_reports(&mut f, PathResult::Passed, &[]);
+    assert!(readiness(&f).ready && survey(&f).unreachable(&shop(), &plane("west")).is_none());
+    gateway_reports(&mut f, PathResult::Unreachable("timed out".to_owned()), &[]);
+    let Readiness { ready, checks, .. } = readiness(&f);
+    assert!(!ready && survey(&f).unreachable(&shop(), &plane("west")).is_some());
+    assert_eq!((checks[0].topic, checks[0].result), (ReadinessTopic::Gateway, ReadinessResult::No));
+    assert!(checks[0].next.contains("firewalls"), "{checks:?}");
+    gateway_reports(&mut f, PathResult::Passed, &[]);
+    f.report([Up, Down]);
+    assert_eq!(readiness(&f).checks[0].topic, ReadinessTopic::Standby);
+}
+
+#[test]
+fn an_expired_report_neither_proves_a_path_nor_blocks_a_switchover() {
+    let mut f = Fixture::new(routed(WEST));
+    gateway_reports(&mut f, PathResult::Refused, &[]);
+    f.pass(limits::PATH_REPORT_LIFE + MS);
+    assert!(survey(&f).unreachable(&shop(), &plane("west")).is_none());
+    let checks = readiness(&f).checks;
+    assert!(
+        !checks
+            .iter()
+            .any(|it| it.topic == ReadinessTopic::Gateway && it.result == ReadinessResult::Ok),
+        "{checks:?}"
+    );
+}
+
+#[test]
+fn a_report_loses_control_characters_and_is_cut_to_its_limit() {
+    let mut f = Fixture::new(routed(WEST));
+    gateway_reports(&mut f, PathResult::Unreachable("\u{1b}[2J\n".repeat(1_000)), &[]);
+    let text = &readiness(&f).checks[0].text;
+    assert!(
+        text.len() < 2 * limits::PATH_FAULT_CHARS && !text.contains(char::is_control),
+        "{text}"
+    );
+}

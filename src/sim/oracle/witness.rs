@@ -1,0 +1,236 @@
+//! The outside witness: each claim about users agrees with what the simulated users received.
+//!
+//! | claim | what users must have received |
+//! |---|---|
+//! | a switchover is verified | on each path, an answer from the new plane between the change of the route and the claim |
+//! | users were served | the same, at one gateway at least |
+//! | a switchover is broken | an error or the wrong plane, unless a plane was in trouble |
+//! | a drill is verified | no gateway served its stay from the home plane for long |
+//! | the path of a gateway to the standby plane is fine | that path has not been blocked or crossed for long |
+//!
+//! Claims about a gateway count only while every controller hears it.
+
+use super::{Book, Committed, Finding, Oracle};
+use crate::kernel::controller::{ReadinessResult, ReadinessTopic, View};
+use crate::kernel::domain::{
+    DrillId, GroupName, SortedMap, SortedSet, SwitchoverId, Verdict, Verification,
+    VerificationResult,
+};
+use crate::kernel::ledger::Command;
+use crate::kernel::switchover::{Event, State, Switchover};
+use crate::sim::gateway;
+use crate::sim::paths::{PathState, Via, Visit};
+use crate::sim::queue::{Micros, SECOND};
+
+/// Controllers know of a fault on a path after this time: one check, and one regular report.
+const NOTICED: Micros = 7 * SECOND;
+/// A drill ends within this time after its users have begun to get the home plane.
+const DRILL_NOTICES: Micros = 3 * SECOND;
+
+/// What users received, and the claims that are still to be compared with it.
+#[derive(Debug, Default)]
+pub(super) struct Witness {
+    visits: SortedMap<GroupName, Vec<(Micros, Visit)>>,
+    /// Since when a gateway's checks cannot arrive at a plane.
+    misled: SortedMap<(usize, usize), Micros>,
+    /// When a leader wrote the first entry about each switchover's route.
+    routed: SortedMap<SwitchoverId, Micros>,
+    /// When a leader wrote that a switchover is done.
+    done: SortedMap<SwitchoverId, Micros>,
+    /// Those of them that are not judged yet.
+    claims: SortedSet<SwitchoverId>,
+    drills: SortedSet<DrillId>,
+    next_readiness: Micros,
+}
+
+impl Witness {
+    fn visits(
+        &self,
+        group: &GroupName,
+        from: Micros,
+        to: Micros,
+    ) -> impl Iterator<Item = &(Micros, Visit)> + Clone {
+        self.visits.get(group).into_iter().flatten().filter(move |(at, _)| (from..=to).contains(at))
+    }
+
+    fn judge_switchover(
+        &self,
+        book: &Book,
+        to: usize,
+        switchover: &Switchover,
+        claim: &Verification,
+    ) -> Finding {
+        let Switchover { id, group, .. } = switchover;
+        let Some((&routed, &done)) = self.routed.get(id).zip(self.done.get(id)) else {
+            return Ok(());
+        };
+        // A DNS answer for the old plane is no path to the new one.
+        let visits = self.visits(group, routed, done).map(|(_, visit)| visit);
+        let visits = visits.filter(|it| it.via != Via::Dns || it.sent_to == to);
+        let arrived = |it: &Visit| it.answered_by == Some(to) && (it.ok || it.via == Via::Dns);
+        if claim.users_served && !visits.clone().any(|it| it.via != Via::Dns && arrived(it)) {
+            return Err(format!(
+                "{id} says that {} served users, but no user of {group} got its answer",
+                switchover.to
+            ));
+        }
+        match claim.result {
+            VerificationResult::Verified => {
+                let paths: SortedSet<Via> = visits.clone().map(|it| it.via).collect();
+                let mut known =
+                    paths.into_iter().filter(|via| *via == Via::Dns || is_heard(book, routed));
+                match known.find(|via| !visits.clone().any(|it| it.via == *via && arrived(it))) {
+                    Some(via) => Err(format!(
+                        "{id} is verified, but no user reached {} {}",
+                        switchover.to,
+                        words(via)
+                    )),
+                    None => Ok(()),
+                }
+            }
+            VerificationResult::Broken if was_well(book, routed) && visits.clone().all(arrived) => {
+                Err(format!(
+                    "{id} is broken ({}), but every user reached {}",
+                    claim.broken[0], switchover.to
+                ))
+            }
+            VerificationResult::Broken | VerificationResult::Unverified => Ok(()),
+        }
+    }
+
+    fn judge_drills(&mut self, book: &Book, view: &View) -> Finding {
+        for drill in
+            view.ledger.drills().kept.values().filter(|it| it.verdict == Some(Verdict::Succeeded))
+        {
+            let verified = drill
+                .verification
+                .as_ref()
+                .is_some_and(|it| it.result == VerificationResult::Verified);
+            if !verified || !self.drills.insert(drill.id) {
+                continue;
+            }
+            let from = drill.away.and_then(|id| self.done.get(&id));
+            let until = drill.back.and_then(|id| self.routed.get(&id));
+            let home = view.cluster.as_ref().and_then(|cluster| cluster.plane_index(&drill.home));
+            let Some((&from, &until)) = from.zip(until).filter(|(from, _)| is_heard(book, **from))
+            else {
+                continue;
+            };
+            let mut at_home = SortedMap::new();
+            for (at, visit) in
+                self.visits(&drill.group, from, until).filter(|(_, it)| it.via != Via::Dns)
+            {
+                if visit.answered_by != home || Some(visit.sent_to) == home {
+                    at_home.remove(&visit.via);
+                } else if at - *at_home.entry(visit.via).or_insert(*at) >= DRILL_NOTICES {
+                    return Err(format!(
+                        "{} is verified, but {} answered its users {}",
+                        drill.id,
+                        drill.home,
+                        words(visit.via)
+                    ));
+                }
+            }
+        }
+        Ok(())
+    }
+
+    fn judge_readiness(&self, book: &Book, at: Micros, view: &View) -> Finding {
+        let noticed = |since: Micros| since + NOTICED <= at && is_heard(book, at - NOTICED);
+        for (&(which, plane), _) in self.misled.iter().filter(|(_, since)| noticed(**since)) {
+            let Some(plane) = view.cluster.as_ref().map(|cluster| &cluster.planes[plane].name)
+            else {
+                continue;
+            };
+            let fine = format!("gateway {} reaches {plane}", gateway::name(which));
+            for readiness in view.readiness(view.made).iter().filter(|it| it.standby == *plane) {
+                let mut checks =
+                    readiness.checks.iter().filter(|it| it.topic == ReadinessTopic::Gateway);
+                if checks.any(|it| it.result == ReadinessResult::Ok && it.text.starts_with(&fine)) {
+                    return Err(format!(
+                        "the readiness of {} says that {fine}, but it does not",
+                        readiness.group
+                    ));
+                }
+            }
+        }
+        Ok(())
+    }
+}
+
+/// Whether every controller has heard every gateway since well before this time.
+fn is_heard(book: &Book, at: Micros) -> bool {
+    book.heard_since.is_some_and(|since| since + 2 * SECOND <= at)
+}
+
+/// Whether no plane and no path has been in trouble since well before this time.
+fn was_well(book: &Book, at: Micros) -> bool {
+    is_heard(book, at) && book.well_since.is_some_and(|since| since + NOTICED <= at)
+}
+
+fn words(via: Via) -> String {
+    match via {
+        Via::Gateway(which) => format!("through gateway {}", gateway::name(which)),
+        Via::Dns => "at its address in DNS".to_owned(),
+    }
+}
+
+impl Oracle for Witness {
+    fn name(&self) -> &'static str {
+        "witness"
+    }
+
+    fn visited(&mut self, _book: &Book, at: Micros, visit: &Visit) -> Finding {
+        self.visits.entry(visit.group.clone()).or_default().push((at, visit.clone()));
+        Ok(())
+    }
+
+    fn path_changed(&mut self, at: Micros, via: Via, plane: usize, state: PathState) -> Finding {
+        match (via, state) {
+            (Via::Dns, _) => {}
+            (Via::Gateway(which), PathState::Blocked | PathState::Crossed) => {
+                drop(self.misled.entry((which, plane)).or_insert(at))
+            }
+            (Via::Gateway(which), PathState::Open | PathState::Saturated) => {
+                drop(self.misled.remove(&(which, plane)))
+            }
+        }
+        Ok(())
+    }
+
+    fn committed(&mut self, _book: &Book, entry: &Committed) -> Finding {
+        for command in entry.envelope.iter().flat_map(|envelope| &envelope.commands) {
+            match command {
+                Command::Advance { switchover, event: Event::Route, .. } => {
+                    self.routed.entry(*switchover).or_insert(entry.born);
+                }
+                Command::Advance { switchover, event: Event::Verified, .. }
+                    if !self.done.contains_key(switchover) =>
+                {
+                    self.done.insert(*switchover, entry.born);
+                    self.claims.insert(*switchover);
+                }
+                _ => {}
+            }
+        }
+        Ok(())
+    }
+
+    fn published(&mut self, book: &Book, at: Micros, _node: usize, view: &View) -> Finding {
+        let done = |id: &SwitchoverId| {
+            view.ledger.switchovers().get(id).filter(|it| it.state == State::Done)
+        };
+        for switchover in self.claims.take_if(|id| done(id).is_some()).iter().filter_map(done) {
+            let to = view.cluster.as_ref().and_then(|cluster| cluster.plane_index(&switchover.to));
+            if let Some((to, claim)) = to.zip(switchover.impact.verification.as_ref()) {
+                self.judge_switchover(book, to, switchover, claim)?;
+            }
+        }
+        if at < self.next_readiness {
+            return Ok(());
+        }
+        self.next_readiness = at + SECOND;
+        self.judge_drills(book, view)?;
+        self.judge_readiness(book, at, view)
+    }
+}

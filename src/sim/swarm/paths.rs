@@ -1,0 +1,42 @@
+//! Wrong wiring and blocked paths, around the moves that depend on them.
+
+use super::{FAULTS_FROM, HEALED_AT, Plan};
+use crate::kernel::drill::DrillKind;
+use crate::sim::action::{Action, Who};
+use crate::sim::client::Wish;
+use crate::sim::paths::{PathState, Via};
+use crate::sim::queue::{MS, SECOND};
+use crate::sim::rng::Rng;
+
+impl Plan {
+    /// In one run of five, paths fail for a while. An operator moves a group shortly before or after each fault begins.
+    pub(super) fn draw_paths(&mut self, rng: &mut Rng) {
+        if self.params.cluster.is_some() || !rng.chance(200) {
+            return;
+        }
+        let mut at = FAULTS_FROM + rng.between(3 * SECOND, 6 * SECOND);
+        while at < HEALED_AT - 2 * SECOND {
+            let via = if rng.chance(250) {
+                Via::Dns
+            } else {
+                Via::Gateway(rng.place(self.params.gateways))
+            };
+            // A controller cannot see that an address refuses only users.
+            let faults = [PathState::Blocked, PathState::Crossed, PathState::Saturated];
+            let state = *rng.pick(if via == Via::Dns { &faults[..2] } else { &faults });
+            let (plane, end) =
+                (rng.place(2), (at + rng.between(SECOND, 12 * SECOND)).min(HEALED_AT - MS));
+            self.put(at, Action::Path { via, plane, state });
+            self.put(end, Action::Path { via, plane, state: PathState::Open });
+            let group = crate::sim::cluster::group("shop");
+            let wish = if rng.chance(500) {
+                Wish::Drill { group, kind: DrillKind::Switch, stay_ms: rng.between(0, 8_000) }
+            } else {
+                Wish::Switch { group, to: None, forced: rng.chance(500), loss: None }
+            };
+            self.put(at - SECOND + rng.below(3 * SECOND), Action::Ask { who: Who::Leader, wish });
+            self.struck += 1;
+            at = end + rng.between(2 * SECOND, 6 * SECOND);
+        }
+    }
+}

@@ -1,0 +1,333 @@
+//! Users take the paths to the planes, and gateways and controllers check those paths and report.
+//!
+//! Oracles hear what the users received. Controllers hear only the reports.
+
+use std::sync::Arc;
+
+use super::env::Env;
+use super::event::Event;
+use super::gateways::Gateways;
+use super::processes::Processes;
+use crate::kernel::controller::{
+    AddressChecked, CarrierChecks, CarrierKind, CarrierReport, ControllerReport, GroupUsers, Input,
+    PathCheck, PathResult, PlaneChecked, RoutePaths, View,
+};
+use crate::kernel::domain::{GroupName, Route, ServiceName, SortedMap, SortedSet};
+use crate::kernel::ledger::Cluster;
+use crate::sim::action::Outsider;
+use crate::sim::counts::Class;
+use crate::sim::gateway::{Gateway, Served};
+use crate::sim::paths::{Via, Visit};
+use crate::sim::plane::Planes;
+use crate::sim::queue::{MS, Micros, SECOND};
+
+/// Time between two checks of a path, and between two groups of users at a gateway.
+const CHECK_EVERY: Micros = SECOND;
+/// A report without news is repeated after this time.
+const REPORT_EVERY: Micros = 5 * SECOND;
+/// The number of users that come to a gateway together.
+const USERS: u64 = 5;
+
+/// The path checks of all gateways and controllers.
+#[derive(Debug, Default)]
+pub(super) struct PathChecks {
+    gateways: SortedMap<usize, GatewayChecks>,
+    controllers: SortedMap<usize, ControllerChecks>,
+}
+
+/// What one gateway's process remembers.
+#[derive(Debug)]
+struct GatewayChecks {
+    report: CarrierReport,
+    /// The last report that it sent, and when.
+    sent: Option<(Arc<CarrierReport>, Micros)>,
+    /// The configuration that a controller has told it, and the checks that follow from it.
+    told: Option<(Arc<Cluster>, CarrierChecks)>,
+}
+
+/// What one controller's process remembers.
+#[derive(Debug, Default)]
+struct ControllerChecks {
+    life: u32,
+    routes: Arc<SortedMap<GroupName, Route>>,
+    sent: Option<(Arc<ControllerReport>, Micros)>,
+    /// The addresses that it has ever reached.
+    reached: SortedSet<(GroupName, String)>,
+}
+
+impl PathChecks {
+    pub(super) fn tick(
+        &mut self,
+        env: &mut Env,
+        processes: &Processes,
+        planes: &Planes,
+        gateways: &Gateways,
+    ) {
+        env.queue.put(env.now + CHECK_EVERY, Event::PathsTick);
+        for which in 0..gateways.all.len() {
+            self.at_gateway(env, processes, planes, gateways, which);
+        }
+        for node in 0..processes.nodes.len() {
+            self.at_controller(env, processes, planes, node);
+        }
+    }
+
+    /// A controller checks at once when a route has changed.
+    pub(super) fn published(
+        &mut self,
+        env: &mut Env,
+        processes: &Processes,
+        planes: &Planes,
+        node: usize,
+    ) {
+        let Some(view) = &processes.nodes[node].view else { return };
+        if self.controllers.get(&node).is_none_or(|known| known.routes != view.routes) {
+            self.at_controller(env, processes, planes, node);
+        }
+    }
+
+    /// Users come to a gateway, and it checks both planes.
+    pub(super) fn at_gateway(
+        &mut self,
+        env: &mut Env,
+        processes: &Processes,
+        planes: &Planes,
+        gateways: &Gateways,
+        which: usize,
+    ) {
+        let gateway = &gateways.all[which];
+        if !gateway.up {
+            self.gateways.remove(&which);
+            return;
+        }
+        self.gateways
+            .retain(|place, it| *place != which || it.report.incarnation == gateway.incarnation());
+        let state = self.gateways.entry(which).or_insert_with(|| GatewayChecks::new(gateway));
+        let reached: Vec<usize> = (0..processes.nodes.len())
+            .filter(|node| {
+                processes.nodes[*node].lives() && !env.ways.is_shut(*node, Outsider::Gateway)
+            })
+            .collect();
+        let views = || reached.iter().filter_map(|node| processes.nodes[*node].view.as_deref());
+        if let Some(newest) = views().max_by_key(|view| view.applied) {
+            state.learn(newest);
+        }
+        let names = views().filter_map(|view| view.cluster.as_ref()?.name_of(view.member));
+        state.report.controllers = names.cloned().collect();
+        state.serve_users(env, planes, gateway, which);
+        state.check(planes, gateway, which);
+        let Some(report) = state.due_report(env.now) else { return };
+        for node in reached {
+            if let Some(passage) = env.passes(node, Outsider::Gateway) {
+                processes.local(
+                    env,
+                    node,
+                    MS + passage.late,
+                    Input::CarrierPaths(Arc::clone(&report)),
+                );
+            }
+        }
+    }
+
+    fn at_controller(
+        &mut self,
+        env: &mut Env,
+        processes: &Processes,
+        planes: &Planes,
+        node: usize,
+    ) {
+        let process = &processes.nodes[node];
+        let Some(view) =
+            process.view.as_ref().filter(|_| process.lives() && process.pause.is_none())
+        else {
+            return;
+        };
+        let state = self.controllers.entry(node).or_default();
+        if state.life != processes.life_at(node) {
+            *state =
+                ControllerChecks { life: processes.life_at(node), ..ControllerChecks::default() };
+        }
+        state.routes = Arc::clone(&view.routes);
+        let report = state.check(env, planes, node, view);
+        if state
+            .sent
+            .as_ref()
+            .is_none_or(|(sent, at)| **sent != report || env.now >= at + REPORT_EVERY)
+        {
+            let report = Arc::new(report);
+            state.sent = Some((Arc::clone(&report), env.now));
+            processes.local(env, node, MS, Input::OwnPaths(report));
+        }
+    }
+}
+
+impl GatewayChecks {
+    fn new(gateway: &Gateway) -> Self {
+        let report =
+            CarrierReport::new(gateway.name().clone(), gateway.incarnation(), CarrierKind::Gateway);
+        Self { report, sent: None, told: None }
+    }
+
+    /// A simulated gateway listens for every route.
+    fn learn(&mut self, view: &View) {
+        let Some(cluster) = &view.cluster else { return };
+        if self.told.as_ref().is_some_and(|(known, _)| Arc::ptr_eq(known, cluster)) {
+            return;
+        }
+        let known = std::mem::take(&mut self.report.routes);
+        let route =
+            |name: &ServiceName| (name.clone(), known.get(name).cloned().unwrap_or_default());
+        self.report.routes = cluster.routes.keys().map(route).collect();
+        self.told = view.carrier_checks(&self.report).map(|checks| (Arc::clone(cluster), checks));
+    }
+
+    fn serve_users(&mut self, env: &mut Env, planes: &Planes, gateway: &Gateway, which: usize) {
+        let Some((cluster, _)) = &self.told else { return };
+        let (via, mut counted) = (Via::Gateway(which), std::mem::take(&mut self.report.users));
+        for (group, &epoch) in gateway.epochs() {
+            let Some(settings) = cluster.groups.get(group) else { continue };
+            let Some(sent_to) = gateway.plane(group).and_then(|it| cluster.plane_index(it)) else {
+                continue;
+            };
+            if !cluster.routes.values().any(|route| route.group == *group) {
+                continue;
+            }
+            // The users of a shared group fall back when their plane accepts no connection.
+            let falls_back = settings.exclusive.is_none()
+                && planes.paths.user_arrives(via, sent_to).is_none()
+                && planes.paths.user_arrives(via, 1 - sent_to).is_some();
+            if falls_back {
+                env.see(Class::FallbackAtGateway);
+            }
+            let tried = if falls_back { 1 - sent_to } else { sent_to };
+            let ok = visit(env, planes, group, via, sent_to, tried);
+            let users = counted.remove(group).filter(|users| users.epoch == epoch);
+            let mut users =
+                users.unwrap_or(GroupUsers { epoch, busy: true, planes: SortedMap::new() });
+            let counts = users.planes.entry(cluster.planes[tried].name.clone()).or_default();
+            *(if ok { &mut counts.answered } else { &mut counts.failed }) += USERS;
+            self.report.users.insert(group.clone(), users);
+        }
+    }
+
+    fn check(&mut self, planes: &Planes, gateway: &Gateway, which: usize) {
+        let Some((cluster, checks)) = &self.told else { return };
+        for (name, RoutePaths { planes: results, has_passed }) in self.report.routes.iter_mut() {
+            let Some((route, checks)) = cluster.routes.get(name).zip(checks.routes.get(name))
+            else {
+                continue;
+            };
+            let Some(&epoch) = gateway.epochs().get(&route.group) else { continue };
+            for (plane, check) in checks {
+                let Some((place, upstream)) =
+                    cluster.plane_index(plane).zip(route.upstream.get(plane))
+                else {
+                    continue;
+                };
+                let result = run_check(planes, &route.group, Via::Gateway(which), place, check);
+                *has_passed |= result.passed();
+                results.insert(
+                    plane.clone(),
+                    PlaneChecked { epoch, upstream: upstream.clone(), peer: None, result },
+                );
+            }
+        }
+    }
+
+    /// The report to send, if it has news or the last one is old. Counts that merely grow are no news.
+    fn due_report(&mut self, now: Micros) -> Option<Arc<CarrierReport>> {
+        let gist = |report: &CarrierReport| -> Vec<_> {
+            let counts = |users: &GroupUsers| -> Vec<_> {
+                users
+                    .planes
+                    .iter()
+                    .map(|(plane, it)| (plane.clone(), it.answered > 0, it.failed > it.answered))
+                    .collect()
+            };
+            report.users.values().map(|users| (users.epoch, counts(users))).collect()
+        };
+        let next = &self.report;
+        let repeats = |sent: &CarrierReport| {
+            sent.routes == next.routes
+                && sent.controllers == next.controllers
+                && gist(sent) == gist(next)
+        };
+        if self.sent.as_ref().is_some_and(|(sent, at)| now < at + REPORT_EVERY && repeats(sent)) {
+            return None;
+        }
+        self.report.sequence += 1;
+        let report = Arc::new(self.report.clone());
+        self.sent = Some((Arc::clone(&report), now));
+        Some(report)
+    }
+}
+
+impl ControllerChecks {
+    fn check(
+        &mut self,
+        env: &mut Env,
+        planes: &Planes,
+        node: usize,
+        view: &View,
+    ) -> ControllerReport {
+        let mut report = ControllerReport::default();
+        for wanted in view.wiring.address_checks() {
+            let (group, host) = (&wanted.group, wanted.host.clone());
+            let Some((plane, route)) =
+                env.cluster.plane_index(&wanted.plane).zip(view.routes.get(group))
+            else {
+                continue;
+            };
+            // Resolvers keep old answers for a while, so a user is sent to the address to learn what it serves at this instant.
+            visit(env, planes, group, Via::Dns, plane, plane);
+            let result = if planes.is_cut(node, plane) {
+                PathResult::Unreachable("timed out".to_owned())
+            } else {
+                run_check(planes, group, Via::Dns, plane, &wanted.check)
+            };
+            let address = (group.clone(), host.clone());
+            if result.passed() {
+                self.reached.insert(address.clone());
+            }
+            let (plane, has_passed) = (wanted.plane.clone(), self.reached.contains(&address));
+            let checked = AddressChecked { plane, host, epoch: route.epoch, result, has_passed };
+            report.addresses.entry(group.clone()).or_default().push(checked);
+        }
+        report
+    }
+}
+
+/// A user who was sent to one plane connects to the address of `tried`. Tells the oracles, and returns whether it went well.
+fn visit(
+    env: &mut Env,
+    planes: &Planes,
+    group: &GroupName,
+    via: Via,
+    sent_to: usize,
+    tried: usize,
+) -> bool {
+    let answered_by = planes.paths.user_arrives(via, tried);
+    let ok = answered_by.is_some_and(|plane| planes.served(group, plane) != Served::Failed);
+    let (now, visit) = (env.now, Visit { group: group.clone(), via, sent_to, answered_by, ok });
+    env.ask_oracles(|oracle, book| oracle.visited(book, now, &visit));
+    ok
+}
+
+/// What a check finds on the path to a plane. It sees as much of a sick plane as the health checks do.
+fn run_check(
+    planes: &Planes,
+    group: &GroupName,
+    via: Via,
+    plane: usize,
+    check: &PathCheck,
+) -> PathResult {
+    let Some(arrives) = planes.paths.check_arrives(via, plane) else {
+        return PathResult::Unreachable("timed out".to_owned());
+    };
+    match check.other_plane {
+        _ if planes.bad(group, arrives).any(|(_, bad)| bad) => PathResult::Refused,
+        None => PathResult::Passed,
+        Some(_) if arrives == plane => PathResult::Identified,
+        Some(_) => PathResult::OtherPlane,
+    }
+}

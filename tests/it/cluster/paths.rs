@@ -1,0 +1,168 @@
+//! What Biplane says about users, compared with what a client gets from real processes with faulty wiring.
+
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Duration;
+
+use super::alone;
+use super::config::{done, in_force, written};
+use super::metrics::metrics;
+use crate::process::until;
+use crate::world::{EAST, Heard, LIMIT, WEST, World, get};
+
+/// The cluster file without the lines that begin with one of these texts.
+fn without(text: &str, lines: &[&str]) -> String {
+    let kept = text.lines().filter(|line| !lines.iter().any(|start| line.starts_with(start)));
+    kept.map(|line| format!("{line}\n")).collect()
+}
+
+/// The cluster file without its zone, so that only the gateway carries users.
+fn without_zone(text: &str) -> String {
+    let (start, end) = (text.find("[zones.").unwrap(), text.find("[timing]").unwrap());
+    without(&format!("{}{}", &text[..start], &text[end..]), &["front_door"])
+}
+
+/// Applies the configuration in force with another host in the route's upstream of west.
+fn set_west_upstream(world: &World, host: &str) {
+    let text = in_force(world);
+    let line = text.lines().find(|line| line.starts_with("upstream")).unwrap();
+    let (east, west) = line.split_once("west = \"").unwrap();
+    let changed = format!("{east}west = \"{host}:{}", west.split_once(':').unwrap().1);
+    done(world, &["config", "apply", &written(world, &text, &[(line, &changed)]), "--yes"]);
+}
+
+/// Waits until `biplane ready shop` has this exit code and says this. Returns its output as one line.
+fn ready_says(world: &World, code: i32, words: &str) -> String {
+    until(LIMIT, || {
+        let (exit, said) = world.biplane(&["ready", "shop"]);
+        assert!(said.lines().all(|line| line.chars().count() <= 80), "{said}");
+        let said = one_line(&said);
+        if exit == Some(code) && said.contains(words) { Ok(said) } else { Err(said) }
+    })
+}
+
+fn one_line(text: &str) -> String {
+    text.split_whitespace().collect::<Vec<_>>().join(" ")
+}
+
+/// Runs a command while a user sends requests through the gateway. Returns the command's result and the user's answers.
+fn with_user(world: &World, args: &[&str]) -> (Option<i32>, String, Vec<Heard>) {
+    let (over, gateway) = (AtomicBool::new(false), world.gateway());
+    std::thread::scope(|scope| {
+        let user = scope.spawn(|| {
+            let mut heard = Vec::new();
+            while !over.load(Ordering::Relaxed) {
+                heard.push(get(gateway));
+                std::thread::sleep(Duration::from_millis(20));
+            }
+            heard
+        });
+        let (code, said) = world.biplane(args);
+        over.store(true, Ordering::Relaxed);
+        (code, one_line(&said), user.join().unwrap())
+    })
+}
+
+#[test]
+fn a_wrong_upstream_makes_the_group_not_ready_and_stops_planned_moves_until_it_is_corrected() {
+    let _turn = alone();
+    let world = World::steady();
+    ready_says(&world, 0, "reaches west");
+    for (host, fault) in
+        [("127.0.0.13", "cannot reach west at 127.0.0.13"), ("127.0.0.11", "of west leads to east")]
+    {
+        set_west_upstream(&world, host);
+        let said = ready_says(&world, 1, fault);
+        assert!(said.contains("next: ") && said.contains("`upstream`"), "{said}");
+        assert!(one_line(&done(&world, &["status"])).contains(fault));
+        for args in [&["drill", "start", "shop", "--stay", "1s"][..], &["switch", "shop", "--yes"]]
+        {
+            let (code, said, heard) = with_user(&world, args);
+            assert!(code == Some(1) && said.contains(fault), "{args:?}: {said}");
+            assert!(heard.iter().all(|it| *it == Heard::Plane(EAST)), "{heard:?}");
+        }
+    }
+    let gauge = |value: &str| {
+        let line = format!("biplane_group_ready{{group=\"shop\"}} {value}\n");
+        until(LIMIT, || {
+            Some(metrics(&world, 0)).filter(|all| all.contains(&line)).ok_or_else(|| line.clone())
+        })
+    };
+    gauge("0");
+    set_west_upstream(&world, "127.0.0.12");
+    ready_says(&world, 0, "no record of users on west");
+    gauge("1");
+    let (code, said, heard) = with_user(&world, &["drill", "start", "shop", "--stay", "1s"]);
+    assert!(code == Some(0) && heard.contains(&Heard::Plane(WEST)), "{said}");
+    assert_eq!(world.api().get("/v1/drills/last").unwrap()["verification"]["result"], "verified");
+    ready_says(&world, 0, "west last served users at");
+}
+
+#[test]
+fn a_failover_that_no_user_follows_is_not_verified_and_an_alarm_names_the_gateway() {
+    let _turn = alone();
+    let mut world = World::steady_of(|text| without_zone(&text));
+    set_west_upstream(&world, "127.0.0.13");
+    ready_says(&world, 1, "cannot reach west");
+    world.kill_plane(EAST);
+    let last = world.last_ended();
+    assert!(matches!(world.through_gateway(), Heard::Fault(_)));
+    assert_eq!(
+        (&last["kind"], &last["to"]),
+        (&"automatic".into(), &"west".into()),
+        "readiness holds no failover back"
+    );
+    assert_eq!(
+        (&last["state"], &last["verification"]["result"]),
+        (&"stuck".into(), &"broken".into()),
+        "{last:#}"
+    );
+    for args in [&["report", "last"][..], &["explain", "last"], &["alarms"]] {
+        until(LIMIT, || {
+            let said = one_line(&world.biplane(args).1);
+            assert!(
+                !said.contains("users were served") && !said.contains("No action is needed"),
+                "{said}"
+            );
+            if said.contains("cannot reach west at 127.0.0.13") { Ok(()) } else { Err(said) }
+        });
+    }
+    set_west_upstream(&world, "127.0.0.12");
+    until(LIMIT, || world.through_gateway().is(WEST));
+    done(&world, &["switchover", "resume", last["id"].as_str().unwrap(), "--yes"]);
+    until(LIMIT, || {
+        let last = world.api().get("/v1/switchovers/last")?;
+        if last["verification"]["result"] == "verified" { Ok(()) } else { Err(last.to_string()) }
+    });
+}
+
+#[test]
+fn a_forced_switchover_to_a_wrong_upstream_exits_with_1_and_can_be_reversed() {
+    let _turn = alone();
+    let world = World::steady_of(|text| without_zone(&text));
+    set_west_upstream(&world, "127.0.0.11");
+    ready_says(&world, 1, "leads to east");
+    let (code, said, heard) =
+        with_user(&world, &["switch", "shop", "--force", "--reason", "test", "--yes"]);
+    assert!(code == Some(1) && said.contains("not all users reach west"), "{said}");
+    assert!(!heard.contains(&Heard::Plane(WEST)), "{heard:?}");
+    done(&world, &["switch", "shop", "--to", "east", "--yes"]);
+    assert_eq!(world.last_ended()["verification"]["result"], "verified");
+}
+
+#[test]
+fn a_drill_of_a_group_that_nothing_carries_exits_with_0_and_is_not_verified() {
+    let _turn = alone();
+    let world = World::steady_of(|text| {
+        let services = text.replace("[\"web\", \"cart\", \"pay\"]", "[\"web\", \"cart\"]");
+        services + "[groups.batch]\nservices = [\"pay\"]\nmode = \"auto\"\ndwell = \"0s\"\n"
+    });
+    let (code, said) = world.biplane(&["drill", "start", "batch", "--stay", "1s"]);
+    let said = one_line(&said);
+    assert!(code == Some(0) && said.contains("route changed, not verified"), "{said}");
+    assert!(!said.contains("users were served") && !said.contains("is served by"), "{said}");
+    let (code, said) = world.biplane(&["ready"]);
+    assert!(
+        code == Some(1) && said.contains("no DNS name, gateway or driver carries batch"),
+        "{said}"
+    );
+}
