@@ -7,15 +7,15 @@ use std::sync::{Arc, OnceLock};
 use hyper::body::Incoming;
 use hyper::http::uri::Scheme;
 use hyper::{Response, StatusCode};
-use tokio::time::{Instant, timeout_at};
+use tokio::time::{Instant, timeout, timeout_at};
 
 use super::body::Upload;
 use super::failure::Failure;
 use super::front::Backend;
-use super::pool::Checkout;
+use super::pool::{Checkout, Connection, Owner};
 use super::request::{Kind, Outgoing};
 use super::session::Session;
-use super::{headers, plane};
+use super::{headers, login, plane};
 use crate::gateway::lane::{Lane, Served};
 use crate::gateway::limits;
 use crate::gateway::link::Unlinked;
@@ -37,6 +37,8 @@ pub(super) struct Exchange<'a> {
     pub(super) backend: &'a Backend,
     pub(super) entry: &'a Arc<RouteEntry>,
     pub(super) request: &'a Outgoing,
+    /// Whether the request depends on a login, which is valid on one plane only.
+    pub(super) has_login: bool,
     /// How the attempt that has lost a hedge counts.
     pub(super) loser: OnceLock<Served>,
 }
@@ -126,8 +128,16 @@ impl Exchange<'_> {
         };
         // A PROXY header ties a connection to one client.
         let proxied = session.client.proxy_protocol.or(entry.proxy_protocol).is_some();
-        let pooled = !proxied && request.kind != Kind::WebSocket;
-        if pooled && let Some(connection) = backend.pool.take((entry, &lane.plane), http2, began) {
+        let pooled = !proxied && !request.logs_in && request.kind != Kind::WebSocket;
+        // The login of one HTTP/2 stream must not serve the next stream, which may be another user's.
+        let may_use_login = request.logs_in || !request.multiplexed;
+        let own = may_use_login.then(|| session.logins.take(&backend.route, &lane.plane, http2));
+        let reused = match own.flatten() {
+            Some(connection) => Box::pin(self.when_ready(connection)).await,
+            None if pooled => backend.pool.take((entry, &lane.plane), http2, began),
+            None => None,
+        };
+        if let Some(connection) = reused {
             match self.ask(connection, http2, (began, true)).await {
                 // The plane may have closed this connection for being idle, or old.
                 Err(Failure::Broken | Failure::Unreachable) if request.may_be_sent() => {}
@@ -135,6 +145,18 @@ impl Exchange<'_> {
             }
         }
         Box::pin(self.send_on_new_connection(lane, http2, pooled)).await
+    }
+
+    /// Waits for the client's own connection to finish its previous request: no other connection has the login.
+    async fn when_ready(&self, mut connection: Connection) -> Option<Checkout> {
+        let patience = self.session.shared().settings.load().connect_timeout;
+        let ready = timeout(patience, connection.ready()).await.unwrap_or(false);
+        ready.then(|| self.for_this_client(connection))
+    }
+
+    fn for_this_client(&self, connection: Connection) -> Checkout {
+        let (logins, route) = (Arc::clone(&self.session.logins), Arc::clone(&self.backend.route));
+        Checkout::new(connection, Owner::Client(logins, route))
     }
 
     async fn send_on_new_connection(&self, lane: &Arc<Lane>, http2: bool, pooled: bool) -> Outcome {
@@ -147,8 +169,13 @@ impl Exchange<'_> {
                 Unlinked::Own => Failure::Overloaded,
                 Unlinked::Plane => Failure::Unreachable,
             })?;
-            let connection =
-                if pooled { backend.pool.adopt(connection) } else { Checkout::single(connection) };
+            let connection = if pooled {
+                backend.pool.adopt(connection)
+            } else if self.request.logs_in {
+                self.for_this_client(connection)
+            } else {
+                Checkout::new(connection, Owner::Request)
+            };
             match self.ask(connection, http2, (Instant::now(), false)).await {
                 Err(Failure::Unreachable) => {}
                 outcome => return outcome,
@@ -174,6 +201,9 @@ impl Exchange<'_> {
         let (why, unread) = match answered {
             Ok(mut response) => {
                 checkout.answered();
+                if request.logs_in && request.multiplexed && !login::is_challenge(&response) {
+                    checkout.close_afterwards();
+                }
                 let hop = headers::remove_hop_by_hop(response.headers_mut());
                 let switches = response.status() == StatusCode::SWITCHING_PROTOCOLS;
                 let may_switch = hop.websocket && request.kind == Kind::WebSocket;

@@ -98,7 +98,9 @@ fn tunnel(client: OnUpgrade, answer: &mut Answer, busy: Busy) {
 async fn forward(session: &Session, backend: &Backend, request: &Outgoing) -> Outcome {
     for _ in 0..=limits::ROUTE_CHANGES {
         let entry = &link::current(&backend.route).await.ok_or(Failure::NoRoute)?;
-        let exchange = Exchange { session, backend, entry, request, loser: OnceLock::new() };
+        let has_login = request.logs_in || session.logins.has(&backend.route);
+        let exchange =
+            Exchange { session, backend, entry, request, has_login, loser: OnceLock::new() };
         match on_planes(&exchange).await {
             Err(Failure::Moved) if request.may_be_sent() => {}
             outcome => return outcome,
@@ -112,7 +114,9 @@ async fn on_planes(exchange: &Exchange<'_>) -> Outcome {
     let (first, other) = link::planes(&backend.route, entry, &session.client);
     let mut attempt = pin!(exchange.attempt(first));
     let Some(other) = other else { return attempt.await };
-    let outcome = match backend.settings.hedge_after.filter(|_| request.is_safe()) {
+    // The other plane would win with a quick 401.
+    let may_hedge = request.is_safe() && !exchange.has_login;
+    let outcome = match backend.settings.hedge_after.filter(|_| may_hedge) {
         None => attempt.await,
         Some(patience) => match timeout(patience, &mut attempt).await {
             Ok(outcome) => outcome,
@@ -132,7 +136,7 @@ fn deserves_retry(exchange: &Exchange<'_>, outcome: &Outcome) -> bool {
     match outcome {
         Ok(answer) => {
             let failed = settings.retry_statuses.contains(&answer.response.status().as_u16());
-            failed && settings.retry && request.is_safe()
+            failed && settings.retry && request.is_safe() && !exchange.has_login
         }
         Err(Failure::Unreachable | Failure::Overloaded) => request.may_be_sent(),
         Err(Failure::Broken | Failure::Timeout) => settings.retry && request.may_be_sent(),

@@ -8,6 +8,7 @@
 //! | `forward` | which planes get a request: retries and hedging |
 //! | `attempt` | one request to one plane |
 //! | `pool`, `plane` | connections to planes, under the same leases and cuts as in `tcp` mode |
+//! | `login` | connections to planes that belong to one client, because it has logged in on them |
 
 mod attempt;
 mod body;
@@ -15,6 +16,7 @@ mod failure;
 mod forward;
 mod front;
 mod headers;
+mod login;
 mod plane;
 mod pool;
 mod request;

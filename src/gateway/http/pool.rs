@@ -14,7 +14,9 @@ use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 
 use super::body::RequestBody;
+use super::login::Logins;
 use crate::gateway::limits;
+use crate::gateway::route::CarriedRoute;
 use crate::gateway::when_woken::WhenWoken;
 use crate::kernel::controller::RouteEntry;
 use crate::kernel::domain::{PlaneName, SortedMap};
@@ -65,7 +67,19 @@ impl Connection {
         }
     }
 
-    fn is_closed(&self) -> bool {
+    /// Waits until the previous request has ended. Says whether the connection can take another one.
+    pub(super) async fn ready(&mut self) -> bool {
+        match &mut self.sender {
+            Sender::Http1(sender) => sender.ready().await.is_ok(),
+            Sender::Http2(sender, _) => sender.ready().await.is_ok(),
+        }
+    }
+
+    pub(super) const fn is_http2(&self) -> bool {
+        matches!(self.sender, Sender::Http2(..))
+    }
+
+    pub(super) fn is_closed(&self) -> bool {
         match &self.sender {
             Sender::Http1(sender) => sender.is_closed(),
             Sender::Http2(sender, retired) => sender.is_closed() || retired.load(Ordering::Relaxed),
@@ -131,11 +145,7 @@ impl Pool {
             let from_end = kept.http1.iter().rev().take(LOOKED_AT).position(ready)?;
             kept.http1.remove(kept.http1.len() - 1 - from_end).0
         };
-        Some(Checkout {
-            connection: Some(connection),
-            pool: Some(Arc::clone(self)),
-            answered: false,
-        })
+        Some(Checkout::new(connection, Owner::Pool(Arc::clone(self))))
     }
 
     /// Makes a new connection one of the pool's.
@@ -144,7 +154,7 @@ impl Pool {
             let plane = shared.plane.clone();
             self.planes().entry(plane).or_default().http2.push((shared, Instant::now()));
         }
-        Checkout { connection: Some(connection), pool: Some(Arc::clone(self)), answered: false }
+        Checkout::new(connection, Owner::Pool(Arc::clone(self)))
     }
 
     /// Closes the connections that were not used for [`limits::POOL_IDLE`].
@@ -160,17 +170,31 @@ impl Pool {
     }
 }
 
+/// Who gets a connection back after a request.
+pub(super) enum Owner {
+    /// Nobody: it closes.
+    Request,
+    /// All clients of the route.
+    Pool(Arc<Pool>),
+    /// The client that has logged in on it.
+    Client(Arc<Logins>, Arc<CarriedRoute>),
+}
+
 /// A connection that serves a request. If the request is dropped half-way, hyper closes an HTTP/1 connection, and the pool drops it.
 pub(super) struct Checkout {
     connection: Option<Connection>,
-    pool: Option<Arc<Pool>>,
+    owner: Owner,
     answered: bool,
 }
 
 impl Checkout {
-    /// A connection for this request only.
-    pub(super) const fn single(connection: Connection) -> Self {
-        Self { connection: Some(connection), pool: None, answered: false }
+    pub(super) const fn new(connection: Connection, owner: Owner) -> Self {
+        Self { connection: Some(connection), owner, answered: false }
+    }
+
+    /// Closes the connection after this request.
+    pub(super) fn close_afterwards(&mut self) {
+        self.owner = Owner::Request;
     }
 
     /// The head of the response has come.
@@ -185,7 +209,14 @@ impl Checkout {
 
 impl Drop for Checkout {
     fn drop(&mut self) {
-        let (Some(connection), Some(pool)) = (self.connection.take(), &self.pool) else { return };
+        let Some(connection) = self.connection.take() else { return };
+        let pool = match &self.owner {
+            Owner::Pool(pool) => pool,
+            Owner::Client(logins, route) if self.answered => {
+                return logins.keep(Arc::clone(route), connection);
+            }
+            Owner::Client(..) | Owner::Request => return,
+        };
         match &connection.sender {
             Sender::Http1(sender) if self.answered && !sender.is_closed() => {
                 let plane = connection.plane.clone();

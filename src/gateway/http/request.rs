@@ -10,8 +10,8 @@ use hyper::{Method, Request, Uri, Version};
 
 use super::body::{RequestBody, Upload};
 use super::failure::Failure;
-use super::headers;
 use super::session::Session;
+use super::{headers, login};
 use crate::kernel::domain::Endpoint;
 
 /// What a request asks for.
@@ -35,6 +35,10 @@ pub(super) struct Outgoing {
     sent: AtomicBool,
     pub(super) upload: Option<Upload>,
     pub(super) kind: Kind,
+    /// Whether it has credentials that log in the connection to the plane.
+    pub(super) logs_in: bool,
+    /// Whether it came over HTTP/2, where a proxy may send the requests of many users on one connection.
+    pub(super) multiplexed: bool,
 }
 
 impl Outgoing {
@@ -64,7 +68,9 @@ impl Outgoing {
         }
         headers::add_forwarded(&mut headers, &session.address, session.front.tls.is_some());
         let upgrade = head.extensions.remove::<OnUpgrade>().filter(|_| hop.websocket);
-        let kind = if head.version == Version::HTTP_2 {
+        let (logs_in, multiplexed) =
+            (login::is_attempted(&headers), head.version == Version::HTTP_2);
+        let kind = if multiplexed {
             headers::join_cookies(&mut headers);
             if headers.get(CONTENT_TYPE).is_some_and(is_grpc) { Kind::Grpc } else { Kind::Plain }
         } else if upgrade.is_some() {
@@ -75,7 +81,20 @@ impl Outgoing {
         };
         let path = target.path_and_query.unwrap_or_else(|| PathAndQuery::from_static("/"));
         let sent = AtomicBool::new(false);
-        Ok((Self { method: head.method, host, path, headers, sent, upload, kind }, upgrade))
+        Ok((
+            Self {
+                method: head.method,
+                host,
+                path,
+                headers,
+                sent,
+                upload,
+                kind,
+                logs_in,
+                multiplexed,
+            },
+            upgrade,
+        ))
     }
 
     /// Its host without the port, and its path without the query.

@@ -6,6 +6,7 @@ use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use hyper::header::HeaderValue;
 
 use super::front::Front;
+use super::login::Logins;
 use crate::gateway::client::Client;
 use crate::gateway::shared::{Place, Shared};
 
@@ -18,6 +19,7 @@ pub(super) struct Session {
     pub(super) client: Client,
     /// The client's address, for `X-Forwarded-For`.
     pub(super) address: HeaderValue,
+    pub(super) logins: Arc<Logins>,
     place: Place,
     /// Requests that are under way.
     busy: AtomicUsize,
@@ -31,8 +33,8 @@ impl Session {
     pub(super) fn new(front: Arc<Front>, client: Client, place: Place) -> Self {
         let address = HeaderValue::try_from(client.address().to_string());
         let address = address.expect("an IP address is a valid header value");
-        let (busy, used, closing) = Default::default();
-        Self { front, client, address, place, busy, used, closing }
+        let (logins, busy, used, closing) = Default::default();
+        Self { front, client, address, logins, place, busy, used, closing }
     }
 
     pub(super) const fn shared(&self) -> &Arc<Shared> {
@@ -50,6 +52,7 @@ impl Session {
         let mut quiet = 0;
         while quiet < LOOKS {
             tokio::time::sleep(self.front.idle_timeout / LOOKS).await;
+            self.logins.close_outdated();
             let busy = self.busy.load(Ordering::SeqCst) > 0;
             quiet = if self.used.swap(false, Ordering::SeqCst) || busy { 0 } else { quiet + 1 };
         }

@@ -1,6 +1,7 @@
 //! `http` listeners, between real clients and real servers.
 
 mod connections;
+mod logins;
 mod messages;
 mod protocols;
 mod retries;

@@ -8,6 +8,8 @@ use futures_util::StreamExt as _;
 use http_body_util::StreamBody;
 use http_body_util::combinators::UnsyncBoxBody;
 use hyper::body::{Frame, Incoming};
+use hyper::http::request::Parts;
+use hyper::http::response::Builder;
 use hyper::server::conn::{http1, http2};
 use hyper::service::service_fn;
 use hyper_util::rt::TokioExecutor;
@@ -34,6 +36,7 @@ pub(super) struct State {
     connections: AtomicUsize,
     open: AtomicUsize,
     requests: AtomicUsize,
+    logins: AtomicUsize,
     /// For each request whose body has ended: whether it was whole.
     pub(super) uploads: Mutex<Vec<bool>>,
 }
@@ -47,9 +50,10 @@ impl Server {
     pub(super) async fn start(name: &'static str, tls: Option<TlsAcceptor>) -> Self {
         let listener = TcpListener::bind(local()).await.expect("a port");
         let address = listener.local_addr().expect("an address");
-        let (connections, open, requests, uploads) = Default::default();
+        let (connections, open, requests, logins, uploads) = Default::default();
         let behaviour = watch::Sender::new(Behaviour::Status(200));
-        let state = Arc::new(State { name, behaviour, connections, open, requests, uploads });
+        let state =
+            Arc::new(State { name, behaviour, connections, open, requests, logins, uploads });
         let server = Self { address, state: Arc::clone(&state) };
         tokio::spawn(async move {
             while let Ok((stream, _)) = listener.accept().await {
@@ -84,9 +88,45 @@ impl Server {
         self.state.open.load(Ordering::SeqCst)
     }
 
+    /// Open connections on which a user has logged in.
+    pub(super) fn logins(&self) -> usize {
+        self.state.logins.load(Ordering::SeqCst)
+    }
+
     /// Requests whose head it has received.
     pub(super) fn requests(&self) -> usize {
         self.state.requests.load(Ordering::SeqCst)
+    }
+}
+
+/// The login of one connection. As with NTLM, `NTLM hello` gets a challenge, and `NTLM USER` then logs in. As with Kerberos,
+/// `negotiate USER` logs in at once.
+#[derive(Default)]
+struct Login {
+    challenged: bool,
+    user: Option<String>,
+}
+
+impl Login {
+    /// The head of the response to a request for a page that needs a login.
+    fn check(&mut self, state: &State, request: &Parts, response: Builder) -> Builder {
+        let authorization = request.headers.get("authorization");
+        let user = match authorization.and_then(|it| it.to_str().ok()?.split_once(' ')) {
+            Some(("NTLM", "hello")) => {
+                self.challenged = true;
+                return response.status(401).header("www-authenticate", "NTLM challenge");
+            }
+            Some(("NTLM", user)) if self.challenged => Some(user),
+            Some(("negotiate", user)) => Some(user),
+            _ => None,
+        };
+        if user.is_some_and(|user| self.user.replace(user.to_owned()).is_none()) {
+            state.logins.fetch_add(1, Ordering::SeqCst);
+        }
+        match &self.user {
+            Some(user) => response.header("user", user),
+            None => response.status(401).header("www-authenticate", "Negotiate, NTLM"),
+        }
     }
 }
 
@@ -96,13 +136,18 @@ async fn serve(state: &Arc<State>, stream: impl AsyncRead + AsyncWrite + Send + 
         stream.read_line(&mut proxy).await.expect("a line");
     }
     let http2 = stream.fill_buf().await.is_ok_and(|first| first.starts_with(b"PRI "));
-    let service = service_fn(|request| answer(Arc::clone(state), proxy.clone(), request));
+    let login = Arc::new(Mutex::new(Login::default()));
+    let service =
+        service_fn(|request| answer(Arc::clone(state), proxy.clone(), Arc::clone(&login), request));
     let stream = TokioIo::new(stream);
     let _ = if http2 {
         http2::Builder::new(TokioExecutor::new()).serve_connection(stream, service).await
     } else {
         http1::Builder::new().serve_connection(stream, service).with_upgrades().await
     };
+    if login.lock().expect("no panic").user.is_some() {
+        state.logins.fetch_sub(1, Ordering::SeqCst);
+    }
 }
 
 /// Reads a body in a task of its own, so that its end is noted also if the request is dropped.
@@ -118,6 +163,7 @@ async fn upload(state: Arc<State>, body: Incoming) -> io::Result<Bytes> {
 async fn answer(
     state: Arc<State>,
     proxy: String,
+    login: Arc<Mutex<Login>>,
     mut request: Request<Incoming>,
 ) -> io::Result<Response<UnsyncBoxBody<Bytes, io::Error>>> {
     state.requests.fetch_add(1, Ordering::SeqCst);
@@ -149,6 +195,11 @@ async fn answer(
             let response = response.status(101).header("connection", "upgrade");
             response.header("upgrade", "websocket").body(UnsyncBoxBody::default())
         }
+        "/mail" => login
+            .lock()
+            .expect("no panic")
+            .check(&state, &head, response)
+            .body(UnsyncBoxBody::default()),
         "/hop" => response.header("connection", "secret").header("secret", "1").body(whole),
         _ => response.body(whole),
     };
