@@ -7,8 +7,9 @@
     timeout = "1m"
 
 Each URL leads to the REST API of that cluster's leader, and the route's upstreams to its PostgreSQL. `--auth=FILE` names a file with
-USER:PASSWORD for the API. The old primary is demoted first, and the new one is promoted when it has all of its WAL. If the old one
-does not answer, only an exclusive group is promoted: its route changes after its agents or devices have fenced the old plane.
+USER:PASSWORD for the API. The old primary is demoted only if the new one streams from it, and the new one is promoted when it has
+all of its WAL. If the old one does not answer, only an exclusive group is promoted: its route changes after its agents or devices have
+fenced the old plane. A primary that returns is demoted, and is not promoted again until it streams. This program never rebuilds it.
 """
 
 import base64
@@ -20,6 +21,8 @@ from pathlib import Path
 from urllib.parse import urlsplit
 
 UNKNOWN, DENIED, BUSY, INVALID = 1, 12, 13, 14
+# Keys in a cluster's dynamic configuration: the epoch of its last promotion, and whether it has not streamed since it was replaced.
+PROMOTED, STALE = "biplane_promoted", "biplane_stale"
 *ARGUMENTS, ACTION = sys.argv[1:]
 URLS = dict(argument.split("=", 1) for argument in ARGUMENTS)
 AUTH = URLS.pop("--auth", None)
@@ -46,18 +49,52 @@ def ask(plane, method, path, body=None):
         return None
 
 
-def state(plane):
-    answer = ask(plane, "GET", "/patroni")
-    return answer and json.loads(answer[1])
+def read(plane, path):
+    """The JSON of the answer; empty if there is none, as from a load balancer without a leader."""
+    status, text = ask(plane, "GET", path) or (None, "")
+    try:
+        return json.loads(text) if status == 200 else {}
+    except ValueError:
+        return {}
 
 
-def is_primary(state):
+def xlog(plane):
+    """Empty unless PostgreSQL runs."""
+    return read(plane, "/patroni").get("xlog", {})
+
+
+def is_primary(plane):
     # Only a server that has left recovery has a write location.
-    return bool(state) and "location" in state.get("xlog", {})
+    return "location" in xlog(plane)
 
 
-def replayed(plane):
-    return (state(plane) or {}).get("xlog", {}).get("replayed_location") or 0
+def streams(standby, source):
+    """Whether the leader of `standby` receives WAL from `source`. A server whose history has forked cannot."""
+
+    def names(plane, leads):
+        members = read(plane, "/cluster").get("members", [])
+        return [it["name"] for it in members if it["role"].endswith("leader") == leads]
+
+    senders = read(source, "/patroni").get("replication", [])
+    receivers = [it["application_name"] for it in senders if it["state"] == "streaming"]
+    # A replica in the source's own cluster may have the same name.
+    return any(receivers.count(name) > names(source, False).count(name) for name in names(standby, True))
+
+
+def caught_up(new, old):
+    # WAL locations can be compared only within one history.
+    one_history = streams(new, old) or streams(old, new)
+    return one_history and 0 < (xlog(old).get("replayed_location") or 0) <= (xlog(new).get("replayed_location") or 0)
+
+
+def promotion(plane):
+    """Orders two primaries: the one that was promoted later has the writes since the failover."""
+    epoch = read(plane, "/config").get(PROMOTED, "0.0")
+    return [int(part) for part in epoch.split(".")], read(plane, "/patroni").get("timeline", 0)
+
+
+def is_stale(plane):
+    return read(plane, "/config").get(STALE, False)
 
 
 def configure(plane, change):
@@ -73,29 +110,85 @@ def wait(what, holds):
         time.sleep(0.1)
 
 
-def apply(new, old):
-    if not (state(new) or {}).get("xlog"):
-        fail(UNKNOWN, f"PostgreSQL on {new} does not run; {old} stays as it is")
-    if state(old):
-        host, _, port = CALL["upstream"][new].rpartition(":")
-        configure(old, {"standby_cluster": {"host": host.strip("[]"), "port": int(port)}})
-        wait(f"{old} is a standby", lambda: (ask(old, "GET", "/standby-leader") or [0])[0] == 200 and replayed(old))
-        if not is_primary(state(new)):
-            wait(f"{new} has all WAL of {old}", lambda: 0 < replayed(old) <= replayed(new))
-    elif not CALL["exclusive"]:
+def require_streaming(standby, primary):
+    if not streams(standby, primary):
+        fail(INVALID, f"{standby} does not stream from {primary}, which stays the primary. If {standby} was the primary before a "
+             f"failover, its history may have forked: save the rows that only {standby} has, then rebuild it from {primary}")
+
+
+def standby_of(plane):
+    host, _, port = CALL["upstream"][plane].rpartition(":")
+    return {"standby_cluster": {"host": host.strip("[]"), "port": int(port)}}
+
+
+def demote(old, new, stale):
+    configure(old, {**standby_of(new), STALE: stale or None})
+    wait(f"{old} is a standby", lambda: (ask(old, "GET", "/standby-leader") or [0])[0] == 200 and "replayed_location" in xlog(old))
+
+
+def promote(new):
+    configure(new, {"standby_cluster": None, PROMOTED: CALL["epoch"], STALE: None})
+    wait(f"{new} is the primary", lambda: is_primary(new))
+
+
+def fail_over(new, old):
+    if not CALL["exclusive"]:
         fail(UNKNOWN, f"{old} does not answer and may still take writes, so {new} is not promoted")
-    configure(new, {"standby_cluster": None})
-    wait(f"{new} is the primary", lambda: is_primary(state(new)))
+    if is_stale(new):
+        fail(INVALID, f"{new} has not streamed since {old} replaced it as the primary, so it is not promoted. Bring {old} back. "
+             f"To give up all writes since that failover instead, remove {STALE} from the Patroni configuration of {new}")
+    # Patroni may be alive without PostgreSQL.
+    ask(old, "PATCH", "/config", {**standby_of(new), STALE: True})
+    promote(new)
+
+
+def rejoin(old, new):
+    """Makes a primary that has returned the standby of the one that replaced it."""
+    if is_primary(old) and promotion(old) >= promotion(new):
+        fail(INVALID, f"both planes are primaries, and {new} may lack writes of {old}, so nothing was changed. "
+             f"Switch to {old}, or set standby_cluster on the plane whose data you give up")
+    if not streams(old, new):
+        demote(old, new, stale=True)
+        require_streaming(old, new)
+    configure(old, {STALE: None})
+
+
+def switch_over(new, old):
+    if is_primary(old):
+        require_streaming(new, old)
+    elif is_stale(new) and not streams(new, old):
+        fail(INVALID, f"{new} has not streamed since {old} replaced it as the primary, so it is not promoted. Switch to {old}")
+    demote(old, new, stale=is_stale(old))
+    wait(f"{new} streams, and has all WAL of {old}", lambda: caught_up(new, old))
+    promote(new)
+
+
+def apply(new, old):
+    if not xlog(new):
+        fail(UNKNOWN, f"PostgreSQL on {new} does not run; {old} stays as it is")
+    if not xlog(old):
+        fail_over(new, old)
+    elif is_primary(new):
+        rejoin(old, new)
+    else:
+        switch_over(new, old)
 
 
 if set(URLS) != set(CALL["routes"]):
     fail(INVALID, f"give one argument PLANE=URL for each of: {', '.join(CALL['routes'])}")
+OTHER = dict(zip(URLS, reversed(URLS)))
+if ACTION == "apply":
+    apply(CALL["plane"], OTHER[CALL["plane"]])
+    sys.exit()
+primaries = [plane for plane in URLS if is_primary(plane)]
+primary = primaries[0] if len(primaries) == 1 else None
 if ACTION == "observe":
-    primaries = [plane for plane in URLS if is_primary(state(plane))]
-    print(json.dumps({"plane": primaries[0]} if len(primaries) == 1 else {}))
+    # The driver repeats `apply` until a server that has returned streams.
+    rejoins = primary and is_stale(OTHER[primary]) and xlog(OTHER[primary])
+    print(json.dumps({"plane": primary} if primary and not rejoins else {}))
 elif ACTION == "check":
     for plane in URLS:
         # Removes a key that does not exist.
         configure(plane, {"biplane_check": None})
-else:
-    apply(CALL["plane"], *(plane for plane in URLS if plane != CALL["plane"]))
+    if primary:
+        require_streaming(OTHER[primary], primary)

@@ -42,24 +42,29 @@ def until(look):
 
 
 def caller(arguments, port):
+    routed = ["east"]
+
     def call(action, plane, code=0, more=(), **fields):
+        """The answer, or the text of the expected error. Each change of the plane raises the epoch."""
+        if plane != routed[-1]:
+            routed.append(plane)
         body = {
-            "version": 1, "action": action, "owner": "prod", "group": "db", "route": "db", "expected": None, "epoch": "1.1",
+            "version": 1, "action": action, "owner": "prod", "group": "db", "route": "db", "expected": None, "epoch": f"1.{len(routed)}",
             "plane": plane, "routes": {it: 100 * (it == plane) for it in HOSTS}, "exclusive": False, "deadline_ms": 120_000,
             "upstream": {it: f"{host}:{port}" for it, host in HOSTS.items()}, **fields,
         }
         command = [EXAMPLES / f"{NAME}.py", *(more or arguments), action]
         ended = subprocess.run(command, input=json.dumps(body), capture_output=True, text=True, check=False)
         assert ended.returncode == code, ended
-        return json.loads(ended.stdout or "null")
+        return ended.stderr if code else json.loads(ended.stdout or "null")
 
     return call
 
 
-def switch_database(call, sql, wrong, kill):
-    """There and back without losing a row; then the primary dies."""
+def switch_database(call, sql, wrong):
+    """There and back without losing a row."""
     assert call("observe", "east") == {"plane": "east"}
-    call("check", "east")
+    until(lambda: call("check", "east") is None)
     call("check", "east", 12, wrong)
     sql("east", "CREATE TABLE t (n int primary key)")
     for row, (old, new) in enumerate([("east", "west"), ("west", "east")], 1):
@@ -67,14 +72,43 @@ def switch_database(call, sql, wrong, kill):
         call("apply", new)
         assert call("observe", new) == {"plane": new}
         assert sql(new, "SELECT count(*) FROM t") == str(row)
+        until(lambda: call("check", new) is None)
     call("apply", "east")
     sql("east", "INSERT INTO t VALUES (3)")
     until(lambda: sql("west", "SELECT count(*) FROM t") == "3")
+
+
+def rows(sql, plane):
+    return sql(plane, "SELECT n FROM t ORDER BY n").split()
+
+
+def fork_database(call, sql, kill, restart):
+    """East commits a row that west never gets, and dies. It returns, and must not get the users back."""
+    sql("east", "INSERT INTO t VALUES (4)")
     kill("east")
     call("apply", "west", 1)
     assert call("observe", "west") == {}, "a shared group is not promoted without a demotion"
     call("apply", "west", exclusive=True)
-    sql("west", "INSERT INTO t VALUES (4)")
+    sql("west", "INSERT INTO t VALUES (5)")
+    restart("east")
+    assert call("observe", "west") == {}, "the driver has work to do"
+    call("apply", "east", 14)
+    for action, plane in ("apply", "west"), ("check", "west"), ("apply", "east"):
+        assert "rebuild" in call(action, plane, 14)
+    assert call("observe", "west") == {}, "a fork is not in sync"
+    sql("west", "INSERT INTO t VALUES (6)")
+    kill("west")
+    assert "Bring west back" in call("apply", "east", 14, exclusive=True)
+    restart("west")
+    assert (rows(sql, "east"), rows(sql, "west")) == (list("1234"), list("12356"))
+
+
+def return_to_rebuilt(call, sql):
+    until(lambda: call("apply", "west") is None)
+    assert call("observe", "west") == {"plane": "west"}
+    call("apply", "east")
+    sql("east", "INSERT INTO t VALUES (7)")
+    assert rows(sql, "east") == list("123567")
 
 
 def patroni():
@@ -84,6 +118,11 @@ def patroni():
 
     def sql(plane, statement):
         return sh(f"psql -h {HOSTS[plane]} -U postgres -Atc '{statement}'")
+
+    def launch(plane, role="primary"):
+        processes[plane] = start(f"setpriv --reuid=postgres --regid=postgres --clear-groups env -C {DIR} HOME={DIR} patroni {plane}.yml")
+        location = '"location"' if role == "primary" else '"replayed_location"'
+        until(lambda: location in sh(f"curl -fs http://{HOSTS[plane]}:8008/{role}"))
 
     for plane, host in HOSTS.items():
         standby = {"standby_cluster": {"host": HOSTS["east"], "port": 5432}} if plane == "west" else {}
@@ -99,16 +138,35 @@ def patroni():
             },
         }
         (DIR / f"{plane}.yml").write_text(json.dumps(settings))
-        processes[plane] = start(f"setpriv --reuid=postgres --regid=postgres --clear-groups env -C {DIR} HOME={DIR} patroni {plane}.yml")
-        until(lambda: sh(f"curl -fs http://{host}:8008/{'standby-leader' if standby else 'primary'}"))
+        launch(plane, "standby-leader" if standby else "primary")
 
     def kill(plane):
         processes[plane].kill()
-        os.kill(int((DIR / plane / "postmaster.pid").read_text().split()[0]), signal.SIGQUIT)
+        postmaster = int((DIR / plane / "postmaster.pid").read_text().split()[0])
+        os.kill(postmaster, signal.SIGQUIT)
+        until(lambda: not (DIR / plane / "postmaster.pid").exists())
 
     urls = [f"{plane}=http://{host}:8008" for plane, host in HOSTS.items()]
     (DIR / "auth").write_text("a:b\n")
-    switch_database(caller([*urls, f"--auth={DIR}/auth"], 5432), sql, urls, kill)
+    call = caller([*urls, f"--auth={DIR}/auth"], 5432)
+    switch_database(call, sql, urls)
+    sql("east", "ALTER ROLE replicator NOLOGIN")
+    sql("east", "SELECT pg_terminate_backend(pid, 10000) FROM pg_stat_replication")
+    until(lambda: "west does not stream" in call("check", "east", 14))
+    assert "west does not stream" in call("apply", "west", 14)
+    # The fork gets a higher WAL location than west will reach.
+    sql("east", "CREATE TABLE filler AS SELECT generate_series(1, 100000)")
+    fork_database(call, sql, kill, launch)
+    sql("west", "ALTER ROLE replicator LOGIN")
+    call("apply", "east", 14)
+    kill("east")
+    shutil.rmtree(DIR / "east")
+    sh(f"printf 'east\\nYes I am aware\\neast\\n' | patronictl -c {DIR}/east.yml remove east")
+    settings = json.loads((DIR / "east.yml").read_text())
+    settings["bootstrap"]["dcs"]["standby_cluster"] = {"host": HOSTS["west"], "port": 5432}
+    (DIR / "east.yml").write_text(json.dumps(settings))
+    launch("east", "standby-leader")
+    return_to_rebuilt(call, sql)
 
 
 def mysql():
@@ -119,13 +177,16 @@ def mysql():
     def sql(plane, statement, database="shop"):
         return sh(f'mysql --no-defaults -S {DIR}/{plane}.sock -u root -NB -e "{statement}" {database}')
 
-    for number, (plane, host) in enumerate(HOSTS.items(), 1):
-        own = f"--datadir={DIR}/{plane} --socket={DIR}/{plane}.sock --bind-address={host} --server-id={number}"
-        processes[plane] = start(f"{server} {own} --gtid-mode=ON --enforce-gtid-consistency --skip-name-resolve")
+    def launch(plane, more="--super-read-only"):
+        own = f"--datadir={DIR}/{plane} --socket={DIR}/{plane}.sock --bind-address={HOSTS[plane]} --server-id={HOSTS[plane][-2:]}"
+        processes[plane] = start(f"{server} {own} --gtid-mode=ON --enforce-gtid-consistency --skip-name-resolve {more}")
+        until(lambda: sql(plane, "SELECT 1", ""))
+
+    for plane, host in HOSTS.items():
+        launch(plane, "")
         for name, password in (plane, "right"), (f"wrong-{plane}", "wrong"):
             (DIR / f"{name}.cnf").write_text(f"[client]\nhost={host}\nuser=biplane\npassword={password}\n")
     for plane, other in zip(HOSTS, reversed(HOSTS)):
-        until(lambda: sql(plane, "SELECT 1", ""))
         sql(plane, f"""SET sql_log_bin = 0; CREATE DATABASE shop; CREATE USER biplane IDENTIFIED BY 'right';
             GRANT SYSTEM_VARIABLES_ADMIN, REPLICATION_SLAVE_ADMIN, REPLICATION SLAVE ON *.* TO biplane;
             GRANT SELECT ON performance_schema.* TO biplane;
@@ -139,7 +200,27 @@ def mysql():
         processes[plane].kill()
         processes[plane].wait()
 
-    switch_database(call, sql, [f"{plane}={DIR}/wrong-{plane}.cnf" for plane in HOSTS], kill)
+    switch_database(call, sql, [f"{plane}={DIR}/wrong-{plane}.cnf" for plane in HOSTS])
+    sql("west", "STOP REPLICA")
+    assert "west does not replicate" in call("apply", "west", 14)
+    # West tries to replicate, but cannot reach east.
+    sql("west", "CHANGE REPLICATION SOURCE TO SOURCE_PORT = 3307; START REPLICA")
+    assert "west does not replicate" in call("check", "west", 14)
+
+    def restart(plane):
+        launch(plane)
+        if plane == "east":
+            sql("west", "STOP REPLICA; CHANGE REPLICATION SOURCE TO SOURCE_PORT = 3306")
+
+    fork_database(call, sql, kill, restart)
+    assert "both servers are read-only" in call("apply", "west", 14)
+    until(lambda: sql("west", "SELECT last_error_number FROM performance_schema.replication_connection_status") == "1045")
+    assert rows(sql, "west") == list("12356"), "the restart has fetched nothing"
+    # A rebuild in place: east forgets its own transactions, and takes over the state of west.
+    sql("east", f"""STOP REPLICA; SET GLOBAL super_read_only = OFF; DELETE FROM t WHERE n = 4; INSERT INTO t VALUES (5), (6);
+        RESET BINARY LOGS AND GTIDS; SET GLOBAL gtid_purged = '{sql("west", "SELECT REPLACE(@@gtid_executed, CHAR(10), '')")}';
+        SET GLOBAL super_read_only = ON""")
+    return_to_rebuilt(call, sql)
 
 
 def windows_dns():
