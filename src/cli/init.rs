@@ -4,6 +4,7 @@
 use std::fmt::Write as _;
 use std::fs::{self, DirBuilder, File, OpenOptions};
 use std::io::{self, Write as _};
+use std::net::IpAddr;
 use std::os::unix::fs::{DirBuilderExt as _, OpenOptionsExt as _};
 use std::path::{Path, PathBuf};
 
@@ -291,6 +292,17 @@ fn mode(members: &[NewMember]) -> &'static str {
     }
 }
 
+/// The entries of `name_servers` in the example zone: one for each host on which a controller answers DNS.
+fn name_servers(members: &[NewMember]) -> String {
+    let hosts = members.iter().filter_map(|member| Some(member.dns.as_ref()?.endpoint().host));
+    let hosts: SortedSet<String> = hosts.collect();
+    let entry = |(host, number): (&String, u32)| match host.parse::<IpAddr>() {
+        Ok(address) => format!("\"ns{number}.gslb.example.test\" = [\"{address}\"]"),
+        Err(_) => format!("\"{host}\" = []"),
+    };
+    hosts.iter().zip(1..).map(entry).collect::<Vec<_>>().join(", ")
+}
+
 /// A cluster file to edit: the given controllers, and two planes and one service as an example.
 fn template(options: &InitOptions) -> String {
     let mut text = format!(
@@ -316,14 +328,16 @@ fn template(options: &InitOptions) -> String {
          [groups.web]\nservices = [\"web\"]\n",
     );
     text.push_str(mode(&options.members));
-    text.push_str(
-        "\n[routes.web]\ngroup = \"web\"\nupstream = { east = \"127.0.0.11:7490\", west = \"127.0.0.12:7490\" }\n\n\
+    let _ = write!(
+        text,
+        "\n# Gateways send users to the endpoints of the service, and the DNS name below has their addresses.\n\
+         [routes.web]\ngroup = \"web\"\n\n\
          # A DNS name that follows the group. Every controller answers for its zone: delegate the zone to them, and\n\
          # make www of your domain a CNAME of this name (docs/guides/dns.md).\n\
-         # [zones.\"gslb.example.test\"]\n# ttl = 5\n# name_servers = { \"ns1.gslb.example.test\" = [\"127.0.0.1\"] }\n\
-         # mname = \"ns1.gslb.example.test\"\n# rname = \"hostmaster.example.test\"\n\
-         # [zones.\"gslb.example.test\".names.\"www.gslb.example.test\"]\n# group = \"web\"\n\
-         # east = [\"127.0.0.11\"]\n# west = [\"127.0.0.12\"]\n",
+         # [zones.\"gslb.example.test\"]\n# ttl = 5\n# name_servers = {{ {} }}\n\
+         # rname = \"hostmaster.example.test\"\n\
+         # [zones.\"gslb.example.test\".names.\"www.gslb.example.test\"]\n# group = \"web\"\n",
+        name_servers(&options.members),
     );
     text
 }
@@ -442,6 +456,30 @@ mod tests {
             let cluster = parse_cluster("cluster.toml", &text).unwrap().cluster;
             assert!(cluster.groups.values().all(|group| group.policy.mode == wanted), "{text}");
         }
+    }
+
+    #[test]
+    fn the_template_has_each_address_once_and_the_controllers_as_name_servers() {
+        let mut options = options(Path::new("/nowhere"));
+        let hosts = ["192.0.2.10", "[2001:db8::10]", "c.example"];
+        for (member, host) in options.members.iter_mut().zip(hosts) {
+            member.dns = Some(Address::try_from(format!("{host}:53")).unwrap());
+        }
+        let text = template(&options);
+        assert_eq!(text.matches("127.0.0.12").count(), 1);
+        let (head, zone) = text.split_at(text.find("# [zones").unwrap());
+        let checked = parse_cluster("cluster.toml", &(head.to_owned() + &zone.replace("# ", "")));
+        let checked = checked.unwrap();
+        assert_eq!(checked.warnings, Vec::<String>::new());
+        let servers = &checked.cluster.zones["gslb.example.test"].name_servers;
+        let servers: Vec<_> =
+            servers.iter().map(|it| format!("{} {:?}", it.name, it.addresses)).collect();
+        let wanted = [
+            "ns1.gslb.example.test [192.0.2.10]",
+            "ns2.gslb.example.test [2001:db8::10]",
+            "c.example []",
+        ];
+        assert_eq!(servers, wanted);
     }
 
     #[test]

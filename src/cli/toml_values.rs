@@ -68,7 +68,7 @@ mod tests {
         ("degraded_is_out = false", "degraded_is_out = true"),
         ("on_switch = \"drain\"", "on_switch = \"cut\""),
         ("ttl = 5", "ttl = 6\nfixed_ttl = 7"),
-        ("west = [\"198.51.100.20\"]", "west = [\"lb-1.cloud.example.\"]"),
+        ("service = \"web\"", "east = [\"192.0.2.20\"]\nwest = [\"lb-1.cloud.example.\"]"),
         ("refresh = 60", "refresh = 61"),
         ("retry = 10", "retry = 11"),
         ("expire = 3600", "expire = 3601"),

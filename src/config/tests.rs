@@ -1,5 +1,6 @@
 //! Faults are told all at once with their place, and the committed examples are sound.
 
+mod addresses;
 mod bounds;
 mod checks;
 mod comparison;
@@ -47,7 +48,7 @@ fn all_faults_are_told_at_once_in_the_order_of_the_file() {
         .replace("interval = \"1s\"", "interval = \"1 x\"")
         .replace("fall = 3", "fall = 0")
         .replacen("mode = \"auto\"", "mode = 3", 1)
-        .replace("east = [\"192.0.2.20\"]", "east = [\"192.0.2.256\"]")
+        .replace("[\"192.0.2.10\"]", "[\"192.0.2.256\"]")
         .replace("election_max = \"1s\"", "election_max = \"500ms\"");
     let faults = parse_cluster("c", &text).unwrap_err();
     let paths: Vec<&str> = faults.list().iter().map(|fault| fault.path.as_str()).collect();
@@ -118,11 +119,11 @@ fn each_fault_is_named_in_words_that_help() {
         ("names.\"www.gslb.example.com\"]", "names.\"www.other.example\"]", "not inside the zone"),
         ("names.\"www.gslb.example.com\"]", "names.\"ns1.gslb.example.com\"]", "is a name server"),
         (
-            "group = \"shop\"\neast = [",
-            "group = \"shop\"\nest = [",
+            "service = \"web\"",
+            "est = [\"192.0.2.20\"]",
             "`zones.gslb.example.com.names.www.gslb.example.com.est`: is not known",
         ),
-        ("west = [\"198.51.100.20\"]", "west = []", "the answer would be empty"),
+        ("service = \"web\"", "east = [\"192.0.2.20\"]\nwest = []", "the answer would be empty"),
         ("cut_off = \"serve-stale\"", "cut_off = { servfail = \"1ms\" }", "out of range"),
         ("front_door = \"203.0.113.80:443\"", "front_door = \"203.0.113.80\"", "is not HOST:PORT"),
         ("heartbeat = \"100ms\"", "heartbeat = \"120ms\"", "not a multiple of tick (50ms)"),
@@ -355,7 +356,7 @@ fn the_rate_of_probes_is_taken_at_its_limit_and_refused_one_beyond() {
 
 #[test]
 fn two_routes_with_one_front_door_are_warned_of() {
-    let more = "[routes.web2]\ngroup = \"shop\"\nupstream = { east = \"192.0.2.20:1\", west = \"192.0.2.21:1\" }\n\
+    let more = "[routes.web2]\ngroup = \"shop\"\nservice = \"search\"\n\
                 front_door = \"203.0.113.80:443\"\n";
     let warnings = check(&format!("{EXAMPLE}\n{more}")).unwrap().warnings;
     assert_eq!(warnings.len(), 1, "{warnings:?}");

@@ -1,8 +1,10 @@
 //! `cluster.toml` → [`Cluster`]: what every member shares.
 
 mod across;
+mod addresses;
 mod checks;
 mod comparison;
+mod coverage;
 mod devices;
 mod drills;
 mod freezes;
@@ -24,6 +26,7 @@ mod zones;
 use std::borrow::Borrow;
 use std::net::SocketAddr;
 
+use self::addresses::{Defaults, User};
 pub(super) use self::zones::{domain_name, name_inside};
 use super::fault::Faults;
 use super::host::endpoint;
@@ -49,11 +52,11 @@ pub struct Checked {
 
 /// Reads a cluster file. `file` is its name in faults.
 pub fn parse_cluster(file: &str, text: &str) -> Result<Checked, Faults> {
-    let (cluster, idle) = Reader::read_all(file, text, |top| {
+    let ((cluster, uncovered), idle) = Reader::read_all(file, text, |top| {
         across::check_text(top, text);
         read_cluster(top)
     })?;
-    let warnings = across::warnings(&cluster);
+    let warnings = [across::warnings(&cluster), uncovered].concat();
     Ok(Checked { cluster, warnings, idle })
 }
 
@@ -97,7 +100,8 @@ impl<N: Ord + Borrow<str>, T> Named<N, T> {
     }
 }
 
-fn read_cluster(top: &Section<'_>) -> Option<Cluster> {
+/// The settings, and the warnings of addresses that no check covers.
+fn read_cluster(top: &Section<'_>) -> Option<(Cluster, Vec<String>)> {
     let name = top.parsed("cluster", "a name, for example \"shop-prod\"", MemberName::new);
     let planes = read_planes(top);
     let mut ids = Ids::default();
@@ -105,11 +109,12 @@ fn read_cluster(top: &Section<'_>) -> Option<Cluster> {
     let observers = observers::read(top, &members, &mut ids);
     let plane_names = planes.as_ref().map(|[one, two]| [one.name.clone(), two.name.clone()]);
     let known = plane_names.as_ref();
-    let services = services::read(top, known);
+    let (services, endpoints) = services::read(top, known);
     let timing = timing::read(top, &services);
     let groups = groups::read(top, known, &services, timing.as_ref());
-    let zones = zones::read(top, known, &groups);
-    let routes = read_routes(top, known, &groups, timing.as_ref());
+    let defaults = Defaults { groups: &groups, services: &services, endpoints: &endpoints };
+    let zones = zones::read(top, known, &defaults);
+    let routes = read_routes(top, known, &defaults, timing.as_ref());
     let references = read_references(top);
     let notify = notify::read(top);
     let devices = devices::read(top, &groups);
@@ -136,7 +141,8 @@ fn read_cluster(top: &Section<'_>) -> Option<Cluster> {
         timing: timing?,
     };
     across::check(top, &cluster);
-    Some(cluster)
+    let uncovered = coverage::warnings(&cluster, &endpoints);
+    Some((cluster, uncovered))
 }
 
 /// The tables of a section whose keys are names of one kind.
@@ -362,27 +368,23 @@ pub(super) fn proxy_protocol(text: &str) -> Result<ProxyProtocol, String> {
 fn read_routes(
     top: &Section<'_>,
     planes: Option<&[PlaneName; 2]>,
-    groups: &groups::Groups,
+    defaults: &Defaults<'_>,
     timing: Option<&Timing>,
 ) -> SortedMap<ServiceName, GatewayRoute> {
     let in_time = timing.map(|timing| timing.verify_timeout);
     let mut routes = SortedMap::new();
     for (name, section) in named_sections(top, "routes", ServiceName::new) {
-        let group = groups::known(&section, "group", groups);
-        let upstream = section.section("upstream").map(|s| endpoints(s, planes));
-        if upstream.is_none() {
-            let what = "is missing: each plane needs an address for this traffic".to_owned();
-            section.fault(
-                &section.place,
-                "upstream",
-                what,
-                "write upstream = { PLANE = \"HOST:PORT\", … }",
-            );
-        }
+        let group = groups::known(&section, "group", defaults.groups);
+        let upstream = if section.has("upstream") {
+            addresses::refuse_service(&section);
+            section.section("upstream").and_then(|table| endpoints(table, planes))
+        } else {
+            defaults.of(&section, group.as_ref(), User::Route(&name.value)).cloned()
+        };
         let (front_door, door_check) = front_door::read(&section, in_time);
         let proxy_protocol = section.parsed_or_none("proxy_protocol", PROXY_WORDS, proxy_protocol);
         section.finish();
-        if let (Some(group), Some(Some(upstream))) = (group, upstream) {
+        if let (Some(group), Some(upstream)) = (group, upstream) {
             let route = GatewayRoute { group, upstream, front_door, door_check, proxy_protocol };
             routes.insert(name.value, route);
         }

@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use super::super::limits;
 use super::super::reader::Section;
+use super::addresses::Endpoints;
 use super::{Named, checks, endpoints, named_sections, named_sections_or};
 use crate::kernel::domain::{
     CheckName, Endpoint, PlaneName, ProbeKind, ProbeTarget, ServiceName, SortedMap, SortedSet,
@@ -14,13 +15,19 @@ use crate::kernel::health::{Check, Require, Service};
 /// Services by name.
 pub(super) type Services = Named<ServiceName, Service>;
 
-pub(super) fn read(top: &Section<'_>, planes: Option<&[PlaneName; 2]>) -> Services {
-    let mut services = Services::new();
+/// The services, and the key `endpoints` of each.
+pub(super) fn read(
+    top: &Section<'_>,
+    planes: Option<&[PlaneName; 2]>,
+) -> (Services, SortedMap<ServiceName, Endpoints>) {
+    let (mut services, mut endpoints) = (Services::new(), SortedMap::new());
     let mut unread = Vec::new();
     let note = |name: &str| unread.push(name.to_owned());
     let sections = named_sections_or(top, "services", ServiceName::new, note);
     for (name, section) in &sections {
-        services.note(name.clone(), read_service(section, planes));
+        let at = read_endpoints(section, planes);
+        services.note(name.clone(), read_service(section, planes, at.as_ref()));
+        endpoints.extend(at.map(|at| (name.value.clone(), at)));
     }
     services.faulty.extend(unread);
     for (name, section) in sections {
@@ -30,7 +37,7 @@ pub(super) fn read(top: &Section<'_>, planes: Option<&[PlaneName; 2]>) -> Servic
         }
         section.finish();
     }
-    services
+    (services, endpoints)
 }
 
 fn read_calls(section: &Section<'_>, own: &ServiceName, services: &Services) -> Vec<ServiceName> {
@@ -57,22 +64,29 @@ fn read_calls(section: &Section<'_>, own: &ServiceName, services: &Services) -> 
     calls.into_iter().collect()
 }
 
-fn read_service(section: &Section<'_>, planes: Option<&[PlaneName; 2]>) -> Option<Service> {
-    let critical = section.boolean("critical", true);
-    let words = [("all", Require::All), ("any", Require::Any)];
-    let require = section.word_or_at_least("require", &words, &limits::AT_LEAST, Require::AtLeast);
+fn read_endpoints(section: &Section<'_>, planes: Option<&[PlaneName; 2]>) -> Option<Endpoints> {
     let at = section.section("endpoints").map(|s| endpoints(s, planes));
     if at.is_none() {
         let what = "is missing: where the service listens on each plane".to_owned();
         let write = "write endpoints = { PLANE = \"HOST:PORT\", … }";
         section.fault(&section.place, "endpoints", what, write);
     }
-    let at = at.flatten();
+    at.flatten()
+}
+
+fn read_service(
+    section: &Section<'_>,
+    planes: Option<&[PlaneName; 2]>,
+    at: Option<&Endpoints>,
+) -> Option<Service> {
+    let critical = section.boolean("critical", true);
+    let words = [("all", Require::All), ("any", Require::Any)];
+    let require = section.word_or_at_least("require", &words, &limits::AT_LEAST, Require::AtLeast);
     let mut checks = SortedMap::new();
     let sections = named_sections(section, "checks", CheckName::new);
     let written = sections.len();
     for (name, check) in sections {
-        let read = read_check(&check, planes, at.as_ref());
+        let read = read_check(&check, planes, at);
         check.finish();
         if let Some(check) = read {
             checks.insert(name.value, check);

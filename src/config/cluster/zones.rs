@@ -4,11 +4,12 @@ use std::net::IpAddr;
 
 use super::super::limits::{self, NumberLimit};
 use super::super::reader::{Placed, Section};
-use super::groups::{self, Groups};
+use super::addresses::{Defaults, Endpoints, User, refuse_service};
+use super::groups;
 use super::record_text::{is_meant_as_name, target};
 use super::records;
 use super::zone_rules::{self, Entry, Has};
-use crate::kernel::domain::{PlaneName, SortedMap, SortedSet};
+use crate::kernel::domain::{GroupName, PlaneName, SortedMap, SortedSet};
 use crate::kernel::zone::{
     CutOff, DomainName, EPOCH_LABEL, Fixed, NameServer, Soa, ZoneName, ZoneSettings, is_under,
 };
@@ -16,7 +17,7 @@ use crate::kernel::zone::{
 pub(super) fn read(
     top: &Section<'_>,
     planes: Option<&[PlaneName; 2]>,
-    groups: &Groups,
+    defaults: &Defaults<'_>,
 ) -> SortedMap<String, ZoneSettings> {
     let mut zones = SortedMap::new();
     let mut entries = SortedMap::new();
@@ -25,7 +26,7 @@ pub(super) fn read(
         let Some(section) = all.named(&key) else { continue };
         match domain_name(&key.value) {
             Ok(origin) => {
-                let (zone, names) = read_zone(&section, &origin, planes, groups);
+                let (zone, names) = read_zone(&section, &origin, planes, defaults);
                 section.finish();
                 entries.insert(origin.clone(), names);
                 if zones.insert(origin, zone).is_some() {
@@ -61,7 +62,7 @@ fn read_zone(
     section: &Section<'_>,
     origin: &str,
     planes: Option<&[PlaneName; 2]>,
-    groups: &Groups,
+    defaults: &Defaults<'_>,
 ) -> (ZoneSettings, Vec<Entry>) {
     let number = |key: &'static str, limit: &NumberLimit| {
         let number = section.number(key, limit).or(limit.default);
@@ -83,7 +84,7 @@ fn read_zone(
         negative_ttl: number("negative_ttl", &limits::NEGATIVE_TTL),
     };
     let zone = ZoneSettings {
-        names: read_names(section, origin, planes, groups, &name_servers, &mut entries),
+        names: read_names(section, origin, planes, defaults, &name_servers, &mut entries),
         fixed: Fixed {
             ttl: number("fixed_ttl", &limits::FIXED_TTL),
             records: records::read(section, origin, &mut entries),
@@ -169,7 +170,7 @@ fn read_names(
     section: &Section<'_>,
     origin: &str,
     planes: Option<&[PlaneName; 2]>,
-    groups: &Groups,
+    defaults: &Defaults<'_>,
     servers: &[NameServer],
     entries: &mut Vec<Entry>,
 ) -> Vec<ZoneName> {
@@ -178,8 +179,9 @@ fn read_names(
     let Some(mut all) = section.section("names") else { return names };
     for key in all.keys() {
         let Some(entry) = all.named(&key) else { continue };
-        let group = groups::known(&entry, "group", groups);
-        let targets = read_planes(&entry, planes, origin);
+        let group = groups::known(&entry, "group", defaults.groups);
+        let targets =
+            planes.map(|planes| read_targets(&entry, planes, origin, group.as_ref(), defaults));
         let name = match check_name(&key.value, origin, servers, &mut seen) {
             Ok(name) => Some(name),
             Err(error) => {
@@ -248,6 +250,7 @@ fn check_name(
 }
 
 /// Where both planes serve a name.
+#[derive(Default)]
 struct Targets {
     addresses: SortedMap<PlaneName, Vec<IpAddr>>,
     aliases: SortedMap<PlaneName, DomainName>,
@@ -255,14 +258,23 @@ struct Targets {
 
 /// The addresses of a name on both planes, or the name that it has there. A plane without either would be an empty
 /// answer: it is left out, with a fault.
-fn read_planes(
+fn read_targets(
     entry: &Section<'_>,
-    planes: Option<&[PlaneName; 2]>,
+    planes: &[PlaneName; 2],
     origin: &str,
-) -> Option<Targets> {
-    let planes = planes?;
-    let found = entry.lists_by_name(planes.iter().map(PlaneName::as_str), &["group"]);
-    let mut targets = Targets { addresses: SortedMap::new(), aliases: SortedMap::new() };
+    group: Option<&GroupName>,
+    defaults: &Defaults<'_>,
+) -> Targets {
+    let keys = planes.iter().map(PlaneName::as_str);
+    let found = entry.lists_by_name(keys.clone(), &["group", "service"]);
+    if !keys.clone().any(|plane| entry.has_name(plane)) {
+        let endpoints = defaults.of(entry, group, User::Name);
+        return endpoints.map(|endpoints| hosts_of(entry, endpoints, origin)).unwrap_or_default();
+    }
+    if !keys.clone().any(|plane| plane == "service") {
+        refuse_service(entry);
+    }
+    let mut targets = Targets::default();
     for (plane, (place, list)) in planes.iter().zip(found) {
         if list.iter().any(|item| is_meant_as_name(&item.value)) {
             let alias = read_alias(entry, plane, &list, origin);
@@ -278,7 +290,33 @@ fn read_planes(
             targets.addresses.insert(plane.clone(), addresses);
         }
     }
-    Some(targets)
+    targets
+}
+
+/// The hosts of a service's endpoints, as the targets of a name.
+fn hosts_of(entry: &Section<'_>, endpoints: &Endpoints, origin: &str) -> Targets {
+    let mut targets = Targets::default();
+    let write = "write PLANE = [\"ADDRESS\"] for each plane";
+    let hosts: SortedSet<_> = endpoints.values().map(|endpoint| &endpoint.host).collect();
+    if hosts.len() == 1 {
+        let what = "has no addresses, and its service has the same host on both planes: a DNS answer has no port, so it would move nobody";
+        entry.fault(&entry.place, "", what.to_owned(), write);
+        return targets;
+    }
+    for (plane, endpoint) in endpoints {
+        if let Ok(address) = endpoint.host.parse() {
+            targets.addresses.insert(plane.clone(), vec![address]);
+            continue;
+        }
+        match target(&endpoint.host, origin) {
+            Ok(alias) => drop(targets.aliases.insert(plane.clone(), alias)),
+            Err(error) => {
+                let what = format!("is missing, and the service's host cannot be a CNAME: {error}");
+                entry.fault(&entry.place, plane.as_str(), what, write);
+            }
+        }
+    }
+    targets
 }
 
 /// The one name that a plane has instead of addresses.

@@ -39,6 +39,11 @@ impl Section<'_> {
         self.find(key).map_or_else(Vec::new, |value| self.as_list(key, value, write))
     }
 
+    /// Whether the table has a key that is a name from the file.
+    pub(in crate::config) fn has_name(&self, key: &str) -> bool {
+        self.table.get(key).is_some()
+    }
+
     /// Whether nothing stands under a key: it is absent, or its list has no items.
     pub(in crate::config) fn is_empty(&self, key: &str) -> bool {
         let value = self.table.get(key);

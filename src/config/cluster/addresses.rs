@@ -1,0 +1,84 @@
+//! The addresses of a route or a DNS name that does not write its own: the endpoints of one of its group's services.
+
+use super::super::reader::Section;
+use super::groups::Groups;
+use super::services::Services;
+use crate::kernel::domain::{Endpoint, GroupName, PlaneName, ServiceName, SortedMap};
+
+/// An endpoint on each plane.
+pub(super) type Endpoints = SortedMap<PlaneName, Endpoint>;
+
+/// Where routes and names take their addresses from.
+pub(super) struct Defaults<'a> {
+    pub(super) groups: &'a Groups,
+    pub(super) services: &'a Services,
+    /// The key `endpoints` of each service. The settings keep only the endpoints of checks, which may differ.
+    pub(super) endpoints: &'a SortedMap<ServiceName, Endpoints>,
+}
+
+/// What takes its addresses from a service.
+#[derive(Clone, Copy)]
+pub(super) enum User<'a> {
+    /// The route of this name.
+    Route(&'a ServiceName),
+    /// A DNS name, for which ports do not matter.
+    Name,
+}
+
+impl Defaults<'_> {
+    /// The endpoints for a table without addresses. None after a fault, which may be one of the group or a service.
+    pub(super) fn of(
+        &self,
+        section: &Section<'_>,
+        group: Option<&GroupName>,
+        user: User<'_>,
+    ) -> Option<&Endpoints> {
+        let named = section.text_or_none("service", "the name of a service of the group");
+        let group = group?;
+        let members = &self.groups.sound.get(group)?.value.services;
+        let list = || members.iter().map(ServiceName::as_str).collect::<Vec<_>>().join(", ");
+        if section.has("service") {
+            let named = named?;
+            let found = members.iter().find(|service| service.as_str() == named.value);
+            if found.is_none() && !self.services.faulty.contains(&named.value) {
+                let what = format!("group `{group}` has no service `{}`", named.value);
+                section.fault(&named.place, "service", what, &format!("write one of: {}", list()));
+            }
+            return self.endpoints.get(found?);
+        }
+        if let User::Route(route) = user
+            && (members.contains(route) || self.services.faulty.contains(route.as_str()))
+        {
+            return self.endpoints.get(route);
+        }
+        let all: Option<Vec<_>> = members.iter().map(|name| self.endpoints.get(name)).collect();
+        let all = all?;
+        let (first, others) = all.split_first()?;
+        let same = |(one, other): (&Endpoint, &Endpoint)| {
+            one.host == other.host && (one.port == other.port || matches!(user, User::Name))
+        };
+        if others.iter().all(|other| first.values().zip(other.values()).all(same)) {
+            return Some(*first);
+        }
+        let (key, own) = match user {
+            User::Route(_) => ("upstream", "upstream = { PLANE = \"HOST:PORT\", … }"),
+            User::Name => ("service", "PLANE = [\"ADDRESS\"] for each plane"),
+        };
+        let what = format!(
+            "is missing, and the services of group `{group}` have different endpoints: {}",
+            list()
+        );
+        let write = format!("write service = \"NAME\" to use the endpoints of one, or {own}");
+        section.fault(&section.place, key, what, &write);
+        None
+    }
+}
+
+/// Refuses `service` in a table that writes its own addresses.
+pub(super) fn refuse_service(section: &Section<'_>) {
+    if section.has("service") {
+        let what = "has no effect, because this table has addresses of its own".to_owned();
+        let write = "remove either `service` or the addresses";
+        section.fault(&section.place_of("service"), "service", what, write);
+    }
+}

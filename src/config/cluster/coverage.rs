@@ -1,0 +1,117 @@
+//! Warns of addresses that users are sent to, but that no health check covers: a failover may then lead to nowhere.
+
+use std::net::IpAddr;
+
+use super::addresses::Endpoints;
+use crate::kernel::domain::{Endpoint, GroupName, PlaneName, ServiceName, SortedMap, SortedSet};
+use crate::kernel::ledger::{Cluster, GatewayRoute};
+use crate::kernel::zone::ZoneName;
+
+/// Checked endpoints that one warning lists.
+const LISTED: usize = 3;
+
+/// `endpoints` has the key of that name for each service.
+pub(super) fn warnings(
+    cluster: &Cluster,
+    endpoints: &SortedMap<ServiceName, Endpoints>,
+) -> Vec<String> {
+    let coverage = Coverage { cluster, endpoints };
+    let routes = cluster.routes.iter().flat_map(|(name, route)| coverage.of_route(name, route));
+    let names = cluster
+        .zones
+        .values()
+        .flat_map(|zone| zone.names.iter().flat_map(|name| coverage.of_name(&zone.origin, name)));
+    routes.chain(names).collect()
+}
+
+struct Coverage<'a> {
+    cluster: &'a Cluster,
+    endpoints: &'a SortedMap<ServiceName, Endpoints>,
+}
+
+impl Coverage<'_> {
+    /// The endpoints that the checks of a group cover on a plane. A check on another port of a service's host, such as a
+    /// management port, covers the service's endpoint too.
+    fn checked(&self, group: &GroupName, plane: &PlaneName) -> SortedSet<&Endpoint> {
+        let mut checked = SortedSet::new();
+        let group = self.cluster.groups.get(group).into_iter();
+        for name in group.flat_map(|group| group.services.iter().chain(&group.shared)) {
+            let own = self.endpoints.get(name).and_then(|endpoints| endpoints.get(plane));
+            let checks = self.cluster.services.get(name).into_iter().flat_map(|it| &it.checks);
+            for target in checks.filter_map(|(_, check)| check.targets.get(plane)) {
+                checked.insert(&target.endpoint);
+                checked.extend(own.filter(|own| same_host(&own.host, &target.endpoint.host)));
+            }
+        }
+        checked
+    }
+
+    fn of_route(&self, name: &ServiceName, route: &GatewayRoute) -> Vec<String> {
+        let warn = |(plane, upstream): (&PlaneName, &Endpoint)| {
+            // A port that expects a PROXY header refuses health checks.
+            let covers = |checked: &Endpoint| {
+                same_host(&checked.host, &upstream.host)
+                    && (checked.port == upstream.port || route.proxy_protocol.is_some())
+            };
+            let why = self.gap(&route.group, plane, covers)?;
+            Some(format!("routes.{name} sends users on {plane} to {upstream}, {why}"))
+        };
+        route.upstream.iter().filter_map(warn).collect()
+    }
+
+    fn of_name(&self, origin: &str, name: &ZoneName) -> Vec<String> {
+        let addresses = name.addresses.iter().flat_map(|(plane, addresses)| {
+            addresses.iter().map(move |address| (plane, address.to_string()))
+        });
+        let aliases = name.aliases.iter().map(|(plane, alias)| (plane, alias.clone()));
+        let routes = self.cluster.routes.values().filter(|route| route.group == name.group);
+        let public: Vec<_> = routes.filter_map(|route| route.front_door.as_ref()).collect();
+        let warn = |(plane, host): (&PlaneName, String)| {
+            if public.iter().any(|endpoint| same_host(&endpoint.host, &host)) {
+                return None;
+            }
+            // The file does not say which addresses a checked host name has.
+            let covers = |checked: &Endpoint| {
+                same_host(&checked.host, &host) || (is_address(&host) && !is_address(&checked.host))
+            };
+            let why = self.gap(&name.group, plane, covers)?;
+            Some(format!(
+                "zones.\"{origin}\".names.\"{}\" sends users on {plane} to {host}, {why}",
+                name.name
+            ))
+        };
+        addresses.chain(aliases).filter_map(warn).collect()
+    }
+
+    /// The end of a warning, unless a checked endpoint on this plane `covers` the address.
+    fn gap(
+        &self,
+        group: &GroupName,
+        plane: &PlaneName,
+        covers: impl Fn(&Endpoint) -> bool,
+    ) -> Option<String> {
+        let checked = self.checked(group, plane);
+        if checked.iter().any(|endpoint| covers(endpoint)) {
+            return None;
+        }
+        let mut listed: Vec<_> = checked.iter().take(LISTED).map(ToString::to_string).collect();
+        if checked.len() > LISTED {
+            listed.push("…".to_owned());
+        }
+        Some(format!(
+            "which no check of group {group} covers: on {plane} they cover {}; correct the address, or add a check for it",
+            listed.join(", ")
+        ))
+    }
+}
+
+fn is_address(host: &str) -> bool {
+    host.parse::<IpAddr>().is_ok()
+}
+
+fn same_host(one: &str, other: &str) -> bool {
+    match (one.parse::<IpAddr>(), other.parse::<IpAddr>()) {
+        (Ok(one), Ok(other)) => one == other,
+        _ => one.trim_end_matches('.').eq_ignore_ascii_case(other.trim_end_matches('.')),
+    }
+}
