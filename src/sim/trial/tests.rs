@@ -32,6 +32,14 @@ fn the_example_gives_no_reason_to_complain_whoever_decides() {
     }
 }
 
+#[test]
+fn a_group_without_a_dns_name_breaks_no_guarantee() {
+    let api = "[services.api]\nendpoints = { east = '192.0.2.40:80', west = '198.51.100.40:80' }\n\
+               checks.port.kind = 'tcp'\n[groups.api]\nservices = ['api']\n[references]";
+    let cluster = example(&[("[references]", api)]);
+    assert_eq!(Trial::Calm.run(&cluster, 1).violation, None);
+}
+
 /// The example with so many members, the first of them its own.
 fn of_size(count: u64) -> Arc<Cluster> {
     let members = EXAMPLE.find("[members.a]").expect("it has members");

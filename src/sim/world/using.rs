@@ -120,6 +120,9 @@ fn nobody_answers(env: &mut Env, processes: &Processes, dns: &mut DnsServers, gr
         let cluster = node.view.as_ref().and_then(|view| view.cluster.as_ref());
         asked.is_none() || cluster.is_none_or(|cluster| cluster.groups.contains_key(group))
     });
+    // No server answers for a group without a name.
+    let mut names = env.in_force.1.zones.values().flat_map(|zone| &zone.names);
+    let knows = knows && names.any(|name| name.group == *group);
     let lives = if knows && lives.clone().all(|server| server.smooth) { lives.count() } else { 0 };
     let steady = env.now - since;
     env.ask_oracles(|oracle, _| oracle.unanswered(group, lives, steady));
