@@ -163,7 +163,13 @@ def switch_over(new, old):
     promote(new)
 
 
+def is_being_demoted(plane):
+    return read(plane, "/patroni").get("state") in ("stopping", "restarting") and "standby_cluster" in read(plane, "/config")
+
+
 def apply(new, old):
+    # An earlier call may have run out of time during the shutdown, which is no outage.
+    wait(f"{old} has shut down", lambda: not is_being_demoted(old))
     if not xlog(new):
         fail(UNKNOWN, f"PostgreSQL on {new} does not run; {old} stays as it is")
     if not xlog(old):
