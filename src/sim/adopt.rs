@@ -109,6 +109,10 @@ fn left_out(own: &Cluster) -> Vec<String> {
         !own.routes.is_empty(),
         "[routes] upstream and front_door: one gateway, or each of two, carries every group, and the public endpoint answers while the first gateway runs",
     );
+    add(
+        own.groups.values().any(|group| group.policy.license.is_some()),
+        "[groups] license: trials assume that a drill has succeeded",
+    );
     add(!own.notify.is_empty(), "[notify]: no notifications are sent");
     add(!own.freezes.is_empty(), "[freezes]: only manual freezes are simulated");
     lines

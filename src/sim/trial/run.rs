@@ -17,6 +17,8 @@ use crate::sim::world::{Mark, World};
 const CALM: Micros = 120 * SECOND;
 /// Hiccups of one run.
 const HICCUPS: u64 = 6;
+/// How often the delay of a paused service is brought up to date.
+const PAUSE_STEP: Micros = 50 * MS;
 /// A plane is well again this long before the other one dies.
 const REPAIR: Micros = 60 * SECOND;
 
@@ -82,7 +84,11 @@ impl<'a> Run<'a> {
         for _ in 0..HICCUPS {
             let span = rng.between(weather::HICCUP_MIN, weather::HICCUP_MAX);
             let at = self.end + rng.below(2 * SECOND);
-            self.put(at, Action::Plane { plane, service: place, state: ServiceState::Hang });
+            // A paused process answers its waiting requests when it resumes, so a probe fails only if that takes too long.
+            for step in 0..span.div_ceil(PAUSE_STEP) {
+                let state = ServiceState::Slow(span - step * PAUSE_STEP);
+                self.put(at + step * PAUSE_STEP, Action::Plane { plane, service: place, state });
+            }
             self.put(at + span, Action::Plane { plane, service: place, state: ServiceState::Up });
             self.end += weather::HICCUP_EVERY;
         }
@@ -121,6 +127,12 @@ impl<'a> Run<'a> {
     fn home(&self, group: &GroupName) -> usize {
         let home = self.cluster.groups.get(group).map(|group| &group.home);
         home.and_then(|home| self.cluster.plane_index(home)).unwrap_or(0)
+    }
+
+    /// Whether the file asks that this group stay on a failed plane when the other one is full.
+    fn yields(&self, group: &GroupName) -> bool {
+        let Cluster { rules, planes, .. } = self.cluster;
+        rules.values().any(|rule| planes.iter().any(|plane| rule.gives_way(group, &plane.name)))
     }
 
     fn home_of_one(&self, mode: Mode, seed: u64) -> usize {
@@ -165,6 +177,7 @@ impl<'a> Run<'a> {
                 // The plane stays dead: only its time can have ended an ask before it was answered.
                 let unheard = |group: &&GroupName| {
                     self.home(group) == self.dies
+                        && !self.yields(group)
                         && (asks(world, group)
                             .any(|ask| matches!(ask.state, AskState::Over { .. }))
                             || !self.followed(world, group, self.dies, (self.from, self.end)))
@@ -178,7 +191,8 @@ impl<'a> Run<'a> {
 
     fn judge_outages(&self, world: &World, complaints: &mut SortedSet<Complaint>) {
         let again = self.from + weather::SECOND_OUTAGE;
-        for group in self.with_mode(Mode::Auto).filter(|group| self.home(group) == self.dies) {
+        let moves = |group: &&GroupName| self.home(group) == self.dies && !self.yields(group);
+        for group in self.with_mode(Mode::Auto).filter(moves) {
             let within = |at: Micros| (at, at + weather::WAIT);
             if !self.followed(world, group, self.dies, within(self.from)) {
                 complaints.insert(Complaint::Late(group.clone()));

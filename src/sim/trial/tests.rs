@@ -40,6 +40,24 @@ fn a_group_without_a_dns_name_breaks_no_guarantee() {
     assert_eq!(Trial::Calm.run(&cluster, 1).violation, None);
 }
 
+#[test]
+fn a_pause_just_under_a_second_moves_no_group_with_default_checks() {
+    let text = "[services.web]\nendpoints = { east = '192.0.2.20:80', west = '198.51.100.20:80' }\n\
+                checks.page.kind = 'http'\n[groups.web]\nservices = ['web']\nmode = 'auto'\n";
+    let cluster = example(&[(&EXAMPLE[EXAMPLE.find("# A service:").expect("a service")..], text)]);
+    // If the requests during its pauses were lost instead of answered late, this seed would fail over.
+    assert_eq!(Trial::Hiccup.run(&cluster, 12).complaints, SortedSet::new());
+}
+
+#[test]
+fn a_drill_requirement_and_a_group_that_yields_are_no_problems_in_an_outage() {
+    let batch = "[services.batch]\nendpoints = { east = '192.0.2.40:80', west = '198.51.100.40:80' }\n\
+                 checks.port.kind = 'tcp'\n[groups.batch]\nservices = ['batch']\nmode = 'auto'\n\
+                 [rules.small]\nat_most = 1\nof = ['batch', 'shop']\non = 'west'\nyields = ['batch']\n[references]";
+    let cluster = example(&[("[references]", batch), ("# license =", "license =")]);
+    assert_eq!(Trial::Outage.run(&cluster, 1).complaints, SortedSet::new());
+}
+
 /// The example with so many members, the first of them its own.
 fn of_size(count: u64) -> Arc<Cluster> {
     let members = EXAMPLE.find("[members.a]").expect("it has members");

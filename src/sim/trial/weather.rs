@@ -30,7 +30,7 @@ pub(super) const PAUSE_EVERY: Micros = 5 * SECOND;
 /// For up to this long.
 pub(super) const PAUSE: Micros = 200 * MS;
 
-/// A service says nothing for this long at least: its memory is tidied, or a worker is replaced.
+/// A service pauses for at least this long, as for a garbage collection.
 pub(super) const HICCUP_MIN: Micros = 300 * MS;
 /// And for this long at most.
 pub(super) const HICCUP_MAX: Micros = SECOND;
