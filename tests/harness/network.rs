@@ -177,12 +177,14 @@ impl Network {
             [Host::Gateway, Host::Plane(0), Host::Plane(1)].map(Host::address);
         let swapped = format!("map {{ {east} : {west}, {west} : {east} }}");
         // A delayed packet passes the hub twice, the second time from the device `wan`.
-        let once = "iifname != \"wan\" meta l4proto tcp";
+        let [coming, going] =
+            ["iifname", "oifname"].map(|side| format!("{side} != \"wan\" meta l4proto tcp"));
         filter(&format!(
             "add table ip swap\n\
              add chain ip swap before {{ type filter hook prerouting priority -400; }}\n\
-             add rule ip swap before {once} ip saddr {gateway} ip daddr set ip daddr {swapped}\n\
-             add rule ip swap before {once} ip daddr {gateway} ip saddr set ip saddr {swapped}\n"
+             add rule ip swap before {coming} ip saddr {gateway} ip daddr set ip daddr {swapped}\n\
+             add chain ip swap after {{ type filter hook postrouting priority 400; }}\n\
+             add rule ip swap after {going} ip daddr {gateway} ip saddr set ip saddr {swapped}\n"
         ))
     }
 
