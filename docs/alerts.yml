@@ -298,6 +298,22 @@ groups:
           summary: 'Scheduled backups of a controller fail or are overdue.'
           description: 'A restore would lose more than you planned for.'
           action: 'Run `biplane alarms`; it names the controller and the cause: docs/guides/backup-and-recovery.md.'
+      - alert: BiplaneNotReady
+        expr: max by (cluster, kind) (biplane_alarms{kind="not-ready"} and on (instance, job) biplane_quorum == 1) > 0
+        for: 0s
+        labels: { severity: ticket }
+        annotations:
+          summary: 'A group could not fail over.'
+          description: 'A path to its standby plane is broken, or something else would spoil a failover.'
+          action: 'Run `biplane ready`; each `no` says what to do: docs/guides/readiness.md.'
+      - alert: BiplanePathBroken
+        expr: max by (cluster, kind) (biplane_alarms{kind="path-broken"} and on (instance, job) biplane_quorum == 1) > 0
+        for: 0s
+        labels: { severity: page }
+        annotations:
+          summary: 'Not all users reach the active plane.'
+          description: 'The plane is healthy, but a gateway, a driver or a DNS address does not lead there.'
+          action: 'Run `biplane alarms`; it names the path: docs/guides/readiness.md.'
       - alert: BiplaneRestore
         expr: max by (cluster, kind) (biplane_alarms{kind="restore"} and on (instance, job) biplane_quorum == 1) > 0
         for: 0s

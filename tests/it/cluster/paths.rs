@@ -27,7 +27,7 @@ fn set_west_upstream(world: &World, host: &str) {
     let line = text.lines().find(|line| line.starts_with("upstream")).unwrap();
     let (east, west) = line.split_once("west = \"").unwrap();
     let changed = format!("{east}west = \"{host}:{}", west.split_once(':').unwrap().1);
-    done(world, &["config", "apply", &written(world, &text, &[(line, &changed)]), "--yes"]);
+    done(world, &["config", "apply", &written(world, &text, &[(line, &changed)])]);
 }
 
 /// Waits until `biplane ready shop` has this exit code and says this. Returns its output as one line.
@@ -74,8 +74,7 @@ fn a_wrong_upstream_makes_the_group_not_ready_and_stops_planned_moves_until_it_i
         let said = ready_says(&world, 1, fault);
         assert!(said.contains("next: ") && said.contains("`upstream`"), "{said}");
         assert!(one_line(&done(&world, &["status"])).contains(fault));
-        for args in [&["drill", "start", "shop", "--stay", "1s"][..], &["switch", "shop", "--yes"]]
-        {
+        for args in [&["drill", "start", "shop", "--stay", "1s"][..], &["switch", "shop"]] {
             let (code, said, heard) = with_user(&world, args);
             assert!(code == Some(1) && said.contains(fault), "{args:?}: {said}");
             assert!(heard.iter().all(|it| *it == Heard::Plane(EAST)), "{heard:?}");
@@ -128,7 +127,7 @@ fn a_failover_that_no_user_follows_is_not_verified_and_an_alarm_names_the_gatewa
     }
     set_west_upstream(&world, "127.0.0.12");
     until(LIMIT, || world.through_gateway().is(WEST));
-    done(&world, &["switchover", "resume", last["id"].as_str().unwrap(), "--yes"]);
+    done(&world, &["switchover", "retry", last["id"].as_str().unwrap()]);
     until(LIMIT, || {
         let last = world.api().get("/v1/switchovers/last")?;
         if last["verification"]["result"] == "verified" { Ok(()) } else { Err(last.to_string()) }
@@ -142,10 +141,10 @@ fn a_forced_switchover_to_a_wrong_upstream_exits_with_1_and_can_be_reversed() {
     set_west_upstream(&world, "127.0.0.11");
     ready_says(&world, 1, "leads to east");
     let (code, said, heard) =
-        with_user(&world, &["switch", "shop", "--force", "--reason", "test", "--yes"]);
+        with_user(&world, &["switch", "shop", "--forced", "--reason", "test"]);
     assert!(code == Some(1) && said.contains("not all users reach west"), "{said}");
     assert!(!heard.contains(&Heard::Plane(WEST)), "{heard:?}");
-    done(&world, &["switch", "shop", "--to", "east", "--yes"]);
+    done(&world, &["switch", "shop", "--to", "east"]);
     assert_eq!(world.last_ended()["verification"]["result"], "verified");
 }
 

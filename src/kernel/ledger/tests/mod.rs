@@ -33,6 +33,7 @@ mod restores;
 mod rules;
 mod ruleset_10;
 mod ruleset_11;
+mod ruleset_12;
 mod ruleset_9;
 mod schedules;
 mod settings;
