@@ -189,10 +189,10 @@ impl Oracle for Witness {
         match (via, state) {
             (Via::Dns, _) => {}
             (Via::Gateway(which), PathState::Blocked | PathState::Crossed) => {
-                drop(self.misled.entry((which, plane)).or_insert(at))
+                self.misled.entry((which, plane)).or_insert(at);
             }
             (Via::Gateway(which), PathState::Open | PathState::Saturated) => {
-                drop(self.misled.remove(&(which, plane)))
+                self.misled.remove(&(which, plane));
             }
         }
         Ok(())

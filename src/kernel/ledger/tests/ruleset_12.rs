@@ -17,7 +17,7 @@ fn broken_switchover(ruleset: u32) -> (Book, Vec<u8>) {
     let switch = book.switch_command(Kind::Forced, "shop", "west");
     log(&mut book, Command::Switch(switch));
     let id = book.last("shop").unwrap();
-    for event in [Event::Route, Event::Verify] {
+    for event in [Event::Precheck, Event::Route, Event::Verify] {
         log(&mut book, advance(id, event, None));
     }
     let broken = vec![reasons::path_unreachable(
