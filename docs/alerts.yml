@@ -306,6 +306,14 @@ groups:
           summary: 'The cluster was restored, and nobody has checked its tokens.'
           description: 'Tokens that were revoked after the backup are valid again.'
           action: 'Run `biplane token list`, revoke them again, then acknowledge the alarm: docs/guides/backup-and-recovery.md.'
+      - alert: BiplaneSiteLost
+        expr: max by (cluster, kind) (biplane_alarms{kind="site-lost"} and on (instance, job) biplane_quorum == 1) > 0
+        for: 0s
+        labels: { severity: page }
+        annotations:
+          summary: 'A site is lost.'
+          description: 'Its controllers and observers are silent, and its plane is down.'
+          action: 'Run `biplane alarms`; it names the site and the groups that wait for you: docs/guides/alerting.md.'
       - alert: BiplaneOldController
         expr: max by (cluster, kind) (biplane_alarms{kind="old-controller"} and on (instance, job) biplane_quorum == 1) > 0
         for: 0s

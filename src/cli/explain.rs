@@ -3,11 +3,12 @@
 use serde::Serialize;
 
 use super::exit::{Exit, Failure};
+use super::render::printable;
 use super::trouble::{self, Trouble};
 use super::{Context, block_on, print, print_json, reach, show, typed};
 use crate::kernel::controller::{AlarmStatus, Explanation, SwitchoverRecord};
 use crate::kernel::domain::{
-    AlarmId, AskId, DrillId, EvacuationId, GroupName, ShiftId, SwitchoverId,
+    AlarmId, AskId, DrillId, EvacuationId, GroupName, OutageId, ShiftId, SwitchoverId,
 };
 
 /// Arguments.
@@ -28,9 +29,17 @@ pub struct ExplainArgs {
     samples: bool,
 }
 
-/// Where to find the health checks behind a decision: the record does not contain them.
-const PROBES_OF_THEN: &str = "\nto see the health checks of that time, replay a controller's journal: \
-     `biplane replay DATA-DIR --tell`\n";
+/// What the checks saw when the switchover began.
+fn checks_of_then(record: &SwitchoverRecord) -> String {
+    let checks = record.impact.failed_checks.iter();
+    let lines: Vec<String> =
+        checks.map(|it| format!("  {}\n", printable(&it.to_string()))).collect();
+    if lines.is_empty() {
+        String::new()
+    } else {
+        format!("\nfailed checks of that time:\n{}", lines.concat())
+    }
+}
 
 /// The subject of an explanation.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -83,7 +92,7 @@ pub(super) fn run(args: &ExplainArgs, context: &Context) -> Result<Exit, Failure
                     print(&Trouble::of_cluster(&reach)?);
                 }
                 print(&wrong_now(&reach, now.as_ref(), stale)?);
-                print(&(show::switchover(&record) + PROBES_OF_THEN));
+                print(&(show::switchover(&record) + &checks_of_then(&record)));
                 // The switchover above is not shown again.
                 if let Some(now) = now.map(|now| without(now, &record.id)) {
                     print(&format!("\nThe group now:\n{}", show::explanation(&now, args.samples)));
@@ -137,6 +146,8 @@ fn told_by(word: &str) -> Option<String> {
         ("a drill", format!("drill report {word}"))
     } else if word.parse::<ShiftId>().is_ok() {
         ("a shift", format!("shift status {word}"))
+    } else if word.parse::<OutageId>().is_ok() {
+        ("an outage", format!("report {word}"))
     } else if word.parse::<AskId>().is_ok() {
         ("an approval request", "pending --all".to_owned())
     } else if word.parse::<AlarmId>().is_ok() {

@@ -176,7 +176,7 @@ pub enum Command {
     Explain(explain::ExplainArgs),
     /// Compare the planes: which is slower or fails more than usual, the likely culprit, and capacity
     Compare(compare::CompareArgs),
-    /// Write an incident report for a switchover: user impact, and recovery times against your goals
+    /// Write an incident report for a switchover or an outage: user impact, and recovery times against your goals
     Report(report::ReportArgs),
     /// Show cluster events, or follow them
     Events(events::EventsArgs),

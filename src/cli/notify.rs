@@ -66,12 +66,17 @@ fn test(TestArgs { name, node }: &TestArgs, context: &Context) -> Result<Exit, F
     let notifier = notifier(&settings).map_err(|error| Failure::failed(error.to_string(), ""))?;
     let format = notify.wording(name).format;
     let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
+    let controller = cluster.serving().min_by_key(|it| it.name != settings.member);
+    let console = controller.and_then(|it| notify.console_at(it));
     for phase in ["raised", "cleared"] {
         let text = format!(
             "this is a test of `{name}` from controller {}: no action is needed",
             settings.member
         );
-        let (id, body) = message(cluster.name.as_str(), name, (phase, &text), now);
+        let (id, mut body) = message(cluster.name.as_str(), name, (phase, &text), now);
+        if let Some(console) = &console {
+            body["url"] = json!(format!("{console}/#/"));
+        }
         let body = if has_own_json(notify, &format) { body } else { json!({ "messages": [body] }) };
         let told = Told {
             target: name.clone(),

@@ -1,7 +1,8 @@
-//! `biplane report`: an incident report for a switchover: user impact, and recovery times against the goals.
+//! `biplane report`: an incident report for a switchover or an outage: user impact, and recovery times against the goals.
 
 mod incident;
 mod months;
+mod outage;
 mod write;
 
 use std::time::Duration;
@@ -17,13 +18,14 @@ use crate::config::parse_cluster;
 use crate::edge::api::ConfigBody;
 use crate::edge::api::client::ApiError;
 use crate::kernel::controller::SwitchoverRecord;
-use crate::kernel::ledger::Goals;
+use crate::kernel::domain::{GroupName, OutageId, SwitchoverId};
+use crate::kernel::ledger::{Goals, Outage};
 use incident::{Incident, Month};
 
 /// Arguments of `biplane report`.
 #[derive(Clone, Debug, clap::Args)]
 pub struct ReportArgs {
-    /// The switchover, for example s120-0, or `last` for the newest
+    /// The switchover, for example s120-0, the outage, for example o120-0, or `last` for the newest of either
     #[arg(value_name = "last|ID", default_value = "last")]
     which: String,
     /// Output format
@@ -37,6 +39,9 @@ pub struct ReportArgs {
     /// failover. With `--goals`, only stored switchovers count
     #[arg(long)]
     months: bool,
+    /// List the stored outages, with or without a switchover
+    #[arg(long, conflicts_with = "months")]
+    outages: bool,
 }
 
 /// The output format.
@@ -64,9 +69,17 @@ fn goals(text: &str) -> Result<Goals, String> {
 }
 
 pub(super) fn run(args: ReportArgs, context: &Context) -> Result<Exit, Failure> {
-    let ReportArgs { which, format, goals, months } = args;
+    let ReportArgs { which, format, goals, months, outages } = args;
     let format = if context.shared.json { Format::Json } else { format };
     let reach = Reach::open(&context.shared)?;
+    if outages {
+        let all: Vec<Outage> = block_on(reach.show("/v1/outages"))??;
+        match format {
+            Format::Json => print_json(&all)?,
+            _ => print(&outage::list(&all, format)),
+        }
+        return reach.shown();
+    }
     if months {
         let counted = block_on(reach.show("/v1/months"))??;
         let months = match goals {
@@ -86,14 +99,14 @@ pub(super) fn run(args: ReportArgs, context: &Context) -> Result<Exit, Failure> 
         return reach.shown();
     }
     let goals = goals.unwrap_or_else(|| configured(&reach));
-    let path = format!("/v1/switchovers/{which}");
-    let record: Result<SwitchoverRecord, ApiError> = block_on(reach.show(&path))?;
-    // Current problems come first: those of all groups, or of the group of this switchover.
+    let record = block_on(find(&reach, &which))?;
+    // Current problems come first: those of all groups, or of the group of this record.
     let last = which == "last";
-    let only = record.as_ref().ok().map(|record| &record.group).filter(|_| !last);
+    let only = record.as_ref().ok().map(Record::group).filter(|_| !last);
     let now = Trouble::now(&reach, only)?;
     let incident = match record {
-        Ok(record) => Incident { now, ..Incident::of(&record, &goals) },
+        Ok(Record::Switchover(it)) => Incident { now, ..Incident::of(&it, &goals) },
+        Ok(Record::Outage(it)) => Incident { now, ..Incident::of_outage(&it, &goals) },
         Err(error) if last && error.status() == Some(404) && !now.is_empty() => {
             let now = Now { now };
             match format {
@@ -113,6 +126,43 @@ pub(super) fn run(args: ReportArgs, context: &Context) -> Result<Exit, Failure> 
         Format::Json => print_json(&incident)?,
     }
     reach.shown()
+}
+
+/// What a report is made from.
+enum Record {
+    Switchover(Box<SwitchoverRecord>),
+    Outage(Box<Outage>),
+}
+
+impl Record {
+    fn group(&self) -> &GroupName {
+        match self {
+            Self::Switchover(record) => &record.group,
+            Self::Outage(outage) => &outage.group,
+        }
+    }
+}
+
+/// `last` is the newest switchover, unless an outage began after it.
+async fn find(reach: &Reach, which: &str) -> Result<Record, ApiError> {
+    let outage = async || reach.show::<Outage>(&format!("/v1/outages/{which}")).await.map(Box::new);
+    if which.parse::<OutageId>().is_ok() {
+        return outage().await.map(Record::Outage);
+    }
+    let switchover = reach.show::<SwitchoverRecord>(&format!("/v1/switchovers/{which}")).await;
+    let decided_in = match &switchover {
+        _ if which != "last" => None,
+        Ok(record) => record.id.parse::<SwitchoverId>().ok().map(|id| id.index),
+        Err(error) => (error.status() == Some(404)).then_some(0),
+    };
+    // An older controller does not have this route.
+    if let Some(index) = decided_in
+        && let Ok(outage) = outage().await
+        && outage.id.index > index
+    {
+        return Ok(Record::Outage(outage));
+    }
+    switchover.map(|record| Record::Switchover(Box::new(record)))
 }
 
 /// Current problems, if there is no switchover yet.

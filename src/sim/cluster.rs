@@ -387,7 +387,7 @@ fn references() -> SortedMap<SiteName, Vec<Endpoint>> {
 fn told() -> (NotifyName, Notify) {
     let name = NotifyName::new("people").expect("a fixed name in lower case");
     let (timeout, alive) = (Duration::from_secs(2), Some(Duration::from_secs(10)));
-    (name, Notify { kind: NotifyKind::Program {}, format: None, timeout, alive })
+    (name, Notify { kind: NotifyKind::Program {}, format: None, timeout, alive, console: None })
 }
 
 fn route(of: &GroupName, place: usize) -> GatewayRoute {

@@ -412,6 +412,18 @@ tests:
       - expr: count by (alertname, severity) (ALERTS{alertname="BiplaneRestore",alertstate="firing"})
         eval_time: 7m
         exp_samples: [{ labels: '{alertname="BiplaneRestore",severity="ticket"}', value: 1 }]
+  - name: BiplaneSiteLost
+    interval: 15s
+    input_series:
+      - { series: 'biplane_alarms{job="biplane",instance="a",kind="site-lost"}', values: '0x20 1x300' }
+      - { series: 'biplane_quorum{job="biplane",instance="a"}', values: '1x400' }
+    promql_expr_test:
+      - expr: count by (alertname, severity) (ALERTS{alertname="BiplaneSiteLost",alertstate="firing"})
+        eval_time: 4m
+        exp_samples: []
+      - expr: count by (alertname, severity) (ALERTS{alertname="BiplaneSiteLost",alertstate="firing"})
+        eval_time: 7m
+        exp_samples: [{ labels: '{alertname="BiplaneSiteLost",severity="page"}', value: 1 }]
   - name: BiplaneOldController
     interval: 15s
     input_series:

@@ -83,7 +83,7 @@ pub(super) const TOOLS: &[Tool] = &[
                 outages by month.",
         command: &["report"],
         parameters: &[
-            Parameter::new("switchover", Kind::Name, "An id such as s120-0. Default: the newest"),
+            Parameter::new("switchover", Kind::Name, "An id such as s120-0, or o120-0 for an outage. Default: the newest"),
             Parameter::new("months", Kind::Flag, "Show outages by month instead").option("--months"),
         ],
         effect: Effect::Reads,

@@ -9,8 +9,9 @@ use crate::cli::render::{duration, millis};
 use crate::cli::show::not_updated;
 use crate::cli::trouble::Trouble;
 use crate::kernel::controller::{StepRecord, SwitchoverRecord};
-use crate::kernel::domain::{HealthState, SortedMap, SortedSet, WallTime, whole_ms};
+use crate::kernel::domain::{HealthState, OutageId, SortedMap, SortedSet, WallTime, whole_ms};
 use crate::kernel::ledger::{self, Months};
+use crate::kernel::switchover::FailedCheck;
 
 /// An incident report.
 #[derive(Clone, Debug, Serialize)]
@@ -18,7 +19,12 @@ pub(super) struct Incident {
     /// Current problems, caused by this switchover or not.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub(super) now: Vec<Trouble>,
+    /// Empty in the report of an outage that had no switchover.
+    #[serde(skip_serializing_if = "String::is_empty")]
     pub(super) switchover: String,
+    /// Set if the report is made from the record of an outage.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(super) outage_id: Option<OutageId>,
     pub(super) group: String,
     /// Whether a plane had failed: false for a drill and for a planned switchover.
     pub(super) outage: bool,
@@ -26,6 +32,9 @@ pub(super) struct Incident {
     pub(super) summary: Vec<String>,
     /// The services that were down, and their observers.
     pub(super) located: Vec<Located>,
+    /// What the checks saw.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub(super) failed_checks: Vec<FailedCheck>,
     /// The stages from the fault to the recovery.
     pub(super) stages: Vec<Stage>,
 }
@@ -66,6 +75,8 @@ impl Incident {
         let mut incident = Self {
             now: Vec::new(),
             switchover: record.id.clone(),
+            outage_id: None,
+            failed_checks: record.impact.failed_checks.clone(),
             group: record.group.to_string(),
             outage,
             summary: Vec::new(),
@@ -97,6 +108,7 @@ impl Incident {
             said.push(format!(
                 "From {began}, users of {group} had no service or a degraded one. Unhealthy on {from}: {what}."
             ));
+            said.extend(super::outage::what_checks_saw(&self.failed_checks));
         } else {
             said.push(format!(
                 "At {began}, a switchover of {group} from {from} to {to} was started by {by}{reason}."

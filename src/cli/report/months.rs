@@ -54,7 +54,7 @@ fn minutes(ms: Option<u64>) -> String {
     )
 }
 
-fn table<const N: usize>(
+pub(super) fn table<const N: usize>(
     head: [&str; N],
     rows: impl Iterator<Item = [String; N]>,
     format: Format,

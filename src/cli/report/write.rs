@@ -18,7 +18,8 @@ fn judged(stage: &Stage) -> String {
 
 fn title(incident: &Incident) -> String {
     let what = if incident.outage { "Outage" } else { "Switchover" };
-    format!("{what} of {}: {}", incident.group, incident.switchover)
+    let id = incident.outage_id.map_or_else(|| incident.switchover.clone(), |id| id.to_string());
+    format!("{what} of {}: {id}", incident.group)
 }
 
 fn words(located: &Located) -> String {

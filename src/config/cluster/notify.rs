@@ -4,7 +4,7 @@ use super::super::limits;
 use super::super::reader::Section;
 use super::named_sections;
 use crate::edge::notify::{Address, check_template};
-use crate::kernel::domain::{NotifyName, SortedMap};
+use crate::kernel::domain::{Endpoint, NotifyName, SortedMap};
 use crate::kernel::ledger::{Format, Notify, NotifyKind};
 
 pub(super) fn read(top: &Section<'_>) -> SortedMap<NotifyName, Notify> {
@@ -39,9 +39,11 @@ pub(super) fn read(top: &Section<'_>) -> SortedMap<NotifyName, Notify> {
             let write = "leave it out here, and send heartbeat alerts to another receiver, for example Alertmanager";
             section.fault(&section.place_of("alive"), "alive", what.to_owned(), write);
         }
+        let write = "the URL of the console, for example \"https://biplane.example.com\"";
+        let console = section.parsed_or_none("console", write, console_url);
         section.finish();
         if let Some(kind) = kind {
-            all.insert(name.value, Notify { kind, format, timeout, alive });
+            all.insert(name.value, Notify { kind, format, timeout, alive, console });
         }
     }
     if u64::try_from(all.len()).is_ok_and(|count| count > limits::NOTIFIED.max) {
@@ -49,6 +51,22 @@ pub(super) fn read(top: &Section<'_>) -> SortedMap<NotifyName, Notify> {
         top.fault(&top.place_of("notify"), "notify", what, "let one receiver forward to others");
     }
     all
+}
+
+/// A scheme, a host and a port. The console cannot be served below a path, and chats get the link without escaping.
+fn console_url(text: &str) -> Result<String, String> {
+    let url = text.replace(Notify::CONTROLLER, "a");
+    let rest = url.strip_prefix("https://").or_else(|| url.strip_prefix("http://"));
+    let rest = rest.ok_or_else(|| format!("`{text}` does not begin with https:// or http://"))?;
+    let host = rest.strip_suffix('/').unwrap_or(rest);
+    // The longest DNS name, a colon and a port.
+    let fits = host.len() <= 253 + 6 && text.matches(Notify::CONTROLLER).count() <= 1;
+    let has_port = host.rsplit_once(':').is_some_and(|(_, port)| !port.ends_with(']'));
+    let endpoint = if has_port { host.to_owned() } else { format!("{host}:443") };
+    if fits && Endpoint::try_from(endpoint).is_ok() {
+        return Ok(text.to_owned());
+    }
+    Err(format!("`{text}` is not a host with an optional port; a path or a login is not allowed"))
 }
 
 /// By its name, or as a template.
@@ -78,4 +96,35 @@ fn format(section: &Section<'_>, has_webhook: bool) -> Option<Format> {
         section.fault(&section.place_of("template"), "template", what, "write one of the two");
     }
     template.or(named)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_address_of_the_console_is_a_scheme_a_host_and_a_port() {
+        for good in [
+            "https://biplane.example",
+            "http://[::1]:8080/",
+            "https://[::1]",
+            "https://${controller}.example:7400",
+        ] {
+            assert_eq!(console_url(good).as_deref(), Ok(good));
+        }
+        let long = format!("https://{}", "a".repeat(300));
+        for bad in [
+            "",
+            "biplane.example",
+            "https://",
+            "https://a/b",
+            "https://ann:pw@a",
+            "https://a>",
+            "https://${x}",
+            "https://a:0",
+            &long,
+        ] {
+            assert!(console_url(bad).is_err(), "{bad}");
+        }
+    }
 }

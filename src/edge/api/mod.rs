@@ -29,6 +29,7 @@ mod login_rate;
 mod member;
 #[cfg(test)]
 mod openapi;
+mod outage;
 mod parties;
 mod problem;
 mod read;

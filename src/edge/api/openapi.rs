@@ -210,7 +210,7 @@ fn parameters(row: &Route) -> Vec<Value> {
     let selecting = match (row.method, row.path) {
         ("GET", "/v1/events") => EventFilter::ALL,
         ("GET", "/v1/events/watch") => &EventFilter::ALL[..1],
-        ("GET", "/v1/switchovers" | "/v1/drills" | "/v1/shifts") => Newest::ALL,
+        ("GET", "/v1/switchovers" | "/v1/outages" | "/v1/drills" | "/v1/shifts") => Newest::ALL,
         ("GET", "/v1/overview") => GroupPage::ALL,
         _ => &[],
     };

@@ -102,12 +102,7 @@ async fn ask(
 ) -> Result<Octets, String> {
     let query = query(name, qtype)?;
     let exchange = exchange(server, &query, within / 2, UDP_PAYLOAD);
-    let silent = || {
-        format!(
-            "{server} did not answer within {} ms: is the node running, and is its DNS address reachable from here?",
-            within.as_millis()
-        )
-    };
+    let silent = || format!("{server} did not answer within {} ms", within.as_millis());
     let answer = match timeout(within, exchange).await {
         Err(_) => return Err(silent()),
         Ok(Err(error)) if error.kind() == io::ErrorKind::ConnectionRefused => {

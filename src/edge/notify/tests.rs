@@ -15,7 +15,8 @@ fn name() -> NotifyName {
 
 fn told(kind: NotifyKind) -> Told {
     let id = Some(EventId { index: 12, nth: 1 });
-    let settings = Notify { kind, format: None, timeout: Duration::from_secs(5), alive: None };
+    let settings =
+        Notify { kind, format: None, timeout: Duration::from_secs(5), alive: None, console: None };
     Told { target: name(), settings, id, body: r#"{"phase":"raised"}"#.to_owned() }
 }
 

@@ -13,6 +13,10 @@ pub(crate) fn tell_switchover(ledger: &Ledger, out: &mut Sink, id: SwitchoverId)
     let level = if s.state == State::Stuck { Level::Error } else { Level::Info };
     let drill = s.drill.map_or_else(String::new, |drill| format!(" for {drill}"));
     let mut text = format!("{id} {}{drill}: {} → {}, {}", s.kind, s.from, s.to, s.state);
+    // The first line of a failover says what caused it.
+    if s.state == State::Prechecking {
+        s.impact.failed_checks.iter().for_each(|check| text.extend(["; ", &check.to_string()]));
+    }
     if !s.outcome.is_empty() {
         text.push_str(": ");
         text.push_str(&s.outcome.to_string());

@@ -134,6 +134,8 @@ pub const CONVERGING_NAMED: usize = 20;
 /// Most groups without an alarm that the leader checks at once for a held decision. The limit applies separately to open
 /// confirmation rounds and to those that ended without a move.
 pub const HELD_LOOKED_AT: usize = 500;
+/// While a site may be lost, its alarms wait to be sent as one: at most `observer_silence` plus this time.
+pub const SITE_WAIT: Duration = Duration::from_secs(10);
 /// If more than [`HELD_LOOKED_AT`] groups are held, all are checked again after this time, measured by the replicated log.
 pub const HELD_PAUSE: Duration = Duration::from_millis(200);
 /// Number of consecutive failures to deliver alarms to a receiver after which this is an alarm itself.

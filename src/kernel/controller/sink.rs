@@ -168,6 +168,7 @@ pub(super) fn batch_len(commands: &[Command]) -> usize {
 fn weight_of(command: &Command) -> usize {
     match command {
         Command::Report { states, .. } | Command::Ballot { states, .. } => states.len(),
+        Command::Faults { faults, .. } => faults.iter().map(|it| it.services.len()).sum(),
         Command::Question { groups, .. } | Command::Freeze { groups, .. } => groups.len(),
         Command::Decide { moves, .. } | Command::Ask { moves, .. } => moves.len(),
         Command::Alarms { raised, cleared } => raised.len() + cleared.len(),

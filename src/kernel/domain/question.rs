@@ -106,6 +106,8 @@ numbered! {
     EvacuationId = 'v', "an evacuation", "v120-0";
     /// A shift.
     ShiftId = 'g', "a shift", "g120-0";
+    /// An outage of one group.
+    OutageId = 'o', "an outage", "o120-0";
 }
 
 /// Why a text is not an id.

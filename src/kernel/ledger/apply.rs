@@ -9,6 +9,7 @@ use super::drill::apply::follow_drills;
 use super::evacuation::apply::follow_evacuation;
 use super::freeze::apply::thaw_the_expired;
 use super::freeze::drain::expire_drains;
+use super::outage::faults::forget_faults;
 use super::outage::track::look_at_planes;
 use super::question::apply::{close_questions, time_for_many};
 use super::question::changes::note_verdicts;
@@ -70,6 +71,7 @@ fn apply_envelope(
     for command in envelope.commands {
         apply_command(ledger, entry, command);
     }
+    forget_faults(ledger, entry);
     note_verdicts(ledger, entry, ruleset);
     if !ledger.drills().live.is_empty() {
         follow_drills(ledger, entry);

@@ -8,6 +8,7 @@ use super::author::RequestKey;
 use super::drill::command::DrillCommand;
 use super::lease::proof::FenceProof;
 use super::member::command::MemberCommand;
+use super::outage::faults::SharedFault;
 use super::switchover::command::{HookReceipt, InterveneCommand};
 use crate::kernel::domain::{
     AlarmId, AskId, DeviceName, DrillId, Epoch, EventId, FreezeName, GatewayName, GroupName,
@@ -72,6 +73,14 @@ pub enum Command {
         isolated: bool,
         /// Services whose states changed since the ledger last heard.
         states: SortedMap<ServiceName, StatePair>,
+    },
+    /// What an observer's failed checks saw. It precedes the report or ballot that it explains, and decides nothing. Since
+    /// ruleset 12.
+    Faults {
+        /// Who.
+        observer: MemberId,
+        /// Each result once, with the services that have it.
+        faults: Vec<SharedFault>,
     },
     /// The leader has not heard an observer for too long. Takes votes away, gives none.
     ObserverLost {

@@ -26,6 +26,7 @@ impl Command {
             | Self::Members(_)
             | Self::Tick { .. }
             | Self::Report { .. }
+            | Self::Faults { .. }
             | Self::ObserverLost { .. }
             | Self::Ballot { .. }
             | Self::Decide { .. }

@@ -19,6 +19,7 @@ use super::lease::fence::{
     Process, dissolve, forget_seats, register, remove_holder, returned, started,
 };
 use super::member::apply::{advance_replacement, grant, release};
+use super::outage::faults::note_faults;
 use super::question::apply::{open_question, vote};
 use super::question::reports::{observer_lost, report};
 use super::settings::apply::{configure, keep_text, reconfigure};
@@ -60,6 +61,7 @@ pub(super) fn apply_command(l: &mut Ledger, e: &mut Entry, command: Command) {
         Command::LoginsFailed { member, incarnation, seq, count, from } => logins_failed(l, e, member, (incarnation, seq), count, &from),
 
         Command::Report { observer, incarnation, seq, isolated, states } => report(l, e, observer, (incarnation, seq), isolated, states),
+        Command::Faults { observer, faults } => note_faults(l, observer, faults),
         Command::ObserverLost { observer, incarnation } => observer_lost(l, e, observer, incarnation),
         Command::Question { groups, config, why } => open_question(l, e, groups, config, why),
         Command::Ballot { question, observer, incarnation, seq, isolated, states } =>
@@ -141,6 +143,7 @@ fn unknown_in(ruleset: u32, command: &Command) -> Option<RefusalReason> {
     let (since, why) = match command {
         Command::Reconfigure(_) => (RECONFIGURE_SINCE, "unknown variant `reconfigure`"),
         Command::Upgrade(_) => (RESTORE_SINCE, "unknown variant `upgrade`"),
+        Command::Faults { .. } => (super::EVIDENCE_SINCE, "unknown variant `faults`"),
         Command::Members(_) => (MEMBERS_SINCE, "unknown variant `members`"),
         Command::Token { change, .. } if change.creates_proposer() => {
             (PROPOSER_SINCE, "unknown variant `proposer`")

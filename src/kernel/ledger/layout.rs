@@ -79,6 +79,8 @@ layout! {
     optional drills = ledger.drills.drills(), unless drills.kept.is_empty();
     optional evacuations = ledger.evacuations.evacuations(), unless evacuations.is_empty();
     optional months = ledger.outages.months(), unless months.is_empty();
+    optional outages = ledger.outages.records(), unless outages.is_empty();
+    optional faults = ledger.outages.faults(), unless faults.is_empty();
     optional shifts = ledger.shifts.shifts(), unless shifts.kept.is_empty();
     optional alarms = ledger.alarms.alarms(), unless alarms.is_empty();
     optional freeze_windows = ledger.freezes.freeze_windows(), unless freeze_windows.is_empty();
@@ -110,7 +112,7 @@ layout! {
         drills: DrillStore::restore(drills),
         shifts: ShiftStore::restore(shifts),
         evacuations: EvacuationStore::restore(evacuations),
-        outages: OutageStore::restore(months),
+        outages: OutageStore::restore(months, outages, faults),
         alarms: AlarmStore::restore(alarms),
         freezes: FreezeStore::restore(freeze_windows, drains, drained),
         votes: VoteStore::restore(observers, flaps, verdicts, questions, Vec::new()),

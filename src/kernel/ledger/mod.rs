@@ -56,6 +56,7 @@ pub use access::token::{TokenChange, TokenState};
 pub use alarm::format::Format;
 pub use alarm::kind::AlarmKind;
 pub use alarm::receiver::Wording;
+pub use alarm::site::site_behind;
 pub use alarm::state::{Alarm, Alarms, Condition, Notice, Phase};
 pub use approval::apply::denied_ask;
 pub use approval::ask::{ApprovalRequest, AskState, Certifies};
@@ -86,7 +87,9 @@ pub use member::command::{MemberCommand, MemberWish, NewFile, Transition};
 pub use member::roster::Roster;
 pub use member::state::{Members, Replacement, ReplacementStep, Retired};
 pub use outage::downtime::months_until;
+pub use outage::faults::{Fault, SharedFault, failed_checks, failed_checks_of, keep_new_faults};
 pub use outage::month::{Downtime, Month, Months};
+pub use outage::records::{Outage, OutageEnd, OutageResult, newest_outage_of, outage, outages};
 pub use outage::times::seen_within_ms;
 pub use outcome::{Applied, Outcome, RefusalReason, Refused};
 pub use question::apply::time_for_many;
@@ -199,6 +202,15 @@ pub mod limits {
     pub const MONTHS_KEPT: usize = 36;
     /// If an observer saw a failure more than this time before the quorum did, it counts as a different failure.
     pub const SEEN_BEFORE: Duration = Duration::from_secs(60);
+    /// Most ended outages that are kept. Up to twice this number may remain for a while. The oldest are removed first.
+    pub const OUTAGES_KEPT: usize = 1_000;
+    /// Most characters that are kept of what a failed check saw. The rest is cut off.
+    pub const FAULT_CHARS: usize = 160;
+    /// Most different results of failed checks that an observer logs in full at once. Of further ones it logs only the class,
+    /// such as `wrong answer`.
+    pub const FAULTS_IN_FULL: usize = 16;
+    /// Most results of failed checks that a record, an event or an alarm has for each plane.
+    pub const FAILED_CHECKS_KEPT: usize = 3;
     /// Most evacuations that are kept. The oldest are removed first.
     pub const EVACUATIONS_KEPT: usize = 20;
     /// Most gradual shifts under way at once. Further ones are refused.

@@ -30,7 +30,7 @@ impl Ledger {
         let (drills,) = self.drills.parts();
         let (shifts,) = self.shifts.parts();
         let (evacuations,) = self.evacuations.parts();
-        let (months,) = self.outages.parts();
+        let (months, outages, faults) = self.outages.parts();
         let (alarms,) = self.alarms.parts();
         let (freeze_windows, drains, drained) = self.freezes.parts();
         let (observers, flaps, verdicts, questions, _open) = self.votes.parts();
@@ -67,6 +67,12 @@ impl Ledger {
         at.shared(17, months);
         if !verdicts.is_empty() {
             at.shared(18, verdicts);
+        }
+        if !outages.is_empty() {
+            at.shared(19, outages);
+        }
+        if !faults.is_empty() {
+            at.shared(20, faults);
         }
     }
 }

@@ -1,11 +1,13 @@
 //! Switchover (F2): decision → plan → steps → verification, as a saga whose state machine is a table.
 
+mod failed_check;
 mod guards;
 mod hooks;
 mod plan;
 mod record;
 mod table;
 
+pub use failed_check::FailedCheck;
 pub use guards::Guards;
 pub use hooks::{
     AcceptedLoss, Hook, HookNote, HookNotes, HookProgram, Hooks, Intervention, KnownLag, LAGGED,

@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use biplane_wire::{Decode, Encode};
 
+use super::failed_check::FailedCheck;
 use super::guards::Guards;
 use super::hooks::{AcceptedLoss, HookNotes, KnownLag};
 use super::table::{Event, IllegalEvent, State};
@@ -183,6 +184,9 @@ pub struct Impact {
     /// What the comparison of the planes had found when it began. Since ruleset 11.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub worse: Option<WorsePlane>,
+    /// What the checks saw on the plane that failed. Since ruleset 12.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub failed_checks: Vec<FailedCheck>,
 }
 
 /// A plane that did worse than usual, compared with the other.

@@ -106,6 +106,7 @@ fn say(bad: bool) {
         "more",
         "old-controller",
         "restore",
+        "site-lost",
         "standby",
         "upgrade",
     ];

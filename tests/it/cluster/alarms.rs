@@ -241,3 +241,36 @@ fn failed_logins_stand_in_the_log_and_wake_somebody() {
         if alarms.contains("\"logins\"") { Ok(()) } else { Err(alarms) }
     });
 }
+
+#[test]
+fn an_outage_that_ends_before_the_approval_has_a_report_with_its_cause() {
+    let _turn = alone();
+    let pager = Pager::start();
+    let mut world = asking(&pager);
+    world.kill_plane(EAST);
+    let raised = pager.hears("raised", "ask");
+    assert!(raised["text"].as_str().unwrap().contains("connection refused"), "{raised}");
+    let consoles =
+        [0, 1, 2].map(|node| format!("https://{}/#/group/shop", world.api_address(node)));
+    assert!(consoles.iter().any(|url| raised["url"] == *url), "{raised}");
+    assert!(done(&world, &["report"]).contains("The outage is not over"));
+
+    world.start_plane(EAST);
+    pager.hears("cleared", "ask");
+    world.is_well(EAST);
+    let outages = world.api().get("/v1/outages?group=shop").unwrap();
+    let id = outages[0]["id"].as_str().unwrap();
+    for format in ["text", "md", "html", "json"] {
+        let report = done(&world, &["report", "last", "--format", format]);
+        for part in [id, "connection refused", "waited for approval", "There was no switchover"] {
+            assert!(report.contains(part), "{part}: {report}");
+        }
+    }
+    assert!(done(&world, &["report", "--outages"]).contains(id));
+
+    // A later switchover is the last incident, and the outage can still be named.
+    done(&world, &["switch", "shop"]);
+    assert!(done(&world, &["report"]).contains("Switchover of shop: s"));
+    assert!(done(&world, &["report", id]).contains("The checks on east passed again"));
+    assert_eq!(world.biplane(&["report", "o1-9"]).0, Some(1));
+}

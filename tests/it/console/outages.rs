@@ -1,10 +1,10 @@
-//! The console when controllers fail.
+//! The console when controllers or planes fail.
 
 use rustix::process::Signal;
 
 use super::page::{PHONE, Page};
 use super::{admin, cluster, run};
-use crate::world::World;
+use crate::world::{EAST, WEST, World};
 
 #[test]
 fn nothing_is_offered_from_old_data_and_the_login_works_at_every_controller() {
@@ -62,4 +62,30 @@ fn nothing_is_offered_from_old_data_and_the_login_works_at_every_controller() {
     page.visit(link);
     page.shows("this link was already used");
     page.logged_no_error(true);
+}
+
+#[test]
+fn the_history_opens_an_outage_and_its_switchover_and_both_show_what_the_checks_saw() {
+    let Some(mut page) = Page::open(PHONE) else { return };
+    let mut world = World::steady();
+    world.kill_plane(EAST);
+    world.users_are_on(WEST);
+    let switchover = world.last_ended()["id"].as_str().unwrap().to_owned();
+    world.start_plane(EAST);
+    world.is_well(WEST);
+    for args in [&["report", &switchover][..], &["explain", "last"], &["events"]] {
+        assert!(run(&world, args).contains("connection refused"), "{args:?}");
+    }
+
+    page.log_in(world.api_address(0), &admin(&world));
+    page.view("history", "the group moved");
+    page.0.value("document.querySelector('a[href^=\"#/outage/\"]').click()");
+    page.shows("shop failed on east");
+    page.shows("connection refused");
+    page.is_accessible("an outage");
+    page.press(&switchover);
+    page.shows("shop failed over from east to west");
+    page.shows("What the checks saw");
+    page.shows("connection refused");
+    page.logged_no_error(false);
 }

@@ -17,7 +17,7 @@ macro_rules! files {
 const PAGE: &str = include_str!("page/index.html");
 const FILES: &[(&str, &str)] = files!(
     "actions.js" "api.js" "audit.js" "cluster.js" "compare.js" "confirm.js" "dom.js" "format.js" "group.js" "history.js" "icon.svg"
-    "live.js" "login.js" "main.js" "now.js" "parts.js" "practice.js" "settings.js" "style.css" "switchover.js" "wall.js"
+    "live.js" "login.js" "main.js" "now.js" "outage.js" "parts.js" "practice.js" "settings.js" "style.css" "switchover.js" "wall.js"
 );
 
 /// One tag for all files: after an upgrade, browsers load all of them again.

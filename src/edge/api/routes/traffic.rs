@@ -12,6 +12,7 @@ use crate::edge::api::holder::{
     self, LeasesBody, RegisterBody, RenewBody, ReturnBody, StartedBody,
 };
 use crate::edge::api::intervene::{self, InterveneBody};
+use crate::edge::api::outage;
 use crate::edge::api::read::{self, ServiceInGroup};
 use crate::edge::api::route::{Route, get, post, put};
 use crate::edge::api::shift::{self, ShiftBegun, ShiftBody};
@@ -22,7 +23,7 @@ use crate::kernel::controller::{
 use crate::kernel::domain::AccessRole::{Proposer, Viewer};
 use crate::kernel::drill::Drill;
 use crate::kernel::lease::Answer;
-use crate::kernel::ledger::{Evacuation, Months};
+use crate::kernel::ledger::{Evacuation, Months, Outage};
 use crate::kernel::shift::Shift;
 
 const ASKED: &str = "The approval request is open; Location says where another person answers it.";
@@ -126,6 +127,12 @@ pub(super) fn switchovers() -> Vec<Route> {
         get("/v1/months", READ, read::months)
             .about("The outages of each month, and how many met the goals that were in force")
             .gives::<Months>(200, "By month, as `2026-12`."),
+        get("/v1/outages", READ, outage::all)
+            .about("The outages that are kept, with or without a switchover, newest first")
+            .gives::<Vec<Outage>>(200, "The records."),
+        get("/v1/outages/{id}", READ, outage::one)
+            .about("One outage; `last` is the newest")
+            .gives::<Outage>(200, "The record."),
         get("/v1/comparison", READ, comparison::all)
             .about("How the planes of each group compare, as this controller has measured")
             .gives::<Vec<GroupComparison>>(200, "By the name of the group; without excluded groups."),

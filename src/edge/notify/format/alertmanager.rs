@@ -62,12 +62,17 @@ fn alert(message: &Message, now: WallTime, until: WallTime) -> Value {
         Phase::Cleared if *kind == AlarmKind::Failover => after(now, FAILOVER_STAYS),
         Phase::Cleared => *at,
     };
-    json!({
+    let mut alert = json!({
         "labels": labels,
         "annotations": annotations,
         "startsAt": raised_at.to_string(),
         "endsAt": ends.max(*raised_at).to_string(),
-    })
+    });
+    if let Some(url) = &message.url {
+        alert["generatorURL"] = json!(url);
+        alert["annotations"]["url"] = json!(url);
+    }
+    alert
 }
 
 /// An alert that always fires: let whoever it reaches wake somebody when it does not come.

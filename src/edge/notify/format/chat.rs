@@ -6,16 +6,38 @@ use serde_json::{Value, json};
 use super::super::limits;
 use super::message::Bundle;
 
-/// One line for each alarm, as many as are named.
-fn lines(bundle: &Bundle) -> String {
-    let named = bundle.messages.iter().take(limits::CHAT_LINES).map(|message| message.line());
-    let alive = bundle.alive.iter().map(|alive| alive.line());
-    let mut lines: Vec<String> = named.chain(alive).collect();
-    let more = bundle.messages.len().saturating_sub(limits::CHAT_LINES);
+/// A sentence, and the link that follows it.
+struct Line {
+    text: String,
+    link: String,
+}
+
+/// One line for each alarm, as many as are named, in at most `most` characters. Long sentences are cut; links never are.
+fn lines(bundle: &Bundle, escape: fn(&str) -> String, most: usize) -> String {
+    let line = |text: String, url: Option<&String>| Line {
+        text: escape(&text),
+        // All these chats take the address between angle brackets as a link.
+        link: url.map(|url| format!(" <{url}>")).unwrap_or_default(),
+    };
+    // Links leave at least half of the room to the sentences.
+    let longest = bundle.messages.iter().filter_map(|it| it.url.as_ref()).map(String::len).max();
+    let count = limits::CHAT_LINES.min(most / 2 / longest.unwrap_or(1).max(1)).max(1);
+    let named = bundle.messages.iter().take(count).map(|it| line(it.line(), it.url.as_ref()));
+    let mut lines: Vec<Line> =
+        named.chain(bundle.alive.iter().map(|it| line(it.line(), None))).collect();
+    let more = bundle.messages.len().saturating_sub(count);
     if more > 0 {
-        lines.push(format!("… and {more} more: `biplane alarms` lists those that are open"));
+        lines.push(line(
+            format!("… and {more} more: `biplane alarms` lists those that are open"),
+            None,
+        ));
     }
-    lines.join("\n")
+    let fixed = lines.iter().map(|line| line.link.len() + 1).sum::<usize>().saturating_sub(1);
+    let room = most.saturating_sub(fixed);
+    let fits = lines.iter().map(|line| line.text.chars().count()).sum::<usize>() <= room;
+    let each = if fits { room } else { room / lines.len() };
+    let lines = lines.into_iter().map(|line| cut(line.text, each.max(1)) + &line.link);
+    lines.collect::<Vec<_>>().join("\n")
 }
 
 /// The first of a text, with a sign that there is more.
@@ -51,29 +73,29 @@ fn for_discord(text: &str) -> String {
     escaped
 }
 
-fn slack_text(text: &str) -> String {
-    cut(for_slack(text), limits::SLACK_CHARS)
+fn slack_text(bundle: &Bundle) -> String {
+    lines(bundle, for_slack, limits::SLACK_CHARS)
 }
 
-fn discord_text(text: &str) -> String {
-    cut(for_discord(text), limits::DISCORD_CHARS)
+fn discord_text(bundle: &Bundle) -> String {
+    lines(bundle, for_discord, limits::DISCORD_CHARS)
 }
 
 pub(super) fn slack(bundle: &Bundle) -> Value {
-    json!({ "text": slack_text(&lines(bundle)) })
+    json!({ "text": slack_text(bundle) })
 }
 
 pub(super) fn discord(bundle: &Bundle) -> Value {
-    json!({ "content": discord_text(&lines(bundle)), "allowed_mentions": { "parse": [] } })
+    json!({ "content": discord_text(bundle), "allowed_mentions": { "parse": [] } })
 }
 
 /// What stands beside the fields of Biplane's own JSON, where those are not there already.
-pub(super) fn beside(line: &str, discord: bool) -> Vec<(String, Value)> {
+pub(super) fn beside(bundle: &Bundle, discord: bool) -> Vec<(String, Value)> {
     if discord {
-        let content = ("content".to_owned(), json!(discord_text(line)));
+        let content = ("content".to_owned(), json!(discord_text(bundle)));
         return vec![content, ("allowed_mentions".to_owned(), json!({ "parse": [] }))];
     }
-    let text = slack_text(line);
+    let text = slack_text(bundle);
     let whole = json!([{ "fallback": text, "text": text }]);
     vec![("text".to_owned(), json!(text)), ("attachments".to_owned(), whole)]
 }

@@ -25,6 +25,9 @@ pub(super) struct Message {
     pub(super) raised_at: WallTime,
     #[serde(default)]
     pub(super) acknowledged: Option<Done>,
+    /// Its page in the console.
+    #[serde(default)]
+    pub(super) url: Option<String>,
 }
 
 /// That the cluster has a leader.
@@ -77,9 +80,11 @@ impl Alive {
     }
 }
 
-/// The line of a message in Biplane's own JSON.
-pub(super) fn line_of(body: &str) -> Result<String, String> {
-    let line = json::from_str(body).map(|message: Message| message.line());
-    line.or_else(|error| json::from_str(body).map(|alive: Alive| alive.line()).or(Err(error)))
+/// A message or a heartbeat in Biplane's own JSON, as a bundle of one.
+pub(super) fn single(body: &str) -> Result<Bundle, String> {
+    let message = json::from_str(body).map(|it| Bundle { messages: vec![it], alive: None });
+    let alive = |it| Bundle { messages: Vec::new(), alive: Some(it) };
+    message
+        .or_else(|error| json::from_str(body).map(alive).or(Err(error)))
         .map_err(|error| format!("cannot be formatted as text: {error}"))
 }

@@ -71,9 +71,9 @@ fn beside(body: &str, chat: Option<&Format>) -> Result<String, String> {
     let Some(chat) = chat else { return Ok(body.to_owned()) };
     let broken = |error: serde_json::Error| error.to_string();
     let mut own: Value = serde_json::from_str(body).map_err(broken)?;
-    let text = message::line_of(body)?;
+    let bundle = message::single(body)?;
     let Some(table) = own.as_object_mut() else { return Ok(body.to_owned()) };
-    for (key, value) in chat::beside(&text, *chat == Format::Discord) {
+    for (key, value) in chat::beside(&bundle, *chat == Format::Discord) {
         table.entry(key).or_insert(value);
     }
     Ok(own.to_string())

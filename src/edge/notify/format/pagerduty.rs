@@ -26,11 +26,16 @@ pub(super) fn event(bundle: &Bundle, routing_key: &str) -> Result<Value, String>
     if let Some(group) = &message.group {
         payload["group"] = json!(group);
     }
-    Ok(json!({
+    let mut event = json!({
         "routing_key": routing_key,
         "event_action": action,
         "dedup_key": format!("biplane/{cluster}/{alarm}"),
         "client": "Biplane",
         "payload": payload,
-    }))
+    });
+    if let Some(url) = &message.url {
+        event["client_url"] = json!(url);
+        event["links"] = json!([{ "href": url, "text": "Open in the Biplane console" }]);
+    }
+    Ok(event)
 }

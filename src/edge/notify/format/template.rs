@@ -5,7 +5,7 @@ use serde_json::Value;
 use super::message::Bundle;
 
 /// What a template may hold.
-const NAMES: [&str; 14] = [
+const NAMES: [&str; 15] = [
     "alarm",
     "at",
     "cluster",
@@ -20,6 +20,7 @@ const NAMES: [&str; 14] = [
     "subject",
     "text",
     "token",
+    "url",
 ];
 
 /// Why a template is none.
@@ -98,12 +99,13 @@ pub(super) fn fill(text: &str, bundle: &Bundle, token: &str) -> Result<String, S
             "group" => message.group.clone().unwrap_or_default(),
             "id" => message.id.clone().unwrap_or_default(),
             "kind" => message.kind.as_str().to_owned(),
-            "message" => message.line(),
+            "message" => message.url.iter().fold(message.line(), |line, url| line + " " + url),
             "phase" => message.phase.as_str().to_owned(),
             "plane" => message.plane.clone().unwrap_or_default(),
             "raised_at" => message.raised_at.to_string(),
             "severity" => message.severity().to_owned(),
             "subject" => message.subject.clone(),
+            "url" => message.url.clone().unwrap_or_default(),
             _ => message.text.clone(),
         },
         (_, None, Some(alive)) => match name {

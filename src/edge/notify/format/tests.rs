@@ -29,7 +29,7 @@ fn alive() -> Value {
 /// What is posted to a receiver of this name and format.
 fn letter(name: &str, format: Option<Format>, body: &Value) -> Letter {
     let kind = NotifyKind::Webhook { url: "http://192.0.2.1/".to_owned() };
-    let settings = Notify { kind, format, timeout: EVERY, alive: None };
+    let settings = Notify { kind, format, timeout: EVERY, alive: None, console: None };
     let target = NotifyName::new(name).unwrap();
     let wording = settings.wording(&target);
     let told = Told { target, settings, id: None, body: body.to_string() };
@@ -203,4 +203,46 @@ fn a_template_that_cannot_be_filled_is_refused_with_the_reason() {
         assert!(said.contains(why), "{text}: {said}");
     }
     assert_eq!(check_template(r#"{"text": "${text}", "at": "${at}"}"#), Ok(()));
+}
+
+const URL: &str = "https://b.example:7400/#/group/shop";
+
+fn linked(text: &str) -> Value {
+    let mut message = message(Phase::Raised, "held", text);
+    message["url"] = json!(URL);
+    message
+}
+
+#[test]
+fn every_format_has_the_link() {
+    let one = bundle(&[linked("x")]);
+    assert_eq!(posted(Format::Biplane, &linked("x"))["url"], URL);
+    assert_eq!(posted(Format::Alertmanager, &one)[0]["generatorURL"], URL);
+    assert_eq!(posted(Format::Pagerduty, &one)["links"][0]["href"], URL);
+    assert_eq!(posted(Format::Slack, &one)["text"], format!("[shop-prod] Alarm: x <{URL}>"));
+    assert_eq!(
+        posted(Format::Discord, &one)["content"],
+        format!(r"\[shop-prod\] Alarm: x <{URL}>")
+    );
+    let template = Format::Template("${message}|${url}".to_owned());
+    assert_eq!(
+        letter("ntfy", Some(template), &one).body,
+        format!("[shop-prod] Alarm: x {URL}|{URL}")
+    );
+    let beside: Value = serde_json::from_str(&letter("slack", None, &linked("x")).body).unwrap();
+    assert!(beside["attachments"][0]["text"].as_str().unwrap().contains(URL), "{beside:#}");
+}
+
+#[test]
+fn a_chat_gets_whole_links_after_texts_that_are_cut() {
+    let many = bundle(&vec![linked(&"*".repeat(1_000)); limits::CHAT_LINES + 1]);
+    for (format, field, most) in [
+        (Format::Slack, "text", limits::SLACK_CHARS),
+        (Format::Discord, "content", limits::DISCORD_CHARS),
+    ] {
+        let body = posted(format, &many);
+        let text = body[field].as_str().unwrap();
+        assert!(text.chars().count() <= most, "{text}");
+        assert_eq!(text.matches(&format!("… <{URL}>\n")).count(), limits::CHAT_LINES, "{text}");
+    }
 }

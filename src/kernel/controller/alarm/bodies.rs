@@ -4,11 +4,12 @@ use std::sync::Arc;
 
 use biplane_wire::{Encode, json};
 
+use super::link::link;
 use crate::kernel::controller::Context;
 use crate::kernel::domain::{
     AlarmId, EventId, GroupName, MemberName, PlaneName, Reasons, WallTime,
 };
-use crate::kernel::ledger::{Alarm, AlarmKind, Cluster, Done, Notice, Phase};
+use crate::kernel::ledger::{Alarm, AlarmKind, Cluster, Done, Notice, Notify, Phase};
 
 /// What is sent of a notice.
 #[derive(Encode)]
@@ -33,14 +34,25 @@ struct Message<'a> {
     raised_at: WallTime,
     #[serde(skip_serializing_if = "Option::is_none")]
     acknowledged: Option<&'a Done>,
+    /// Its page in the console.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    url: Option<String>,
+}
+
+/// Who writes to whom.
+#[derive(Clone, Copy)]
+pub(crate) struct Sender<'a> {
+    pub(crate) cx: &'a Context,
+    pub(crate) config: &'a Cluster,
+    pub(crate) receiver: &'a Notify,
 }
 
 impl<'a> Message<'a> {
-    fn new(config: &'a Cluster, alarm: &'a Alarm, phase: Phase, at: WallTime) -> Self {
+    fn new(sender: Sender<'a>, alarm: &'a Alarm, phase: Phase, at: WallTime) -> Self {
         let condition = &alarm.condition;
         Self {
             id: None,
-            cluster: &config.name,
+            cluster: &sender.config.name,
             phase,
             at,
             alarm: alarm.id,
@@ -52,11 +64,12 @@ impl<'a> Message<'a> {
             reasons: Reasons::of("text", &condition.text),
             raised_at: alarm.at,
             acknowledged: alarm.acknowledged.as_ref(),
+            url: link(sender.cx, sender.receiver, alarm, phase),
         }
     }
 
-    fn of(config: &'a Cluster, notice: &'a Notice) -> Self {
-        let message = Self::new(config, &notice.alarm, notice.phase, notice.at);
+    fn of(sender: Sender<'a>, notice: &'a Notice) -> Self {
+        let message = Self::new(sender, &notice.alarm, notice.phase, notice.at);
         Self { id: Some(notice.id), ..message }
     }
 }
@@ -84,13 +97,13 @@ fn json(value: &impl Encode) -> String {
 }
 
 /// A notice by itself.
-pub(crate) fn message(config: &Cluster, notice: &Notice) -> String {
-    json(&Message::of(config, notice))
+pub(crate) fn message(sender: Sender<'_>, notice: &Notice) -> String {
+    json(&Message::of(sender, notice))
 }
 
 /// Notices that go together.
-pub(crate) fn bundle(config: &Cluster, notices: &[Arc<Notice>]) -> String {
-    let messages = notices.iter().map(|notice| Message::of(config, notice)).collect();
+pub(crate) fn bundle(sender: Sender<'_>, notices: &[Arc<Notice>]) -> String {
+    let messages = notices.iter().map(|notice| Message::of(sender, notice)).collect();
     json(&Bundle { messages, alive: None })
 }
 
@@ -111,14 +124,15 @@ pub(crate) fn alive(cx: &Context, config: &Cluster) -> String {
 
 /// The same with these open alarms, for a receiver that forgets what it does not hear again; `sign`: whether it wants the sign of
 /// life as well.
-pub(crate) fn still_open(
-    cx: &Context,
-    config: &Cluster,
-    alarms: &[Arc<Alarm>],
-    sign: bool,
-) -> String {
+pub(crate) fn still_open(sender: Sender<'_>, alarms: &[Arc<Alarm>], sign: bool) -> String {
+    let Sender { cx, config, .. } = sender;
     let at = cx.wall_now();
-    let still = |alarm| Message::new(config, alarm, Phase::Raised, at);
-    let messages = alarms.iter().map(|alarm| still(alarm.as_ref())).collect();
+    let covered = &cx.ledger.alarms_kept().covered;
+    let still = |alarm| Message::new(sender, alarm, Phase::Raised, at);
+    let messages = alarms
+        .iter()
+        .filter(|it| !covered.contains_key(&it.id))
+        .map(|alarm| still(alarm.as_ref()))
+        .collect();
     json(&Bundle { messages, alive: sign.then(|| sign_of(cx, config)) })
 }

@@ -2,7 +2,9 @@
 
 pub(super) mod bodies;
 pub(super) mod conditions;
+mod link;
 pub(super) mod raise;
 pub(super) mod receiver;
 pub(super) mod send;
+pub(super) mod site;
 pub(super) mod watch;

@@ -200,6 +200,7 @@ impl Alarming {
 const fn patience(kind: AlarmKind) -> Duration {
     match kind {
         AlarmKind::Ask
+        | AlarmKind::SiteLost
         | AlarmKind::Stuck
         | AlarmKind::Logins
         | AlarmKind::Notify

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use biplane_wire::{Decode, Encode};
 
-use super::bodies::{alive, bundle, message, still_open};
+use super::bodies::{Sender, alive, bundle, message, still_open};
 use crate::kernel::controller::retry::backoff;
 use crate::kernel::controller::{Context, Sink, limits};
 use crate::kernel::controller::{Effect, EffectId, Level, Receipt, ReceiptOutcome};
@@ -123,7 +123,7 @@ impl Receiver {
         let (ready, sign_due) = (self.not_before <= now, self.alive_due <= now);
         let waits = self.next_notice(&cx.ledger, name).is_some();
         let letter = if waits && ready {
-            self.letter(&cx.ledger, config, name, &format)
+            self.letter(Sender { cx, config, receiver: settings }, name, &format)
         } else if let Some(every) = signs.filter(|_| sign_due) {
             self.sign_of_life(cx, config, settings, &format, every)
         } else {
@@ -142,13 +142,8 @@ impl Receiver {
     }
 
     /// The next notice. Where one message can tell of many, a crowd of them goes together.
-    fn letter(
-        &self,
-        ledger: &Ledger,
-        config: &Cluster,
-        name: &NotifyName,
-        format: &Format,
-    ) -> Letter {
+    fn letter(&self, sender: Sender<'_>, name: &NotifyName, format: &Format) -> Letter {
+        let ledger = &sender.cx.ledger;
         let waiting = ledger.alarms_kept().notices.range(self.first_waiting(ledger, name)..);
         let aside = self.steps_aside() && waiting.len() > 1;
         let together = format.takes_many() && !self.one_by_one;
@@ -157,8 +152,8 @@ impl Receiver {
             waiting.skip(usize::from(aside)).take(most).cloned().collect();
         let id = notices.last().map(|notice| notice.id);
         let body = match (format, &notices[..]) {
-            (Format::Biplane, [notice, ..]) => message(config, notice),
-            _ => bundle(config, &notices),
+            (Format::Biplane, [notice, ..]) => message(sender, notice),
+            _ => bundle(sender, &notices),
         };
         (id, body, notices.len() > 1)
     }
@@ -174,12 +169,13 @@ impl Receiver {
     ) -> Letter {
         let open = Arc::clone(cx.ledger.alarms_kept());
         self.alive_due = cx.now + every;
+        let sender = Sender { cx, config, receiver: settings };
         let body = match format {
             Format::Alertmanager => {
                 let alarms = self.repeats(&open.open);
-                still_open(cx, config, &alarms, settings.alive.is_some())
+                still_open(sender, &alarms, settings.alive.is_some())
             }
-            Format::Template(_) => still_open(cx, config, &[], true),
+            Format::Template(_) => still_open(sender, &[], true),
             _ => alive(cx, config),
         };
         (None, body, false)

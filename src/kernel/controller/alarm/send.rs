@@ -78,8 +78,13 @@ mod tests {
 
     fn with_notice() -> (Fixture, Notifying) {
         let mut cluster = shared();
-        let pager =
-            Notify { kind: NotifyKind::Program {}, format: None, timeout: MS * 1_000, alive: None };
+        let pager = Notify {
+            kind: NotifyKind::Program {},
+            format: None,
+            timeout: MS * 1_000,
+            alive: None,
+            console: None,
+        };
         cluster.notify.insert(NotifyName::new("pager").unwrap(), pager);
         let mut f = Fixture::new(cluster);
         let (kind, subject, text) = (AlarmKind::Held, "shop".to_owned(), "held".to_owned());

@@ -3,6 +3,7 @@
 use super::conditions::Conditions;
 use super::raise::Alarming;
 use super::send::Notifying;
+use super::site::with_site;
 use crate::kernel::controller::compare::advice;
 use crate::kernel::controller::drill::report::{left_away, overdue_drills};
 use crate::kernel::controller::gateway::newer::conditions_of_newer;
@@ -24,7 +25,7 @@ use crate::kernel::controller::switchover::followers::behind_in_words;
 use crate::kernel::controller::switchover::hooks::RunningHooks;
 use crate::kernel::controller::view::show::denied;
 use crate::kernel::controller::{Context, limits};
-use crate::kernel::domain::{GroupName, PlaneName, Reason, SortedSet, reasons};
+use crate::kernel::domain::{Field as _, GroupName, PlaneName, Reason, SortedSet, reasons};
 use crate::kernel::ledger::{
     self, AlarmKind, AskState, DRILLS_SINCE, Evidence, KINDS_SINCE, Ledger,
 };
@@ -136,7 +137,11 @@ impl Survey<'_> {
         }
         if let Some((ask, done)) = ledger::denied_ask(&self.cx.ledger, group) {
             let text = reasons::group_held(&group, &denied(ask, done));
-            return all.add_of_group(AlarmKind::Held, group, text);
+            return all.add_of_group(
+                AlarmKind::Held,
+                group,
+                with_cause(&self.cx.ledger, group, text),
+            );
         }
         let Some(holds) = self.held_by(group) else { return };
         let budget = holds.iter().any(|hold| matches!(hold, Hold::Budget { .. }));
@@ -150,7 +155,7 @@ impl Survey<'_> {
         } else {
             reasons::group_held(&group, &why)
         };
-        all.add_of_group(AlarmKind::Held, group, text);
+        all.add_of_group(AlarmKind::Held, group, with_cause(&self.cx.ledger, group, text));
         if budget {
             let text = reasons::budget_exhausted(&group);
             all.add_of_group(AlarmKind::Budget, group, text);
@@ -182,7 +187,7 @@ impl Survey<'_> {
         let Some(config) = self.cx.ledger.config() else { return };
         let cards = self.soft.cards.shown(self.cx);
         let wall = self.cx.wall_now();
-        for (id, known, _) in config.all_observers() {
+        for (id, known, site) in config.all_observers() {
             let (id, name) = (&id, known.as_str());
             let voter = config.members.contains_key(id);
 
@@ -198,7 +203,7 @@ impl Survey<'_> {
                 } else {
                     reasons::observer_unreachable(&name)
                 };
-                all.add(AlarmKind::MemberLost, name, text);
+                all.add(AlarmKind::MemberLost, name, with_site(&self.cx.ledger, site, text));
             } else if let Some(text) = self.reach.out_of_touch(self.cx, &self.soft.peers, *id) {
                 all.add(AlarmKind::MemberApart, name, text);
             } else if state.is_some_and(|state| state.isolated) {
@@ -278,6 +283,14 @@ impl Survey<'_> {
             all.add(AlarmKind::Notify, name.as_str(), text);
         }
     }
+}
+
+/// Adds what the group's checks see, on its active plane first.
+fn with_cause(ledger: &Ledger, group: &GroupName, text: Reason) -> Reason {
+    let route = ledger.routes().get(group);
+    let active = route.and_then(|route| ledger.config()?.plane_index(&route.plane)).unwrap_or(0);
+    let on = |plane| ledger::failed_checks(ledger, group, plane, Evidence::Reports);
+    text.with_detail([on(active), on(1 - active)].concat().reason())
 }
 
 /// What is left when a switchover has ended elsewhere than where it stopped: an exclusive group whose users are sent to a plane

@@ -10,6 +10,7 @@ use biplane_wire::{Decode, Encode};
 
 use super::alarm::raise::Alarming;
 use super::alarm::send::Notifying;
+use super::alarm::site::{Sites, clear_sites_last};
 use super::alarm::watch::Survey;
 use super::drill::abort::Watching;
 use super::drill::schedule::Schedules;
@@ -65,6 +66,8 @@ pub(crate) struct Leader {
     lags: Lags,
     devices: Devices,
     alarming: Alarming,
+    #[serde(default)]
+    sites: Sites,
     notifying: Notifying,
     schedules: Schedules,
     watching: Watching,
@@ -163,7 +166,7 @@ impl Leader {
         soft.shifting.watch(cx, out, self.office.ledger_now(cx));
         self.approvals.watch(cx, out, &mut self.questions);
         self.reach.watch(cx, &soft.peers);
-        let conditions = Survey {
+        let mut conditions = Survey {
             cx,
             soft,
             questions: &self.questions,
@@ -179,8 +182,11 @@ impl Leader {
             notifying: &self.notifying,
         }
         .conditions();
+        self.sites.look(cx, soft, &mut conditions);
         let (raised, left_out) = self.alarming.newly_raised(cx, &conditions);
-        let cleared = self.alarming.newly_cleared(cx, &conditions, &left_out);
+        let raised = self.sites.arrange(&cx.ledger, &conditions, raised);
+        let mut cleared = self.alarming.newly_cleared(cx, &conditions, &left_out);
+        clear_sites_last(&cx.ledger, &conditions, &mut cleared);
         let ahead = raised.iter().filter(|condition| condition.kind == AlarmKind::Ahead);
         let ahead = ahead.map(|condition| condition.subject.clone()).collect();
         outrank_newer(&cx.ledger, out, &soft.gateways, &ahead);

@@ -127,6 +127,10 @@ impl Office {
         let Some(at) = self.ledger_now(cx) else { return };
         while !out.commands().is_empty() {
             let mut commands = out.take_batch();
+            ledger::keep_new_faults(&cx.ledger, &mut commands);
+            if commands.is_empty() {
+                continue;
+            }
             commands.iter_mut().for_each(|it| it.convert_reasons(cx.ledger.form()));
             let envelope =
                 Envelope { format: FORMAT, at, wall: cx.wall_now(), by: cx.me, commands };

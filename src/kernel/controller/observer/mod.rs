@@ -1,6 +1,7 @@
 //! What one observer sees, says and is asked.
 
 pub(super) mod collect;
+mod faults;
 pub(super) mod liveness;
 pub(super) mod machine;
 pub(super) mod own_reports;

@@ -198,7 +198,8 @@ impl OwnReports {
                 commands.push(ballot);
             }
         }
-        commands
+        // First, so that the ledger has the cause when the report or ballot changes a verdict.
+        super::faults::explain(eye, &commands).into_iter().chain(commands).collect()
     }
 
     fn next_report(

@@ -95,7 +95,9 @@ impl Briefs {
         for bytes in commands {
             match read_json::<Command>(bytes) {
                 Ok(
-                    command @ (Command::Report { observer, .. } | Command::Ballot { observer, .. }),
+                    command @ (Command::Report { observer, .. }
+                    | Command::Ballot { observer, .. }
+                    | Command::Faults { observer, .. }),
                 ) if observer == from => out.offer(command),
                 Ok(_) => {
                     self.turn_away(out, from, "it sent a command that it is not allowed to send")

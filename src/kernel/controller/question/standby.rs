@@ -3,7 +3,8 @@
 use biplane_wire::{Decode, Encode};
 
 use crate::kernel::domain::{GroupName, PlaneName, Reason, SortedSet, reasons};
-use crate::kernel::ledger::{Evidence, Ledger};
+use crate::kernel::ledger::{Evidence, Ledger, failed_checks};
+use crate::kernel::switchover::FailedCheck;
 
 #[derive(Clone, Debug, Default, Encode, Decode)]
 pub(crate) struct Standby(SortedSet<GroupName>);
@@ -35,8 +36,11 @@ pub(crate) fn standby_in_words(ledger: &Ledger, group: &GroupName) -> Option<Rea
     let standby = ledger.sum(group, 1 - active, Evidence::Reports);
     let well = ledger.sum(group, active, Evidence::Reports).good();
     let wanted = !ledger.drained().contains_key(other);
-    (standby.down > 0 && well && wanted)
-        .then(|| reasons::standby_down(&group, &other, &standby.reason()))
+    (standby.down > 0 && well && wanted).then(|| {
+        let checks = failed_checks(ledger, group, 1 - active, Evidence::Reports);
+        reasons::standby_down(&group, &other, &standby.reason())
+            .with_detail(FailedCheck::brief(&checks))
+    })
 }
 
 pub(crate) fn is_up_by_reports(ledger: &Ledger, group: &GroupName, plane: &PlaneName) -> bool {

@@ -10,7 +10,7 @@ pub(super) fn telling(mode: Mode) -> Trio {
     let kind = NotifyKind::Webhook { url: "http://192.0.2.1/".to_owned() };
     let (timeout, alive) = (Duration::from_secs(1), Some(Duration::from_secs(30)));
     let pager = NotifyName::new("pager").expect("a good name");
-    cluster.notify.insert(pager, Notify { kind, format: None, timeout, alive });
+    cluster.notify.insert(pager, Notify { kind, format: None, timeout, alive, console: None });
     let mut trio = Trio::of(cluster);
     trio.run_until("both planes up", |t| {
         t.configured() && t.view(1).status(t.now).groups.iter().all(|g| g.decision == "stay")

@@ -4,6 +4,7 @@
 mod agreement;
 mod alarms;
 mod bounds;
+mod causes;
 mod cluster;
 mod comparing;
 mod configure;
@@ -23,6 +24,7 @@ mod scheduling;
 mod settings;
 mod shifting;
 mod shown;
+mod sites;
 mod telling;
 mod upgrades;
 mod verify;

@@ -39,7 +39,12 @@ fn an_approval_request_comes_with_its_evidence() {
     assert_eq!(east.worst, ServiceName::new("web").ok());
     assert!(west.since.is_some() && east.since > west.since, "{east:?} {west:?}");
     assert_eq!((shown.counts.asks, shown.counts.unhealthy), (1, 1));
-    assert!(shown.events.iter().any(|event| event.text == "web is down on east"));
+    assert!(
+        shown
+            .events
+            .iter()
+            .any(|event| event.text == "web is down on east; check tcp: connection refused")
+    );
 }
 
 #[test]

@@ -13,7 +13,7 @@ fn telling(format: Option<Format>, alive: u64, answer: fn(&str) -> Answer) -> Tr
     let (timeout, alive) = (Duration::from_secs(1), Some(Duration::from_secs(alive)));
     let alive = alive.filter(|alive| !alive.is_zero());
     let pager = NotifyName::new("pager").expect("a good name");
-    cluster.notify.insert(pager, Notify { kind, format, timeout, alive });
+    cluster.notify.insert(pager, Notify { kind, format, timeout, alive, console: None });
     let mut trio = Trio::of(cluster);
     trio.pager.receiver = answer;
     trio.run_until("both planes up", |t| {

@@ -6,7 +6,7 @@ use std::fmt;
 use std::time::Duration;
 
 use super::catalogue::{self, Entry};
-use super::value::{Reason, Value};
+use super::value::{DETAIL, Reason, Value};
 use crate::kernel::domain::{WallTime, lag_in_words, span_words, spoken_span};
 
 /// Chooses one of an entry's two templates.
@@ -52,7 +52,12 @@ fn write(out: &mut String, reason: &Reason, style: &str, template: Template) {
         }
         Value::Kind(node) => {
             if let Some(entry) = catalogue::find(&node.kind) {
-                return fill(out, template(entry), reason, template);
+                fill(out, template(entry), reason, template);
+                if let Some(detail) = reason.field(DETAIL) {
+                    out.push_str("; ");
+                    write(out, detail, "clauses", template);
+                }
+                return;
             }
             // A newer version wrote this kind.
             out.push_str(&node.kind.replace('_', " "));
@@ -105,6 +110,10 @@ pub(super) fn styled(number: u64, style: &str) -> Option<String> {
         ("ppm", _) => format!("{}.{} %", number / 10_000, number / 1_000 % 10),
         ("is", 1) => "is".to_owned(),
         ("is", _) => "are".to_owned(),
+        ("has", 1) => "has".to_owned(),
+        ("has", _) => "have".to_owned(),
+        ("waits", 1) => "waits".to_owned(),
+        ("waits", _) => "wait".to_owned(),
         _ => return None,
     })
 }

@@ -6,6 +6,9 @@ use smol_str::SmolStr;
 
 use crate::kernel::domain::sorted::Order as _;
 
+/// The optional field that every kind can have. No entry of the catalogue may declare it.
+pub(super) const DETAIL: &str = "detail";
+
 /// Why something happened: plain text, or a kind with fields. A clone shares its memory.
 ///
 /// Plain text comes from a person, from another program, or from a ruleset below 9. `Display` renders the wording for people.
@@ -50,6 +53,16 @@ impl Reason {
         fields.retain(|(_, value)| !value.is_empty());
         fields.order_by(|one, other| one.0.cmp(&other.0));
         Self(Value::Kind(Arc::new(Node { kind, fields: fields.into() })))
+    }
+
+    /// Adds the field `detail`, which is shown after the sentence. The kind and the other fields stay as programs know them.
+    /// Plain text is returned unchanged. Stored since ruleset 12.
+    #[must_use]
+    pub fn with_detail(self, detail: Self) -> Self {
+        let Value::Kind(node) = &self.0 else { return self };
+        let others = node.fields.iter().filter(|(name, _)| name != DETAIL).cloned();
+        let fields = others.chain([(SmolStr::new_static(DETAIL), detail)]).collect();
+        Self::of_kind(node.kind.clone(), fields)
     }
 
     /// Whether no reason was given.

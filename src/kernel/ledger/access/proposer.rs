@@ -63,6 +63,7 @@ fn author(command: &Command) -> Option<(RequestKey, &str)> {
         | Command::Raise { .. }
         | Command::LoginsFailed { .. }
         | Command::Report { .. }
+        | Command::Faults { .. }
         | Command::ObserverLost { .. }
         | Command::Question { .. }
         | Command::Ballot { .. }

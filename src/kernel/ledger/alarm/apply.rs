@@ -4,6 +4,7 @@
 use std::sync::Arc;
 
 use super::kind::AlarmKind;
+use super::site::covering;
 use super::state::{Alarm, Condition, Notice, Phase};
 use crate::kernel::domain::{AlarmId, EventId, NotifyName, reasons};
 use crate::kernel::ledger::author::{Done, shortened};
@@ -23,6 +24,7 @@ pub(crate) fn update_alarms(
     for id in cleared {
         clear_alarm(ledger, entry, id);
     }
+    uncover_alarms(ledger, entry);
     #[cfg(any(feature = "mutants", debug_assertions))]
     let raised = crate::kernel::ledger::planted_faults::in_own_order(ledger, raised);
     for condition in raised {
@@ -40,12 +42,26 @@ pub(crate) fn update_alarms(
     }
 }
 
+/// Sends the alarms that have outlasted the alarm `site-lost` that spoke for them.
+fn uncover_alarms(ledger: &mut Ledger, entry: &mut Entry) {
+    let kept = ledger.alarms_kept();
+    let left = kept.covered.iter().filter(|(_, site)| !kept.open.contains_key(*site));
+    let left: Vec<Arc<Alarm>> = left.filter_map(|(id, _)| kept.open.get(id)).cloned().collect();
+    for alarm in left {
+        Arc::make_mut(&mut ledger.alarms.alarms).covered.remove(&alarm.id);
+        tell_alarm(ledger, entry, Phase::Raised, &alarm, None);
+    }
+}
+
 pub(super) fn raise_alarm(ledger: &mut Ledger, entry: &mut Entry, condition: Condition) {
     let id = AlarmId { index: entry.index, nth: entry.raised };
     entry.raised += 1;
     let condition = Condition { text: ledger.bounded(condition.text), ..condition };
     let alarm = Arc::new(Alarm { id, condition, at: ledger.wall, acknowledged: None });
     Arc::make_mut(&mut ledger.alarms.alarms).open.insert(id, Arc::clone(&alarm));
+    if let Some(site) = covering(ledger, &alarm) {
+        Arc::make_mut(&mut ledger.alarms.alarms).covered.insert(id, site);
+    }
     tell_alarm(ledger, entry, Phase::Raised, &alarm, None);
 }
 
@@ -104,7 +120,8 @@ fn tell_alarm(
     };
     entry.applied.push(Applied::Alarm(id, phase));
     let Some(event) = ledger.emit(entry, EventKind::Alarm, group.clone(), said) else { return };
-    if ledger.config().is_none_or(|config| config.notify.is_empty()) {
+    let covered = ledger.alarms_kept().covered.contains_key(&id);
+    if covered || ledger.config().is_none_or(|config| config.notify.is_empty()) {
         return;
     }
     let notice = Notice { id: event, phase, at: ledger.wall, alarm: Arc::clone(alarm) };
@@ -136,5 +153,6 @@ pub(crate) fn clear_alarm(ledger: &mut Ledger, entry: &mut Entry, id: AlarmId) {
     let alarm = Arc::make_mut(&mut ledger.alarms.alarms).open.remove(&id);
     if let Some(alarm) = alarm {
         tell_alarm(ledger, entry, Phase::Cleared, &alarm, None);
+        Arc::make_mut(&mut ledger.alarms.alarms).covered.remove(&id);
     }
 }

@@ -14,7 +14,7 @@ use crate::kernel::domain::{
 use crate::kernel::ledger::outage::times::seen_within_ms;
 use crate::kernel::ledger::state::{Entry, Ledger};
 use crate::kernel::ledger::{Applied, FAILBACK, WATCHED_SINCE, limits};
-use crate::kernel::switchover::{Kind, State, Switchover};
+use crate::kernel::switchover::{FailedCheck, Kind, State, Switchover};
 
 /// Whether nobody asked for it.
 fn unasked(switchover: &Switchover) -> bool {
@@ -87,6 +87,9 @@ fn begin_failovers(ledger: &mut Ledger, entry: &mut Entry, way: &Way, begun: &[A
     let groups: Vec<&GroupName> = begun.iter().map(|switchover| &switchover.group).collect();
     let (from, to) = way;
     let text = reasons::failovers_started(&groups.len(), &from, &to, &few(&groups));
+    let checks = begun.iter().filter_map(|switchover| switchover.impact.failed_checks.first());
+    let text =
+        text.with_detail(checks.take(limits::FAILED_CHECKS_KEPT).collect::<Vec<_>>().reason());
     let (subject, plane) = (subject(way), Some(from.clone()));
     let kind = AlarmKind::Failover;
     raise_alarm(ledger, entry, Condition { kind, subject, group: None, plane, text });
@@ -118,7 +121,8 @@ fn seen_down(ledger: &Ledger, switchover: &Switchover) -> Option<Reason> {
     let services: Vec<&ServiceName> = down.keys().copied().collect();
     let (count, observers) = (services.len(), config.all_observers().count());
     let (services, from) = (few(&services), &switchover.from);
-    Some(reasons::services_down(&services, &count, &from, &least, &observers))
+    let checks = FailedCheck::brief(&switchover.impact.failed_checks);
+    Some(reasons::services_down(&services, &count, &from, &least, &observers).with_detail(checks))
 }
 
 fn end_failovers(ledger: &mut Ledger, entry: &mut Entry) {

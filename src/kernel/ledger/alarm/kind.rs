@@ -66,6 +66,8 @@ named! {
         Upgrade = "upgrade",
         /// One plane responds more slowly or fails more often than usual, compared with the other.
         Comparison = "comparison",
+        /// The controllers and observers of a site are silent, and its plane is down.
+        SiteLost = "site-lost",
         /// More of a kind stands against the cluster than alarms of it are kept.
         More = "more",
     }
@@ -94,7 +96,7 @@ impl AlarmKind {
 
     /// Whether its text is kept true while it stands: how many there are, or who is concerned, may change.
     pub const fn is_reworded(self) -> bool {
-        matches!(self, Self::More | Self::Check | Self::DnsBehind | Self::Backup)
+        matches!(self, Self::More | Self::Check | Self::DnsBehind | Self::Backup | Self::SiteLost)
     }
 
     /// The lowest ruleset whose members can read it in the log.
@@ -103,6 +105,7 @@ impl AlarmKind {
             Self::Failover | Self::Check | Self::DnsBehind | Self::Ahead => WATCHED_SINCE,
             Self::Backup | Self::Restore | Self::OldController | Self::Upgrade => RESTORE_SINCE,
             Self::Comparison => INSIGHT_SINCE,
+            Self::SiteLost => crate::kernel::ledger::EVIDENCE_SINCE,
             Self::Ask
             | Self::Held
             | Self::Budget

@@ -5,4 +5,5 @@ pub(super) mod failover;
 pub(super) mod format;
 pub(super) mod kind;
 pub(super) mod receiver;
+pub(super) mod site;
 pub(super) mod state;

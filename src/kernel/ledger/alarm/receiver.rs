@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use super::format::Format;
 use crate::kernel::domain::NotifyName;
-use crate::kernel::ledger::settings::cluster::{Notify, NotifyKind};
+use crate::kernel::ledger::settings::cluster::{Member, Notify, NotifyKind};
 
 /// A receiver that forgets what it does not hear again hears of open alarms so often, if its table says nothing else.
 const REPEATED: Duration = Duration::from_secs(60);
@@ -32,6 +32,16 @@ impl Notify {
             return plain(format);
         }
         Wording { format: Format::Biplane, chat: of_words(name.as_str(), path) }
+    }
+
+    /// Stands for the name of a controller in [`Self::console`].
+    pub const CONTROLLER: &str = "${controller}";
+
+    /// The address of a controller's console for this receiver, without a trailing slash. A witness has no console.
+    pub fn console_at(&self, member: &Member) -> Option<String> {
+        let api = member.api_address.as_ref()?;
+        let Some(url) = &self.console else { return Some(format!("https://{api}")) };
+        Some(url.trim_end_matches('/').replace(Self::CONTROLLER, member.name.as_str()))
     }
 
     /// Between two signs of life for this receiver, if it hears any.
@@ -106,7 +116,8 @@ mod tests {
 
     fn wording(name: &str, url: &str, format: Option<Format>) -> Wording {
         let kind = NotifyKind::Webhook { url: url.to_owned() };
-        let notify = Notify { kind, format, timeout: Duration::from_secs(1), alive: None };
+        let notify =
+            Notify { kind, format, timeout: Duration::from_secs(1), alive: None, console: None };
         notify.wording(&NotifyName::new(name).expect("a good name"))
     }
 

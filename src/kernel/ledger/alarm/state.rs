@@ -82,6 +82,9 @@ pub struct Alarms {
     pub notices: VecDeque<Arc<Notice>>,
     /// The last notice that each has.
     pub told: SortedMap<NotifyName, EventId>,
+    /// Open alarms that receivers are not sent, each with the alarm `site-lost` that speaks for it. Since ruleset 12.
+    #[serde(default, skip_serializing_if = "SortedMap::is_empty")]
+    pub covered: SortedMap<AlarmId, AlarmId>,
 }
 
 impl Alarms {

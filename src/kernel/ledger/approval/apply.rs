@@ -9,8 +9,9 @@ use crate::kernel::ledger::author::Done;
 use crate::kernel::ledger::since::DENIALS_SINCE;
 use crate::kernel::ledger::state::{Entry, Ledger};
 use crate::kernel::ledger::switchover::checks::{check_base, check_question};
-use crate::kernel::ledger::{Applied, EventKind, Evidence, KINDS_SINCE, Move};
+use crate::kernel::ledger::{Applied, EventKind, Evidence, KINDS_SINCE, Move, failed_checks};
 use crate::kernel::policy::Decision;
+use crate::kernel::switchover::FailedCheck;
 
 /// What a person said no to, of a group that nobody is asked about for that.
 pub fn denied_ask<'a>(
@@ -60,7 +61,11 @@ fn open_ask(ledger: &mut Ledger, entry: &mut Entry, question: QuestionId, moved:
     }
     let from = ledger.routes().get(&moved.group).map(|route| route.plane.clone());
     let (health, expires) = (facts.source.reason(), facts.policy.ask_expires);
+    let plane = from.as_ref().and_then(|from| ledger.settings.plane_index(from));
+    let checks =
+        plane.map(|at| failed_checks(ledger, &moved.group, at, Evidence::Ballots(question)));
     let cause = from.map_or_else(|| health.clone(), |from| reasons::plane_health(&health, &from));
+    let cause = cause.with_detail(FailedCheck::brief(&checks.unwrap_or_default()));
     let id = AskId { index: entry.index, nth: entry.asked };
     entry.asked += 1;
     let Move { group, to, base } = moved;

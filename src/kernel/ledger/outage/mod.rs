@@ -1,7 +1,9 @@
-//! Outages: since when a plane is out, and how many there were in each month, and how long they lasted.
+//! Outages: since when a plane is out, what its checks saw, the record of each outage, and the totals of each month.
 
 pub(super) mod downtime;
+pub(super) mod faults;
 pub(super) mod month;
 pub(super) mod months;
+pub(super) mod records;
 pub(super) mod times;
 pub(super) mod track;

@@ -4,6 +4,8 @@ use std::sync::Arc;
 
 use biplane_wire::{Decode, Encode};
 
+use super::faults::Faults;
+use super::records::Outages;
 use crate::kernel::domain::{PlaneName, SortedMap, Stamp};
 use crate::kernel::ledger::store::store;
 use crate::kernel::schema::JsonSchema;
@@ -47,6 +49,11 @@ impl Downtime {
     pub const fn is_empty(&self) -> bool {
         self.with_failover.is_none() && self.without_failover.is_none()
     }
+
+    /// The plane that failed while the group was on it, and is not healthy yet.
+    pub fn failed_plane(&self) -> Option<&PlaneName> {
+        self.without_failover.as_ref().map(|failed| &failed.plane)
+    }
 }
 
 /// A plane that failed for a group and is not healthy yet.
@@ -62,9 +69,11 @@ pub(super) struct FailedPlane {
 pub type Months = SortedMap<String, Month>;
 
 store! {
-    /// Outages by month.
+    /// Outages by month and one by one, and what failed checks see now.
     OutageStore {
         pub(super) months: Arc<Months>,
+        pub(super) records: Arc<Outages>,
+        pub(super) faults: Arc<Faults>,
     }
 }
 

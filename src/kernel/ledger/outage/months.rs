@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use super::downtime::{begin_downtime, end_downtime};
 use super::month::OutageKey;
+use super::records::{close_record, open_record};
 use super::times::{after_fault, month_of, seen_within_ms};
 use crate::kernel::domain::{GroupName, Stamp};
 use crate::kernel::ledger::{Ledger, MONTHS_SINCE, limits};
@@ -40,6 +41,7 @@ pub(crate) fn begin_outage(
         months.pop_first();
     }
     begin_downtime(ledger, group, detected);
+    open_record(ledger, group, detected, located);
 }
 
 /// The users of a group are served, as far as anybody can say.
@@ -49,6 +51,7 @@ pub(crate) fn end_outage(ledger: &mut Ledger, group: &GroupName) {
         *state.outage = None;
     }
     end_downtime(ledger, group);
+    close_record(ledger, group);
     let now = ledger.stamp();
     let took = after_fault(ledger, group, detected, now);
     let in_time = u128::from(took) <= ledger.settings.goals().recover.as_millis();

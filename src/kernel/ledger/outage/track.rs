@@ -3,6 +3,7 @@
 use super::downtime::look_at_failed_plane;
 use super::month::OutageKey;
 use super::months::{begin_outage, end_outage, first_seen};
+use super::records::{add_failed_checks, close_removed};
 use crate::kernel::domain::{GroupName, HealthState, ServiceName, SortedSet, Stamp};
 use crate::kernel::ledger::state::{Entry, Ledger};
 use crate::kernel::ledger::switchover::delay::begin_delays;
@@ -32,11 +33,13 @@ pub(crate) fn look_at_planes(ledger: &mut Ledger, entry: &Entry) {
         }
     }
     if all {
+        close_removed(ledger);
         groups = ledger.groups().keys().cloned().collect();
     }
     let mut timers = false;
     for group in groups {
         look_at_source(ledger, &group, entry.routed.contains(&group));
+        add_failed_checks(ledger, &group);
         let moving = is_moving(ledger, &group);
         look_at_failed_plane(ledger, &group, moving);
         timers |= *ledger.settings.sends_home() && look_home(ledger, &group);

@@ -9,7 +9,8 @@ use crate::kernel::domain::{
 };
 use crate::kernel::health::Verdict;
 use crate::kernel::ledger::state::{Entry, Ledger};
-use crate::kernel::ledger::{Applied, EventKind, HEALTH_SINCE, limits};
+use crate::kernel::ledger::{Applied, EventKind, Evidence, HEALTH_SINCE, failed_checks_of, limits};
+use crate::kernel::switchover::FailedCheck;
 
 /// Of a service without a record.
 const UNSEEN: Standing = Standing { is: Verdict::NoData, since: None, changes: 0 };
@@ -82,16 +83,19 @@ fn record(ledger: &mut Ledger, service: &ServiceName, raised: bool, changes: &mu
 
 fn tell_one(ledger: &mut Ledger, entry: &mut Entry, planes: [&PlaneName; 2], change: &Change) {
     let Change { service, plane, now } = change;
+    let checks = failed_checks_of(ledger, service, *plane, Evidence::Reports);
     let plane = planes[*plane];
     let text = match now.is {
         _ if now.changes > limits::VERDICT_CHANGES_TOLD => {
             reasons::verdict_flapping(service, plane, &limits::VERDICT_STABLE)
         }
         Verdict::NoData => reasons::verdict_unknown(service, plane),
-        Verdict::Partial => reasons::verdict_split(service, plane),
-        Verdict::Up | Verdict::Degraded | Verdict::Down => {
-            reasons::verdict_changed(service, &now.is, plane)
+        Verdict::Up => reasons::verdict_changed(service, &now.is, plane),
+        Verdict::Partial => {
+            reasons::verdict_split(service, plane).with_detail(FailedCheck::brief(&checks))
         }
+        Verdict::Degraded | Verdict::Down => reasons::verdict_changed(service, &now.is, plane)
+            .with_detail(FailedCheck::brief(&checks)),
     };
     let group = ledger.group_of(service).cloned();
     ledger.emit(entry, EventKind::Health, group, text);
@@ -112,6 +116,11 @@ fn tell_many(ledger: &mut Ledger, entry: &mut Entry, planes: [&PlaneName; 2], ch
         let more = Some(all.len() - named.len()).filter(|more| *more > 0);
         let services = reasons::first_names(&named, &more);
         let text = reasons::verdicts_changed(&all.len(), &verdict, planes[plane], &services);
+        let failed = all.iter().filter(|_| verdict != Verdict::Up).take(limits::FAILED_CHECKS_KEPT);
+        let checks = failed.filter_map(|it| {
+            failed_checks_of(ledger, &it.service, plane, Evidence::Reports).into_iter().next()
+        });
+        let text = text.with_detail(FailedCheck::brief(&checks.collect::<Vec<_>>()));
         let group = ledger.group_of(&all[0].service);
         let group = group.filter(|_| all.iter().all(|it| ledger.group_of(&it.service) == group));
         ledger.emit(entry, EventKind::Health, group.cloned(), text);

@@ -185,6 +185,9 @@ pub struct Notify {
     /// Between two signs that the cluster lives and has a leader; none when absent. Who hears none any more knows.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub alive: Option<Duration>,
+    /// The address of the console in links, where it is not a controller's API address. Since ruleset 12.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub console: Option<String>,
 }
 
 /// A fencing device: it cuts off hosts, so that whoever ran there acts no more. Its program is each member's own.
@@ -385,6 +388,8 @@ impl Cluster {
         let newest = if self.needs_watching() { WATCHED_SINCE } else { newest };
         let calls = self.services.values().any(|service| !service.calls.is_empty());
         let newest = if calls || !self.comparison.is_default() { INSIGHT_SINCE } else { newest };
+        let links = self.notify.values().any(|notify| notify.console.is_some());
+        let newest = if links { crate::kernel::ledger::EVIDENCE_SINCE } else { newest };
         probes.max(alarms).max(witness).max(leases).max(drills).max(newest)
     }
 

@@ -417,7 +417,7 @@ fn route(route: &GatewayRoute) -> Value {
 }
 
 fn notify(notify: &Notify) -> Value {
-    let Notify { kind, format, timeout, alive } = notify;
+    let Notify { kind, format, timeout, alive, console } = notify;
     let mut words = match kind {
         NotifyKind::Webhook { url } => json!({ "webhook": url }),
         NotifyKind::Program {} => json!({ "program": true }),
@@ -429,6 +429,7 @@ fn notify(notify: &Notify) -> Value {
     }
     put(&mut words, "timeout", Some(span(*timeout)));
     put(&mut words, "alive", alive.map(span));
+    put(&mut words, "console", console.as_ref().map(|url| json!(url)));
     words
 }
 

@@ -18,14 +18,16 @@ use crate::kernel::ledger::drill::status::{drill_leaves_healthy, of_drill};
 use crate::kernel::ledger::guard::snapshot::guards_of;
 use crate::kernel::ledger::lease::fence::{fence_group, open_plane, opened_epoch};
 use crate::kernel::ledger::lease::unreturned::missing_stop_reports;
+use crate::kernel::ledger::outage::faults::failed_checks;
 use crate::kernel::ledger::outage::months::{begin_outage, detection_times, end_outage};
+use crate::kernel::ledger::outage::records::note_switchover;
 use crate::kernel::ledger::question::verdicts::{Evidence, ballots_about};
 use crate::kernel::ledger::state::{Entry, Ledger};
 use crate::kernel::ledger::{
     Applied, EventKind, GUARDS_SINCE, LEASES_SINCE, RefusalReason, Refused,
 };
 use crate::kernel::mutants::{self, Mutant};
-use crate::kernel::switchover::{Event, Handover, Impact, Kind, State, Switchover};
+use crate::kernel::switchover::{Event, FailedCheck, Handover, Impact, Kind, State, Switchover};
 
 /// A switchover with nothing done yet.
 pub(crate) fn new_switchover(
@@ -91,6 +93,7 @@ pub(crate) fn begin_switchover(
         if let Some(located) = located {
             switchover.note("located", located.at, located.wall, entry.term);
             begin_outage(ledger, &switchover.group, seen, located);
+            add_cause(ledger, &mut switchover);
         }
     }
     switchover.impact.delayed = delayed(ledger, &switchover);
@@ -140,6 +143,18 @@ pub(crate) fn begin_switchover(
     end_proposals(ledger, entry, &group, id);
     entry.applied.push(Applied::Switchover(id));
     id
+}
+
+/// Keeps what the checks saw on the plane that failed. The reason that an operator gave stays as it is.
+fn add_cause(ledger: &mut Ledger, switchover: &mut Switchover) {
+    let Some(plane) = ledger.settings.plane_index(&switchover.from) else { return };
+    let evidence = switchover.question.map_or(Evidence::Reports, Evidence::Ballots);
+    let checks = failed_checks(ledger, &switchover.group, plane, evidence);
+    if switchover.kind.by_ballots() {
+        switchover.cause = switchover.cause.clone().with_detail(FailedCheck::brief(&checks));
+    }
+    switchover.impact.failed_checks = checks;
+    note_switchover(ledger, switchover);
 }
 
 pub(crate) fn advance_switchover(

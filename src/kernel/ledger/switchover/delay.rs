@@ -4,6 +4,7 @@
 use super::kept::{KeptBack, SwitchoverKey};
 use crate::kernel::domain::{Field, GroupName, Reason, Reasons, reasons};
 use crate::kernel::ledger::drill::status::rehearsed;
+use crate::kernel::ledger::outage::records::keep_delays;
 use crate::kernel::ledger::{Evidence, Ledger, WATCHED_SINCE, limits};
 use crate::kernel::policy::{Decision, Hold};
 use crate::kernel::switchover::{Delay, Switchover};
@@ -11,6 +12,7 @@ use crate::kernel::switchover::{Delay, Switchover};
 /// The plane of a group has gone out, or is not out any more: what was noted is of another outage.
 pub(crate) fn begin_delays(ledger: &mut Ledger, group: &GroupName) {
     let known = ledger.groups().get(group).is_some_and(|state| !state.delays.is_empty());
+    keep_delays(ledger, group);
     if known && let Some(state) = ledger.groups.switchover_mut(group, SwitchoverKey(())) {
         state.delays.clear();
     }

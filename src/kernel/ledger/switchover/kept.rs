@@ -41,7 +41,7 @@ pub struct KeptBack {
 }
 
 impl KeptBack {
-    pub(super) fn ms(&self, now: LedgerTime) -> u64 {
+    pub(crate) fn ms(&self, now: LedgerTime) -> u64 {
         self.until.unwrap_or(now).0.saturating_sub(self.since.0)
     }
 }

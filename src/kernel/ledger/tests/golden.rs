@@ -256,6 +256,7 @@ fn later_stories(mut each: impl FnMut(&str, Vec<u8>)) {
     story_of_freezes(&mut each);
     story_of_months(&mut each);
     story_of_gateways(&mut each);
+    faults::story_of_faults(&mut each);
     members::story_of_members(&mut each);
 }
 
@@ -269,6 +270,7 @@ fn there_is_a_golden_file_for_each_command() {
         Command::Token { .. } => "token",
         Command::Tick {} => "tick",
         Command::Report { .. } => "report",
+        Command::Faults { .. } => "faults",
         Command::ObserverLost { .. } => "observer-lost",
         Command::Question { .. } => "question",
         Command::Ballot { .. } => "ballot",
@@ -328,7 +330,7 @@ fn there_is_a_golden_file_for_each_command() {
     story_4(&mut each);
     later_stories(&mut each);
     let told: SortedSet<&str> = all.iter().map(|(_, command)| name(command)).collect();
-    assert_eq!(told.len(), 51);
+    assert_eq!(told.len(), 52);
     for (file, command) in all {
         assert!(file.starts_with(name(&command)), "{file}");
     }

@@ -18,6 +18,7 @@ mod dwells;
 mod evacuations;
 mod failbacks;
 mod failovers;
+mod faults;
 mod gateways;
 mod golden;
 mod kinds;
@@ -459,7 +460,7 @@ fn asking() -> Cluster {
         group.policy.mode = Mode::Ask;
     }
     let kind = NotifyKind::Webhook { url: "http://192.0.2.1/hook".to_owned() };
-    let notify = Notify { kind, format: None, timeout: secs(5), alive: None };
+    let notify = Notify { kind, format: None, timeout: secs(5), alive: None, console: None };
     asking.notify.insert(NotifyName::new("pager").expect("a good name"), notify);
     asking
 }

@@ -5,6 +5,7 @@ import { field } from "./confirm.js";
 import { h } from "./dom.js";
 import { moment, span } from "./format.js";
 import { live, read, redraw } from "./live.js";
+import { outageTable } from "./outage.js";
 import { bad, good, groupLink, heading, loaded, moving, section, switchoverLink, table } from "./parts.js";
 import { againstGoal, hasEnded, isOutage, stages } from "./switchover.js";
 
@@ -47,17 +48,18 @@ export function historyView() {
     redraw();
   };
   const named = /^([a-z0-9]([a-z0-9-]*[a-z0-9])?)?$/.test(filter.group);
+  const list = (title, path, draw) => section(title, loaded(named ? read(query(path, filter)) : { data: [] }, records => [
+    draw(records),
+    records.length === filter.limit && h("div.actions",
+      h("button", { type: "button", onclick: () => change({ limit: filter.limit * 2 }) }, "Show older ones")),
+  ]));
   return [
     heading("History",
       `Goals: detect a failure within ${span(detect)}, locate it within ${span(locate)}, recover within ${span(recover)}.`),
     section("Outages by month", loaded(read("/v1/months"), months)),
-    section("Switchovers",
-      h("div.filters", field({ name: "group", label: "Group", hint: "(its whole name)", type: "search", value: filter.group },
-        group => change({ group: group.trim().toLowerCase(), limit: 50 }))),
-      loaded(named ? read(query("/v1/switchovers", filter)) : { data: [] }, records => [
-        switchoverTable(records),
-        records.length === filter.limit && h("div.actions",
-          h("button", { type: "button", onclick: () => change({ limit: filter.limit * 2 }) }, "Show older ones")),
-      ])),
+    h("div.filters", field({ name: "group", label: "Group", hint: "(its whole name)", type: "search", value: filter.group },
+      group => change({ group: group.trim().toLowerCase(), limit: 50 }))),
+    list("Switchovers", "/v1/switchovers", switchoverTable),
+    list("Outages", "/v1/outages", outageTable),
   ];
 }

@@ -10,6 +10,7 @@ import { historyView } from "./history.js";
 import { isCurrent, isLive, live, onRedraw, redraw, silence } from "./live.js";
 import { logOut, loginView, renew, start } from "./login.js";
 import { groupsView, nowView } from "./now.js";
+import { outageView } from "./outage.js";
 import { bad, heading, prose } from "./parts.js";
 import { practiceView } from "./practice.js";
 import { forgetSettings } from "./settings.js";
@@ -24,6 +25,7 @@ const VIEWS = new Map([
   ["practice", [practiceView, "Practice"]],
   ["history", [historyView, "History"]],
   ["switchover", [switchoverView, "History"]],
+  ["outage", [outageView, "History"]],
   ["audit", [auditView, "Audit"]],
   ["cluster", [clusterView, "Cluster"]],
   ["wall", [wallView, "Wall"]],

@@ -80,6 +80,7 @@ export function summary(record) {
   const within = recovered && `${span(recovered.ms)}${isOutage(record) ? ` of the failure${unseen}` : ""}`;
   return [
     isOutage(record) && `${what} failed on ${from} at ${moment(record.steps[0].wall)}.`,
+    record.failed_checks && `The check of ${record.failed_checks[0].service} failed with: ${stop(record.failed_checks[0].saw)}`,
     drill ? `This was drill ${drill}: nothing had failed.`
       : kind === "automatic" ? `Biplane decided by quorum to move ${group} to ${to}.`
       : kind === "approved" ? `${by} approved the failover to ${to}.`
@@ -136,6 +137,12 @@ async function share(text) {
   }
 }
 
+/** What the checks saw, from the record of a switchover or an outage. */
+export function failedChecks({ failed_checks: checks }) {
+  return checks && section("What the checks saw", table(["Service", "Plane", "Check", "Result", "Seen by"], checks,
+    it => checks.indexOf(it), it => [it.service, it.plane, it.check, it.saw, it.observers.join(", ")]));
+}
+
 /** Milliseconds before and after a switchover whose events belong to its timeline. */
 const AROUND = 120000;
 
@@ -158,6 +165,7 @@ function incident(record) {
     heading(title(record), ["Switchover ", record.id, " of ", groupLink(record.group), `, ${moment(record.steps[0].wall)}`]),
     h("section.card", { "aria-label": "Summary" }, progress(record),
       h("div.actions", h("button", { type: "button", disabled: !own.data, onclick: () => share(text()) }, "Share this incident"))),
+    failedChecks(record),
     section(isOutage(record) ? "Time since the failure, at most" : "Time since the start",
       table(["Stage", "At", "After"], stages(record), it => it.name, it => [it.name, `${exact(it.wall)} UTC`, againstGoal(it)])),
     record.hooks && section("Hooks", table(["Hook", "Result"], record.hooks, it => it.hook, it => [

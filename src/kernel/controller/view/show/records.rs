@@ -76,6 +76,7 @@ impl View {
                 connections_lost: s.impact.connections_lost,
                 delayed: s.impact.delayed.as_ref().map(Delay::shown),
                 advice: advice::in_retrospect(s),
+                failed_checks: s.impact.failed_checks.clone(),
                 seen_within_ms: ledger::seen_within_ms(&self.ledger, &s.group),
             },
             stuck_in: s.stuck_in.map(|state| state.to_string()),

@@ -16,6 +16,7 @@ mod general;
 mod guard;
 mod lease;
 mod member;
+mod outage;
 mod question;
 mod refusal;
 mod replacement;
@@ -40,6 +41,7 @@ pub use general::*;
 pub use guard::*;
 pub use lease::*;
 pub use member::*;
+pub use outage::*;
 pub use question::*;
 pub use refusal::*;
 pub use replacement::*;
@@ -66,6 +68,7 @@ pub(super) const FILES: &[&[Entry]] = &[
     guard::ENTRIES,
     lease::ENTRIES,
     member::ENTRIES,
+    outage::ENTRIES,
     question::ENTRIES,
     refusal::ENTRIES,
     replacement::ENTRIES,

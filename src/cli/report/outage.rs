@@ -1,0 +1,128 @@
+//! Reports from the records of outages, which exist with or without a switchover.
+
+use std::time::Duration;
+
+use super::incident::{Incident, Located, Stage, clock};
+use super::months::table;
+use super::{Format, Goals};
+use crate::cli::page;
+use crate::cli::render::millis;
+use crate::kernel::domain::{SortedMap, SortedSet, Stamp, whole_ms};
+use crate::kernel::ledger::{Outage, OutageResult};
+use crate::kernel::switchover::FailedCheck;
+
+/// One sentence for each result.
+pub(super) fn what_checks_saw(checks: &[FailedCheck]) -> impl Iterator<Item = String> {
+    checks.iter().map(|check| format!("Failed {check}."))
+}
+
+/// Milliseconds from the fault until `until`, at most.
+fn since_fault(outage: &Outage, until: Stamp) -> u64 {
+    outage.seen_within_ms + whole_ms(until.at.since(outage.detected.at))
+}
+
+impl Incident {
+    pub(super) fn of_outage(outage: &Outage, goals: &Goals) -> Self {
+        Self {
+            now: Vec::new(),
+            switchover: outage.switchover.map(|id| id.to_string()).unwrap_or_default(),
+            outage_id: Some(outage.id),
+            group: outage.group.to_string(),
+            outage: true,
+            summary: summary(outage),
+            located: located(outage),
+            failed_checks: outage.failed_checks.clone(),
+            stages: stages(outage, goals),
+        }
+    }
+}
+
+fn summary(outage: &Outage) -> Vec<String> {
+    let Outage { group, plane, .. } = outage;
+    let began = clock(outage.detected.wall);
+    let mut said =
+        vec![format!("From {began}, {group} failed its checks on its active plane, {plane}.")];
+    said.extend(what_checks_saw(&outage.failed_checks));
+    for delay in &outage.held {
+        said.push(format!("It was not moved for {}: {}.", millis(delay.ms), delay.why));
+    }
+    said.push(match outage.switchover {
+        Some(id) => {
+            format!("Switchover {id} began during the outage: `biplane report {id}` shows it.")
+        }
+        None if outage.end.is_some() => "There was no switchover.".to_owned(),
+        None => "There has been no switchover.".to_owned(),
+    });
+    said.push(outage.end.map_or_else(
+        || format!("The outage is not over: `biplane explain {group}` says what to do."),
+        |end| {
+            let after =
+                format!("at most {} after the fault", millis(since_fault(outage, end.when)));
+            match end.result {
+                OutageResult::Recovered => format!("The checks on {plane} passed again {after}."),
+                OutageResult::Moved => format!("The group had left {plane} {after}."),
+                OutageResult::Removed => {
+                    format!("The group was removed from the configuration {after}.")
+                }
+            }
+        },
+    ));
+    said
+}
+
+fn located(outage: &Outage) -> Vec<Located> {
+    let mut seen: SortedMap<_, SortedSet<String>> = SortedMap::new();
+    for check in &outage.failed_checks {
+        let observers = check.observers.iter().map(ToString::to_string);
+        seen.entry((&check.service, &check.plane)).or_default().extend(observers);
+    }
+    let located = seen.into_iter().map(|((service, plane), seen_by)| Located {
+        service: service.to_string(),
+        plane: plane.to_string(),
+        seen_by: seen_by.into_iter().collect(),
+    });
+    located.collect()
+}
+
+fn stages(outage: &Outage, goals: &Goals) -> Vec<Stage> {
+    let stage = |stage, when: Stamp, goal: Duration| {
+        let (after_ms, goal) = (since_fault(outage, when), whole_ms(goal));
+        Stage {
+            stage,
+            at: when.wall,
+            after_ms,
+            goal_ms: Some(goal),
+            in_time: Some(after_ms <= goal),
+        }
+    };
+    let mut stages = vec![
+        stage("detected", outage.detected, goals.detect),
+        stage("located", outage.located, goals.locate),
+    ];
+    let end = outage.end.filter(|end| end.result != OutageResult::Removed);
+    stages.extend(end.map(|end| stage("recovered", end.when, goals.recover)));
+    stages
+}
+
+/// One row for each outage.
+pub(super) fn list(outages: &[Outage], format: Format) -> String {
+    if outages.is_empty() {
+        return "no stored outages\n".to_owned();
+    }
+    let rows = outages.iter().map(|outage| {
+        [
+            outage.id.to_string(),
+            outage.group.to_string(),
+            outage.plane.to_string(),
+            clock(outage.detected.wall),
+            outage.end.map(|end| millis(since_fault(outage, end.when))).unwrap_or_default(),
+            outage.end.map_or("not over", |end| end.result.as_str()).to_owned(),
+        ]
+    });
+    let text = table(["OUTAGE", "GROUP", "PLANE", "DETECTED", "LASTED", "END"], rows, format);
+    if format == Format::Html {
+        page::page("Outages", &format!("<h1>Outages</h1>\n{text}"))
+    } else {
+        text
+    }
+}

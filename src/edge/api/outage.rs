@@ -1,0 +1,32 @@
+//! Reads of outages.
+
+use std::sync::Arc;
+
+use axum::response::Response;
+
+use super::extract::Named;
+use super::listing::{Listing, Newest};
+use super::problem::Problem;
+use super::read::{LAST, Seen, no_such};
+use crate::kernel::ledger::{Outage, outage, outages};
+
+pub(super) async fn all(Listing(newest, seen): Listing<Newest>) -> Result<Response, Problem> {
+    let ledger = Arc::clone(&seen.view().ledger);
+    seen.answer(move |_, _| {
+        Ok(newest.of(outages(&ledger), |it| &it.group).collect::<Vec<Outage>>())
+    })
+    .await
+}
+
+pub(super) async fn one(Named(id): Named, seen: Seen) -> Result<Response, Problem> {
+    let ledger = Arc::clone(&seen.view().ledger);
+    seen.answer(move |_, _| {
+        let found = if id == LAST {
+            outages(&ledger).next()
+        } else {
+            id.parse().ok().and_then(|id| outage(&ledger, id))
+        };
+        found.ok_or_else(|| no_such("outage", &id, "/v1/outages"))
+    })
+    .await
+}

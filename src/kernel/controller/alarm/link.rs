@@ -1,0 +1,68 @@
+//! The link from a message to its page in the console.
+
+use crate::kernel::controller::Context;
+use crate::kernel::domain::SwitchoverId;
+use crate::kernel::ledger::{
+    Alarm, AlarmKind, Condition, Ledger, Member, Notify, Phase, newest_outage_of, site_behind,
+};
+
+/// The page for an alarm, at the controller that is most likely to answer.
+pub(super) fn link(cx: &Context, receiver: &Notify, alarm: &Alarm, phase: Phase) -> Option<String> {
+    let console = receiver.console_at(controller(cx, &alarm.condition)?)?;
+    Some(format!("{console}/#/{}", page(&cx.ledger, alarm, phase)))
+}
+
+/// Prefers a controller that is not in trouble itself, then one away from the site that has failed, then the sender.
+fn controller<'a>(cx: &'a Context, condition: &Condition) -> Option<&'a Member> {
+    let (ledger, config) = (&cx.ledger, cx.ledger.config()?);
+    let site_of_plane = condition.plane.as_ref().and_then(|plane| config.plane_site(plane));
+    let failed_site = site_of_plane.or_else(|| site_behind(ledger, condition));
+    config.serving().min_by_key(|member| {
+        let state = ledger.observers().get(&member.id);
+        let unheard = state.is_none_or(|state| state.lost || state.isolated);
+        let apart = ledger.alarms_kept().about(AlarmKind::MemberApart, member.name.as_str());
+        let other = member.id != cx.me;
+        (other && (unheard || apart.is_some()), Some(&member.site) == failed_site, other)
+    })
+}
+
+fn page(ledger: &Ledger, alarm: &Alarm, phase: Phase) -> String {
+    let Condition { kind, group, subject, .. } = &alarm.condition;
+    let Some(group) = group else {
+        return match kind {
+            AlarmKind::Failover => "history",
+            AlarmKind::SiteLost if phase == Phase::Cleared => "history",
+            AlarmKind::MemberLost
+            | AlarmKind::MemberIsolated
+            | AlarmKind::MemberApart
+            | AlarmKind::Clock
+            | AlarmKind::GatewayLost
+            | AlarmKind::GatewayBehind
+            | AlarmKind::Upgrade => "cluster",
+            AlarmKind::Logins => "audit",
+            // The first page lists every open alarm and approval request.
+            _ => "",
+        }
+        .to_owned();
+    };
+    let record = match kind {
+        AlarmKind::Failover => {
+            let mut since =
+                ledger.switchovers().range(SwitchoverId { index: alarm.id.index, nth: 0 }..);
+            since.find(|(_, it)| it.group == *group).map(|(id, _)| format!("switchover/{id}"))
+        }
+        AlarmKind::Ask | AlarmKind::Held
+            if phase == Phase::Cleared && subject == group.as_str() =>
+        {
+            let id = newest_outage_of(ledger, group, alarm.id.index);
+            let outage = id.and_then(|id| crate::kernel::ledger::outage(ledger, id));
+            // An outage that had ended before the alarm is another incident.
+            let current = outage.filter(|it| it.end.is_none_or(|end| end.when.wall >= alarm.at));
+            current.map(|it| format!("outage/{}", it.id))
+        }
+        AlarmKind::DnsBehind => Some("cluster".to_owned()),
+        AlarmKind::Drill => Some("practice".to_owned()),
+        _ => None,
+    };
+    record.unwrap_or_else(|| format!("group/{group}"))
+}

@@ -1,0 +1,262 @@
+//! The alarm `site-lost`: one message for a site whose observers are silent and whose plane is down.
+//!
+//! The signs of a lost site appear seconds apart. So the alarms that it would cause wait, for a bounded time, until the leader knows
+//! whether the site is lost and what has become of its groups.
+
+use std::time::Duration;
+
+use biplane_wire::{Decode, Encode};
+
+use super::conditions::Conditions;
+use crate::kernel::controller::soft_state::SoftState;
+use crate::kernel::controller::{Context, limits};
+use crate::kernel::domain::{
+    AlarmId, Field, GroupName, MemberId, Moment, Reason, ServiceName, SiteName, SortedMap,
+    SortedSet, reasons,
+};
+use crate::kernel::health::Verdict;
+use crate::kernel::ledger::{
+    self, AlarmKind, Cluster, Condition, EVIDENCE_SINCE, Evidence, Ledger, limits as ledger_limits,
+    site_behind,
+};
+
+/// The sites that may be lost.
+#[derive(Clone, Debug, Default, Encode, Decode)]
+pub(crate) struct Sites {
+    /// Since when most services of each have been failing.
+    failing: SortedMap<SiteName, Moment>,
+    /// Since when its observers have been silent as well.
+    suspected: SortedMap<SiteName, Moment>,
+    /// Those whose alarms wait in this look.
+    undecided: SortedSet<SiteName>,
+}
+
+impl Sites {
+    /// Adds a condition for each lost site.
+    pub(crate) fn look(&mut self, cx: &Context, soft: &SoftState, all: &mut Conditions) {
+        let before = std::mem::take(self);
+        let config = cx.ledger.config().filter(|_| cx.ledger.ruleset() >= EVIDENCE_SINCE);
+        let Some(config) = config else { return };
+        for name in config.sites().into_keys() {
+            let site = Site { cx, soft, config, name };
+            if !site.is_in_trouble() {
+                continue;
+            }
+            let failing = before.failing.get(name).copied().unwrap_or(cx.now);
+            self.failing.insert(name.clone(), failing);
+            // Checks can fail faster than a heartbeat is missed, so only a word after their failure proves that the site is there.
+            if !site.is_silent_for(cx.now.since(failing).min(limits::HEARTBEAT)) {
+                continue;
+            }
+            let since = before.suspected.get(name).copied().unwrap_or(cx.now);
+            self.suspected.insert(name.clone(), since);
+            let groups = site.is_lost().then(|| site.groups(all));
+            let decided = groups.as_ref().is_some_and(|groups| groups.decided);
+            let reported = cx.ledger.alarms_kept().about(AlarmKind::SiteLost, name.as_str());
+            let patient = cx.now.since(since) < cx.timing().observer_silence + limits::SITE_WAIT;
+            if !decided && patient && reported.is_none() {
+                self.undecided.insert(name.clone());
+            } else if let Some(groups) = groups {
+                let condition = all.add(AlarmKind::SiteLost, name.as_str(), site.text(&groups));
+                condition.plane = site.planes().next().map(|at| config.planes[at].name.clone());
+            }
+        }
+    }
+
+    /// Holds back the new alarms of undecided sites. Puts a newly lost site first, followed by every alarm that it explains: the
+    /// ledger covers approval requests and held groups only in the same entry.
+    pub(crate) fn arrange(
+        &self,
+        ledger: &Ledger,
+        all: &Conditions,
+        raised: Vec<Condition>,
+    ) -> Vec<Condition> {
+        if self.suspected.is_empty() {
+            return raised;
+        }
+        let is_new = |it: &Condition| ledger.alarms_kept().about(it.kind, &it.subject).is_none();
+        let (mut first, mut rest): (Vec<_>, Vec<_>) =
+            raised.into_iter().partition(|it| it.kind == AlarmKind::SiteLost && is_new(it));
+        let newly_lost = |site: &SiteName| first.iter().any(|it| it.subject == site.as_str());
+        rest.retain(|it| site_behind(ledger, it).is_none_or(|site| !self.undecided.contains(site)));
+        for kind in [AlarmKind::Ask, AlarmKind::Held] {
+            let explained = (all.0.values())
+                .filter(|it| it.kind == kind && site_behind(ledger, it).is_some_and(newly_lost))
+                .take(ledger_limits::ALARMS_OF_KIND);
+            let early: Vec<Condition> =
+                explained.filter(|it| !rest.contains(it)).cloned().collect();
+            rest.extend(early);
+        }
+        first.append(&mut rest);
+        first
+    }
+}
+
+/// Keeps the alarm of a site that has returned open until the alarms that are about to end have ended. Else they would be sent.
+pub(crate) fn clear_sites_last(ledger: &Ledger, all: &Conditions, cleared: &mut Vec<AlarmId>) {
+    let kept = ledger.alarms_kept();
+    let stands = |it: &Condition| all.0.contains_key(&(it.kind, it.subject.clone()));
+    let ending = kept.covered.iter().filter(|(id, _)| {
+        !cleared.contains(id) && kept.open.get(*id).is_some_and(|alarm| !stands(&alarm.condition))
+    });
+    let waiting: SortedSet<AlarmId> = ending.map(|(_, site)| *site).collect();
+    cleared.retain(|id| !waiting.contains(id));
+}
+
+/// Names the site of a silent observer that is alone there. Biplane cannot tell the loss of such a site from that of one process.
+pub(super) fn with_site(ledger: &Ledger, site: &SiteName, text: Reason) -> Reason {
+    let alone = ledger.config().is_some_and(|config| {
+        config.planes.iter().all(|plane| plane.site != *site)
+            && config.all_observers().filter(|(.., at)| *at == site).count() == 1
+    });
+    if alone && ledger.ruleset() >= EVIDENCE_SINCE {
+        text.with_detail(reasons::only_observer_at(site))
+    } else {
+        text
+    }
+}
+
+/// What has become of the groups that were active at a lost site.
+#[derive(Default)]
+struct Groups<'a> {
+    moved: Vec<&'a GroupName>,
+    moving: Vec<&'a GroupName>,
+    waiting: Vec<&'a GroupName>,
+    staying: Vec<&'a GroupName>,
+    /// Whether every group that stays is known to be held.
+    decided: bool,
+}
+
+/// One site that has observers, as the leader sees it.
+struct Site<'a> {
+    cx: &'a Context,
+    soft: &'a SoftState,
+    config: &'a Cluster,
+    name: &'a SiteName,
+}
+
+impl<'a> Site<'a> {
+    fn observers(&self) -> impl Iterator<Item = MemberId> {
+        self.config.all_observers().filter(|(.., site)| *site == self.name).map(|(id, ..)| id)
+    }
+
+    fn planes(&self) -> impl Iterator<Item = usize> {
+        (0..2).filter(|plane| self.config.planes[*plane].site == *self.name)
+    }
+
+    /// Each critical service on each plane of the site.
+    fn services(&self) -> impl Iterator<Item = (&'a ServiceName, usize)> {
+        let critical = self.config.services.iter().filter(|(_, service)| service.critical);
+        critical.flat_map(|(name, _)| self.planes().map(move |plane| (name, plane)))
+    }
+
+    /// Whether most of its services fail. Not all need to: a check may ask a server at another site. A site without a plane
+    /// needs two observers instead.
+    fn mostly(&self, fails: impl Fn(&ServiceName, usize) -> bool) -> bool {
+        if self.planes().next().is_none() {
+            return self.observers().count() > 1;
+        }
+        let failing = self.services().filter(|(service, plane)| fails(service, *plane)).count();
+        2 * failing > self.services().count()
+    }
+
+    fn is_silent_for(&self, span: Duration) -> bool {
+        let Self { cx, soft, .. } = self;
+        self.observers().all(|id| {
+            let heard = soft.peers.heard().get(&id).copied();
+            // A controller that has just started knows only what the log says.
+            let logged =
+                heard.is_none() && cx.ledger.observers().get(&id).is_some_and(|it| it.lost);
+            id != cx.me && (logged || cx.now.since(heard.unwrap_or(cx.started)) >= span)
+        })
+    }
+
+    fn is_down(&self, service: &ServiceName, plane: usize) -> bool {
+        self.cx.ledger.verdict(service, plane, Evidence::Reports) == Verdict::Down
+    }
+
+    /// One failed probe of the leader's own is enough for a suspicion.
+    fn is_failing(&self, service: &ServiceName, plane: usize) -> bool {
+        let suspects = self.soft.local.prober().suspects();
+        suspects.get(service).is_some_and(|planes| planes[plane]) || self.is_down(service, plane)
+    }
+
+    fn is_in_trouble(&self) -> bool {
+        // In a healthy cluster, this spares a look at every service.
+        let any_sign = !self.soft.local.prober().suspects().is_empty()
+            || self.is_silent_for(limits::HEARTBEAT);
+        any_sign && self.mostly(|service, plane| self.is_failing(service, plane))
+    }
+
+    fn is_lost(&self) -> bool {
+        self.is_silent_for(self.cx.timing().observer_silence)
+            && self.mostly(|service, plane| self.is_down(service, plane))
+    }
+
+    fn groups(&self, all: &Conditions) -> Groups<'a> {
+        let ledger = &self.cx.ledger;
+        let here = |plane| {
+            self.config.plane_index(plane).filter(|at| self.config.planes[*at].site == *self.name)
+        };
+        let mut groups = Groups { decided: true, ..Groups::default() };
+        for (group, settings) in &self.config.groups {
+            let (Some(route), Some(state)) =
+                (ledger.routes().get(group), ledger.groups().get(group))
+            else {
+                continue;
+            };
+            let has = |kind| all.0.contains_key(&(kind, group.to_string()));
+            match here(&route.plane) {
+                None if state.downtime.failed_plane().and_then(here).is_some() => {
+                    groups.moved.push(group)
+                }
+                None => {}
+                Some(_) if has(AlarmKind::Ask) => groups.waiting.push(group),
+                Some(_) if has(AlarmKind::Held) => groups.staying.push(group),
+                Some(_) if ledger.in_flight(group) => groups.moving.push(group),
+                Some(plane) if settings.services.iter().any(|it| self.is_failing(it, plane)) => {
+                    groups.staying.push(group);
+                    groups.decided = false;
+                }
+                Some(_) => {}
+            }
+        }
+        groups
+    }
+
+    /// `site east is unreachable: web has moved, api waits for you`, who is silent, and what one check sees.
+    fn text(&self, groups: &Groups<'_>) -> Reason {
+        let clause = |groups: &[&GroupName], words: fn(&dyn Field, &dyn Field) -> Reason| {
+            let named = groups.len().min(ledger_limits::FAILOVERS_NAMED);
+            let more = Some(groups.len() - named).filter(|more| *more > 0);
+            (named > 0)
+                .then(|| words(&reasons::first_names(&&groups[..named], &more), &groups.len()))
+        };
+        let clauses = [
+            clause(&groups.moved, reasons::groups_moved),
+            clause(&groups.moving, reasons::groups_moving),
+            clause(&groups.waiting, reasons::groups_waiting),
+            clause(&groups.staying, reasons::groups_staying),
+        ];
+        let mut clauses: Vec<Reason> = clauses.into_iter().flatten().collect();
+        if clauses.is_empty() {
+            clauses.push(reasons::no_group_there());
+        }
+        let observer = |id| {
+            let role =
+                if self.config.members.contains_key(&id) { "controller" } else { "observer" };
+            reasons::site_observer(&role, &self.config.name_of(id))
+        };
+        let observers: Vec<Reason> = self.observers().map(observer).collect();
+        let mut down = self.services().filter(|(service, plane)| self.is_down(service, *plane));
+        let check = down.find_map(|(service, plane)| {
+            ledger::failed_checks_of(&self.cx.ledger, service, plane, Evidence::Reports)
+                .into_iter()
+                .next()
+        });
+        // A site whose services answer can be reached.
+        let answers = check.as_ref().is_some_and(|it| it.saw.starts_with("wrong answer"));
+        let words = if answers { reasons::site_failed } else { reasons::site_unreachable };
+        words(self.name, &clauses, &observers).with_detail(check.reason())
+    }
+}

@@ -1,0 +1,104 @@
+//! What an observer's failed checks saw, sent with the reports and ballots that rest on them.
+
+use super::own_reports::ObserverView;
+use crate::kernel::domain::{CheckName, HealthState, ServiceName, SortedMap, SortedSet};
+use crate::kernel::health::CheckSeen;
+use crate::kernel::ledger::{Command, Fault, SharedFault, limits};
+
+/// The command that explains every unhealthy state in `commands`, if there is one.
+pub(super) fn explain(view: &ObserverView<'_>, commands: &[Command]) -> Option<Command> {
+    let mut unhealthy: SortedSet<(&ServiceName, usize)> = SortedSet::new();
+    for command in commands {
+        let (Command::Report { states, .. } | Command::Ballot { states, .. }) = command else {
+            continue;
+        };
+        for (service, pair) in states {
+            let bad =
+                |plane: &usize| matches!(pair.0[*plane], HealthState::Down | HealthState::Degraded);
+            unhealthy.extend((0..2).filter(bad).map(|plane| (service, plane)));
+        }
+    }
+    let faults = share(unhealthy.into_iter().filter_map(|(service, plane)| {
+        let checks = view.prober.seen(service, view.now)?;
+        Some((service, plane, worst(&checks[plane])?))
+    }));
+    (!faults.is_empty()).then_some(Command::Faults { observer: view.me, faults })
+}
+
+/// The newest error of the first check that is down, or else the limit of the first that is slow.
+fn worst(checks: &SortedMap<CheckName, CheckSeen>) -> Option<Fault> {
+    let in_state = |state| checks.iter().filter(move |(_, seen)| seen.state == state);
+    let failed = in_state("down").find_map(|(name, seen)| {
+        let mut errors = seen.samples.iter().filter_map(|sample| sample.error.as_deref());
+        // A probe that could not be made says nothing about the service.
+        let error = errors.find(|error| !error.starts_with("not probed"))?;
+        Some(Fault::new(Some(name.clone()), error))
+    });
+    failed.or_else(|| {
+        let (name, seen) = in_state("slow").next()?;
+        Some(Fault::new(Some(name.clone()), &format!("slow: over {} ms", seen.slow_ms?)))
+    })
+}
+
+/// Lists each fault once. Beyond [`limits::FAULTS_IN_FULL`], only the class before the colon remains: thousands of services
+/// that each quote their own address must not fill the log.
+fn share<'a>(all: impl Iterator<Item = (&'a ServiceName, usize, Fault)>) -> Vec<SharedFault> {
+    let mut shared: SortedMap<(usize, Fault), Vec<ServiceName>> = SortedMap::new();
+    for (service, plane, fault) in all {
+        let mut key = (plane, fault);
+        if shared.len() >= limits::FAULTS_IN_FULL && !shared.contains_key(&key) {
+            key.1 = Fault::new(None, key.1.saw.split(':').next().unwrap_or_default());
+        }
+        shared.entry(key).or_default().push(service.clone());
+    }
+    let listed = |((plane, fault), services)| SharedFault { plane, fault, services };
+    shared.into_iter().map(listed).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::kernel::domain::ProbeFault;
+    use crate::kernel::health::SampleSeen;
+
+    fn check(state: &str, newest_first: &[Option<ProbeFault>]) -> CheckSeen {
+        let sample = |fault: &Option<ProbeFault>| SampleSeen {
+            ago_ms: 0,
+            took_us: 0,
+            error: fault.as_ref().map(ToString::to_string),
+        };
+        let mut seen: CheckSeen = biplane_wire::json::from_str(
+            r#"{"state":"","streak":1,"fall":1,"rise":2,"interval_ms":1,"timeout_ms":1,"slow_ms":200,"samples":[]}"#,
+        )
+        .unwrap();
+        (seen.state, seen.samples) = (state.to_owned(), newest_first.iter().map(sample).collect());
+        seen
+    }
+
+    #[test]
+    fn the_newest_real_failure_is_reported_before_a_slow_check() {
+        let unmade = Some(ProbeFault::NotProbed("no sockets".to_owned()));
+        let down =
+            check("down", &[unmade, None, Some(ProbeFault::TimedOut), Some(ProbeFault::Refused)]);
+        let name = |name| CheckName::new(name).unwrap();
+        let mut checks = SortedMap::from([(name("a"), check("slow", &[None])), (name("b"), down)]);
+        assert_eq!(worst(&checks), Some(Fault::new(Some(name("b")), "timed out")));
+        checks.remove(&name("b"));
+        assert_eq!(worst(&checks), Some(Fault::new(Some(name("a")), "slow: over 200 ms")));
+    }
+
+    #[test]
+    fn ten_thousand_different_faults_take_little_more_room_than_the_names_of_their_services() {
+        let services: Vec<ServiceName> =
+            (0..10_000).map(|n| ServiceName::new(&format!("service-{n}")).unwrap()).collect();
+        let faults = share(services.iter().map(|service| {
+            let saw = ProbeFault::WrongAnswer(format!("{service} {}", "x".repeat(500)));
+            (service, 0, Fault::new(CheckName::new("http").ok(), &saw.to_string()))
+        }));
+        assert_eq!(faults.iter().map(|it| it.services.len()).sum::<usize>(), services.len());
+        assert_eq!(faults[0].fault, Fault::new(None, "wrong answer"));
+        let bytes = biplane_wire::json::to_vec(&faults).unwrap().len();
+        let names = biplane_wire::json::to_vec(&services).unwrap().len();
+        assert!(bytes < names + 5_000, "{bytes} bytes, {names} of them names");
+    }
+}

@@ -1,0 +1,95 @@
+//! What the checks saw stays in records, events and messages, and every outage has a record.
+
+use super::alarms::{alarm_of, telling};
+use super::*;
+use crate::kernel::ledger::{AlarmKind, Outage, OutageResult, outages};
+
+const REFUSED: &str = "check tcp: connection refused";
+
+fn outages_at(trio: &Trio, node: u64) -> Vec<Outage> {
+    outages(&trio.view(node).ledger).collect()
+}
+
+/// The messages of one kind that the receiver has taken.
+fn messages(trio: &Trio, kind: &str) -> Vec<serde_json::Value> {
+    let told = trio.pager.told.borrow();
+    let all = told.iter().map(|body| serde_json::from_str::<serde_json::Value>(body).unwrap());
+    all.filter(|message| message["kind"] == kind).collect()
+}
+
+#[test]
+fn the_cause_of_a_failover_outlasts_the_recovery_and_a_restart_of_every_controller() {
+    let mut trio = telling(Mode::Auto);
+    trio.run(Duration::from_secs(10));
+    trio.set_plane("east", false);
+    trio.run_until("done", |t| t.last_state() == "done");
+    trio.set_plane("east", true);
+    trio.run(Duration::from_secs(5));
+    for id in (1..=3).map(MemberId) {
+        trio.kill(id);
+        trio.restart(id);
+    }
+    trio.run(Duration::from_secs(10));
+
+    let view = trio.view(3);
+    let record = view.switchovers().next().unwrap();
+    assert!(record.cause.ends_with(&format!("web down on east; {REFUSED}")), "{}", record.cause);
+    assert_eq!(record.reasons.get("cause").unwrap().kind(), Some("plane_health"));
+    assert_eq!(record.impact.failed_checks[0].saw, "connection refused");
+    let events: Vec<String> =
+        view.ledger.events().kept.iter().map(|it| it.text.to_string()).collect();
+    for start in ["web is down on east".to_owned(), format!("{} started", record.id)] {
+        let has_cause = |text: &String| text.starts_with(&start) && text.ends_with(REFUSED);
+        assert!(events.iter().any(has_cause), "{start}: {events:#?}");
+    }
+    assert!(events.contains(&"web is up on east".to_owned()), "{events:#?}");
+    let started = &messages(&trio, "failover")[0];
+    assert!(started["text"].as_str().unwrap().ends_with(REFUSED), "{started}");
+    let url = started["url"].as_str().unwrap();
+    assert!(url.ends_with(&format!(":7400/#/switchover/{}", record.id)), "{url}");
+    assert!(!url.contains("10.1.0.1"), "a is at the site that has failed");
+    let [outage] = &outages_at(&trio, 3)[..] else { panic!("one outage") };
+    assert_eq!(outage.switchover.unwrap().to_string(), record.id);
+    assert_eq!(outage.end.unwrap().result, OutageResult::Moved);
+}
+
+#[test]
+fn an_outage_without_a_switchover_has_a_record_with_its_cause_and_what_held_the_group() {
+    for (mode, west_up, kind, held) in [
+        (Mode::Ask, true, AlarmKind::Ask, "waited for approval"),
+        (Mode::Observe, true, AlarmKind::Held, "observe"),
+        (Mode::Auto, false, AlarmKind::Held, "web down"),
+    ] {
+        let mut trio = telling(mode);
+        trio.set_plane("west", west_up);
+        trio.run(Duration::from_secs(10));
+        trio.set_plane("east", false);
+        trio.run_until("an alarm", |t| alarm_of(t, kind).is_some());
+        trio.run(Duration::from_secs(5));
+        let [open] = &outages_at(&trio, 1)[..] else { panic!("one outage") };
+        assert!(open.end.is_none() && !open.held.is_empty(), "{open:#?}");
+        trio.set_plane("east", true);
+        trio.run_until("no alarm", |t| alarm_of(t, kind).is_none());
+        trio.run(Duration::from_secs(1));
+
+        let [outage] = &outages_at(&trio, 2)[..] else { panic!("one outage") };
+        assert_eq!(
+            (outage.switchover, outage.end.unwrap().result),
+            (None, OutageResult::Recovered)
+        );
+        let planes: SortedSet<&str> =
+            outage.failed_checks.iter().map(|it| it.plane.as_str()).collect();
+        assert_eq!(planes.len(), if west_up { 1 } else { 2 }, "{outage:#?}");
+        let reason = |it: &crate::kernel::switchover::Delay| {
+            it.why.to_string().contains(held) && it.ms >= 5_000
+        };
+        assert!(outage.held.iter().any(reason), "{outage:#?}");
+        let [raised, cleared] = &messages(&trio, kind.as_str())[..] else { panic!("two messages") };
+        assert!(raised["text"].as_str().unwrap().contains("connection refused"), "{raised}");
+        assert!(raised["url"].as_str().unwrap().ends_with("/#/group/shop"), "{raised}");
+        assert!(
+            cleared["url"].as_str().unwrap().ends_with(&format!("/#/outage/{}", outage.id)),
+            "{cleared}"
+        );
+    }
+}

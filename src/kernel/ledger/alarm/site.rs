@@ -1,0 +1,33 @@
+//! Which alarms the loss of a site explains. They are listed and counted as usual, but receivers get only the alarm `site-lost`.
+
+use super::kind::AlarmKind;
+use super::state::{Alarm, Condition};
+use crate::kernel::domain::{AlarmId, SiteName};
+use crate::kernel::ledger::Ledger;
+
+/// The site whose loss would cause this condition.
+pub fn site_behind<'a>(ledger: &'a Ledger, condition: &Condition) -> Option<&'a SiteName> {
+    let config = ledger.config()?;
+    let Condition { kind, subject, group, .. } = condition;
+    // Drills and proposals have other subjects, and are not caused by an outage.
+    let group = group.as_ref().filter(|group| group.as_str() == subject);
+    let active = || Some(&ledger.routes().get(group?)?.plane);
+    match kind {
+        AlarmKind::MemberLost | AlarmKind::DnsBehind => {
+            let mut observers = config.all_observers();
+            observers.find(|(_, name, _)| name.as_str() == subject).map(|(.., site)| site)
+        }
+        AlarmKind::Ask | AlarmKind::Held => config.plane_site(active()?),
+        AlarmKind::Standby => config.plane_site(config.other_plane(active()?)?),
+        _ => None,
+    }
+}
+
+/// The open alarm `site-lost` that speaks for a new alarm.
+pub(super) fn covering(ledger: &Ledger, alarm: &Alarm) -> Option<AlarmId> {
+    let site = site_behind(ledger, &alarm.condition)?;
+    let lost = ledger.alarms_kept().about(AlarmKind::SiteLost, site.as_str())?.id;
+    // The site's message names only the groups that needed a person when it was sent. A later one needs its own message.
+    let needs_person = matches!(alarm.condition.kind, AlarmKind::Ask | AlarmKind::Held);
+    (!needs_person || lost.index == alarm.id.index).then_some(lost)
+}

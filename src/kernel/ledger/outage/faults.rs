@@ -1,0 +1,183 @@
+//! What failed checks see, by observer. Records, events and alarms copy their cause from here. No decision reads it.
+
+use std::cmp::Reverse;
+use std::sync::Arc;
+
+use biplane_wire::{Decode, Encode};
+
+use super::records::add_failed_checks;
+use crate::kernel::domain::{
+    CheckName, GroupName, HealthState, MemberId, Order as _, ServiceName, SortedMap, SortedSet,
+    legible,
+};
+use crate::kernel::health::Verdict;
+use crate::kernel::ledger::state::{Entry, Ledger};
+use crate::kernel::ledger::{Applied, Command, EVIDENCE_SINCE, Evidence, limits};
+use crate::kernel::switchover::FailedCheck;
+
+/// The result of a failed or slow check.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Encode, Decode)]
+pub struct Fault {
+    /// Which check; absent beyond [`limits::FAULTS_IN_FULL`].
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub check: Option<CheckName>,
+    /// For example `connection refused`.
+    pub saw: String,
+}
+
+impl Fault {
+    /// Makes `saw` one line of bounded length: it may quote a server.
+    pub fn new(check: Option<CheckName>, saw: &str) -> Self {
+        Self { check, saw: legible::one_line(saw).chars().take(limits::FAULT_CHARS).collect() }
+    }
+}
+
+/// A fault that some services have on one plane. When a whole plane fails, the log holds its text once.
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+pub struct SharedFault {
+    /// The index of the plane.
+    pub plane: usize,
+    /// What was seen.
+    pub fault: Fault,
+    /// Of which services.
+    pub services: Vec<ServiceName>,
+}
+
+/// By observer, plane and service. An entry lasts until its observer reports the service as healthy or unknown.
+pub(crate) type Faults = SortedMap<MemberId, [Arc<SortedMap<ServiceName, Arc<Fault>>>; 2]>;
+
+fn fault_of<'a>(
+    ledger: &'a Ledger,
+    observer: MemberId,
+    service: &ServiceName,
+    plane: usize,
+) -> Option<&'a Fault> {
+    ledger.outages.faults.get(&observer)?.get(plane)?.get(service).map(Arc::as_ref)
+}
+
+const fn is_unhealthy(state: HealthState) -> bool {
+    matches!(state, HealthState::Down | HealthState::Degraded)
+}
+
+/// Removes the faults that the ledger already has from commands that the leader is about to log, and all faults below the ruleset.
+pub fn keep_new_faults(ledger: &Ledger, commands: &mut Vec<Command>) {
+    commands.retain_mut(|command| {
+        let Command::Faults { observer, faults } = command else { return true };
+        faults.retain_mut(|SharedFault { plane, fault, services }| {
+            services.retain(|service| fault_of(ledger, *observer, service, *plane) != Some(fault));
+            !services.is_empty()
+        });
+        ledger.ruleset() >= EVIDENCE_SINCE && !faults.is_empty()
+    });
+}
+
+pub(crate) fn note_faults(ledger: &mut Ledger, observer: MemberId, faults: Vec<SharedFault>) {
+    let Some(config) = ledger.config().filter(|it| it.is_observer(observer)).cloned() else {
+        return;
+    };
+    let mut groups: SortedSet<GroupName> = SortedSet::new();
+    for SharedFault { plane, fault, services } in faults.into_iter().filter(|it| it.plane < 2) {
+        let fault = Arc::new(Fault::new(fault.check, &fault.saw));
+        for service in services.into_iter().filter(|it| config.services.contains_key(it)) {
+            groups.extend(ledger.group_of(&service).cloned());
+            let planes = Arc::make_mut(&mut ledger.outages.faults).entry(observer).or_default();
+            Arc::make_mut(&mut planes[plane]).insert(service, Arc::clone(&fault));
+        }
+    }
+    groups.iter().for_each(|group| add_failed_checks(ledger, group));
+}
+
+/// Drops the faults that this entry has outdated.
+pub(crate) fn forget_faults(ledger: &mut Ledger, entry: &Entry) {
+    if ledger.outages.faults.is_empty() {
+        return;
+    }
+    for applied in &entry.applied {
+        match applied {
+            Applied::Reported(observer, services) => forget_recovered(ledger, *observer, services),
+            Applied::Configured | Applied::Members => forget_removed(ledger),
+            _ => {}
+        }
+    }
+}
+
+fn forget_recovered(ledger: &mut Ledger, observer: MemberId, services: &[ServiceName]) {
+    let Some(states) = ledger.observers().get(&observer).map(|it| Arc::clone(&it.states)) else {
+        return;
+    };
+    for (service, plane) in services.iter().flat_map(|service| [(service, 0), (service, 1)]) {
+        let unhealthy = states.get(service).is_some_and(|pair| is_unhealthy(pair.0[plane]));
+        if unhealthy || fault_of(ledger, observer, service, plane).is_none() {
+            continue;
+        }
+        let faults = Arc::make_mut(&mut ledger.outages.faults);
+        let Some(planes) = faults.get_mut(&observer) else { return };
+        Arc::make_mut(&mut planes[plane]).remove(service);
+        if planes.iter().all(|services| services.is_empty()) {
+            faults.remove(&observer);
+        }
+    }
+}
+
+fn forget_removed(ledger: &mut Ledger) {
+    let Some(config) = ledger.config().cloned() else { return };
+    Arc::make_mut(&mut ledger.outages.faults).retain(|observer, planes| {
+        for services in planes.iter_mut() {
+            Arc::make_mut(services).retain(|service, _| config.services.contains_key(service));
+        }
+        config.is_observer(*observer) && planes.iter().any(|services| !services.is_empty())
+    });
+}
+
+/// What the checks of a service see on a plane, by the observers whose word against it counts. The most common result is first.
+pub fn failed_checks_of(
+    ledger: &Ledger,
+    service: &ServiceName,
+    plane: usize,
+    evidence: Evidence,
+) -> Vec<FailedCheck> {
+    let Some(config) = ledger.config() else { return Vec::new() };
+    let mut seen: SortedMap<&Fault, SortedSet<_>> = SortedMap::new();
+    for (id, name, _) in config.all_observers() {
+        if let Some(fault) = fault_of(ledger, id, service, plane)
+            && is_unhealthy(ledger.voice(id, service, plane, evidence))
+        {
+            seen.entry(fault).or_default().insert(name.clone());
+        }
+    }
+    let failed = |(fault, observers): (&Fault, _)| FailedCheck {
+        service: service.clone(),
+        plane: config.planes[plane].name.clone(),
+        check: fault.check.clone(),
+        saw: fault.saw.clone(),
+        observers,
+    };
+    let mut all: Vec<FailedCheck> = seen.into_iter().map(failed).collect();
+    all.order_by_key(|it| Reverse(it.observers.len()));
+    all.truncate(limits::FAILED_CHECKS_KEPT);
+    all
+}
+
+/// The same for the first critical services of a group that are not up. Each has its most common result before any has a second.
+pub fn failed_checks(
+    ledger: &Ledger,
+    group: &GroupName,
+    plane: usize,
+    evidence: Evidence,
+) -> Vec<FailedCheck> {
+    let config = ledger.config().filter(|_| !ledger.outages.faults.is_empty());
+    let (Some(config), Some(settings)) = (config, ledger.settings.group(group)) else {
+        return Vec::new();
+    };
+    let critical = |name: &&ServiceName| config.services.get(*name).is_some_and(|it| it.critical);
+    let mut by_service: Vec<Vec<FailedCheck>> = (settings.services.iter().filter(critical))
+        .filter(|service| ledger.verdict(service, plane, evidence) != Verdict::Up)
+        .map(|service| failed_checks_of(ledger, service, plane, evidence))
+        .filter(|results| !results.is_empty())
+        .take(limits::FAILED_CHECKS_KEPT)
+        .collect();
+    let mut all: Vec<FailedCheck> = by_service.iter_mut().map(|it| it.remove(0)).collect();
+    all.extend(by_service.into_iter().flatten());
+    all.truncate(limits::FAILED_CHECKS_KEPT);
+    all
+}

@@ -1,0 +1,240 @@
+//! One record for each outage of a group, whether or not a switchover ended it. Since ruleset 12.
+
+use std::cmp::Reverse;
+use std::sync::Arc;
+
+use biplane_wire::{Decode, Encode};
+
+use super::faults::failed_checks;
+use super::times::seen_within_ms;
+use crate::kernel::domain::{
+    GroupName, Order as _, OutageId, PlaneName, Reasons, SortedMap, Stamp, SwitchoverId, named,
+};
+use crate::kernel::ledger::{EVIDENCE_SINCE, Evidence, Ledger, limits};
+use crate::kernel::schema::JsonSchema;
+use crate::kernel::switchover::{Delay, FailedCheck, Switchover};
+
+named! {
+    /// How an outage ended.
+    #[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
+    pub enum OutageResult {
+        /// The plane that had failed passed its checks again.
+        Recovered = "recovered",
+        /// The group moved to the other plane.
+        Moved = "moved",
+        /// The group was removed from the configuration.
+        Removed = "removed",
+    }
+}
+
+/// The end of an outage.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
+pub struct OutageEnd {
+    /// When.
+    pub when: Stamp,
+    /// How.
+    pub result: OutageResult,
+}
+
+/// The time for which the active plane of a group counted as failed: `GET /v1/outages`.
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
+pub struct Outage {
+    /// Its id.
+    pub id: OutageId,
+    /// The group.
+    pub group: GroupName,
+    /// The plane that failed.
+    pub plane: PlaneName,
+    /// When the first observer reported it.
+    pub detected: Stamp,
+    /// When a quorum agreed on what had failed.
+    pub located: Stamp,
+    /// The fault began at most so many milliseconds before it was detected.
+    pub seen_within_ms: u64,
+    /// What the checks saw during the outage, on both planes.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub failed_checks: Vec<FailedCheck>,
+    /// What kept the group on its plane, the longest first.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub held: Vec<Delay>,
+    /// The last switchover that began during the outage.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub switchover: Option<SwitchoverId>,
+    /// Absent while it lasts.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub end: Option<OutageEnd>,
+}
+
+impl Outage {
+    /// Adds results up to the limit of each plane, and new observers to the results that it has.
+    fn add_checks(&mut self, found: Vec<FailedCheck>) {
+        for new in found {
+            let checks = &mut self.failed_checks;
+            let of_plane = checks.iter().filter(|it| it.plane == new.plane).count();
+            match checks.iter_mut().find(|it| it.is_same_result(&new)) {
+                Some(known) => known.observers.extend(new.observers),
+                None if of_plane < limits::FAILED_CHECKS_KEPT => checks.push(new),
+                None => {}
+            }
+        }
+    }
+
+    /// Adds what keeps its group back now, or did since the plane failed.
+    fn add_delays(&mut self, ledger: &Ledger) {
+        let mut totals: Vec<Delay> = Vec::new();
+        for kept in ledger.groups().get(&self.group).into_iter().flat_map(|state| &state.delays) {
+            let ms = kept.ms(ledger.time);
+            match totals.iter_mut().find(|it| it.why.is_like(&kept.why)) {
+                Some(total) => total.ms += ms,
+                None => {
+                    totals.push(Delay { why: kept.why.clone(), ms, reasons: Reasons::default() });
+                }
+            }
+        }
+        for total in totals {
+            match self.held.iter_mut().find(|it| it.why.is_like(&total.why)) {
+                Some(known) => known.ms = known.ms.max(total.ms),
+                None => self.held.push(total),
+            }
+        }
+        self.held.order_by_key(|it| Reverse(it.ms));
+        self.held.truncate(limits::DELAYS_KEPT);
+    }
+
+    /// The record as the API shows it. Short delays are left out if there is a long one.
+    fn shown(&self, ledger: &Ledger) -> Self {
+        let mut shown = self.clone();
+        if shown.end.is_none() {
+            shown.add_delays(ledger);
+        }
+        let is_long = |it: &Delay| u128::from(it.ms) >= limits::DELAY_TOLD.as_millis();
+        let any_long = shown.held.iter().any(is_long);
+        let held = shown.held.iter().filter(|it| is_long(it) || !any_long);
+        shown.held = held.map(Delay::shown).collect();
+        shown
+    }
+}
+
+/// Open and recent outages.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Encode, Decode)]
+pub(crate) struct Outages {
+    kept: SortedMap<OutageId, Arc<Outage>>,
+    open: SortedMap<GroupName, OutageId>,
+}
+
+impl Outages {
+    pub(crate) fn is_empty(&self) -> bool {
+        self.kept.is_empty()
+    }
+
+    /// Waits until twice the limit is reached, so that the end of each outage need not search the list.
+    fn forget_old(&mut self) {
+        let ended = self.kept.len().saturating_sub(self.open.len());
+        if ended <= 2 * limits::OUTAGES_KEPT {
+            return;
+        }
+        let mut excess = ended - limits::OUTAGES_KEPT;
+        self.kept.retain(|_, outage| {
+            let goes = excess > 0 && outage.end.is_some();
+            excess -= usize::from(goes);
+            !goes
+        });
+    }
+}
+
+/// The outages that are kept, newest first, as the API shows them.
+pub fn outages(ledger: &Ledger) -> impl Iterator<Item = Outage> {
+    ledger.outages.records.kept.values().rev().map(|outage| outage.shown(ledger))
+}
+
+/// One of them.
+pub fn outage(ledger: &Ledger, id: OutageId) -> Option<Outage> {
+    ledger.outages.records.kept.get(&id).map(|outage| outage.shown(ledger))
+}
+
+/// The newest outage of a group that began no later than the log entry `index`.
+pub fn newest_outage_of(ledger: &Ledger, group: &GroupName, index: u64) -> Option<OutageId> {
+    let mut newest_first = ledger.outages.records.kept.values().rev();
+    newest_first.find(|it| it.id.index <= index && it.group == *group).map(|it| it.id)
+}
+
+/// Changes the open outage of a group, if it has one. A record that stays the same stays shared with published states.
+fn change(ledger: &mut Ledger, group: &GroupName, how: impl FnOnce(&Ledger, &mut Outage)) {
+    let Outages { kept, open } = ledger.outages.records.as_ref();
+    let Some(old) = open.get(group).and_then(|id| kept.get(id)) else { return };
+    let mut new = Outage::clone(old);
+    how(ledger, &mut new);
+    if new != **old {
+        Arc::make_mut(&mut ledger.outages.records).kept.insert(new.id, Arc::new(new));
+    }
+}
+
+pub(super) fn open_record(ledger: &mut Ledger, group: &GroupName, detected: Stamp, located: Stamp) {
+    let route = ledger.routes().get(group).filter(|_| ledger.ruleset() >= EVIDENCE_SINCE);
+    let Some(plane) = route.map(|route| route.plane.clone()) else { return };
+    let last = ledger.outages.records.kept.keys().next_back().filter(|id| id.index == ledger.index);
+    let id = OutageId { index: ledger.index, nth: last.map_or(0, |id| id.nth + 1) };
+    let outage = Outage {
+        id,
+        group: group.clone(),
+        plane,
+        detected,
+        located,
+        seen_within_ms: seen_within_ms(ledger, group).unwrap_or_default(),
+        failed_checks: Vec::new(),
+        held: Vec::new(),
+        switchover: None,
+        end: None,
+    };
+    let records = Arc::make_mut(&mut ledger.outages.records);
+    records.kept.insert(id, Arc::new(outage));
+    records.open.insert(group.clone(), id);
+}
+
+/// Copies what the checks see now into the group's open outage.
+pub(super) fn add_failed_checks(ledger: &mut Ledger, group: &GroupName) {
+    change(ledger, group, |ledger, outage| {
+        for plane in [0, 1] {
+            outage.add_checks(failed_checks(ledger, group, plane, Evidence::Reports));
+        }
+    });
+}
+
+/// Copies the group's delays into its open outage, before they are forgotten.
+pub(crate) fn keep_delays(ledger: &mut Ledger, group: &GroupName) {
+    change(ledger, group, |ledger, outage| outage.add_delays(ledger));
+}
+
+pub(crate) fn note_switchover(ledger: &mut Ledger, switchover: &Switchover) {
+    change(ledger, &switchover.group, |_, outage| {
+        outage.switchover = Some(switchover.id);
+        outage.add_checks(switchover.impact.failed_checks.clone());
+    });
+}
+
+pub(super) fn close_record(ledger: &mut Ledger, group: &GroupName) {
+    if !ledger.outages.records.open.contains_key(group) {
+        return;
+    }
+    change(ledger, group, |ledger, outage| {
+        let route = ledger.routes().get(group).filter(|_| ledger.groups().contains_key(group));
+        let result = match route {
+            None => OutageResult::Removed,
+            Some(route) if route.plane == outage.plane => OutageResult::Recovered,
+            Some(_) => OutageResult::Moved,
+        };
+        outage.add_delays(ledger);
+        outage.end = Some(OutageEnd { when: ledger.stamp(), result });
+    });
+    let records = Arc::make_mut(&mut ledger.outages.records);
+    records.open.remove(group);
+    records.forget_old();
+}
+
+/// Ends the outages of groups that a new configuration lacks.
+pub(super) fn close_removed(ledger: &mut Ledger) {
+    let open = ledger.outages.records.open.keys();
+    let removed: Vec<GroupName> =
+        open.filter(|group| !ledger.groups().contains_key(*group)).cloned().collect();
+    removed.iter().for_each(|group| close_record(ledger, group));
+}

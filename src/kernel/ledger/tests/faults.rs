@@ -1,0 +1,129 @@
+//! What failed checks saw, and the records of outages.
+
+use super::golden::golden;
+use super::*;
+use crate::kernel::domain::CheckName;
+
+fn with_ruleset(ruleset: u32) -> Book {
+    let mut book = Book::new();
+    book.log(vec![Command::Raise { ruleset }]);
+    book.all_report("web=uu imap=uu");
+    book
+}
+
+/// An observer saw this of `web` on east.
+fn saw(observer: u64, text: &str) -> Command {
+    let fault = Fault { check: CheckName::new("http").ok(), saw: text.to_owned() };
+    let faults = vec![SharedFault { plane: 0, fault, services: vec![service("web")] }];
+    Command::Faults { observer: MemberId(observer), faults }
+}
+
+fn fail(book: &mut Book, observer: u64, text: &str) {
+    book.log(vec![saw(observer, text)]);
+    book.report(observer, "web=du");
+}
+
+fn results(outage: &Outage) -> Vec<(&str, usize)> {
+    outage.failed_checks.iter().map(|it| (it.saw.as_str(), it.observers.len())).collect()
+}
+
+fn newest(book: &Book) -> Outage {
+    outages(&book.ledger).next().unwrap()
+}
+
+pub(super) fn story_of_faults(mut each: impl FnMut(&str, Vec<u8>)) {
+    let mut book = with_ruleset(EVIDENCE_SINCE);
+    let bytes = golden("faults.json", &book.entry(vec![saw(1, "timed out")]));
+    each("faults", bytes.clone());
+    assert_eq!(refused(&book.log_bytes(&bytes)), Vec::<&RefusalReason>::new());
+}
+
+#[test]
+fn an_older_ruleset_neither_logs_nor_stores_any_of_it() {
+    let mut book = with_ruleset(EVIDENCE_SINCE - 1);
+    let mut commands = vec![saw(1, "timed out"), Command::Tick {}];
+    keep_new_faults(&book.ledger, &mut commands);
+    assert_eq!(commands, [Command::Tick {}]);
+    assert_eq!(refused(&book.log(vec![saw(1, "timed out")])).len(), 1);
+    book.all_report("web=du");
+    let snapshot: serde_json::Value = serde_json::from_slice(&book.ledger.to_bytes()).unwrap();
+    let state = &snapshot["ledger"];
+    assert!(state["groups"]["shop"]["outage"].is_object());
+    assert!(state["outages"].is_null() && state["faults"].is_null());
+}
+
+#[test]
+fn a_fault_is_logged_once_and_forgotten_when_its_service_recovers() {
+    let mut book = with_ruleset(EVIDENCE_SINCE);
+    fail(&mut book, 1, "timed out");
+    let mut commands = vec![saw(1, "timed out"), saw(1, "status 500"), saw(2, "timed out")];
+    keep_new_faults(&book.ledger, &mut commands);
+    assert_eq!(commands, [saw(1, "status 500"), saw(2, "timed out")]);
+    book.report(1, "web=uu");
+    assert!(book.ledger.outages.faults().is_empty());
+}
+
+#[test]
+fn each_outage_has_its_own_causes_and_the_majority_comes_first() {
+    let mut book = with_ruleset(EVIDENCE_SINCE);
+    fail(&mut book, 1, "timed out");
+    assert_eq!(outages(&book.ledger).count(), 0, "one observer makes no outage");
+    fail(&mut book, 2, "status 500");
+    fail(&mut book, 3, "status 500");
+    let now = failed_checks(&book.ledger, &group("shop"), 0, Evidence::Reports);
+    assert_eq!((now[0].saw.as_str(), now.len()), ("status 500", 2));
+    (0..20).for_each(|n| fail(&mut book, 1, &format!("value {n}")));
+    book.all_report("web=uu");
+    assert_eq!(results(&newest(&book)), [("status 500", 2), ("timed out", 1), ("value 0", 1)]);
+    (1..=3).for_each(|observer| fail(&mut book, observer, "connection refused"));
+    assert_eq!(results(&newest(&book)), [("connection refused", 3)]);
+    assert_eq!(Ledger::from_bytes(&book.ledger.to_bytes()), Ok(book.ledger));
+}
+
+#[test]
+fn the_text_of_a_server_becomes_one_short_line_and_bad_input_is_ignored() {
+    let mut book = with_ruleset(EVIDENCE_SINCE);
+    let stray = |plane, name| SharedFault {
+        plane,
+        fault: Fault::new(None, "x"),
+        services: vec![service(name)],
+    };
+    let faults = vec![stray(2, "web"), stray(0, "unknown")];
+    book.log(vec![saw(9, "x"), Command::Faults { observer: MemberId(1), faults }]);
+    assert!(book.ledger.outages.faults().is_empty());
+    let text = format!("a\n\u{1b}[2J{{check}}{}", "ö".repeat(5_000));
+    (1..=2).for_each(|observer| fail(&mut book, observer, &text));
+    let check = &newest(&book).failed_checks[0];
+    assert_eq!(check.saw.chars().count(), limits::FAULT_CHARS);
+    assert!(
+        check.to_string().starts_with(r"check http of web on east: a \u001b[2J{check}öö"),
+        "{check}"
+    );
+}
+
+#[test]
+fn the_outage_of_a_removed_group_ends() {
+    let mut book = with_ruleset(EVIDENCE_SINCE);
+    book.all_report("imap=du");
+    let mut smaller = cluster();
+    smaller.groups.remove(&group("mail"));
+    smaller.services.remove(&service("imap"));
+    smaller.zones.retain(|_, zone| zone.names.iter().all(|name| name.group != group("mail")));
+    book.configure(smaller);
+    assert_eq!(newest(&book).end.map(|end| end.result), Some(OutageResult::Removed));
+}
+
+#[test]
+fn old_outages_are_removed_and_an_open_one_stays() {
+    let mut book = with_ruleset(EVIDENCE_SINCE);
+    book.all_report("imap=du");
+    book.report(1, "web=du");
+    let mut ledger = book.ledger;
+    let (shop, now) = (group("shop"), ledger.stamp());
+    for _ in 0..=2 * limits::OUTAGES_KEPT {
+        outage::months::begin_outage(&mut ledger, &shop, now, now);
+        outage::months::end_outage(&mut ledger, &shop);
+    }
+    assert_eq!(outages(&ledger).count(), limits::OUTAGES_KEPT + 1);
+    assert_eq!(outages(&ledger).last().map(|it| it.group), Some(group("mail")));
+}
