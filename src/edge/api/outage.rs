@@ -8,7 +8,7 @@ use super::extract::Named;
 use super::listing::{Listing, Newest};
 use super::problem::Problem;
 use super::read::{LAST, Seen, no_such};
-use crate::kernel::ledger::{Outage, outage, outages};
+use crate::kernel::ledger::{Outage, find_outage, outages};
 
 pub(super) async fn all(Listing(newest, seen): Listing<Newest>) -> Result<Response, Problem> {
     let ledger = Arc::clone(&seen.view().ledger);
@@ -24,7 +24,7 @@ pub(super) async fn one(Named(id): Named, seen: Seen) -> Result<Response, Proble
         let found = if id == LAST {
             outages(&ledger).next()
         } else {
-            id.parse().ok().and_then(|id| outage(&ledger, id))
+            id.parse().ok().and_then(|id| find_outage(&ledger, id))
         };
         found.ok_or_else(|| no_such("outage", &id, "/v1/outages"))
     })

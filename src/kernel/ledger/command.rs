@@ -8,7 +8,7 @@ use super::author::RequestKey;
 use super::drill::command::DrillCommand;
 use super::lease::proof::FenceProof;
 use super::member::command::MemberCommand;
-use super::outage::faults::SharedFault;
+use super::outage::state::SharedFault;
 use super::switchover::command::{HookReceipt, InterveneCommand};
 use crate::kernel::domain::{
     AlarmId, AskId, DeviceName, DrillId, Epoch, EventId, FreezeName, GatewayName, GroupName,

@@ -19,7 +19,7 @@ use super::lease::fence::{
     Process, dissolve, forget_seats, register, remove_holder, returned, started,
 };
 use super::member::apply::{advance_replacement, grant, release};
-use super::outage::faults::note_faults;
+use super::outage::records::note_faults;
 use super::question::apply::{open_question, vote};
 use super::question::reports::{observer_lost, report};
 use super::settings::apply::{configure, keep_text, reconfigure};
@@ -33,9 +33,9 @@ use super::switchover::ratify::decide;
 use super::switchover::step::Step;
 use super::upgrade::apply::finish_upgrade;
 use super::{
-    ALARMS_SINCE, Applied, Command, LEASES_SINCE, MEMBERS_SINCE, MemberCommand, Outcome,
-    PROPOSER_SINCE, RECONFIGURE_SINCE, RESTORE_SINCE, RefusalReason, Refused, TOKENS_SINCE,
-    WATCHED_SINCE,
+    ALARMS_SINCE, Applied, Command, EVIDENCE_SINCE, LEASES_SINCE, MEMBERS_SINCE, MemberCommand,
+    Outcome, PROPOSER_SINCE, RECONFIGURE_SINCE, RESTORE_SINCE, RefusalReason, Refused,
+    TOKENS_SINCE, WATCHED_SINCE,
 };
 
 /// Carries out one command. The match is a table with one line for each command.
@@ -143,7 +143,7 @@ fn unknown_in(ruleset: u32, command: &Command) -> Option<RefusalReason> {
     let (since, why) = match command {
         Command::Reconfigure(_) => (RECONFIGURE_SINCE, "unknown variant `reconfigure`"),
         Command::Upgrade(_) => (RESTORE_SINCE, "unknown variant `upgrade`"),
-        Command::Faults { .. } => (super::EVIDENCE_SINCE, "unknown variant `faults`"),
+        Command::Faults { .. } => (EVIDENCE_SINCE, "unknown variant `faults`"),
         Command::Members(_) => (MEMBERS_SINCE, "unknown variant `members`"),
         Command::Token { change, .. } if change.creates_proposer() => {
             (PROPOSER_SINCE, "unknown variant `proposer`")

@@ -20,6 +20,7 @@ const LISTED: &[(&str, &str, &str)] = &[
     ("README", "──▶", NOTATION),
     ("access-control", "NAME ROLE SHA256", NOTATION),
     ("agents", "systemctl enable", "run by tests/it/cluster/systemd.rs"),
+    ("alerting", "site east is unreachable", "caused by src/kernel/controller/tests/sites.rs"),
     ("drivers", "biplane driver --check", "run by tests/it/drivers"),
     ("drivers", "systemctl enable", "run by tests/it/cluster/systemd.rs"),
     ("drivers-dns", "update-policy", DRIVERS),

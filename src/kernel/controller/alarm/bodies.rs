@@ -39,7 +39,7 @@ struct Message<'a> {
     url: Option<String>,
 }
 
-/// Who writes to whom.
+/// What a message needs beside its alarm: the cluster's name, and the settings for its link.
 #[derive(Clone, Copy)]
 pub(crate) struct Sender<'a> {
     pub(crate) cx: &'a Context,

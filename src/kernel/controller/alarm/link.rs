@@ -3,7 +3,8 @@
 use crate::kernel::controller::Context;
 use crate::kernel::domain::SwitchoverId;
 use crate::kernel::ledger::{
-    Alarm, AlarmKind, Condition, Ledger, Member, Notify, Phase, newest_outage_of, site_behind,
+    Alarm, AlarmKind, Condition, Ledger, Member, Notify, Phase, find_outage, newest_outage_of,
+    site_behind,
 };
 
 /// The page for an alarm, at the controller that is most likely to answer.
@@ -55,9 +56,9 @@ fn page(ledger: &Ledger, alarm: &Alarm, phase: Phase) -> String {
             if phase == Phase::Cleared && subject == group.as_str() =>
         {
             let id = newest_outage_of(ledger, group, alarm.id.index);
-            let outage = id.and_then(|id| crate::kernel::ledger::outage(ledger, id));
+            let found = id.and_then(|id| find_outage(ledger, id));
             // An outage that had ended before the alarm is another incident.
-            let current = outage.filter(|it| it.end.is_none_or(|end| end.when.wall >= alarm.at));
+            let current = found.filter(|it| it.end.is_none_or(|end| end.when.wall >= alarm.at));
             current.map(|it| format!("outage/{}", it.id))
         }
         AlarmKind::DnsBehind => Some("cluster".to_owned()),

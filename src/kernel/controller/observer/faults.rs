@@ -1,12 +1,18 @@
 //! What an observer's failed checks saw, sent with the reports and ballots that rest on them.
 
-use super::own_reports::ObserverView;
-use crate::kernel::domain::{CheckName, HealthState, ServiceName, SortedMap, SortedSet};
-use crate::kernel::health::CheckSeen;
+use crate::kernel::domain::{
+    CheckName, HealthState, MemberId, Moment, ServiceName, SortedMap, SortedSet,
+};
+use crate::kernel::health::{CheckSeen, Prober};
 use crate::kernel::ledger::{Command, Fault, SharedFault, limits};
 
 /// The command that explains every unhealthy state in `commands`, if there is one.
-pub(super) fn explain(view: &ObserverView<'_>, commands: &[Command]) -> Option<Command> {
+pub(super) fn explain(
+    observer: MemberId,
+    prober: &Prober,
+    now: Moment,
+    commands: &[Command],
+) -> Option<Command> {
     let mut unhealthy: SortedSet<(&ServiceName, usize)> = SortedSet::new();
     for command in commands {
         let (Command::Report { states, .. } | Command::Ballot { states, .. }) = command else {
@@ -19,10 +25,10 @@ pub(super) fn explain(view: &ObserverView<'_>, commands: &[Command]) -> Option<C
         }
     }
     let faults = share(unhealthy.into_iter().filter_map(|(service, plane)| {
-        let checks = view.prober.seen(service, view.now)?;
+        let checks = prober.seen(service, now)?;
         Some((service, plane, worst(&checks[plane])?))
     }));
-    (!faults.is_empty()).then_some(Command::Faults { observer: view.me, faults })
+    (!faults.is_empty()).then_some(Command::Faults { observer, faults })
 }
 
 /// The newest error of the first check that is down, or else the limit of the first that is slow.

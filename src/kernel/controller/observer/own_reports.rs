@@ -199,7 +199,8 @@ impl OwnReports {
             }
         }
         // First, so that the ledger has the cause when the report or ballot changes a verdict.
-        super::faults::explain(eye, &commands).into_iter().chain(commands).collect()
+        let faults = super::faults::explain(eye.me, eye.prober, eye.now, &commands);
+        faults.into_iter().chain(commands).collect()
     }
 
     fn next_report(

@@ -3,6 +3,7 @@
 use super::alarms::{alarm_of, telling};
 use super::*;
 use crate::kernel::ledger::{AlarmKind, Outage, OutageResult, outages};
+use crate::kernel::switchover::Delay;
 
 const REFUSED: &str = "check tcp: connection refused";
 
@@ -58,7 +59,7 @@ fn an_outage_without_a_switchover_has_a_record_with_its_cause_and_what_held_the_
     for (mode, west_up, kind, held) in [
         (Mode::Ask, true, AlarmKind::Ask, "waited for approval"),
         (Mode::Observe, true, AlarmKind::Held, "observe"),
-        (Mode::Auto, false, AlarmKind::Held, "web down"),
+        (Mode::Auto, false, AlarmKind::Held, "both planes"),
     ] {
         let mut trio = telling(mode);
         trio.set_plane("west", west_up);
@@ -80,9 +81,7 @@ fn an_outage_without_a_switchover_has_a_record_with_its_cause_and_what_held_the_
         let planes: SortedSet<&str> =
             outage.failed_checks.iter().map(|it| it.plane.as_str()).collect();
         assert_eq!(planes.len(), if west_up { 1 } else { 2 }, "{outage:#?}");
-        let reason = |it: &crate::kernel::switchover::Delay| {
-            it.why.to_string().contains(held) && it.ms >= 5_000
-        };
+        let reason = |it: &Delay| it.why.to_string().contains(held) && it.ms >= 5_000;
         assert!(outage.held.iter().any(reason), "{outage:#?}");
         let [raised, cleared] = &messages(&trio, kind.as_str())[..] else { panic!("two messages") };
         assert!(raised["text"].as_str().unwrap().contains("connection refused"), "{raised}");

@@ -83,7 +83,11 @@ fn a_lost_site_is_one_page_and_its_return_one_message() {
         trio.restart(AT_EAST);
         trio.set_plane("east", true);
         trio.run(SETTLED);
-        assert_eq!(heads(&pages(&trio)), ["cleared site-lost"]);
+        let back = pages(&trio);
+        assert_eq!(heads(&back), ["cleared site-lost"]);
+        assert!(
+            back[0]["text"].as_str().unwrap().starts_with("site east no longer counts as lost")
+        );
         assert!(trio.view(2).alarms().iter().all(|it| it.kind == AlarmKind::Clock));
     }
 }

@@ -151,7 +151,12 @@ pub(crate) fn notified(ledger: &mut Ledger, target: NotifyName, notice: EventId)
 /// Clears an alarm if it is open.
 pub(crate) fn clear_alarm(ledger: &mut Ledger, entry: &mut Entry, id: AlarmId) {
     let alarm = Arc::make_mut(&mut ledger.alarms.alarms).open.remove(&id);
-    if let Some(alarm) = alarm {
+    if let Some(mut alarm) = alarm {
+        // Its text names groups that wait for a person, and they may not any more.
+        if alarm.condition.kind == AlarmKind::SiteLost {
+            let condition = &mut Arc::make_mut(&mut alarm).condition;
+            condition.text = reasons::site_returned(&condition.subject);
+        }
         tell_alarm(ledger, entry, Phase::Cleared, &alarm, None);
         Arc::make_mut(&mut ledger.alarms.alarms).covered.remove(&id);
     }

@@ -3,7 +3,7 @@
 use biplane_wire::{Decode, Encode};
 
 use crate::kernel::domain::named;
-use crate::kernel::ledger::{INSIGHT_SINCE, RESTORE_SINCE, WATCHED_SINCE};
+use crate::kernel::ledger::{EVIDENCE_SINCE, INSIGHT_SINCE, RESTORE_SINCE, WATCHED_SINCE};
 use crate::kernel::schema::JsonSchema;
 
 named! {
@@ -105,7 +105,7 @@ impl AlarmKind {
             Self::Failover | Self::Check | Self::DnsBehind | Self::Ahead => WATCHED_SINCE,
             Self::Backup | Self::Restore | Self::OldController | Self::Upgrade => RESTORE_SINCE,
             Self::Comparison => INSIGHT_SINCE,
-            Self::SiteLost => crate::kernel::ledger::EVIDENCE_SINCE,
+            Self::SiteLost => EVIDENCE_SINCE,
             Self::Ask
             | Self::Held
             | Self::Budget

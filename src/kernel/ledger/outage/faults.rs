@@ -3,48 +3,14 @@
 use std::cmp::Reverse;
 use std::sync::Arc;
 
-use biplane_wire::{Decode, Encode};
-
-use super::records::add_failed_checks;
+use super::state::{Fault, SharedFault};
 use crate::kernel::domain::{
-    CheckName, GroupName, HealthState, MemberId, Order as _, ServiceName, SortedMap, SortedSet,
-    legible,
+    GroupName, HealthState, MemberId, Order as _, ServiceName, SortedMap, SortedSet,
 };
 use crate::kernel::health::Verdict;
 use crate::kernel::ledger::state::{Entry, Ledger};
 use crate::kernel::ledger::{Applied, Command, EVIDENCE_SINCE, Evidence, limits};
 use crate::kernel::switchover::FailedCheck;
-
-/// The result of a failed or slow check.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Encode, Decode)]
-pub struct Fault {
-    /// Which check; absent beyond [`limits::FAULTS_IN_FULL`].
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub check: Option<CheckName>,
-    /// For example `connection refused`.
-    pub saw: String,
-}
-
-impl Fault {
-    /// Makes `saw` one line of bounded length: it may quote a server.
-    pub fn new(check: Option<CheckName>, saw: &str) -> Self {
-        Self { check, saw: legible::one_line(saw).chars().take(limits::FAULT_CHARS).collect() }
-    }
-}
-
-/// A fault that some services have on one plane. When a whole plane fails, the log holds its text once.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
-pub struct SharedFault {
-    /// The index of the plane.
-    pub plane: usize,
-    /// What was seen.
-    pub fault: Fault,
-    /// Of which services.
-    pub services: Vec<ServiceName>,
-}
-
-/// By observer, plane and service. An entry lasts until its observer reports the service as healthy or unknown.
-pub(crate) type Faults = SortedMap<MemberId, [Arc<SortedMap<ServiceName, Arc<Fault>>>; 2]>;
 
 fn fault_of<'a>(
     ledger: &'a Ledger,
@@ -71,9 +37,14 @@ pub fn keep_new_faults(ledger: &Ledger, commands: &mut Vec<Command>) {
     });
 }
 
-pub(crate) fn note_faults(ledger: &mut Ledger, observer: MemberId, faults: Vec<SharedFault>) {
+/// Returns the groups that they concern.
+pub(super) fn store_faults(
+    ledger: &mut Ledger,
+    observer: MemberId,
+    faults: Vec<SharedFault>,
+) -> SortedSet<GroupName> {
     let Some(config) = ledger.config().filter(|it| it.is_observer(observer)).cloned() else {
-        return;
+        return SortedSet::new();
     };
     let mut groups: SortedSet<GroupName> = SortedSet::new();
     for SharedFault { plane, fault, services } in faults.into_iter().filter(|it| it.plane < 2) {
@@ -84,7 +55,7 @@ pub(crate) fn note_faults(ledger: &mut Ledger, observer: MemberId, faults: Vec<S
             Arc::make_mut(&mut planes[plane]).insert(service, Arc::clone(&fault));
         }
     }
-    groups.iter().for_each(|group| add_failed_checks(ledger, group));
+    groups
 }
 
 /// Drops the faults that this entry has outdated.
@@ -119,7 +90,8 @@ fn forget_recovered(ledger: &mut Ledger, observer: MemberId, services: &[Service
     }
 }
 
-fn forget_removed(ledger: &mut Ledger) {
+/// Drops the faults of observers and services that the configuration lacks.
+pub(crate) fn forget_removed(ledger: &mut Ledger) {
     let Some(config) = ledger.config().cloned() else { return };
     Arc::make_mut(&mut ledger.outages.faults).retain(|observer, planes| {
         for services in planes.iter_mut() {

@@ -4,8 +4,7 @@ use std::sync::Arc;
 
 use biplane_wire::{Decode, Encode};
 
-use super::faults::Faults;
-use super::records::Outages;
+use super::state::{Faults, Outages};
 use crate::kernel::domain::{PlaneName, SortedMap, Stamp};
 use crate::kernel::ledger::store::store;
 use crate::kernel::schema::JsonSchema;

@@ -3,67 +3,12 @@
 use std::cmp::Reverse;
 use std::sync::Arc;
 
-use biplane_wire::{Decode, Encode};
-
-use super::faults::failed_checks;
+use super::faults::{failed_checks, store_faults};
+use super::state::{Outage, OutageEnd, OutageResult, Outages, SharedFault};
 use super::times::seen_within_ms;
-use crate::kernel::domain::{
-    GroupName, Order as _, OutageId, PlaneName, Reasons, SortedMap, Stamp, SwitchoverId, named,
-};
+use crate::kernel::domain::{GroupName, MemberId, Order as _, OutageId, Reasons, Stamp};
 use crate::kernel::ledger::{EVIDENCE_SINCE, Evidence, Ledger, limits};
-use crate::kernel::schema::JsonSchema;
 use crate::kernel::switchover::{Delay, FailedCheck, Switchover};
-
-named! {
-    /// How an outage ended.
-    #[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
-    pub enum OutageResult {
-        /// The plane that had failed passed its checks again.
-        Recovered = "recovered",
-        /// The group moved to the other plane.
-        Moved = "moved",
-        /// The group was removed from the configuration.
-        Removed = "removed",
-    }
-}
-
-/// The end of an outage.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
-pub struct OutageEnd {
-    /// When.
-    pub when: Stamp,
-    /// How.
-    pub result: OutageResult,
-}
-
-/// The time for which the active plane of a group counted as failed: `GET /v1/outages`.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
-pub struct Outage {
-    /// Its id.
-    pub id: OutageId,
-    /// The group.
-    pub group: GroupName,
-    /// The plane that failed.
-    pub plane: PlaneName,
-    /// When the first observer reported it.
-    pub detected: Stamp,
-    /// When a quorum agreed on what had failed.
-    pub located: Stamp,
-    /// The fault began at most so many milliseconds before it was detected.
-    pub seen_within_ms: u64,
-    /// What the checks saw during the outage, on both planes.
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub failed_checks: Vec<FailedCheck>,
-    /// What kept the group on its plane, the longest first.
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub held: Vec<Delay>,
-    /// The last switchover that began during the outage.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub switchover: Option<SwitchoverId>,
-    /// Absent while it lasts.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub end: Option<OutageEnd>,
-}
 
 impl Outage {
     /// Adds results up to the limit of each plane, and new observers to the results that it has.
@@ -115,40 +60,13 @@ impl Outage {
     }
 }
 
-/// Open and recent outages.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Encode, Decode)]
-pub(crate) struct Outages {
-    kept: SortedMap<OutageId, Arc<Outage>>,
-    open: SortedMap<GroupName, OutageId>,
-}
-
-impl Outages {
-    pub(crate) fn is_empty(&self) -> bool {
-        self.kept.is_empty()
-    }
-
-    /// Waits until twice the limit is reached, so that the end of each outage need not search the list.
-    fn forget_old(&mut self) {
-        let ended = self.kept.len().saturating_sub(self.open.len());
-        if ended <= 2 * limits::OUTAGES_KEPT {
-            return;
-        }
-        let mut excess = ended - limits::OUTAGES_KEPT;
-        self.kept.retain(|_, outage| {
-            let goes = excess > 0 && outage.end.is_some();
-            excess -= usize::from(goes);
-            !goes
-        });
-    }
-}
-
 /// The outages that are kept, newest first, as the API shows them.
 pub fn outages(ledger: &Ledger) -> impl Iterator<Item = Outage> {
     ledger.outages.records.kept.values().rev().map(|outage| outage.shown(ledger))
 }
 
 /// One of them.
-pub fn outage(ledger: &Ledger, id: OutageId) -> Option<Outage> {
+pub fn find_outage(ledger: &Ledger, id: OutageId) -> Option<Outage> {
     ledger.outages.records.kept.get(&id).map(|outage| outage.shown(ledger))
 }
 
@@ -189,6 +107,13 @@ pub(super) fn open_record(ledger: &mut Ledger, group: &GroupName, detected: Stam
     let records = Arc::make_mut(&mut ledger.outages.records);
     records.kept.insert(id, Arc::new(outage));
     records.open.insert(group.clone(), id);
+}
+
+/// Stores an observer's faults. Open outages get them too: a cause can change while the verdict stays.
+pub(crate) fn note_faults(ledger: &mut Ledger, observer: MemberId, faults: Vec<SharedFault>) {
+    store_faults(ledger, observer, faults)
+        .iter()
+        .for_each(|group| add_failed_checks(ledger, group));
 }
 
 /// Copies what the checks see now into the group's open outage.

@@ -16,6 +16,7 @@ use crate::kernel::ledger::evacuation::apply::{abort_evacuation, follow_evacuati
 use crate::kernel::ledger::freeze::apply::freeze;
 use crate::kernel::ledger::lease::restore::close_leases;
 use crate::kernel::ledger::member::state::MemberStore;
+use crate::kernel::ledger::outage::faults;
 use crate::kernel::ledger::question::apply::close_questions;
 use crate::kernel::ledger::question::state::VoteStore;
 use crate::kernel::ledger::shift::apply::end_shift;
@@ -221,6 +222,7 @@ fn end_operations(ledger: &mut Ledger, entry: &mut Entry) {
 fn forget_members(ledger: &mut Ledger, entry: &mut Entry) {
     close_questions(ledger, entry, |_, _| true);
     ledger.votes = VoteStore::default();
+    faults::forget_removed(ledger);
     ledger.members = MemberStore::default();
     ledger.access = AccessStore::restore(Arc::clone(ledger.tokens()), SortedMap::new());
     if !mutants::active(Mutant::M96RestoreKeepsIds) {

@@ -15,8 +15,8 @@ use crate::kernel::health::Service;
 use crate::kernel::lease::Exclusive;
 use crate::kernel::ledger::alarm::format::Format;
 use crate::kernel::ledger::since::{
-    ALARMS_SINCE, DRILLS_SINCE, INSIGHT_SINCE, KINDS_SINCE, LEASES_SINCE, MONTHS_SINCE,
-    WATCHED_SINCE, WITNESS_SINCE,
+    ALARMS_SINCE, DRILLS_SINCE, EVIDENCE_SINCE, INSIGHT_SINCE, KINDS_SINCE, LEASES_SINCE,
+    MONTHS_SINCE, WATCHED_SINCE, WITNESS_SINCE,
 };
 use crate::kernel::policy::{ASK_EXPIRES, OutWhen, Policy, Rule};
 use crate::kernel::schedule::Written;
@@ -389,7 +389,7 @@ impl Cluster {
         let calls = self.services.values().any(|service| !service.calls.is_empty());
         let newest = if calls || !self.comparison.is_default() { INSIGHT_SINCE } else { newest };
         let links = self.notify.values().any(|notify| notify.console.is_some());
-        let newest = if links { crate::kernel::ledger::EVIDENCE_SINCE } else { newest };
+        let newest = if links { EVIDENCE_SINCE } else { newest };
         probes.max(alarms).max(witness).max(leases).max(drills).max(newest)
     }
 
