@@ -108,6 +108,7 @@ fn say(bad: bool) {
         "old-controller",
         "path-broken",
         "restore",
+        "site-lost",
         "standby",
         "upgrade",
     ];

@@ -198,7 +198,9 @@ impl OwnReports {
                 commands.push(ballot);
             }
         }
-        commands
+        // First, so that the ledger has the cause when the report or ballot changes a verdict.
+        let faults = super::faults::explain(eye.me, eye.prober, eye.now, &commands);
+        faults.into_iter().chain(commands).collect()
     }
 
     fn next_report(

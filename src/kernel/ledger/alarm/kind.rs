@@ -70,6 +70,8 @@ named! {
         NotReady = "not-ready",
         /// A gateway, a driver's target or a DNS address does not lead users to the active plane, although that is healthy.
         PathBroken = "path-broken",
+        /// The controllers and observers of a site are silent, and its plane is down.
+        SiteLost = "site-lost",
         /// More of a kind stands against the cluster than alarms of it are kept.
         More = "more",
     }
@@ -99,15 +101,7 @@ impl AlarmKind {
 
     /// Whether its text is kept true while it stands: how many there are, or who is concerned, may change.
     pub const fn is_reworded(self) -> bool {
-        matches!(
-            self,
-            Self::More
-                | Self::Check
-                | Self::DnsBehind
-                | Self::Backup
-                | Self::NotReady
-                | Self::PathBroken
-        )
+        matches!(self, Self::More | Self::Check | Self::DnsBehind | Self::Backup | Self::NotReady | Self::PathBroken | Self::SiteLost)
     }
 
     /// The lowest ruleset whose members can read it in the log.
@@ -116,7 +110,7 @@ impl AlarmKind {
             Self::Failover | Self::Check | Self::DnsBehind | Self::Ahead => WATCHED_SINCE,
             Self::Backup | Self::Restore | Self::OldController | Self::Upgrade => RESTORE_SINCE,
             Self::Comparison => INSIGHT_SINCE,
-            Self::NotReady | Self::PathBroken => EVIDENCE_SINCE,
+            Self::NotReady | Self::PathBroken | Self::SiteLost => EVIDENCE_SINCE,
             Self::Ask
             | Self::Held
             | Self::Budget

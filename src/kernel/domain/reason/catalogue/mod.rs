@@ -16,6 +16,7 @@ mod general;
 mod guard;
 mod lease;
 mod member;
+mod outage;
 mod paths;
 mod question;
 mod refusal;
@@ -41,6 +42,7 @@ pub use general::*;
 pub use guard::*;
 pub use lease::*;
 pub use member::*;
+pub use outage::*;
 pub use paths::*;
 pub use question::*;
 pub use refusal::*;
@@ -68,6 +70,7 @@ pub(super) const FILES: &[&[Entry]] = &[
     guard::ENTRIES,
     lease::ENTRIES,
     member::ENTRIES,
+    outage::ENTRIES,
     paths::ENTRIES,
     question::ENTRIES,
     refusal::ENTRIES,
