@@ -45,6 +45,7 @@ pub(super) fn status(status: &Status) -> String {
     section(&mut text, &services(&status.groups));
     section(&mut text, &planes(status));
     section(&mut text, &members(&status.members));
+    section(&mut text, &round_trips(status));
     section(&mut text, &gateways(status));
     text.push_str(&comparison::findings(&status.groups));
     text
@@ -155,6 +156,18 @@ fn members(members: &[MemberStatus]) -> Table {
             member.clock_ms.map_or_else(String::new, |ms| format!("{ms:+} ms")),
             member.certificate_days.map_or_else(String::new, |days| format!("{days} days")),
         ]);
+    }
+    table
+}
+
+fn round_trips(status: &Status) -> Table {
+    let mut table = Table::new(&["BETWEEN", "AND", "ROUND TRIP"]);
+    for pair in &status.round_trips {
+        let time = match pair.round_trip_ms {
+            0 => "<1 ms".to_owned(),
+            ms => format!("{ms} ms"),
+        };
+        table.row([pair.from.to_string(), pair.to.to_string(), time]);
     }
     table
 }

@@ -1,5 +1,6 @@
 //! The traffic of one route to one plane, as `/metrics` and `/routes` show it.
 
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
 use std::time::Duration;
 
@@ -7,7 +8,7 @@ use metrics::{Counter, Gauge, Histogram, Label};
 use tokio::time::Instant;
 
 use super::{limits, traffic};
-use crate::kernel::domain::{PlaneName, ServiceName};
+use crate::kernel::domain::{PlaneName, RoundTrip, ServiceName, whole_ms};
 use crate::kernel::shift::Tally;
 
 /// The values of the label `result` of requests.
@@ -56,6 +57,8 @@ pub(super) struct Lane {
     ended: Mutex<Vec<(&'static str, Counter)>>,
     /// From its first HTTP request on.
     requests: OnceLock<Requests>,
+    /// Milliseconds that are added to `connect_timeout` for the distance to the plane.
+    round_trip_ms: AtomicU64,
 }
 
 #[derive(Debug)]
@@ -95,7 +98,28 @@ impl Lane {
         let labels =
             [Label::new("route", route.to_string()), Label::new("plane", plane.to_string())];
         let (open, ended) = Default::default();
-        Self { plane: plane.clone(), labels, open, ended, requests: OnceLock::new() }
+        let round_trip_ms = AtomicU64::new(whole_ms(RoundTrip::SUPPORTED));
+        Self { plane: plane.clone(), labels, open, ended, requests: OnceLock::new(), round_trip_ms }
+    }
+
+    /// The time within which the plane must accept a connection: `configured`, plus the round trip to it.
+    pub(super) fn connect_timeout(&self, configured: Duration) -> Duration {
+        configured + Duration::from_millis(self.round_trip_ms.load(Ordering::Relaxed))
+    }
+
+    /// The plane accepted a connection after this time.
+    pub(super) fn connected_in(&self, took: Duration) {
+        let measured = whole_ms(RoundTrip::allowance(took));
+        // All threads read it for each connection, so it is written only when it changes.
+        if self.round_trip_ms.load(Ordering::Relaxed) != measured {
+            self.round_trip_ms.store(measured, Ordering::Relaxed);
+        }
+    }
+
+    /// The plane did not accept a connection in time. The path to it may have become longer, so the next attempt allows for
+    /// any supported distance.
+    pub(super) fn connect_timed_out(&self) {
+        self.round_trip_ms.fetch_max(whole_ms(RoundTrip::SUPPORTED), Ordering::Relaxed);
     }
 
     fn labels(&self, result: Option<&'static str>) -> Vec<Label> {
@@ -188,6 +212,20 @@ impl Drop for OpenGuard {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn the_connect_timeout_allows_for_the_distance_to_the_plane() {
+        let route = ServiceName::new("web").expect("a good name");
+        let lane = Lane::new(&route, &PlaneName::new("east").expect("a good name"));
+        let timeout = || lane.connect_timeout(limits::CONNECT).as_millis();
+        assert_eq!(timeout(), 550, "the distance is unknown");
+        lane.connected_in(Duration::from_millis(1));
+        assert_eq!(timeout(), 250);
+        lane.connect_timed_out();
+        assert_eq!(timeout(), 550);
+        lane.connected_in(Duration::from_millis(180));
+        assert_eq!(timeout(), 430);
+    }
 
     #[test]
     fn old_and_cancelled_requests_are_not_in_the_recent_ones() {

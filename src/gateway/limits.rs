@@ -10,7 +10,7 @@ pub const COPY_BYTES: usize = 32 * 1024;
 pub const PIPES: usize = 64;
 /// Size of such a pipe, in bytes.
 pub const PIPE_BYTES: usize = 512 * 1024;
-/// A plane must accept a connection within this time; after it, the other plane is tried.
+/// A plane must accept a connection within this time plus the round trip to it; after it, the other plane is tried.
 pub const CONNECT: Duration = Duration::from_millis(250);
 /// Time that a connection waits for the first route table if it arrives earlier.
 pub const FIRST_TABLE: Duration = Duration::from_secs(2);

@@ -128,9 +128,11 @@ async fn enter_and_connect(
         Right::Shared { _guest: gate.welcome() }
     };
     let endpoint = entry.upstream.get(plane).ok_or(Unlinked::Own)?;
-    let (began, patience) = (Instant::now(), shared.settings.load().connect_timeout);
+    let began = Instant::now();
+    let patience = lane.connect_timeout(shared.settings.load().connect_timeout);
     let connected = async {
         let mut stream = upstream::connect(&shared.names, endpoint, began + patience).await?;
+        lane.connected_in(began.elapsed());
         if entry.exclusive {
             upstream::keep_little(&stream);
         }
@@ -148,6 +150,9 @@ async fn enter_and_connect(
     };
     lane.ended("not-connected");
     tracing::debug!(route = %route.name, %plane, %endpoint, %error, "a plane did not accept a connection");
+    if began.elapsed() >= patience {
+        lane.connect_timed_out();
+    }
     // One that refuses costs no time: it is asked again.
     if began.elapsed() >= patience / 2 && plane == traffic::plane_of(entry, client.address()) {
         route.was_silent(plane, entry.epoch, Instant::now());

@@ -20,6 +20,7 @@ pub(super) fn view(leader: Option<u64>) -> View {
         learned: Arc::default(),
         upgrade: crate::kernel::controller::UpgradeShown::default(),
         awaited: Arc::default(),
+        round_trips: Vec::new(),
         member: MemberId(1),
         applied: 0,
         term: 1,

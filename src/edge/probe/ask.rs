@@ -81,12 +81,12 @@ impl Senses {
         progress: &mut Progress,
     ) -> ProbeResult {
         let start = Instant::now();
-        let steps = self.steps(target, taken, start + target.timeout, progress);
-        let outcome = tokio::time::timeout_at(start + target.timeout, steps).await;
+        let (deadline, travel) = (start + target.timeout, progress.travel.clone());
+        let outcome = travel.within(deadline, self.steps(target, taken, deadline, progress)).await;
         let took = start.elapsed();
         let outcome = match outcome {
-            Ok(Err(ProbeFault::TimedOut)) | Err(_) => Err(progress.overdue(target, took)),
-            Ok(outcome) => outcome,
+            Some(Err(ProbeFault::TimedOut)) | None => Err(progress.overdue(target, took)),
+            Some(outcome) => outcome,
         };
         let outcome = outcome.map_err(|fault| progress.sent.hide(fault));
         let timings = ProbeTimings { total: took, ..progress.timings };
@@ -112,7 +112,9 @@ impl Senses {
             None => None,
         };
         progress.stage = Stage::Names;
+        let resolving = Instant::now();
         let addresses = self.names.addresses(endpoint, deadline).await.map_err(fault::of_name)?;
+        progress.travel.resolved(resolving.elapsed());
         progress.stage = Stage::Target;
         progress.began = (self.now)();
         if let ProbeKind::Dns(probe) = &target.kind {
@@ -152,11 +154,12 @@ impl Senses {
         let Call { target, trust, addresses, deadline } = *call;
         (progress.stage, progress.in_http2) = (Stage::Target, false);
         let connecting = Instant::now();
-        let stream = names::connect(addresses, deadline).await;
+        let stream = names::connect(addresses, deadline + progress.travel.allowance()).await;
         let stream = stream.map_err(|error| fault::of_socket(&error))?;
         // Only costs time where it fails; the probe itself does not depend on it.
         let _ = stream.set_nodelay(true);
         progress.timings.connect = connecting.elapsed();
+        progress.travel.connected(progress.timings.connect, target.kind.round_trips());
         let http2 = http2 || speaks(&target.kind) == Some(true);
         let (Some(tls), Some(trust)) = (over_tls(&target.kind), trust) else {
             if taken == Taken::MustStay && target.kind == ProbeKind::Tcp {

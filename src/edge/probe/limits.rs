@@ -18,6 +18,9 @@ pub const HEADER_BYTES: usize = 300 * 1024;
 pub const HEADER_COUNT: usize = 5_000;
 /// Maximum size of the line before a chunk of an answer, in bytes. A longer line is not accepted as one.
 pub const CHUNK_LINE_BYTES: usize = 16 * 1024;
+/// Bytes of a body that a server is expected to send before it waits for an acknowledgement. This is the initial window of TCP
+/// (RFC 6928), less room for certificates and headers.
+pub const FIRST_FLIGHT_BYTES: usize = 8 * 1024;
 /// Characters of a fault's text; a `…` replaces the rest.
 pub const FAULT_CHARS: usize = 200;
 /// A timeout that fires this much too late shows that this observer was suspended. It does not show that the target was silent.

@@ -22,6 +22,7 @@ mod rate;
 mod runner;
 mod sent;
 mod tls;
+mod travel;
 mod verify;
 
 pub use exec::Programs;

@@ -5,6 +5,7 @@ use std::time::Duration;
 use super::fault::short;
 use super::limits;
 use super::sent::Sent;
+use super::travel::Travel;
 use crate::kernel::domain::{MetricSample, Moment, ProbeFault, ProbeTarget, ProbeTimings};
 
 /// What a probe waits for.
@@ -39,6 +40,7 @@ pub(super) struct Progress {
     pub(super) began: Moment,
     pub(super) timings: ProbeTimings,
     pub(super) stage: Stage,
+    pub(super) travel: Travel,
     /// What is sent, and so may come back.
     pub(super) sent: Sent,
     /// Whether the target speaks HTTP/2 and was asked in HTTP/1.1.
@@ -50,7 +52,8 @@ pub(super) struct Progress {
 impl Progress {
     pub(super) fn new(began: Moment) -> Self {
         let (timings, stage) = (ProbeTimings::default(), Stage::default());
-        Self { began, timings, stage, sent: Sent::default(), in_http2: false, collected: None }
+        let (travel, sent) = (Travel::default(), Sent::default());
+        Self { began, timings, stage, travel, sent, in_http2: false, collected: None }
     }
 
     /// The most bytes of a body that are read.
@@ -59,7 +62,8 @@ impl Progress {
     }
 
     /// So much of the body has come.
-    pub(super) const fn body_of(&mut self, length: usize) {
+    pub(super) fn body_of(&mut self, length: usize) {
+        self.travel.received(length);
         if let Stage::Answered { bytes, .. } = &mut self.stage {
             *bytes = length;
         }
@@ -67,8 +71,9 @@ impl Progress {
 
     /// Whose fault it was that the time ran out.
     pub(super) fn overdue(&self, target: &ProbeTarget, took: Duration) -> ProbeFault {
-        if took > target.timeout + limits::PAUSED {
-            let late = took.saturating_sub(target.timeout).as_millis();
+        let timeout = target.timeout + self.travel.allowance();
+        if took > timeout + limits::PAUSED {
+            let late = took.saturating_sub(timeout).as_millis();
             return ProbeFault::NotProbed(format!("this node did not run for {late} ms"));
         }
         match self.stage {

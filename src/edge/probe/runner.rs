@@ -117,7 +117,7 @@ impl ProbeRunner {
     }
 
     /// Starts a probe and returns at once; may be called from any thread. Its result comes within the
-    /// target's timeout, unless results are not taken from the channel.
+    /// target's timeout plus the travel time, unless results are not taken from the channel.
     pub fn start(&self, order: ProbeOrder) {
         let Ok(permit) = Arc::clone(&self.world.room).try_acquire_owned() else {
             return self.refuse(&order, "too many probes in flight on this node");
@@ -164,7 +164,7 @@ impl std::fmt::Debug for Checks {
 }
 
 impl Checks {
-    /// Ends within the target's timeout.
+    /// Ends within the target's timeout plus the travel time.
     ///
     /// # Errors
     /// Why it does not pass, in words.
@@ -172,7 +172,7 @@ impl Checks {
         self.run(&target, Taken::IsEnough).await.map_err(|fault| fault.to_string())
     }
 
-    /// The samples of a query of Prometheus, each with these two labels. Ends within the target's timeout.
+    /// The samples of a query of Prometheus, each with these two labels. Ends within the target's timeout plus the travel time.
     ///
     /// # Errors
     /// Why there is no result, in words.

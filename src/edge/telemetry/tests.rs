@@ -117,6 +117,7 @@ fn status(groups: usize) -> Status {
         alarms: [("held".to_owned(), 2)].into(),
         open_questions: 1,
         groups: (0..groups).map(group).collect(),
+        round_trips: Vec::new(),
         gateways: Vec::new(),
     }
 }

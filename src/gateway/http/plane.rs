@@ -175,7 +175,8 @@ pub(super) async fn connect(
     }));
 
     let host = entry.upstream.get(plane).map_or("", |endpoint| &endpoint.host);
-    let patience = shared.settings.load().connect_timeout * limits::UPSTREAM_HANDSHAKE;
+    let patience = lane.connect_timeout(shared.settings.load().connect_timeout);
+    let patience = patience * limits::UPSTREAM_HANDSHAKE;
     let handshake =
         tokio::time::timeout(patience, handshake(backend, (socket, host), http2, &tasks));
     let error = match tasks.cut.run_until_cancelled(handshake).await {

@@ -9,6 +9,7 @@
 mod members;
 mod saved;
 mod shown;
+mod tie;
 
 use std::collections::VecDeque;
 use std::fmt;
@@ -53,6 +54,8 @@ pub struct Consensus {
     ticks: u64,
     /// When, in ticks, each peer was last heard.
     heard: SortedMap<u64, u64>,
+    /// The last tick at which a leader was known.
+    leader_known_at: u64,
     outputs: VecDeque<ConsensusOutput>,
     /// Nothing was done since [`Self::poll`] found that nothing is wanted: to ask raft costs more than to remember it.
     settled: bool,
@@ -110,6 +113,7 @@ impl Consensus {
             role,
             ticks: 0,
             heard: SortedMap::new(),
+            leader_known_at: 0,
             outputs: VecDeque::new(),
             settled: false,
         })
@@ -119,6 +123,9 @@ impl Consensus {
     pub fn tick(&mut self) {
         self.settled = false;
         self.ticks += 1;
+        if self.leader().is_some() {
+            self.leader_known_at = self.ticks;
+        }
         // While a leader's snapshot is on its way to the disk, the log below it is gone and the applied state has
         // not got there: raft would panic if it campaigned.
         if self.restoring() {
@@ -165,6 +172,10 @@ impl Consensus {
         let from_the_start =
             message.get_msg_type() == pb::MessageType::MsgAppend && message.index == 0;
         if !self.has_room_for(&message) || (from_the_start && self.is_joining()) {
+            return Ok(());
+        }
+        if self.wins_tie(&message) {
+            self.ask_rival_again(&message);
             return Ok(());
         }
         // What raft refuses (a stale or foreign response) is nobody's fault and needs no answer.

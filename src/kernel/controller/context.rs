@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use biplane_wire::{Decode, Encode};
 
+use super::member::distances::Distances;
 use crate::kernel::domain::{Incarnation, MemberId, Moment, WallTime, whole_ms};
 use crate::kernel::ledger::{Cluster, Ledger, Roster, Timing};
 
@@ -20,6 +21,9 @@ pub(crate) struct Context {
     pub(crate) wall: (WallTime, Moment),
     #[serde(with = "crate::kernel::ledger::indexed")]
     pub(crate) ledger: Ledger,
+    /// Round trips to the others, for timeouts that must allow for them.
+    #[serde(default)]
+    pub(crate) distances: Distances,
 }
 
 impl Context {

@@ -79,6 +79,7 @@ pub use shift::shown::{ShiftPlan, ShiftReport, SoFar};
 pub(crate) use sink::Sink;
 pub use upkeep_report::{BackupTrouble, UpkeepReport};
 pub use versions::{Raise, UpgradeShown};
+pub use view::distance::{RoundTrips, SiteRoundTrip};
 pub use view::leases::{FenceStatus, FencingRecord, HolderStatus, LeaseStatus, UnreturnedStatus};
 pub use view::members::{MemberChanges, ReplacementStatus};
 pub use view::names::NameTable;
@@ -102,6 +103,7 @@ use biplane_wire::{Decode, Encode};
 use compare::part::Comparing;
 use leader::Leader;
 use member::agreement::Agreement;
+use member::distances::Distances;
 use member::participation::Participation;
 use member::proposals::Committed;
 use member::raising::{Raising, newest_ruleset};
@@ -202,8 +204,9 @@ impl Controller {
         };
         let consensus = Consensus::start(settings, &recovered).map_err(|e| e.to_string())?;
         let (incarnation, wall) = (recovered.incarnation, (WallTime::default(), now));
+        let (file, distances) = (cluster, Distances::default());
         let mut controller = Self {
-            cx: Context { me, incarnation, file: cluster, started: now, now, wall, ledger },
+            cx: Context { me, incarnation, file, started: now, now, wall, ledger, distances },
             out: Sink::default(),
             consensus,
             participation: Participation::default(),

@@ -105,6 +105,8 @@ impl Controller {
         let stays = |id| roster.get(id).is_some() || roster.config().is_observer(id) || id == cx.me;
         self.soft.peers.keep(stays);
         self.soft.cards.keep(stays);
+        let gone: Vec<_> = cx.distances.known().filter(|id| !stays(*id)).collect();
+        self.cx.distances.forget(&gone);
     }
 
     pub(super) fn apply_one(&mut self, index: u64, term: u64, data: &[u8]) {

@@ -3,6 +3,7 @@
 use bytes::Bytes;
 
 use super::gateway::registry::of_known_groups;
+use super::member::distances::Distances;
 use super::observer::seen::seen_frame;
 use super::observer::unmade::UNASKED;
 use super::peer::{PeerMessage, Present};
@@ -140,6 +141,11 @@ impl Controller {
             PeerMessage::Credentials(told) => self.soft.credentials.on_report(&self.cx, from, told),
             PeerMessage::Upkeep(told) => self.soft.upkeep.on_report(&self.cx, from, told),
             PeerMessage::Awaited(told) => self.soft.awaited.on_member_report(&mut self.out, told),
+            PeerMessage::RoundTrips(row) => {
+                if self.cx.distances.on_shared(from, row) {
+                    self.out.view_changed();
+                }
+            }
             PeerMessage::Hint(hint) => self.on_hint(&hint),
             // Members tell each other neither.
             PeerMessage::Present(_) | PeerMessage::Brief(_) => {}
@@ -249,6 +255,11 @@ impl Controller {
     fn on_seen(&mut self, from: MemberId, ask: u64, seen: &str) {
         if ask == UNASKED {
             self.soft.unmade.on_member_report(&self.cx, &mut self.out, from, seen);
+        } else if Distances::is_echo(ask) {
+            if self.cx.distances.on_echo(self.cx.me, self.cx.now, from, ask) {
+                self.out.view_changed();
+            }
+            self.soft.cards.on_distance();
         } else {
             self.explaining.on_seen(from, ask, seen);
         }

@@ -8,7 +8,8 @@ use super::credential_report::CredentialReport;
 use super::input::{DataPlaneHint, GatewayReport};
 use super::upkeep_report::UpkeepReport;
 use crate::kernel::domain::{
-    Epoch, GatewayName, GroupName, Incarnation, QuestionId, ServiceName, SortedMap, SwitchoverId,
+    Epoch, GatewayName, GroupName, Incarnation, MemberId, QuestionId, ServiceName, SortedMap,
+    SwitchoverId,
 };
 use crate::kernel::lease::Holder;
 use crate::kernel::ledger::{Ballot, Command, ObserverState};
@@ -63,6 +64,8 @@ pub(super) enum PeerMessage {
     Upkeep(UpkeepReport),
     /// From the leader: whom verifications wait for. Since ruleset 10.
     Awaited(SortedMap<SwitchoverId, Vec<String>>),
+    /// The round trip from this member to each other member and observer, in milliseconds. Since ruleset 12.
+    RoundTrips(SortedMap<MemberId, u64>),
 }
 
 /// What members pass on of a [`GatewayReport`]: what it counted travels by itself, for older members.
@@ -198,9 +201,7 @@ mod tests {
     use proptest::prelude::*;
 
     use super::*;
-    use crate::kernel::domain::{
-        HealthState, HolderName, MemberId, PlaneName, SortedSet, StatePair,
-    };
+    use crate::kernel::domain::{HealthState, HolderName, PlaneName, SortedSet, StatePair};
     use crate::kernel::lease::Run;
     use crate::kernel::ledger::RequestKey;
 

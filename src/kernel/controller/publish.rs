@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use super::member::participation::{BEHIND, SLOW_DISK};
+use super::view::distance;
 use super::{Controller, Output, ReadDetails, View, limits};
 use crate::kernel::domain::{SortedMap, SwitchoverId};
 
@@ -46,6 +47,10 @@ impl Controller {
         warnings.extend(twins.map(|(name, _)| {
             format!("two processes use the gateway name `{name}`: give each its own name")
         }));
+        // Timers that are too short can prevent the first election, so this does not wait for a configuration in the log.
+        let config = self.cx.ledger.config().unwrap_or(&self.cx.file);
+        let round_trips = distance::between_sites(config, self.cx.distances.table());
+        warnings.extend(distance::short_timers(config, &round_trips));
         warnings.extend(self.soft.unmade.warnings(&self.cx, &self.soft.local));
         warnings.extend(self.soft.upkeep.warnings(&self.cx));
         if let Some(why) = self.participation.why_apart() {
@@ -67,6 +72,7 @@ impl Controller {
             made: self.cx.now,
             wall: self.cx.wall_now(),
             cards: self.soft.cards.shown(&self.cx),
+            round_trips,
             cluster: self.cx.ledger.config().cloned(),
             routes: Arc::clone(self.cx.ledger.routes()),
             zones: self.publishing.zones(),

@@ -22,6 +22,7 @@ mod probe_kind;
 mod question;
 mod reason;
 mod request;
+mod round_trip;
 mod route;
 #[cfg(feature = "schemas")]
 mod schemas;
@@ -60,6 +61,7 @@ pub use question::{
 pub(crate) use reason::text_fields;
 pub use reason::{Field, Form, Reason, Reasons, catalogue as reasons};
 pub use request::{BasicAuth, FieldValue, RequestFields};
+pub use round_trip::RoundTrip;
 pub use route::Route;
 pub use sorted::{Order, SortedMap, SortedSet};
 pub use state::{HealthState, StatePair};

@@ -221,6 +221,31 @@ impl ProbeKind {
         }
     }
 
+    /// The network round trips that one probe may need. TLS counts as two, as in TLS 1.2.
+    pub const fn round_trips(&self) -> u32 {
+        match self {
+            Self::Tcp => 1,
+            // A truncated DNS answer is requested again over TCP.
+            Self::Tls(_) | Self::Dns(_) => 3,
+            Self::Http(HttpProbe { tls, .. })
+            | Self::Grpc(GrpcProbe { tls, .. })
+            | Self::Prometheus(PrometheusProbe { tls, .. }) => {
+                if *tls {
+                    4
+                } else {
+                    2
+                }
+            }
+            // Enough for a database client that connects with TLS, logs in and runs a query.
+            Self::Exec(_) => 8,
+        }
+    }
+
+    /// Whether a probe begins with a TCP handshake of its own, which measures the round trip to the target.
+    pub const fn connects(&self) -> bool {
+        !matches!(self, Self::Dns(_) | Self::Exec(_))
+    }
+
     /// The lowest ruleset whose members can read it in the log.
     pub fn needs_ruleset(&self) -> u32 {
         let with_more = match self {

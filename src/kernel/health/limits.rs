@@ -5,7 +5,10 @@ use std::time::Duration;
 /// The first probe of a target starts within this time, or within its interval if that is shorter.
 pub const FIRST_PROBE_WITHIN: Duration = Duration::from_secs(1);
 
-/// A probe is given up if its result is later than its timeout by this time. The next probe may then start.
+/// Most time that is added to the timeout of a probe for the distance to its target.
+pub const TRAVEL: Duration = Duration::from_secs(3);
+
+/// A probe is given up if its result is later than its timeout and [`TRAVEL`] by this time. The next probe may then start.
 pub const RESULT_GRACE: Duration = Duration::from_secs(1);
 
 /// Shortest interval between two probes of a target, whatever the settings say.

@@ -1,5 +1,6 @@
 //! Health (F1): probe → report → ballot → verdict. Pure; each file is one station on that way.
 
+mod distance;
 mod expression;
 mod layout;
 mod prober;

@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use biplane_wire::{Decode, Encode};
 
+use super::distance::PlaneDistances;
 use super::layout::{Judged, Layout};
 use super::seen::CheckSeen;
 use super::target::Target;
@@ -43,8 +44,8 @@ struct Known {
 /// Decides when to probe what, and keeps what came of it: reports, suspects, ballots, isolation.
 ///
 /// Equal checks of one endpoint are probed once. One probe of a target is in flight, and at most one more beside it, for
-/// a question that the first cannot answer because it began before. One whose result does not come within its timeout
-/// and [`super::limits::RESULT_GRACE`] is given up and says nothing.
+/// a question that the first cannot answer because it began before. One whose result does not come within its timeout,
+/// [`super::limits::TRAVEL`] and [`super::limits::RESULT_GRACE`] is given up and says nothing.
 #[derive(Clone, Debug, Encode, Decode)]
 pub struct Prober {
     seed: u64,
@@ -61,6 +62,8 @@ pub struct Prober {
     suspects: SortedMap<ServiceName, [bool; 2]>,
     /// Targets whose checks are unknown because they cannot be made.
     unmade: SortedSet<usize>,
+    #[serde(default)]
+    distances: PlaneDistances,
     /// What probes that were given up have changed since it was last asked for: targets, and what was known of them.
     #[serde(skip)]
     given_up: Vec<(usize, (CheckState, bool))>,
@@ -80,6 +83,7 @@ impl Prober {
             reports: SortedMap::new(),
             suspects: SortedMap::new(),
             unmade: SortedSet::new(),
+            distances: PlaneDistances::default(),
             given_up: Vec::new(),
         }
     }
@@ -120,6 +124,11 @@ impl Prober {
         self.given_up.clear();
         self.layout = Arc::new(layout);
         self.judge_anew();
+    }
+
+    /// Names, for each plane, the reference targets whose round trip is taken as the distance to it.
+    pub fn locate_planes(&mut self, landmarks: [Vec<Endpoint>; 2]) {
+        self.distances.locate(landmarks);
     }
 
     fn judge_anew(&mut self) {
@@ -171,7 +180,11 @@ impl Prober {
             self.last_id += 1;
             let id = ProbeId(self.last_id);
             let give_up = target.start(now, id, spec);
-            let order = ProbeOrder { id, target: Arc::clone(&spec.judged.target) };
+            let target = match self.layout.users[number].first() {
+                Some((_, plane)) => self.distances.adjusted(&spec.judged.target, *plane),
+                None => Arc::clone(&spec.judged.target),
+            };
+            let order = ProbeOrder { id, target };
             self.in_flight.insert(id, number);
             self.schedule(number, give_up);
             return Some(order);
@@ -219,6 +232,10 @@ impl Prober {
         let spec = &layout.specs[number];
         let target = &mut self.targets[number];
         let judged = !matches!(result.outcome, Err(ProbeFault::NotProbed(_)));
+        let is_reference = layout.references.binary_search(&number).is_ok();
+        if is_reference {
+            self.distances.on_reference(&spec.judged.target.endpoint, &result);
+        }
         let newest = target.in_flight.is_some_and(|flight| flight.id == result.id);
         let before = (target.check_state(), target.failing());
         let began = target.newest();
@@ -240,7 +257,7 @@ impl Prober {
         if !judged && before == after {
             return changes;
         }
-        changes.reference = judged && layout.references.binary_search(&number).is_ok();
+        changes.reference = judged && is_reference;
         changes.no_news_since = began.filter(|_| before == after);
         self.spread(&layout, number, before, &mut changes);
         changes

@@ -144,9 +144,8 @@ impl Target {
 
     /// Notes a start and returns when to give the probe up.
     pub(super) fn start(&mut self, now: Moment, id: ProbeId, spec: &ProbeSpec) -> Moment {
-        let give_up = now + spec.judged.target.timeout + super::limits::RESULT_GRACE;
-        // A timeout of nothing and no grace would make the same target due again at once.
-        let give_up = give_up.max(now + super::limits::SHORTEST_INTERVAL);
+        let longest = spec.judged.target.timeout + super::limits::TRAVEL;
+        let give_up = now + longest + super::limits::RESULT_GRACE;
         self.older = self.in_flight.replace(Flight { id, began: now, give_up }).map(|old| old.id);
         self.started = Some(now);
         self.hastened = false;

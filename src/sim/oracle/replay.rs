@@ -158,6 +158,7 @@ fn digest_view(into: &mut Digest, states: &mut States, view: &View) {
         started,
         wall,
         cards,
+        round_trips,
         cluster: _,
         routes,
         zones,
@@ -178,7 +179,7 @@ fn digest_view(into: &mut Digest, states: &mut States, view: &View) {
     states.digest_shared(into, States::OTHERS, routes);
     states.digest_shared(into, States::OTHERS + 1, zones);
     states.digest(into, ledger);
-    into.value_of(&(cut_off_since, heard, started, wall, cards));
+    into.value_of(&(cut_off_since, heard, started, wall, cards, round_trips));
     into.value_of(&(gateways, holders, details, seen, apart, applied_by, warnings));
 }
 

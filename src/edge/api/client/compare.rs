@@ -15,8 +15,8 @@ use super::answer::read_all;
 use super::connection::{Connection, SendFault};
 use crate::kernel::domain::Address;
 
-/// After the first controller has named its log index, the others have this long.
-const COMPARISON_WAIT: Duration = Duration::from_millis(500);
+/// After the first controller has named its log index, the others have this long. A distant one needs three round trips.
+const COMPARISON_WAIT: Duration = Duration::from_secs(1);
 
 /// The controllers to compare, and whether that was done. Clients of single controllers share it with their origin.
 #[derive(Debug)]

@@ -54,6 +54,10 @@ use connection::{Connection, SendFault};
 /// The entity tag that every state has.
 pub const ANY: &str = "*";
 
+/// Most idle connections that a client keeps. Between distant sites, renewals of leases overlap, and a new connection costs two
+/// round trips.
+const IDLE_MAX: usize = 4;
+
 /// How long a client waits.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct ClientTimes {
@@ -102,8 +106,8 @@ pub struct ApiClient {
     times: ClientTimes,
     /// The controller that answered last.
     preferred: AtomicUsize,
-    /// At most one connection is kept for the next request.
-    idle: Mutex<Option<(Address, Connection)>>,
+    /// Connections that are kept for the next requests, oldest first.
+    idle: Mutex<Vec<(Address, Connection)>>,
     /// Changes when it gets other authorities or another token.
     adopted: Current<()>,
     /// What it knows of restores.
@@ -163,7 +167,7 @@ impl ApiClient {
             names: Names::of_system(),
             times: ClientTimes::default(),
             preferred: AtomicUsize::new(0),
-            idle: Mutex::new(None),
+            idle: Mutex::default(),
             adopted: Current::new(()),
             newest: NewestLog::default(),
             comparison: None,
@@ -428,13 +432,17 @@ impl ApiClient {
 
     fn take_idle(&self, controller: &Address) -> Option<Connection> {
         let mut idle = self.idle.lock().unwrap_or_else(PoisonError::into_inner);
-        let (address, connection) = idle.take()?;
-        (address == *controller && connection.usable()).then_some(connection)
+        idle.retain(|(_, connection)| connection.usable());
+        let newest = idle.iter().rposition(|(address, _)| address == controller)?;
+        Some(idle.remove(newest).1)
     }
 
     fn keep_idle(&self, controller: Address, connection: Connection) {
         let mut idle = self.idle.lock().unwrap_or_else(PoisonError::into_inner);
-        *idle = Some((controller, connection));
+        if idle.len() >= IDLE_MAX {
+            idle.remove(0);
+        }
+        idle.push((controller, connection));
     }
 }
 

@@ -54,7 +54,7 @@ impl ApiClient {
         let new = other.access.load_full();
         let old = self.access.swap(Arc::clone(&new));
         // A kept connection was opened with the former certificates.
-        drop(self.idle.lock().unwrap_or_else(PoisonError::into_inner).take());
+        self.idle.lock().unwrap_or_else(PoisonError::into_inner).clear();
         if !new.trust.includes(&old.trust) {
             self.newest.forget();
         }

@@ -217,6 +217,7 @@ impl Shows for Shown {
             alarms: SortedMap::new(),
             open_questions: 0,
             groups: (0..self.groups).map(group_status).collect(),
+            round_trips: Vec::new(),
             gateways: vec![GatewayStatus {
                 name: GatewayName::new("gw").unwrap(),
                 silent_ms: 12,
@@ -383,6 +384,7 @@ pub(super) fn view(applied: u64, in_quorum: bool) -> Arc<View> {
     Arc::new(View {
         learned: Arc::default(),
         awaited: Arc::default(),
+        round_trips: Vec::new(),
         made: Moment::ZERO,
         upgrade: UpgradeShown::default(),
         member: MemberId(1),

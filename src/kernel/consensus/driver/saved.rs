@@ -40,6 +40,8 @@ struct Saved {
     role: (u64, u64, bool),
     ticks: u64,
     heard: SortedMap<u64, u64>,
+    #[serde(default)]
+    leader_known_at: u64,
     log: SavedLog,
     raft: SavedRaft,
 }
@@ -137,6 +139,7 @@ impl Consensus {
             role,
             ticks,
             heard,
+            leader_known_at,
             outputs: _,
             settled: _,
         } = self;
@@ -149,6 +152,7 @@ impl Consensus {
             role: *role,
             ticks: *ticks,
             heard: heard.clone(),
+            leader_known_at: *leader_known_at,
             log: raw.store().save(),
             raft: save_raft(raw)?,
         })
@@ -173,6 +177,7 @@ impl Consensus {
             role: saved.role,
             ticks: saved.ticks,
             heard: saved.heard,
+            leader_known_at: saved.leader_known_at,
             outputs: VecDeque::new(),
             settled: false,
         })

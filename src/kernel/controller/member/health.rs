@@ -3,13 +3,16 @@
 
 use std::collections::VecDeque;
 use std::sync::Arc;
+use std::time::Duration;
 
 use biplane_wire::{Decode, Encode};
 
 use super::peers::Peers;
 use crate::kernel::controller::peer::PeerMessage;
 use crate::kernel::controller::{Context, MemberHealth, Sink, limits};
-use crate::kernel::domain::{MemberId, MemberName, Moment, Reason, SortedMap, WallTime, reasons};
+use crate::kernel::domain::{
+    MemberId, MemberName, Moment, Reason, SortedMap, WallTime, reasons, whole_ms,
+};
 
 /// The ruleset from which on members understand cards.
 const CARDS_SINCE: u32 = 2;
@@ -36,8 +39,11 @@ impl Told {
         }
     }
 
-    fn card(&self) -> MemberHealth {
-        let differences = self.clocks.iter().map(|(_, clock_ms)| *clock_ms);
+    /// A clock reading is half a round trip old when it arrives.
+    fn card(&self, round_trip: Duration) -> MemberHealth {
+        let travel_ms = i64::try_from(whole_ms(round_trip / 2)).unwrap_or_default();
+        let differences =
+            self.clocks.iter().map(|(_, clock_ms)| clock_ms.saturating_add(travel_ms));
         MemberHealth {
             // People who look see what was heard last; nobody is woken by one late message.
             clock_ms: differences.clone().next_back().unwrap_or_default(),
@@ -79,6 +85,11 @@ impl Cards {
         self.shown = None;
     }
 
+    /// A round trip was measured, which changes the clock differences that are shown.
+    pub(crate) fn on_distance(&mut self) {
+        self.shown = None;
+    }
+
     /// Whether the next heartbeat comes with a card. Most do not.
     pub(crate) fn is_due(&self, cx: &Context) -> bool {
         cx.now >= self.due && cx.wall.0 != WallTime::default()
@@ -93,7 +104,7 @@ impl Cards {
         peers.broadcast_since(cx, out, CARDS_SINCE, &frame);
     }
 
-    /// Another member told of itself. Its way here counts as a difference of clocks: milliseconds.
+    /// Another member told of itself.
     pub(crate) fn on_card(
         &mut self,
         cx: &Context,
@@ -131,7 +142,7 @@ impl Cards {
         let certificate_until = self.certificate_until;
         let own =
             MemberHealth { clock_ms: 0, clock_least_ms: 0, clock_sure: true, certificate_until };
-        let told = self.told.iter().map(|(id, told)| (*id, told.card()));
+        let told = self.told.iter().map(|(id, told)| (*id, told.card(cx.distances.to(*id))));
         Arc::new(told.chain([(cx.me, own)]).collect())
     }
 }

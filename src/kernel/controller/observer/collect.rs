@@ -61,7 +61,7 @@ impl Explaining {
         for to in waiting.iter().copied() {
             out.send(to, frame.clone());
         }
-        let until = cx.now + limits::EXPLAIN_WAITS;
+        let until = cx.now + limits::EXPLAIN_WAITS + cx.distances.allowance();
         self.wanted.insert(ask, Wanted { request, waiting, seen, until });
     }
 

@@ -11,7 +11,7 @@ use bytes::Bytes;
 
 use super::own_reports::{ObserverView, OwnReports};
 use super::seen::{seen_frame, seen_of};
-use super::turn::references_of;
+use super::turn::{landmarks_of, references_of};
 use super::unmade::Telling;
 use crate::kernel::controller::peer::{Brief, PeerMessage, Present};
 use crate::kernel::controller::{Event, Level, limits};
@@ -301,6 +301,7 @@ impl Observer {
             self.members.get(&member.id).unwrap_or(member).member_address.endpoint()
         };
         let references = references_of(&cluster, &site, address);
+        self.prober.locate_planes(landmarks_of(&cluster, &site, address));
         let interval = cluster.timing.reference_interval;
         self.prober.configure(self.now, &planes, &cluster.services, &references, interval);
         self.config = Some((version, cluster));

@@ -49,7 +49,14 @@ impl LocalObserver {
     pub(crate) fn configure(&mut self, cx: &Context) {
         let Some(config) = cx.ledger.config().cloned() else { return };
         let planes: [PlaneName; 2] = [config.planes[0].name.clone(), config.planes[1].name.clone()];
-        let references = reference_targets(cx);
+        let address = |member: &Member| {
+            cx.roster().get(member.id).unwrap_or(member).member_address.endpoint()
+        };
+        let mut references = Vec::new();
+        if let Some(me) = config.members.get(&cx.me) {
+            references = references_of(&config, &me.site, address);
+            self.prober.locate_planes(landmarks_of(&config, &me.site, address));
+        }
         self.prober.configure(
             cx.now,
             &planes,
@@ -156,16 +163,26 @@ const fn eye<'a>(cx: &Context, prober: &'a Prober) -> ObserverView<'a> {
     ObserverView { me: cx.me, incarnation: cx.incarnation, now: cx.now, prober }
 }
 
-/// Members and reference targets of other sites: who cannot reach them is isolated.
-fn reference_targets(cx: &Context) -> Vec<Endpoint> {
-    let Some(config) = cx.ledger.config() else { return Vec::new() };
-    let mine = config.members.get(&cx.me).map(|member| &member.site);
-    let address =
-        |member: &Member| cx.roster().get(member.id).unwrap_or(member).member_address.endpoint();
-    mine.map_or_else(Vec::new, |site| references_of(config, site, address))
+/// For each plane, the members and reference targets at its site, as an observer at `site` probes them. If the plane's site has
+/// none, those of all other sites stand in for it.
+pub(crate) fn landmarks_of(
+    config: &Cluster,
+    site: &SiteName,
+    address: impl Fn(&Member) -> Endpoint,
+) -> [Vec<Endpoint>; 2] {
+    config.planes.each_ref().map(|plane| {
+        if plane.site == *site {
+            return Vec::new();
+        }
+        let members = config.members.values().filter(|member| member.site == plane.site);
+        let references = config.references.get(&plane.site).into_iter().flatten().cloned();
+        let there: Vec<Endpoint> = members.map(&address).chain(references).collect();
+        if there.is_empty() { references_of(config, site, &address) } else { there }
+    })
 }
 
-/// Members and reference targets of other sites than this one. `address` says where a member is reached.
+/// Members and reference targets of other sites than this one: an observer that reaches none of them is isolated. `address`
+/// says where a member is reached.
 pub(crate) fn references_of(
     config: &Cluster,
     site: &SiteName,

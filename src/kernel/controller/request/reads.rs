@@ -1,6 +1,8 @@
 //! Linearizable reads: a ReadIndex round that began after the request arrived, answered at `applied >= index`,
-//! from the state read then. A request joins the *next* round, never the one in flight.
+//! from the state read then. A request joins the *next* round, never one in flight. Rounds overlap: between
+//! distant sites a round takes two round trips, and a lost one cannot be told from a slow one.
 
+use std::collections::VecDeque;
 use std::time::Duration;
 
 use biplane_wire::{Decode, Encode};
@@ -10,8 +12,10 @@ use crate::kernel::controller::{Context, RequestId, limits};
 use crate::kernel::domain::{Incarnation, Moment};
 use crate::kernel::mutants::{self, Mutant};
 
-/// A round without an answer may have been dropped: it is tried anew, under a new context.
-const ROUND_TIMEOUT: Duration = Duration::from_millis(300);
+/// If a round of reads has no answer after this time, another one begins beside it, under a new context.
+const ROUND_EVERY: Duration = Duration::from_millis(100);
+/// Most rounds of reads whose answers are awaited. The requests of an older one pass to the round after it.
+const ROUNDS_MAX: usize = 32;
 
 #[derive(Clone, Debug, Encode, Decode)]
 struct Round {
@@ -26,35 +30,43 @@ pub(crate) struct Reads {
     counter: u64,
     /// For the next round.
     waiting: Vec<RequestId>,
-    /// In the round under way.
-    round: Option<Round>,
+    /// The rounds under way, oldest first. An answer also confirms the requests of all earlier rounds.
+    #[serde(default)]
+    rounds: VecDeque<Round>,
     /// Confirmed, waiting for the state to reach an index.
     confirmed: Vec<(u64, Vec<RequestId>)>,
 }
 
 impl Reads {
     pub(crate) fn next_due(&self) -> Moment {
-        self.round.as_ref().map_or(Moment::NEVER, |round| round.began + ROUND_TIMEOUT)
+        self.rounds.back().map_or(Moment::NEVER, |round| round.began + ROUND_EVERY)
     }
 
     /// How many wait.
     pub(crate) fn size(&self) -> usize {
-        let round = self.round.as_ref().map_or(0, |round| round.requests.len());
+        let round: usize = self.rounds.iter().map(|round| round.requests.len()).sum();
         let confirmed: usize = self.confirmed.iter().map(|(_, requests)| requests.len()).sum();
         self.waiting.len() + round + confirmed
     }
 
     pub(crate) fn forget(&mut self, id: RequestId) {
-        let round = self.round.as_mut().map(|round| &mut round.requests);
+        let round = self.rounds.iter_mut().map(|round| &mut round.requests);
         let confirmed = self.confirmed.iter_mut().map(|(_, requests)| requests);
         for requests in confirmed.chain(round).chain([&mut self.waiting]) {
             requests.retain(|request| *request != id);
         }
         self.confirmed.retain(|(_, requests)| !requests.is_empty());
+        self.drop_unneeded_rounds();
+    }
+
+    fn drop_unneeded_rounds(&mut self) {
+        if self.rounds.iter().all(|round| round.requests.is_empty()) {
+            self.rounds.clear();
+        }
     }
 
     pub(crate) fn add(&mut self, id: RequestId) {
-        if let Some(round) = &mut self.round
+        if let Some(round) = self.rounds.back_mut()
             && mutants::active(Mutant::M52JoinsRoundUnderWay)
         {
             return round.requests.push(id);
@@ -66,13 +78,12 @@ impl Reads {
 
     /// Consensus confirmed a round. An answer to another context, or to another process, is dropped.
     pub(crate) fn on_readable(&mut self, context: ReadContext, index: u64) {
-        let ours = self.round.as_ref().is_some_and(|round| round.context == context);
-        if !ours {
+        let Some(at) = self.rounds.iter().rposition(|round| round.context == context) else {
             return;
-        }
-        if let Some(round) = self.round.take() {
-            self.confirmed.push((index, round.requests));
-        }
+        };
+        let requests = self.rounds.drain(..=at).flat_map(|round| round.requests).collect();
+        self.confirmed.push((index, requests));
+        self.drop_unneeded_rounds();
     }
 
     /// Begins a round if one is wanted. Returns the context that consensus has to confirm.
@@ -87,12 +98,12 @@ impl Reads {
             let waiting = std::mem::take(&mut self.waiting);
             self.confirmed.push((0, waiting));
         }
-        let timed_out = self.round.as_ref().is_some_and(|r| cx.now.since(r.began) >= ROUND_TIMEOUT);
-        if timed_out && let Some(mut round) = self.round.take() {
-            round.requests.append(&mut self.waiting);
-            self.waiting = round.requests;
+        let timed_out = cx.now >= self.next_due();
+        if timed_out && apart {
+            let requests = self.rounds.drain(..).flat_map(|round| round.requests);
+            self.waiting.splice(..0, requests);
         }
-        if self.round.is_none() && !self.waiting.is_empty() && !apart {
+        if !apart && (timed_out || (self.rounds.is_empty() && !self.waiting.is_empty())) {
             self.counter += 1;
             let mut context =
                 ReadContext { member: cx.me, incarnation: cx.incarnation, counter: self.counter };
@@ -105,7 +116,12 @@ impl Reads {
                 context.incarnation = Incarnation::default();
             }
             let requests = std::mem::take(&mut self.waiting);
-            self.round = Some(Round { context, began: cx.now, requests });
+            self.rounds.push_back(Round { context, began: cx.now, requests });
+            if self.rounds.len() > ROUNDS_MAX
+                && let Some(oldest) = self.rounds.pop_front()
+            {
+                self.rounds[0].requests.splice(..0, oldest.requests);
+            }
             return Some(context);
         }
         None
@@ -122,5 +138,41 @@ impl Reads {
             });
         self.confirmed = later;
         ready.into_iter().flat_map(|(_, ids)| ids).collect()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::kernel::controller::tests::fixture::*;
+
+    #[test]
+    fn a_late_answer_confirms_only_the_requests_that_came_before_its_round() {
+        let (mut f, mut reads) = (Fixture::new(shared()), Reads::default());
+        let mut contexts = Vec::new();
+        for id in 1..=6 {
+            reads.add(RequestId(id));
+            contexts.push(reads.next_round(&f.cx, false, false).unwrap());
+            assert_eq!(reads.next_round(&f.cx, false, false), None);
+            f.pass(ROUND_EVERY);
+        }
+        reads.on_readable(contexts[1], 0);
+        assert_eq!(reads.take_ready(0), [RequestId(1), RequestId(2)]);
+        reads.on_readable(contexts[0], 0);
+        assert_eq!((reads.take_ready(0), reads.size()), (vec![], 4));
+    }
+
+    #[test]
+    fn a_request_outlasts_any_number_of_lost_rounds() {
+        let (mut f, mut reads) = (Fixture::new(shared()), Reads::default());
+        reads.add(RequestId(1));
+        let mut last = None;
+        for _ in 0..2 * ROUNDS_MAX {
+            last = reads.next_round(&f.cx, false, false);
+            f.pass(ROUND_EVERY);
+        }
+        assert_eq!(reads.rounds.len(), ROUNDS_MAX);
+        reads.on_readable(last.unwrap(), 0);
+        assert_eq!((reads.take_ready(0), reads.next_due()), (vec![RequestId(1)], Moment::NEVER));
     }
 }

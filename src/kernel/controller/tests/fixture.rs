@@ -67,6 +67,7 @@ impl Fixture {
             now,
             wall: (WallTime(1_700_000_000_000), now),
             ledger: Ledger::default(),
+            distances: Default::default(),
         };
         Self { cx, out: Sink::default() }
     }

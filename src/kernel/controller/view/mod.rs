@@ -1,6 +1,7 @@
 //! The read model: what people and programs are shown, as pure renderings of the published state.
 
 pub(super) mod agent_problems;
+pub(super) mod distance;
 pub(super) mod explain;
 pub(super) mod guards;
 pub(super) mod leases;

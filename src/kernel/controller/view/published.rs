@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use biplane_wire::{Decode, Encode};
 
+use super::distance::SiteRoundTrip;
 use crate::kernel::controller::compare::learned::Learned;
 use crate::kernel::controller::lease::heard::HoldersHeard;
 use crate::kernel::controller::shift::shown::SoFar;
@@ -47,6 +48,8 @@ pub struct View {
     pub wall: WallTime,
     /// What the members told of themselves.
     pub cards: Arc<SortedMap<MemberId, MemberHealth>>,
+    /// The round trips between sites.
+    pub round_trips: Vec<SiteRoundTrip>,
     /// The settings in force; absent until the first leader has logged them.
     pub cluster: Option<Arc<Cluster>>,
     /// Routes by group.

@@ -3,6 +3,7 @@
 mod overview;
 mod records;
 
+use super::distance::short_group_timers;
 use super::leases::who_is_missing;
 use super::published::{RouteEntry, RouteTable, View};
 use super::status::{
@@ -39,6 +40,7 @@ impl View {
             .filter_map(|group| self.group_status(config, group, now))
             .collect();
         status.warnings.extend(unseen(&status.groups));
+        status.warnings.extend(short_group_timers(config, &self.round_trips));
         status.warnings.extend(self.stuck());
         status.warnings.extend(self.waiting());
         status.warnings.extend(self.drilling());
@@ -66,6 +68,7 @@ impl View {
             warnings: self.warnings.clone(),
             planes: Vec::new(),
             members: Vec::new(),
+            round_trips: self.round_trips.clone(),
             alarms: self.alarms_by_kind(),
             open_questions: ledger.open_questions().count(),
             groups: Vec::new(),

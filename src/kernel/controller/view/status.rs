@@ -2,6 +2,7 @@
 
 use biplane_wire::{Decode, Encode};
 
+use super::distance::SiteRoundTrip;
 use super::leases::{FencingRecord, LeaseStatus};
 use crate::kernel::controller::compare::shown::{Advice, ComparisonSummary, GroupComparison};
 use crate::kernel::controller::drill::next::NextDrill;
@@ -48,6 +49,9 @@ pub struct Status {
     pub planes: Vec<PlaneStatus>,
     /// The members, and the observers beside them.
     pub members: Vec<MemberStatus>,
+    /// The round trip between each pair of sites that have a controller or a standalone observer.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub round_trips: Vec<SiteRoundTrip>,
     /// Open alarms by kind.
     #[serde(default, skip_serializing_if = "SortedMap::is_empty")]
     pub alarms: SortedMap<String, usize>,
@@ -95,7 +99,7 @@ pub struct MemberStatus {
     pub kind: String,
     /// Whether it counts itself as isolated.
     pub isolated: bool,
-    /// By how many milliseconds its wall clock is ahead of that of the node that answered.
+    /// By how many milliseconds its wall clock is ahead of that of the node that answered, without the travel time.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub clock_ms: Option<i64>,
     /// How many entries of the log it had not applied when it was last heard, of those that the node that answered has.

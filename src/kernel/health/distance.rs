@@ -1,0 +1,113 @@
+//! How far an observer is from each plane, and what that adds to the timeouts of its probes.
+//!
+//! A probe that connects measures its own round trip, and `edge::probe` extends its timeout. A program or a DNS query cannot, so
+//! it gets the round trip to the plane's site, which the probes of reference targets measure.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use biplane_wire::{Decode, Encode};
+
+use super::limits::TRAVEL;
+use crate::kernel::domain::{Endpoint, ProbeFault, ProbeResult, ProbeTarget, RoundTrip, SortedMap};
+
+/// The round trips to the sites of both planes.
+#[derive(Clone, Debug, Default, Encode, Decode)]
+pub(super) struct PlaneDistances {
+    /// By plane, the reference targets that stand for its site. None for a plane at the observer's own site.
+    landmarks: [Vec<Endpoint>; 2],
+    /// Has an entry, perhaps without measurements, for each landmark whose first probe has ended.
+    measured: SortedMap<Endpoint, RoundTrip>,
+}
+
+impl PlaneDistances {
+    pub(super) fn locate(&mut self, landmarks: [Vec<Endpoint>; 2]) {
+        self.measured.retain(|endpoint, _| landmarks.iter().any(|of| of.contains(endpoint)));
+        self.landmarks = landmarks;
+    }
+
+    /// A probe of a reference target has ended. A refusal takes one round trip, like a handshake.
+    pub(super) fn on_reference(&mut self, endpoint: &Endpoint, result: &ProbeResult) {
+        if !self.landmarks.iter().any(|of| of.contains(endpoint)) {
+            return;
+        }
+        let round_trip = self.measured.entry(endpoint.clone()).or_default();
+        if matches!(result.outcome, Ok(()) | Err(ProbeFault::Refused)) {
+            round_trip.add(result.timings.total);
+        }
+    }
+
+    /// The allowance for one round trip to a plane; none while a landmark's first probe has not ended.
+    fn allowance(&self, plane: usize) -> Option<Duration> {
+        let mut farthest = Duration::ZERO;
+        for landmark in &self.landmarks[plane] {
+            farthest = farthest.max(self.measured.get(landmark)?.get().unwrap_or_default());
+        }
+        Some(RoundTrip::allowance(farthest))
+    }
+
+    /// The target with the timeout that a probe of it needs on this plane.
+    pub(super) fn adjusted(&self, target: &Arc<ProbeTarget>, plane: usize) -> Arc<ProbeTarget> {
+        let round_trip = self.allowance(plane);
+        let timeout = if target.kind.connects() {
+            // The handshake must fit before the probe can measure anything.
+            target.timeout.max(RoundTrip::with_margin(round_trip.unwrap_or_default()))
+        } else {
+            let travel = round_trip.unwrap_or(RoundTrip::SUPPORTED) * target.kind.round_trips();
+            target.timeout + travel.min(TRAVEL)
+        };
+        if timeout == target.timeout {
+            return Arc::clone(target);
+        }
+        Arc::new(ProbeTarget { timeout, ..ProbeTarget::clone(target) })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::kernel::domain::{ExecProbe, Moment, ProbeId, ProbeKind, ProbeTimings};
+
+    const fn ms(millis: u64) -> Duration {
+        Duration::from_millis(millis)
+    }
+
+    fn landmark() -> Endpoint {
+        Endpoint { host: "192.0.2.1".to_owned(), port: 7410 }
+    }
+
+    /// Plane 0 is at the observer's site, plane 1 at the landmark's.
+    fn after(results: &[(u64, Result<(), ProbeFault>)]) -> PlaneDistances {
+        let mut distances = PlaneDistances::default();
+        distances.locate([Vec::new(), vec![landmark()]]);
+        for (took, outcome) in results.iter().cloned() {
+            let timings = ProbeTimings { total: ms(took), ..ProbeTimings::default() };
+            let result = ProbeResult { id: ProbeId(1), began: Moment::ZERO, outcome, timings };
+            distances.on_reference(&landmark(), &result);
+        }
+        distances
+    }
+
+    fn timeouts(distances: &PlaneDistances, kind: ProbeKind, timeout: u64) -> [Duration; 2] {
+        let target = Arc::new(ProbeTarget { endpoint: landmark(), kind, timeout: ms(timeout) });
+        [0, 1].map(|plane| distances.adjusted(&target, plane).timeout)
+    }
+
+    #[test]
+    fn a_program_gets_the_travel_time_to_a_far_plane_only() {
+        let program =
+            |results| timeouts(&after(results), ProbeKind::Exec(ExecProbe::default()), 500);
+        assert_eq!(program(&[]), [ms(500), ms(2900)], "the first probe assumes the worst");
+        assert_eq!(program(&[(1, Ok(()))]), [ms(500), ms(500)]);
+        assert_eq!(program(&[(1000, Err(ProbeFault::TimedOut))]), [ms(500), ms(500)]);
+        let lost = [(100, Ok(())), (1000, Err(ProbeFault::TimedOut))];
+        assert_eq!(program(&lost), [ms(500), ms(1300)]);
+    }
+
+    #[test]
+    fn a_timeout_shorter_than_the_handshake_is_raised() {
+        let far = after(&[(300, Ok(()))]);
+        assert_eq!(timeouts(&far, ProbeKind::Tcp, 100), [ms(100), ms(450)]);
+        assert_eq!(timeouts(&far, ProbeKind::Tcp, 500), [ms(500), ms(500)]);
+    }
+}
