@@ -189,6 +189,7 @@ impl RunningAgent {
                 gate: gate.clone(),
                 unheard,
                 patience: HolderClient::unhurried(),
+                latency: Mutex::default(),
             }),
             settings,
             machine,

@@ -85,9 +85,18 @@ impl GatewayLeases {
         let (sides, tasks) = (SortedMap::new(), TaskTracker::new());
         let unheard = Unheard::default();
         let gate = gate.map(|settings| kernel_gate::of(settings, &holder));
-        let patience = HolderClient::unhurried();
-        let speaker =
-            HolderClient { client, holder, host, after, gateway: true, gate, unheard, patience };
+        let (patience, latency) = (HolderClient::unhurried(), Mutex::default());
+        let speaker = HolderClient {
+            client,
+            holder,
+            host,
+            after,
+            gateway: true,
+            gate,
+            unheard,
+            patience,
+            latency,
+        };
         Ok(Self { gateway, speaker: Arc::new(speaker), sides, earlier, inputs, into, tasks })
     }
 

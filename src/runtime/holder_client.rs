@@ -5,12 +5,14 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
+use tokio::time::Instant;
+
 use super::limits::AGENT_ANSWER;
 use crate::edge::api::client::{ApiClient, ApiError};
 use crate::edge::api::{LeasesBody, RegisterBody, RenewBody, ReturnBody, StartedBody};
 use crate::edge::kernel_gate::KernelGate;
 use crate::kernel::domain::{
-    Epoch, GroupName, HostName, PlaneName, SortedMap, SortedSet, whole_ms,
+    Epoch, GroupName, HostName, PlaneName, RoundTrip, SortedMap, SortedSet, whole_ms,
 };
 use crate::kernel::lease::{AgentInput, AgentOutput, Answer, Holder, LeaseEntry, Run, Unwell};
 
@@ -29,6 +31,8 @@ pub(super) struct HolderClient {
     pub(super) unheard: Unheard,
     /// How many milliseconds a controller may be silent until the next one is asked too.
     pub(super) patience: AtomicU64,
+    /// How long answers take. It is added to the patience, or each request between distant sites would go to all controllers.
+    pub(super) latency: Mutex<RoundTrip>,
 }
 
 /// What a holder that is not let in needs: `file` holds its token, as `toml` says.
@@ -251,6 +255,13 @@ impl HolderClient {
     ) -> Result<T, ApiError> {
         let path = format!("/v1/holders/{}/{what}", self.holder.name);
         let patience = Duration::from_millis(self.patience.load(Ordering::Relaxed));
-        self.client.put_json_for(&path, body, patience).await
+        let latency = || self.latency.lock().unwrap_or_else(PoisonError::into_inner);
+        let usual = latency().get().filter(|usual| *usual >= RoundTrip::NEGLIGIBLE);
+        // A controller that is not the leader needs two round trips.
+        let patience = patience + usual.unwrap_or_default().min(RoundTrip::SUPPORTED * 2);
+        let began = Instant::now();
+        let answer = self.client.put_json_for(&path, body, patience).await?;
+        latency().add(began.elapsed());
+        Ok(answer)
     }
 }

@@ -16,6 +16,7 @@ pub mod comparison;
 pub mod counts;
 pub mod cuts;
 pub mod disk;
+pub mod distance;
 pub mod drivers;
 pub mod frame;
 pub mod gateway;

@@ -41,6 +41,8 @@ pub enum Stream {
     Lifecycle = 16,
     /// What befalls drivers and their targets.
     Drivers = 35,
+    /// How far apart the sites are.
+    Distance = 40,
 }
 
 /// One stream of numbers.

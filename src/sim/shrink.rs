@@ -157,7 +157,8 @@ impl Failing<'_> {
     /// Tries the usual in place of everything that was drawn.
     fn plainer_world(&mut self) {
         let usual = Params::fair(self.best.params.seed);
-        let plainer: [fn(&mut Params, &Params); 16] = [
+        let plainer: [fn(&mut Params, &Params); 17] = [
+            |p, usual| p.distance = usual.distance.clone(),
             |p, usual| p.weather = usual.weather,
             |p, usual| p.pace = usual.pace,
             |p, usual| p.shape = usual.shape.clone(),

@@ -25,6 +25,7 @@ use super::action::{Action, Ways, Who};
 use super::client::Wish;
 use super::cluster::{Arranged, Shape, group};
 use super::disk::Pace;
+use super::distance::Distance;
 use super::network::Weather;
 use super::plane::ServiceState;
 use super::queue::{MS, Micros, SECOND};
@@ -108,6 +109,9 @@ impl Plan {
         Self::with_carriers(&mut params.shape, &mut carriers);
         params.shape.rule = rule(&mut Rng::stream(seed, Stream::Rules));
         theme.settle(&mut params, &mut themes);
+        if profile == Profile::Swarm && theme.is_wide() && params.cluster.is_none() {
+            spread_sites(&mut params, &mut Rng::stream(seed, Stream::Distance));
+        }
         // Leases hold where clocks run as wrong as they may.
         let at_bound = params.shape.exclusive.is_some() && rng.chance(300);
         let drift_ppm = if at_bound { AT_BOUND } else { params.drift_ppm };
@@ -264,6 +268,18 @@ impl Plan {
         keep_what_makes_sense(&mut scenario);
         scenario
     }
+}
+
+/// Puts distance between the sites of some runs. Their elections and leases are then at least as long as the defaults.
+fn spread_sites(params: &mut Params, rng: &mut Rng) {
+    if !rng.chance(250) {
+        return;
+    }
+    let sites: Vec<_> = params.cluster().members.values().map(|it| it.site.clone()).collect();
+    params.distance = Distance::draw(rng, &sites);
+    let shape = &mut params.shape;
+    shape.election_max = shape.election_max.max(Duration::from_secs(1));
+    shape.exclusive = shape.exclusive.map(|lease| lease.max(Duration::from_secs(5)));
 }
 
 /// How long leases are.

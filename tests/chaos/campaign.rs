@@ -27,6 +27,7 @@ pub(crate) fn can_run() -> Result<(), String> {
         ("nginx", "nginx-light"),
         ("cc", "gcc"),
         ("unbound", "unbound"),
+        ("python3", "python3"),
     ])?;
     faketime().map(drop)
 }
@@ -126,7 +127,8 @@ impl Sums {
         self.slowest = self.slowest.max(converged);
         self.automatic += result["automatic"].as_u64().unwrap_or(0);
         println!(
-            "seed {seed}: {}; {} automatic; longest outage {longest} ms; converged in {converged} ms; {}",
+            "seed {seed}, {}: {}; {} automatic; longest outage {longest} ms; converged in {converged} ms; {}",
+            result["distance"].as_str().unwrap_or("no distance"),
             operations.join(", "),
             result["automatic"],
             kinds.join(" ")

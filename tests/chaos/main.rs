@@ -22,6 +22,7 @@ mod bulk;
 mod campaign;
 mod cuts;
 mod diagnosis;
+mod distance;
 mod files;
 mod history;
 mod linear;

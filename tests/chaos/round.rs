@@ -16,6 +16,7 @@ use serde_json::{Value, json};
 use super::admins::{self, ADMINS};
 use super::api::Api;
 use super::books::tally;
+use super::distance::Distance;
 use super::files::{Files, GROUPS};
 use super::history::{Ask, History, Told};
 use super::receiver::Receiver;
@@ -48,6 +49,8 @@ pub(crate) fn run(plan: &Plan) -> Result<Value, String> {
     let words: Vec<String> = schedule.troubles.iter().map(ToString::to_string).collect();
     write(&plan.dir.join("schedule"), &(words.join("\n") + "\n"))?;
     let mut world = World::build(files, plan.biplane.clone(), schedule.odd)?;
+    let distance = Distance::draw(plan.seed);
+    let _delay_line = distance.map(|it| it.start(&world.files.log("distance"))).transpose()?;
     start_all(&mut world)?;
     let receiver = Receiver::start(plan.seed)?;
     let tls = super::api::tls(&world.files.cluster())?;
@@ -96,7 +99,7 @@ pub(crate) fn run(plan: &Plan) -> Result<Value, String> {
     let seen = seen.lock().unwrap_or_else(PoisonError::into_inner);
     Ok(json!({
         "seed": plan.seed, "kinds": kinds, "operations": counts, "automatic": verdict.automatic, "replayed": verdict.replayed,
-        "converged_ms": verdict.converged_ms,
+        "converged_ms": verdict.converged_ms, "distance": distance.map(|it| it.to_string()),
         "outage_ms": seen.longest, "served": seen.served, "failed": seen.failed,
         "resolved": seen.resolved, "findings": verdict.findings,
     }))

@@ -85,6 +85,8 @@ impl Cut {
         } else {
             String::new()
         };
+        // A delayed packet passes the hub twice, the second time from the device `wan`. It must not be at risk twice.
+        let ends = format!("iifname != \"wan\" {ends}");
         let mut rule = |port: &str| {
             let _ = writeln!(
                 text,

@@ -15,6 +15,7 @@ fn status_of_a_cluster() -> Status {
             "services": [{"name": "web", "critical": true, "planes": {
                 "east": {"verdict": "up", "reports": {"one": "up", "two": "unknown"}},
                 "west": {"verdict": "down", "reports": {"one": "down"}}}}]}],
+        "round_trips": [{"from": "a", "to": "b", "round_trip_ms": 183}],
         "gateways": [{"name": "edge", "silent_ms": 400, "groups": {"shop": "1.7"}}],
     }))
     .unwrap()
@@ -44,6 +45,7 @@ fn status_shows_the_group_its_plane_and_every_verdict() {
         "shop   east   1.7    auto  stay      all is well [frozen: night] [switchover s9-0]",
         "one up, two unknown",
         "repairs",
+        "a        b    183 ms",
         "400 ms ago",
     ] {
         assert!(text.contains(part), "`{part}` is missing:\n{text}");

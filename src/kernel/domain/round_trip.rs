@@ -45,7 +45,7 @@ impl RoundTrip {
 
     /// The shortest timeout that reliably fits one round trip.
     pub fn with_margin(round_trip: Duration) -> Duration {
-        round_trip + round_trip / 2
+        round_trip + round_trip / 4
     }
 }
 

@@ -107,7 +107,7 @@ mod tests {
     #[test]
     fn a_timeout_shorter_than_the_handshake_is_raised() {
         let far = after(&[(300, Ok(()))]);
-        assert_eq!(timeouts(&far, ProbeKind::Tcp, 100), [ms(100), ms(450)]);
+        assert_eq!(timeouts(&far, ProbeKind::Tcp, 100), [ms(100), ms(375)]);
         assert_eq!(timeouts(&far, ProbeKind::Tcp, 500), [ms(500), ms(500)]);
     }
 }

@@ -1,11 +1,12 @@
 //! `cluster …` and `world …`: what a run is made of. Each setting has one line, left out where it is the usual one.
 
 use super::words::{duration, micros, number, span, thousandths, time};
-use crate::kernel::domain::{GroupName, SortedSet};
+use crate::kernel::domain::{GroupName, SiteName, SortedSet};
 use crate::kernel::ledger::{Budget, FlapLimit, Mode, WhenBothDown};
 use crate::kernel::policy::{Demand, Rule};
 use crate::sim::cluster::{Arranged, Shape, group};
 use crate::sim::disk::Pace;
+use crate::sim::distance::Distance;
 use crate::sim::network::Weather;
 use crate::sim::queue::{MS, Micros, SECOND};
 use crate::sim::world::Params;
@@ -138,6 +139,10 @@ pub(super) fn world(params: &mut Params, words: &[&str]) -> Result<(), String> {
                 .checked_sub(weather.delay_min)
                 .ok_or("a delay ends after it begins")?;
         }
+        ["distance", span] => params.distance = Distance { round_trip: micros(span)?, far: None },
+        ["distance", span, "to", site @ ("east" | "west" | "third")] => {
+            params.distance = Distance { round_trip: micros(span)?, far: SiteName::new(site).ok() };
+        }
         ["loss", loss] => weather.loss = thousandths(loss)?,
         ["duplicates", duplicates, "within", replay] => {
             weather.duplicates = thousandths(duplicates)?;
@@ -172,7 +177,7 @@ pub(super) fn world(params: &mut Params, words: &[&str]) -> Result<(), String> {
         ["storage", "redb"] => params.redb = true,
         _ => {
             return Err(format!(
-                "`world {}` is not a setting: write delay TIME to TIME, loss N, duplicates N within TIME, held N for \
+                "`world {}` is not a setting: write delay TIME to TIME, distance TIME [to east|west|third], loss N, duplicates N within TIME, held N for \
                  TIME, writes TIME to TIME, stalls N within TIME, probes lost N, drift PPM, ahead TIME, log N entries, gateways 1|2, old version \
                  or storage model|redb; N is of a thousand",
                 words.join(" ")
@@ -188,6 +193,11 @@ pub(super) fn write(params: &Params) -> Vec<String> {
     let mut lines = write_shape(&params.shape, &usual.shape);
     lines.extend(write_weather(&params.weather, &usual.weather));
     lines.extend(write_pace(&params.pace, &usual.pace));
+    if params.distance != usual.distance {
+        let Distance { round_trip, far } = &params.distance;
+        let far = far.as_ref().map(|site| format!(" to {site}")).unwrap_or_default();
+        lines.push(format!("world distance {}{far}", time(*round_trip)));
+    }
     if params.probe_loss != usual.probe_loss {
         lines.push(format!("world probes lost {}", params.probe_loss));
     }

@@ -13,6 +13,7 @@ use super::goals::Goals;
 use super::idle::IdleActions;
 use super::probes::begin_probe;
 use super::processes::Processes;
+use super::sites::travel;
 use super::truth::adopt;
 use super::watching::Mark;
 use crate::kernel::consensus::PersistBatch;
@@ -163,6 +164,7 @@ impl World {
                 processes.local(env, place, timeout, Input::Receipt(late));
                 let to = env.book.seat_of(member).min(processes.seats - 1);
                 let delay = env.network.fate(&mut env.streams.network).first;
+                let delay = delay.map(|delay| delay + travel(env, place, to));
                 env.draw(|picture, at| {
                     let arrives = delay.map(|delay| at + delay);
                     picture.sent(at, (place, to), "dns question", arrives, false);
@@ -305,6 +307,9 @@ pub(super) fn send_frame(
     let ids = (processes.id_of(from), to);
     let to = processes.place_of(to)?;
     let mut fate = env.network.fate(&mut env.streams.network);
+    for delay in [&mut fate.first, &mut fate.again].into_iter().flatten() {
+        *delay += travel(env, from, to);
+    }
     let rng = &mut env.streams.network;
     if let Some(kind) = env.network.befall(&frame, (from, to), &mut fate, rng) {
         env.see(Class::KindStruck);

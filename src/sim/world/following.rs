@@ -5,6 +5,7 @@ use super::env::Env;
 use super::event::{DnsQuery, Event};
 use super::gateways::Gateways;
 use super::processes::Processes;
+use super::sites::travel;
 use crate::kernel::controller::{Following, Input, Offer, Receipt, ReceiptOutcome, Served, View};
 use crate::kernel::domain::{Epoch, GroupName, MemberId, Moment, SortedMap};
 use crate::kernel::zone::EpochRecord;
@@ -295,6 +296,7 @@ impl DnsServers {
         });
         let absent = !node.lives();
         let Some(delay) = env.network.fate(&mut env.streams.network).first else { return };
+        let delay = delay + travel(env, to, from);
         let outcome = text
             .and_then(|text| EpochRecord::from_text(&text))
             .map(ReceiptOutcome::Dns)

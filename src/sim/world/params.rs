@@ -2,10 +2,12 @@
 
 use std::sync::Arc;
 
+use crate::config::limits::TIMEOUT;
 use crate::kernel::domain::{Address, MemberId, MemberName};
 use crate::kernel::ledger::{Cluster, Member};
 use crate::sim::cluster::{self, Shape};
 use crate::sim::disk::{Pace, Storage};
+use crate::sim::distance::Distance;
 use crate::sim::network::Weather;
 use crate::sim::queue::{MS, Micros};
 use crate::sim::rng::{Rng, Stream};
@@ -21,6 +23,8 @@ pub struct Params {
     pub cluster: Option<Arc<Cluster>>,
     /// The network between members.
     pub weather: Weather,
+    /// How far apart the sites are.
+    pub distance: Distance,
     /// The disks.
     pub pace: Pace,
     /// Probes in a thousand whose packets are lost.
@@ -59,6 +63,7 @@ impl Params {
             shape: Shape::default(),
             cluster: None,
             weather: Weather::FAIR,
+            distance: Distance::default(),
             pace: Pace::FAIR,
             probe_loss: 0,
             probe_spread: 4 * MS,
@@ -78,7 +83,19 @@ impl Params {
 
     /// The cluster under test.
     pub fn cluster(&self) -> Arc<Cluster> {
-        self.cluster.clone().unwrap_or_else(|| Arc::new(cluster::cluster(&self.shape)))
+        self.cluster.clone().unwrap_or_else(|| Arc::new(self.built_in()))
+    }
+
+    /// Its checks have a short timeout, except between distant sites: there the default timeout is under test.
+    fn built_in(&self) -> Cluster {
+        let mut cluster = cluster::cluster(&self.shape);
+        if let Some(timeout) = TIMEOUT.default.filter(|_| self.distance.round_trip > 0) {
+            let checks = cluster.services.values_mut().flat_map(|it| it.checks.values_mut());
+            for target in checks.flat_map(|check| check.targets.values_mut()) {
+                Arc::make_mut(target).timeout = timeout;
+            }
+        }
+        cluster
     }
 
     /// The cluster with the spare machine as one more member: for what has a place for each machine.

@@ -1,13 +1,17 @@
 //! Probes of members and observers, from the order to the result.
 
+use std::time::Duration;
+
 use super::World;
 use super::drawing::draw_probe;
 use super::env::Env;
 use super::event::{Event, ProbeUnderWay};
 use super::processes::Processes;
-use super::sites::{note_outside, reaches_site};
+use super::sites::{distance_to, note_outside, reaches_site};
 use crate::kernel::controller::{Input, ObserverInput};
-use crate::kernel::domain::{ProbeFault, ProbeOrder, ProbeResult, ProbeTimings};
+use crate::kernel::domain::{
+    ProbeFault, ProbeKind, ProbeOrder, ProbeResult, ProbeTimings, RoundTrip,
+};
 use crate::sim::oracle::ProbeSeen;
 use crate::sim::plane::{Met, Planes, Target, timeout_of};
 use crate::sim::queue::Micros;
@@ -41,7 +45,7 @@ impl World {
             note_outside(&mut self.env, &self.processes, place, target, began_true);
         }
         draw_probe(&mut self.env, &self.planes, place, began_true, &probe.order, &outcome);
-        let total = std::time::Duration::from_micros(self.env.now - began_true);
+        let total = Duration::from_micros(self.env.now - began_true);
         let timings = ProbeTimings { connect: total, total, ..ProbeTimings::default() };
         let result = ProbeResult { id: probe.order.id, began, outcome, timings };
         match self.processes.nth_beside(place) {
@@ -83,8 +87,12 @@ fn meet(
     target: Option<Target>,
 ) -> (Micros, Option<Result<(), ProbeFault>>) {
     let timeout = timeout_of(order);
-    let round_trip = 300 + env.streams.planes.small(env.params.probe_spread);
+    let distance = target.map_or(0, |target| distance_to(env, place, target));
+    let round_trip = distance + 300 + env.streams.planes.small(env.params.probe_spread);
     let silence = (timeout, Some(Err(ProbeFault::TimedOut)));
+    if distance >= timeout {
+        return silence;
+    }
     match target {
         Some(Target::Service { plane, service }) => {
             if env.streams.planes.chance(env.params.probe_loss) {
@@ -97,11 +105,18 @@ fn meet(
                 return silence;
             }
             let late = if late > 0 { env.streams.planes.below(late) } else { 0 };
-            match planes.meet(place, plane, service, order, round_trip + late) {
+            let kind = &order.target.kind;
+            let further = distance * Micros::from(kind.round_trips() - 1);
+            let timeout = timeout + allowance(kind, distance);
+            match planes.meet(place, plane, service, order, round_trip + late + further) {
+                Met::Answer(_, Err(ProbeFault::Refused)) if round_trip + late < silence.0 => {
+                    (round_trip + late, Some(Err(ProbeFault::Refused)))
+                }
                 // An answer is looked at again when it would arrive.
                 Met::Answer(after, Ok(())) if after < timeout => (after, None),
                 Met::Answer(after, Err(fault)) if after < timeout => (after, Some(Err(fault))),
-                Met::Answer(..) | Met::Silence => silence,
+                Met::Silence if planes.is_cut(place, plane) => silence,
+                Met::Answer(..) | Met::Silence => (timeout, silence.1),
             }
         }
         Some(Target::Member(other)) => {
@@ -119,6 +134,13 @@ fn meet(
         Some(Target::Reference(_)) => silence,
         None => (round_trip, Some(Err(ProbeFault::Refused))),
     }
+}
+
+/// What a probe adds to its timeout once its handshake has measured the distance, as `edge::probe` does.
+fn allowance(kind: &ProbeKind, distance: Micros) -> Micros {
+    let round_trips = if kind.connects() { kind.round_trips() } else { 0 };
+    let allowance = RoundTrip::allowance(Duration::from_micros(distance)) * round_trips;
+    Micros::try_from(allowance.as_micros()).unwrap_or(Micros::MAX)
 }
 
 /// A lost packet speaks against a plane as much as a dead one.

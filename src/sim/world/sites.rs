@@ -14,6 +14,30 @@ fn site_of(env: &Env, place: usize) -> Option<&SiteName> {
     members.chain(env.cluster.observers.values().map(|observer| &observer.site)).nth(place)
 }
 
+/// The round trip from a member or an observer to a site.
+fn round_trip_to(env: &Env, place: usize, site: Option<&SiteName>) -> Micros {
+    let sites = site.zip(site_of(env, place));
+    sites.map_or(0, |(there, here)| env.params.distance.between(here, there))
+}
+
+/// What distance adds to the delay of a message between two members or observers.
+pub(super) fn travel(env: &Env, from: usize, to: usize) -> Micros {
+    if env.params.distance.round_trip == 0 {
+        return 0;
+    }
+    round_trip_to(env, from, site_of(env, to)) / 2
+}
+
+/// What distance adds to each round trip of a probe.
+pub(super) fn distance_to(env: &Env, place: usize, target: Target) -> Micros {
+    let site = match target {
+        Target::Service { plane, .. } => Some(&env.cluster.planes[plane].site),
+        Target::Member(other) => site_of(env, other),
+        Target::Reference(site) => env.cluster.references.keys().nth(site),
+    };
+    round_trip_to(env, place, site)
+}
+
 /// Whether the reference addresses of a site answer somebody: when a link to anybody there is whole; where nobody is, any link.
 pub(super) fn reaches_site(env: &Env, place: usize, site: usize) -> bool {
     let Some(site) = env.cluster.references.keys().nth(site) else { return false };

@@ -8,6 +8,7 @@ mod recovery;
 mod saved;
 mod starting;
 mod strain;
+mod ties;
 mod wild;
 mod wire;
 

@@ -109,3 +109,24 @@ fn share(cx: &Context, out: &mut Sink, peers: &Peers) {
         peers.broadcast_since(cx, out, EVIDENCE_SINCE, &frame);
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::kernel::controller::member::health::Cards;
+    use crate::kernel::controller::tests::fixture::*;
+
+    #[test]
+    fn a_clock_difference_is_shown_without_the_travel_time() {
+        let (mut f, mut cards, far) = (Fixture::new(shared()), Cards::default(), MemberId(2));
+        // Its clock is 40 ms ahead.
+        let reading = f.cx.wall_now().0 + 40;
+        let ask = ECHO | f.cx.now.as_micros();
+        f.pass(MS * 150);
+        cards.on_card(&f.cx, &mut f.out, far, reading, 0);
+        f.pass(MS * 150);
+        f.cx.distances.on_echo(f.cx.me, f.cx.now, far, ask);
+        assert_eq!(f.cx.distances.to(far), MS * 300);
+        assert_eq!(cards.shown(&f.cx)[&far].clock_ms, 40);
+    }
+}

@@ -168,3 +168,6 @@ fn first_of(warnings: Vec<String>) -> Option<String> {
     let first = warnings.into_iter().next()?;
     Some(if more == 0 { first } else { format!("{first} (and {more} more like it)") })
 }
+
+#[cfg(test)]
+mod tests;
