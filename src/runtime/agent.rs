@@ -189,7 +189,7 @@ impl RunningAgent {
                 gate: gate.clone(),
                 unheard,
                 patience: HolderClient::unhurried(),
-                latency: Mutex::default(),
+                requests: Mutex::default(),
             }),
             settings,
             machine,

@@ -85,7 +85,7 @@ impl GatewayLeases {
         let (sides, tasks) = (SortedMap::new(), TaskTracker::new());
         let unheard = Unheard::default();
         let gate = gate.map(|settings| kernel_gate::of(settings, &holder));
-        let (patience, latency) = (HolderClient::unhurried(), Mutex::default());
+        let (patience, requests) = (HolderClient::unhurried(), Mutex::default());
         let speaker = HolderClient {
             client,
             holder,
@@ -95,7 +95,7 @@ impl GatewayLeases {
             gate,
             unheard,
             patience,
-            latency,
+            requests,
         };
         Ok(Self { gateway, speaker: Arc::new(speaker), sides, earlier, inputs, into, tasks })
     }

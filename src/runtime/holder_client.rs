@@ -2,7 +2,7 @@
 
 use std::path::Path;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use tokio::time::Instant;
@@ -31,8 +31,28 @@ pub(super) struct HolderClient {
     pub(super) unheard: Unheard,
     /// How many milliseconds a controller may be silent until the next one is asked too.
     pub(super) patience: AtomicU64,
-    /// How long answers take. It is added to the patience, or each request between distant sites would go to all controllers.
-    pub(super) latency: Mutex<RoundTrip>,
+    pub(super) requests: Mutex<Requests>,
+}
+
+/// What keeps a holder from flooding controllers that are far away, or busy.
+#[derive(Debug, Default)]
+pub(super) struct Requests {
+    /// How long answers take. It is added to the patience, or each request would go to all controllers.
+    latency: RoundTrip,
+    /// An agent repeats a request until it is answered, and each repetition would be one more entry in the log.
+    in_flight: Vec<(PlaneName, AgentOutput)>,
+}
+
+/// Keeps a request in [`Requests::in_flight`] until it is dropped.
+struct InFlight<'a> {
+    client: &'a HolderClient,
+    request: (PlaneName, AgentOutput),
+}
+
+impl Drop for InFlight<'_> {
+    fn drop(&mut self) {
+        self.client.requests().in_flight.retain(|request| *request != self.request);
+    }
 }
 
 /// What a holder that is not let in needs: `file` holds its token, as `toml` says.
@@ -62,6 +82,21 @@ impl HolderClient {
         AtomicU64::new(patience(&SortedMap::new()))
     }
 
+    fn requests(&self) -> MutexGuard<'_, Requests> {
+        self.requests.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// None if the same request is still waiting for its answer.
+    fn begin(&self, plane: &PlaneName, said: &AgentOutput) -> Option<InFlight<'_>> {
+        let request = (plane.clone(), said.clone());
+        let in_flight = &mut self.requests().in_flight;
+        if in_flight.contains(&request) {
+            return None;
+        }
+        in_flight.push(request.clone());
+        Some(InFlight { client: self, request })
+    }
+
     /// The terms that hold from now on.
     pub(super) fn follow(&self, leases: &SortedMap<GroupName, LeaseEntry>) {
         self.patience.store(patience(leases), Ordering::Relaxed);
@@ -70,6 +105,7 @@ impl HolderClient {
     /// Says it of a plane, and gives what that plane's machine hears of it: nothing where nobody answers, or takes it. People are
     /// told when that begins and when it ends.
     pub(super) async fn say(&self, plane: &PlaneName, said: AgentOutput) -> Option<AgentInput> {
+        let _in_flight = self.begin(plane, &said)?;
         let said = self.may_leave(plane, said).await?;
         let heard = self.ask(plane, said).await;
         self.tell_unheard(plane, heard.as_ref().err());
@@ -255,13 +291,13 @@ impl HolderClient {
     ) -> Result<T, ApiError> {
         let path = format!("/v1/holders/{}/{what}", self.holder.name);
         let patience = Duration::from_millis(self.patience.load(Ordering::Relaxed));
-        let latency = || self.latency.lock().unwrap_or_else(PoisonError::into_inner);
-        let usual = latency().get().filter(|usual| *usual >= RoundTrip::NEGLIGIBLE);
         // A controller that is not the leader needs two round trips.
-        let patience = patience + usual.unwrap_or_default().min(RoundTrip::SUPPORTED * 2);
+        let longest = RoundTrip::SUPPORTED * 2;
+        let usual = self.requests().latency.get();
+        let patience = patience + usual.map_or(longest, |usual| usual.min(longest));
         let began = Instant::now();
         let answer = self.client.put_json_for(&path, body, patience).await?;
-        latency().add(began.elapsed());
+        self.requests().latency.add(began.elapsed());
         Ok(answer)
     }
 }

@@ -150,7 +150,8 @@ class Cluster:
     def start(self, name, site, *command):
         with open(self.dir / f"{name}.log", "a") as log:
             inside = ["nsenter", f"--net=/run/netns/{site}", *command]
-            self.processes[name] = subprocess.Popen(inside, cwd=self.dir, stdout=log, stderr=log)
+            # Linux shares the processor between sessions. In one session, all sites together would get one share.
+            self.processes[name] = subprocess.Popen(inside, cwd=self.dir, stdout=log, stderr=log, start_new_session=True)
 
     def kill(self, name):
         self.processes[name].kill()
@@ -294,7 +295,8 @@ def one_run(binary, directory, distance, fault):
 
 def isolated_run(binary, distance, fault):
     """Runs `one_run` in namespaces of its own. Returns its times, or none if it failed."""
-    directory = Path(tempfile.mkdtemp(prefix="biplane-distance-"))
+    # In memory: all controllers would share one disk here, and wait for each other's syncs.
+    directory = Path(tempfile.mkdtemp(prefix="biplane-distance-", dir="/dev/shm"))
     unshare = ["unshare", "--net", "--mount", "--pid", "--fork", "--kill-child", "--mount-proc"]
     script = [sys.executable, "-B", __file__, "--binary", binary, "--inside", directory, distance, fault]
     done = subprocess.run([*unshare, *script], capture_output=True, text=True)
