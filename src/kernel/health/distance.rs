@@ -95,8 +95,8 @@ mod tests {
 
     #[test]
     fn a_program_gets_the_travel_time_to_a_far_plane_only() {
-        let program =
-            |results| timeouts(&after(results), ProbeKind::Exec(ExecProbe::default()), 500);
+        let exec = ExecProbe { program: String::new(), args: Vec::new() };
+        let program = |results| timeouts(&after(results), ProbeKind::Exec(exec.clone()), 500);
         assert_eq!(program(&[]), [ms(500), ms(2900)], "the first probe assumes the worst");
         assert_eq!(program(&[(1, Ok(()))]), [ms(500), ms(500)]);
         assert_eq!(program(&[(1000, Err(ProbeFault::TimedOut))]), [ms(500), ms(500)]);

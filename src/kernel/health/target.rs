@@ -9,7 +9,7 @@ use super::seen::{CheckSeen, Samples};
 use super::spread;
 use super::{CheckState, Debounce};
 use crate::kernel::domain::{
-    HealthState, Moment, ProbeFault, ProbeId, ProbeResult, ProbeTimings, whole_ms,
+    HealthState, Moment, ProbeFault, ProbeId, ProbeKind, ProbeResult, ProbeTimings, whole_ms,
 };
 
 /// A probe under way.
@@ -144,8 +144,11 @@ impl Target {
 
     /// Notes a start and returns when to give the probe up.
     pub(super) fn start(&mut self, now: Moment, id: ProbeId, spec: &ProbeSpec) -> Moment {
-        let longest = spec.judged.target.timeout + super::limits::TRAVEL;
-        let give_up = now + longest + super::limits::RESULT_GRACE;
+        let target = &spec.judged.target;
+        // A TCP check ends with its handshake, so its timeout is not extended afterwards.
+        let travel =
+            if target.kind == ProbeKind::Tcp { Duration::ZERO } else { super::limits::TRAVEL };
+        let give_up = now + target.timeout + travel + super::limits::RESULT_GRACE;
         self.older = self.in_flight.replace(Flight { id, began: now, give_up }).map(|old| old.id);
         self.started = Some(now);
         self.hastened = false;
