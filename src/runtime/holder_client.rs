@@ -2,15 +2,17 @@
 
 use std::path::Path;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
+
+use tokio::time::Instant;
 
 use super::limits::AGENT_ANSWER;
 use crate::edge::api::client::{ApiClient, ApiError};
 use crate::edge::api::{LeasesBody, RegisterBody, RenewBody, ReturnBody, StartedBody};
 use crate::edge::kernel_gate::KernelGate;
 use crate::kernel::domain::{
-    Epoch, GroupName, HostName, PlaneName, SortedMap, SortedSet, whole_ms,
+    Epoch, GroupName, HostName, PlaneName, RoundTrip, SortedMap, SortedSet, whole_ms,
 };
 use crate::kernel::lease::{AgentInput, AgentOutput, Answer, Holder, LeaseEntry, Run, Unwell};
 
@@ -29,6 +31,28 @@ pub(super) struct HolderClient {
     pub(super) unheard: Unheard,
     /// How many milliseconds a controller may be silent until the next one is asked too.
     pub(super) patience: AtomicU64,
+    pub(super) requests: Mutex<Requests>,
+}
+
+/// What keeps a holder from flooding controllers that are far away, or busy.
+#[derive(Debug, Default)]
+pub(super) struct Requests {
+    /// How long answers take. It is added to the patience, or each request would go to all controllers.
+    latency: RoundTrip,
+    /// An agent repeats a request until it is answered, and each repetition would be one more entry in the log.
+    in_flight: Vec<(PlaneName, AgentOutput)>,
+}
+
+/// Keeps a request in [`Requests::in_flight`] until it is dropped.
+struct InFlight<'a> {
+    client: &'a HolderClient,
+    request: (PlaneName, AgentOutput),
+}
+
+impl Drop for InFlight<'_> {
+    fn drop(&mut self) {
+        self.client.requests().in_flight.retain(|request| *request != self.request);
+    }
 }
 
 /// What a holder that is not let in needs: `file` holds its token, as `toml` says.
@@ -58,6 +82,21 @@ impl HolderClient {
         AtomicU64::new(patience(&SortedMap::new()))
     }
 
+    fn requests(&self) -> MutexGuard<'_, Requests> {
+        self.requests.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// None if the same request is still waiting for its answer.
+    fn begin(&self, plane: &PlaneName, said: &AgentOutput) -> Option<InFlight<'_>> {
+        let request = (plane.clone(), said.clone());
+        let in_flight = &mut self.requests().in_flight;
+        if in_flight.contains(&request) {
+            return None;
+        }
+        in_flight.push(request.clone());
+        Some(InFlight { client: self, request })
+    }
+
     /// The terms that hold from now on.
     pub(super) fn follow(&self, leases: &SortedMap<GroupName, LeaseEntry>) {
         self.patience.store(patience(leases), Ordering::Relaxed);
@@ -66,6 +105,7 @@ impl HolderClient {
     /// Says it of a plane, and gives what that plane's machine hears of it: nothing where nobody answers, or takes it. People are
     /// told when that begins and when it ends.
     pub(super) async fn say(&self, plane: &PlaneName, said: AgentOutput) -> Option<AgentInput> {
+        let _in_flight = self.begin(plane, &said)?;
         let said = self.may_leave(plane, said).await?;
         let heard = self.ask(plane, said).await;
         self.tell_unheard(plane, heard.as_ref().err());
@@ -251,6 +291,13 @@ impl HolderClient {
     ) -> Result<T, ApiError> {
         let path = format!("/v1/holders/{}/{what}", self.holder.name);
         let patience = Duration::from_millis(self.patience.load(Ordering::Relaxed));
-        self.client.put_json_for(&path, body, patience).await
+        // A controller that is not the leader needs two round trips.
+        let longest = RoundTrip::SUPPORTED * 2;
+        let usual = self.requests().latency.get();
+        let patience = patience + usual.map_or(longest, |usual| usual.min(longest));
+        let began = Instant::now();
+        let answer = self.client.put_json_for(&path, body, patience).await?;
+        self.requests().latency.add(began.elapsed());
+        Ok(answer)
     }
 }

@@ -43,6 +43,8 @@ pub enum Stream {
     Paths = 17,
     /// What befalls drivers and their targets.
     Drivers = 35,
+    /// How far apart the sites are.
+    Distance = 40,
 }
 
 /// One stream of numbers.

@@ -9,7 +9,10 @@ use crate::cli::render::{duration, millis};
 use crate::cli::show::not_updated;
 use crate::cli::trouble::Trouble;
 use crate::kernel::controller::{StepRecord, SwitchoverRecord};
-use crate::kernel::domain::{HealthState, OutageId, SortedMap, SortedSet, Verification, VerificationResult, WallTime, whole_ms};
+use crate::kernel::domain::{
+    HealthState, OutageId, SortedMap, SortedSet, Verification, VerificationResult, WallTime,
+    whole_ms,
+};
 use crate::kernel::ledger::{self, Months};
 use crate::kernel::switchover::{DONE_STEPS, FailedCheck};
 

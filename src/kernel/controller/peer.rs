@@ -8,7 +8,8 @@ use super::credential_report::CredentialReport;
 use super::input::{DataPlaneHint, GatewayReport};
 use super::upkeep_report::UpkeepReport;
 use crate::kernel::domain::{
-    Epoch, GatewayName, GroupName, Incarnation, QuestionId, ServiceName, SortedMap, SwitchoverId,
+    Epoch, GatewayName, GroupName, Incarnation, MemberId, QuestionId, ServiceName, SortedMap,
+    SwitchoverId,
 };
 use crate::kernel::lease::Holder;
 use crate::kernel::ledger::{Ballot, Command, ObserverState};
@@ -67,6 +68,8 @@ pub(super) enum PeerMessage {
     CarrierPaths(#[serde(with = "biplane_wire::byte_string")] Vec<u8>),
     /// This member's own path report, as JSON: to everybody who knows ruleset 12.
     OwnPaths(#[serde(with = "biplane_wire::byte_string")] Vec<u8>),
+    /// The round trip from this member to each other member and observer, in milliseconds. Since ruleset 12.
+    RoundTrips(SortedMap<MemberId, u64>),
 }
 
 /// What members pass on of a [`GatewayReport`]: what it counted travels by itself, for older members.
@@ -202,9 +205,7 @@ mod tests {
     use proptest::prelude::*;
 
     use super::*;
-    use crate::kernel::domain::{
-        HealthState, HolderName, MemberId, PlaneName, SortedSet, StatePair,
-    };
+    use crate::kernel::domain::{HealthState, HolderName, PlaneName, SortedSet, StatePair};
     use crate::kernel::lease::Run;
     use crate::kernel::ledger::RequestKey;
 

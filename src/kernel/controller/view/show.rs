@@ -3,6 +3,7 @@
 mod overview;
 mod records;
 
+use super::distance::short_group_timers;
 use super::leases::who_is_missing;
 use super::published::{RouteEntry, RouteTable, View};
 use super::status::{
@@ -41,6 +42,7 @@ impl View {
             .filter_map(|group| self.group_status(config, group, inspector.as_ref(), now))
             .collect();
         status.warnings.extend(unseen(&status.groups));
+        status.warnings.extend(short_group_timers(config, &self.round_trips));
         status.warnings.extend(self.stuck());
         status.warnings.extend(self.waiting());
         status.warnings.extend(self.drilling());
@@ -68,6 +70,7 @@ impl View {
             warnings: self.warnings.clone(),
             planes: Vec::new(),
             members: Vec::new(),
+            round_trips: self.round_trips.clone(),
             alarms: self.alarms_by_kind(),
             open_questions: ledger.open_questions().count(),
             groups: Vec::new(),

@@ -101,7 +101,16 @@ impl AlarmKind {
 
     /// Whether its text is kept true while it stands: how many there are, or who is concerned, may change.
     pub const fn is_reworded(self) -> bool {
-        matches!(self, Self::More | Self::Check | Self::DnsBehind | Self::Backup | Self::NotReady | Self::PathBroken | Self::SiteLost)
+        matches!(
+            self,
+            Self::More
+                | Self::Check
+                | Self::DnsBehind
+                | Self::Backup
+                | Self::NotReady
+                | Self::PathBroken
+                | Self::SiteLost
+        )
     }
 
     /// The lowest ruleset whose members can read it in the log.
