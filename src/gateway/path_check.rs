@@ -12,7 +12,7 @@ use super::{limits, proxy, upstream};
 use crate::edge::names::Unconnected;
 use crate::edge::probe::{PathConnection, PathProber, knock, unconnected};
 use crate::kernel::controller::{PathCheck, PathResult, RouteEntry};
-use crate::kernel::domain::{Endpoint, PlaneName};
+use crate::kernel::domain::{Endpoint, PlaneName, RoundTrip};
 use crate::kernel::ledger::ProxyProtocol;
 
 /// How the listener of a route connects to planes.
@@ -41,7 +41,8 @@ pub(super) async fn check(
             None,
         );
     };
-    let patience = shared.settings.load().connect_timeout;
+    // The longest that a user's connection would wait: a plane without users has no measured round trip.
+    let patience = shared.settings.load().connect_timeout + RoundTrip::SUPPORTED;
     let peer = match knock(&shared.names, endpoint, patience).await {
         Ok(peer) => Some(peer),
         Err(failure) => return (failure, None),

@@ -23,6 +23,7 @@ use crate::edge::task;
 use crate::edge::telemetry::names::QUEUE_DROPPED;
 use crate::kernel::controller::{Effect, EffectOrder, HookOrder, Receipt, ReceiptOutcome};
 use crate::kernel::domain::{MetricSample, ProbeTarget};
+use crate::kernel::health::limits::TRAVEL;
 use crate::kernel::zone::EpochRecord;
 
 /// Asks a DNS server for the epoch record of a name, within a time. Errors are for people.
@@ -119,7 +120,12 @@ async fn perform_all(
             let keeps_time =
                 matches!(effect, Effect::CutOff { .. } | Effect::KnockFrontDoor { .. });
             let left = deadline.saturating_duration_since(Instant::now());
-            let deadline = if keeps_time { deadline + DEVICE_WORDS } else { deadline };
+            let deadline = match effect {
+                Effect::CutOff { .. } => deadline + DEVICE_WORDS,
+                // A check extends its own timeout for the distance to its target.
+                Effect::KnockFrontDoor { .. } => deadline + TRAVEL + DEVICE_WORDS,
+                _ => deadline,
+            };
             let performed = perform(effect, if keeps_time { left } else { timeout }, &tools);
             let outcome = match timeout_at(deadline, performed).await {
                 Ok(outcome) => outcome,

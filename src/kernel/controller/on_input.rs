@@ -315,6 +315,7 @@ fn take_forwarded(out: &mut Sink, from: MemberId, commands: Vec<Bytes>) {
             Command::Report { observer, .. } | Command::Ballot { observer, .. } => {
                 *observer == from
             }
+            Command::Faults { observer, .. } => *observer == from,
             Command::LoginsFailed { member, .. } => *member == from,
             Command::Switch(switch) | Command::Propose(switch) => switch.request.member == from,
             Command::Reconfigure(config) => config.request.member == from,

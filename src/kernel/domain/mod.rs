@@ -57,7 +57,8 @@ pub use probe_kind::{
     DnsProbe, DnsType, ExecProbe, GrpcProbe, HttpProbe, ProbeKind, PrometheusProbe, TlsProbe,
 };
 pub use question::{
-    AlarmId, AskId, DrillId, EvacuationId, EventId, IdError, QuestionId, ShiftId, SwitchoverId,
+    AlarmId, AskId, DrillId, EvacuationId, EventId, IdError, OutageId, QuestionId, ShiftId,
+    SwitchoverId,
 };
 pub(crate) use reason::text_fields;
 pub use reason::{Field, Form, Reason, Reasons, catalogue as reasons};

@@ -125,7 +125,7 @@ impl Leader {
     pub(crate) fn turn(&mut self, cx: &Context, out: &mut Sink, soft: &mut SoftState) {
         self.liveness.watch(cx, out);
         self.questions.propose_due_questions(cx, out);
-        self.decisions.decide(&cx.ledger, out, &mut self.steps);
+        self.decisions.decide(cx, out, &mut self.steps);
         self.fencing.wake_due(cx, &mut self.steps);
         self.seats.release(cx, out, &soft.waits);
         self.hooks.wake_due(cx, &mut self.steps);

@@ -3,7 +3,7 @@
 use biplane_wire::{Decode, Encode};
 
 use super::steps::Steps;
-use crate::kernel::controller::{Level, Sink, limits};
+use crate::kernel::controller::{Context, Level, Sink, limits};
 use crate::kernel::domain::{
     GroupName, LedgerTime, QuestionId, ServiceName, SortedMap, SortedSet, reasons,
 };
@@ -93,11 +93,11 @@ impl Decisions {
         self.dirty.extend(held.map(|(group, _)| group.clone()));
     }
 
-    pub(crate) fn decide(&mut self, ledger: &Ledger, out: &mut Sink, steps: &mut Steps) {
+    pub(crate) fn decide(&mut self, cx: &Context, out: &mut Sink, steps: &mut Steps) {
         let dirty = std::mem::take(&mut self.dirty);
         let mut moves: SortedMap<QuestionId, Vec<Move>> = SortedMap::new();
         for group in dirty {
-            if let Some((question, moved)) = self.decide_group(ledger, out, steps, &group) {
+            if let Some((question, moved)) = self.decide_group(cx, out, steps, &group) {
                 self.deciding.insert(group);
                 moves.entry(question).or_default().push(moved);
             }
@@ -116,11 +116,12 @@ impl Decisions {
 
     fn decide_group(
         &mut self,
-        ledger: &Ledger,
+        cx: &Context,
         out: &mut Sink,
         steps: &mut Steps,
         group: &GroupName,
     ) -> Option<(QuestionId, Move)> {
+        let ledger = &cx.ledger;
         let state = ledger.groups().get(group)?;
         let question = state.question?;
         if let Some(last) = state.switchover
@@ -145,7 +146,7 @@ impl Decisions {
                 if decision == Decision::Ask {
                     self.request_approval(ledger, group, question);
                 }
-                match voting_until(ledger, question, &decision) {
+                match voting_until(cx, question, &decision) {
                     Some(until) => {
                         self.held.entry(group.clone()).or_insert(Held::Voting(until));
                     }
@@ -234,15 +235,20 @@ impl Decisions {
     }
 }
 
+/// Round trips to the farthest observer that are added to [`limits::VOTING`]: for the request, two HTTPS checks and the vote.
+const VOTING_ROUND_TRIPS: u32 = 10;
+
 /// Until when a hold only says that ballots are still on their way: no news yet.
-fn voting_until(ledger: &Ledger, question: QuestionId, decision: &Decision) -> Option<LedgerTime> {
+fn voting_until(cx: &Context, question: QuestionId, decision: &Decision) -> Option<LedgerTime> {
     let Decision::Hold(reasons) = decision else { return None };
     let unclear = matches!(
         reasons.first(),
         Some(Hold::NoData | Hold::Partial | Hold::TargetNotGood(_) | Hold::OneSiteVoted)
     );
+    let ledger = &cx.ledger;
     let asked_at = ledger.questions().get(&question)?.asked_at;
-    let until = asked_at + limits::VOTING + ledger::time_for_many(ledger);
+    let travel = cx.distances.allowance() * VOTING_ROUND_TRIPS;
+    let until = asked_at + limits::VOTING + travel + ledger::time_for_many(ledger);
     (unclear && ledger.time() < until).then_some(until)
 }
 
@@ -255,7 +261,7 @@ mod tests {
 
     fn decide(f: &mut Fixture, decisions: &mut Decisions) {
         decisions.on_asked(&shop());
-        decisions.decide(&f.cx.ledger, &mut f.out, &mut Steps::default());
+        decisions.decide(&f.cx, &mut f.out, &mut Steps::default());
     }
 
     #[test]

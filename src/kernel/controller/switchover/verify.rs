@@ -25,6 +25,7 @@ use crate::kernel::domain::{
     Endpoint, GroupName, MemberId, MemberName, Moment, ProbeTarget, Quorum, Reason, SortedMap,
     SortedSet, SwitchoverId, Verification, VerificationResult, pairs, reasons,
 };
+use crate::kernel::health::limits::TRAVEL;
 use crate::kernel::ledger::{Cluster, Ledger};
 use crate::kernel::mutants::{self, Mutant};
 use crate::kernel::switchover::{Event, Kind, Switchover};
@@ -302,7 +303,7 @@ impl Verifying {
                     let checks = door_checks(config, switchover, endpoint);
                     let longest = checks.iter().map(|check| check.timeout).max();
                     timeout = longest.unwrap_or(timeout).min(config.timing.verify_timeout);
-                    let lost = limits::RECEIPT_LOST.max(timeout * 2);
+                    let lost = limits::RECEIPT_LOST.max(timeout * 2 + TRAVEL);
                     running.not_before.insert(vantage.clone(), now + lost);
                     Effect::KnockFrontDoor { endpoint: endpoint.clone(), checks }
                 }
@@ -332,11 +333,13 @@ fn conclusion(
     let age = running.age(cx.now);
     let late = running.started.is_some() && age >= cx.timing().verify_timeout;
     let worst = followers.worst().filter(|_| !mutants::active(Mutant::M79NoGatewayWaited));
+    // A far DNS server learns of the route later than the leader, and each query to it takes a round trip.
+    let lingers = limits::VERIFY_LINGERS + cx.distances.allowance() * 3;
     let to = &switchover.to;
     let end =
         |event, note| Conclusion { event, converging: missing.clone(), note, verification: None };
     let spread = match worst {
-        None if shown && (late || age >= limits::VERIFY_LINGERS || !dns_missing) => {
+        None if shown && (late || age >= lingers || !dns_missing) => {
             end(Event::Verified, reasons::verified(to))
         }
         Some(worst) if shown && late && followers.showing > 0 => {

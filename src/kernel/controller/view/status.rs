@@ -342,6 +342,9 @@ pub struct ImpactRecord {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub connections_lost: Option<u64>,
     /// A fault of a critical service is told by an observer within so many milliseconds, by the configuration in force.
+    /// What the checks saw on the plane that failed; absent in records of rulesets below 12.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub failed_checks: Vec<crate::kernel::switchover::FailedCheck>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub seen_within_ms: Option<u64>,
     /// What kept Biplane from moving the group for longest while its plane was out, if that was a second or more.
