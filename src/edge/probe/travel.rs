@@ -93,16 +93,18 @@ mod tests {
             travel.connected(ms(round_trip), 4);
             sleep(ms(3 * round_trip + service)).await;
         };
-        travel.within(Instant::now() + ms(500), steps).await.is_some()
+        travel.within(Instant::now() + ms(2_000), steps).await.is_some()
     }
 
-    #[tokio::test(start_paused = true)]
-    async fn the_service_has_the_same_time_at_every_distance() {
-        for round_trip in [1, 30, 180, 300] {
-            assert!(passes(round_trip, 480).await, "{round_trip}");
-            assert!(!passes(round_trip, 520).await, "{round_trip}");
-        }
-        assert!(!passes(600, 0).await, "the handshake must fit into the timeout");
+    #[tokio::test]
+    async fn travel_time_is_added_to_the_timeout_of_a_far_service_only() {
+        let results = tokio::join!(
+            passes(300, 1_200),
+            passes(300, 3_000),
+            passes(1, 2_600),
+            passes(2_600, 0)
+        );
+        assert_eq!(results, (true, false, false, false));
     }
 
     #[test]

@@ -342,9 +342,6 @@ pub struct ImpactRecord {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub connections_lost: Option<u64>,
     /// A fault of a critical service is told by an observer within so many milliseconds, by the configuration in force.
-    /// What the checks saw on the plane that failed; absent in records of rulesets below 12.
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub failed_checks: Vec<crate::kernel::switchover::FailedCheck>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub seen_within_ms: Option<u64>,
     /// What kept Biplane from moving the group for longest while its plane was out, if that was a second or more.
@@ -353,6 +350,9 @@ pub struct ImpactRecord {
     /// Whether it could help the users, by what was known when it began; absent in records of rulesets below 3.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub advice: Option<Advice>,
+    /// What the checks saw on the plane that failed; absent in records of rulesets below 12.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub failed_checks: Vec<crate::kernel::switchover::FailedCheck>,
     /// Whether users reached the new plane; absent until that is judged, and in records of rulesets below 12.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub verification: Option<Verification>,
