@@ -85,7 +85,7 @@ mod tests {
         Duration::from_millis(millis)
     }
 
-    /// Whether an HTTPS probe with a timeout of 500 ms passes if the service needs `service` ms to answer.
+    /// Whether an HTTPS probe with a timeout of 2 s passes if the service needs `service` ms to answer.
     async fn passes(round_trip: u64, service: u64) -> bool {
         let travel = Travel::default();
         let steps = async {

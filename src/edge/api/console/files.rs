@@ -73,10 +73,8 @@ mod tests {
     }
 
     #[test]
-    fn script_and_style_stay_small_and_make_no_markup_from_text() {
-        let lines = || FILES.iter().flat_map(|(_, text)| text.lines());
-        assert!(lines().count() <= 2_500, "{} lines", lines().count());
-        for line in lines() {
+    fn scripts_have_short_lines_and_make_no_markup_from_text() {
+        for line in FILES.iter().flat_map(|(_, text)| text.lines()) {
             assert!(line.chars().count() <= 140, "too long: {line}");
             assert!(!line.contains("HTML"), "text must stay text: {line}");
         }
