@@ -9,8 +9,8 @@ use tokio::time::Instant;
 use super::http::PlaneProtocol;
 use super::shared::Shared;
 use super::{limits, proxy, upstream};
-use crate::edge::names::Unconnected;
-use crate::edge::probe::{PathConnection, PathProber, knock, unconnected};
+use crate::edge::names::{Unconnected, knock};
+use crate::edge::probe::{PathConnection, PathProber, unconnected};
 use crate::kernel::controller::{PathCheck, PathResult, RouteEntry};
 use crate::kernel::domain::{Endpoint, PlaneName, RoundTrip};
 use crate::kernel::ledger::ProxyProtocol;
@@ -45,7 +45,7 @@ pub(super) async fn check(
     let patience = shared.settings.load().connect_timeout + RoundTrip::SUPPORTED;
     let peer = match knock(&shared.names, endpoint, patience).await {
         Ok(peer) => Some(peer),
-        Err(failure) => return (failure, None),
+        Err(error) => return (unconnected(&error), None),
     };
     let header = dialing.proxy_protocol.or(entry.proxy_protocol);
     let connect = || dial(shared, endpoint, header, dialing.http.as_ref(), patience);

@@ -190,7 +190,7 @@ impl Schedule {
         let slots = usize::try_from(length / PAUSE.1).unwrap_or(0) + 1;
         let dealt = slots - slots / FREE;
         let first = usize::try_from(seed).unwrap_or(0).wrapping_mul(dealt);
-        let mut turn = 0;
+        let (mut turn, mut waiting) = (0, Vec::new());
         let (mut at, mut slot) = (QUIET, 0);
         while at + LAST < length {
             let free = slot % FREE == FREE - 1;
@@ -203,9 +203,12 @@ impl Schedule {
                 Kind::ALL[(first.wrapping_add(turn - 1)).wrapping_mul(STRIDE) % Kind::ALL.len()]
             };
             let room = length.saturating_sub(at);
-            if let Some(trouble) = place(&mut rng, kind, (at, room), odd, &troubles) {
-                troubles.push(trouble);
-            }
+            // A kind that another trouble bars now gets the next free time.
+            waiting.push(kind);
+            waiting.retain(|kind| {
+                let trouble = place(&mut rng, *kind, (at, room), odd, &troubles);
+                trouble.map(|it| troubles.push(it)).is_none()
+            });
             slot += 1;
             at += rng.between(PAUSE.0, PAUSE.1);
         }

@@ -11,6 +11,7 @@ mod exchange;
 mod files;
 mod hosts;
 mod kept;
+mod knock;
 pub mod limits;
 mod lookup;
 mod resolv;
@@ -20,6 +21,7 @@ mod sources;
 
 pub use connect::{connect, own_fault, race};
 pub use exchange::{Octets, exchange};
+pub use knock::knock;
 pub use resolver::{NameFault, Names, Unconnected};
 
 #[cfg(test)]

@@ -4,8 +4,7 @@ use std::os::unix::fs::PermissionsExt as _;
 
 use super::webhook::{self, Address};
 use super::{Notifier, limits, short};
-use crate::edge::probe::knock;
-use crate::kernel::controller::PathResult;
+use crate::edge::names::knock;
 use crate::kernel::domain::{Endpoint, NotifyName};
 use crate::kernel::ledger::{Notify, NotifyKind};
 
@@ -42,11 +41,11 @@ impl Notifier {
             return handshake.await.unwrap_or_else(|_| late()).map(drop).map_err(short);
         }
         let endpoint = Endpoint { host: address.host.clone(), port: address.port };
-        let why = match knock(&self.names, &endpoint, limits::CONNECT).await {
-            Ok(_) | Err(PathResult::Skipped(_)) => return Ok(()),
-            Err(PathResult::Unreachable(why)) => why,
-            Err(_) => "connection refused".to_owned(),
-        };
-        Err(short(format_args!("no connection to {}: {why}", address.host_field())))
+        match knock(&self.names, &endpoint, limits::CONNECT).await {
+            Err(error) if !error.is_own() => {
+                Err(short(format_args!("no connection to {}: {error}", address.host_field())))
+            }
+            _ => Ok(()),
+        }
     }
 }

@@ -28,7 +28,7 @@ mod verify;
 
 pub use exec::Programs;
 pub use history::{History, RangeSeries};
-pub use path::{PathConnection, PathProber, knock, local_addresses, unconnected};
+pub use path::{PathConnection, PathProber, local_addresses, unconnected};
 pub use runner::{Checks, ProbeRunner, ProbeSettings};
 
 #[cfg(test)]

@@ -1,11 +1,10 @@
 //! Checks one path to a plane: from a gateway or driver to an upstream, or from a controller to an address in a DNS answer.
 
 use std::io;
-use std::net::{IpAddr, SocketAddr};
-use std::time::Duration;
+use std::net::IpAddr;
 
 use hyper::HeaderMap;
-use tokio::net::{TcpSocket, TcpStream};
+use tokio::net::TcpStream;
 use tokio::time::{Instant, timeout};
 use tokio_rustls::client::TlsStream;
 
@@ -14,7 +13,7 @@ use super::files::Files;
 use super::progress::Progress;
 use super::tls::{Protocol, Tls};
 use super::{http, limits};
-use crate::edge::names::{self, Names, Unconnected};
+use crate::edge::names::{self, Names, Unconnected, knock};
 use crate::edge::stream::Stream;
 use crate::kernel::controller::{HttpCheck, PathCheck, PathResult};
 use crate::kernel::domain::{Endpoint, HttpProbe, Moment, ProbeFault};
@@ -66,10 +65,12 @@ impl PathProber {
         endpoint: &Endpoint,
         check: &PathCheck,
     ) -> (PathResult, Option<IpAddr>) {
-        let peer = match knock(names, endpoint, limits::PATH_CONNECT).await {
-            Ok(peer) => peer,
-            Err(failure) => return (failure, None),
-        };
+        let peer =
+            match knock(names, endpoint, limits::PATH_CONNECT).await.map_err(|it| unconnected(&it))
+            {
+                Ok(peer) => peer,
+                Err(failure) => return (failure, None),
+            };
         let connect = || async {
             let connected = names.connect(endpoint, Instant::now() + limits::PATH_CONNECT).await;
             connected.map(PathConnection::Raw).map_err(|error| unconnected(&error))
@@ -174,32 +175,6 @@ impl PathProber {
         };
         http::ask(stream, endpoint, &probe, (http2, &HeaderMap::new()), progress).await
     }
-}
-
-/// Whether an endpoint accepts connections, and at which address.
-///
-/// The last packet of the handshake is delayed and then replaced by a reset, so the server's program sees no connection. That
-/// keeps its log clean, and MySQL would block a host after a hundred connections without a login.
-///
-/// # Errors
-/// Why there is no connection.
-pub async fn knock(
-    names: &Names,
-    endpoint: &Endpoint,
-    within: Duration,
-) -> Result<IpAddr, PathResult> {
-    let attempt = |address: SocketAddr| async move {
-        let socket = if address.is_ipv4() { TcpSocket::new_v4()? } else { TcpSocket::new_v6()? };
-        let options = socket2::SockRef::from(&socket);
-        options.set_tcp_quickack(false)?;
-        options.set_linger(Some(Duration::ZERO))?;
-        socket.connect(address).await.map(|_| address.ip())
-    };
-    let connected = async {
-        let addresses = names.addresses(endpoint, Instant::now() + limits::PATH_CONNECT).await?;
-        Ok(names::race(&addresses, Instant::now() + within, attempt).await?)
-    };
-    connected.await.map_err(|error| unconnected(&error))
 }
 
 /// What a failed connection says about a path.

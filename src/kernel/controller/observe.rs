@@ -1,6 +1,6 @@
 //! What a member tells the others in each turn: failed probes, its heartbeat, its reports and ballots.
 
-use super::member::distances;
+use super::member::echo;
 use super::observer::turn::Suspects;
 use super::peer::PeerMessage;
 use super::sink::LeaderAt;
@@ -56,7 +56,7 @@ impl Controller {
             self.heartbeat_due = self.cx.now + limits::HEARTBEAT;
             let heartbeat = self.heartbeat();
             self.out.broadcast(&self.cx, &heartbeat);
-            distances::measure(&mut self.cx, &mut self.out, &self.soft.peers);
+            echo::measure(&mut self.cx, &mut self.out, &self.soft.peers);
             let own = self.soft.agreement.ruleset();
             self.soft.raising.watch(&self.cx, &mut self.out, &self.soft.peers, own);
             if self.soft.cards.is_due(&self.cx) {

@@ -228,7 +228,9 @@ fn is_news(last: &CarrierReport, next: &CarrierReport) -> bool {
     let gist = |users: &GroupUsers| {
         let planes = users.planes.iter().map(|(plane, it)| {
             let mostly_fails = it.failed >= kernel::USERS_FAILED && it.failed > it.answered;
-            (plane.clone(), [it.answered > 0, it.failed > 0, mostly_fails])
+            // So many cannot all be the controllers' checks of a public endpoint.
+            let has_users = it.answered > 2 * kernel::OWN_REQUESTS;
+            (plane.clone(), [it.answered > 0, has_users, it.failed > 0, mostly_fails])
         });
         (users.epoch, planes.collect::<Vec<_>>())
     };

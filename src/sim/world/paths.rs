@@ -206,6 +206,11 @@ impl GatewayChecks {
                 users.unwrap_or(GroupUsers { epoch, busy: true, planes: SortedMap::new() });
             let counts = users.planes.entry(cluster.planes[tried].name.clone()).or_default();
             *(if ok { &mut counts.answered } else { &mut counts.failed }) += USERS;
+            if falls_back && !ok {
+                // A gateway skips a plane that was silent, and tries it only when the other one fails too.
+                users.planes.entry(cluster.planes[sent_to].name.clone()).or_default().failed +=
+                    USERS;
+            }
             self.report.users.insert(group.clone(), users);
         }
     }

@@ -1,3 +1,5 @@
+//! Which claims the answers of users contradict.
+
 use serde_json::json;
 
 use super::witness::{Answer, Claim, false_claims};

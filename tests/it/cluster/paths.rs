@@ -9,16 +9,13 @@ use super::metrics::metrics;
 use crate::process::until;
 use crate::world::{EAST, Heard, LIMIT, WEST, World, get};
 
-/// The cluster file without the lines that begin with one of these texts.
-fn without(text: &str, lines: &[&str]) -> String {
-    let kept = text.lines().filter(|line| !lines.iter().any(|start| line.starts_with(start)));
-    kept.map(|line| format!("{line}\n")).collect()
-}
-
-/// The cluster file without its zone, so that only the gateway carries users.
-fn without_zone(text: &str) -> String {
-    let (start, end) = (text.find("[zones.").unwrap(), text.find("[timing]").unwrap());
-    without(&format!("{}{}", &text[..start], &text[end..]), &["front_door"])
+/// A cluster whose users come only through the gateway: it has no DNS name and no public endpoint.
+fn with_gateway_only() -> World {
+    let world = World::steady();
+    let text = in_force(&world);
+    let rest = &text[text.find("front_door").unwrap()..text.find("[timing]").unwrap()];
+    done(&world, &["config", "apply", &written(&world, &text, &[(rest, "")])]);
+    world
 }
 
 /// Applies the configuration in force with another host in the route's upstream of west.
@@ -99,7 +96,7 @@ fn a_wrong_upstream_makes_the_group_not_ready_and_stops_planned_moves_until_it_i
 #[test]
 fn a_failover_that_no_user_follows_is_not_verified_and_an_alarm_names_the_gateway() {
     let _turn = alone();
-    let mut world = World::steady_of(|text| without_zone(&text));
+    let mut world = with_gateway_only();
     set_west_upstream(&world, "127.0.0.13");
     ready_says(&world, 1, "cannot reach west");
     world.kill_plane(EAST);
@@ -137,7 +134,7 @@ fn a_failover_that_no_user_follows_is_not_verified_and_an_alarm_names_the_gatewa
 #[test]
 fn a_forced_switchover_to_a_wrong_upstream_exits_with_1_and_can_be_reversed() {
     let _turn = alone();
-    let world = World::steady_of(|text| without_zone(&text));
+    let world = with_gateway_only();
     set_west_upstream(&world, "127.0.0.11");
     ready_says(&world, 1, "leads to east");
     let (code, said, heard) =

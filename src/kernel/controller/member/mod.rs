@@ -4,6 +4,7 @@ pub(super) mod agreement;
 pub(super) mod cluster_file;
 pub(super) mod credentials;
 pub(super) mod distances;
+pub(super) mod echo;
 pub(super) mod health;
 pub(super) mod participation;
 pub(super) mod peers;

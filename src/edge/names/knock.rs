@@ -1,0 +1,35 @@
+//! Tests whether an endpoint accepts connections, without its program seeing one.
+
+use std::net::{IpAddr, SocketAddr};
+use std::time::Duration;
+
+use tokio::net::TcpSocket;
+use tokio::time::Instant;
+
+use super::connect::race;
+use super::limits;
+use super::resolver::{Names, Unconnected};
+use crate::kernel::domain::Endpoint;
+
+/// Returns the address at which an endpoint accepts connections.
+///
+/// The last packet of the handshake is delayed and then replaced by a reset, so the server's program sees no connection. That
+/// keeps its log clean, and MySQL would block a host after a hundred connections without a login.
+///
+/// # Errors
+/// Why there is no connection.
+pub async fn knock(
+    names: &Names,
+    endpoint: &Endpoint,
+    within: Duration,
+) -> Result<IpAddr, Unconnected> {
+    let attempt = |address: SocketAddr| async move {
+        let socket = if address.is_ipv4() { TcpSocket::new_v4()? } else { TcpSocket::new_v6()? };
+        let options = socket2::SockRef::from(&socket);
+        options.set_tcp_quickack(false)?;
+        options.set_linger(Some(Duration::ZERO))?;
+        socket.connect(address).await.map(|_| address.ip())
+    };
+    let addresses = names.addresses(endpoint, Instant::now() + limits::SERVER).await?;
+    Ok(race(&addresses, Instant::now() + within, attempt).await?)
+}

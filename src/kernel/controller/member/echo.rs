@@ -1,0 +1,60 @@
+//! Measures the round trips to the other controllers and the observers.
+//!
+//! A controller measures with a [`PeerMessage::WantSeen`] whose number holds the time at which it was sent. Controllers and
+//! observers of every version answer that message at once, so this also works during an upgrade.
+
+use super::distances::ECHO;
+use super::peers::Peers;
+use crate::kernel::controller::peer::PeerMessage;
+use crate::kernel::controller::{Context, Sink, limits};
+use crate::kernel::domain::{GroupName, RoundTrip};
+use crate::kernel::ledger::EVIDENCE_SINCE;
+
+/// The group that a measurement names. If a group has this name, the answer is only larger.
+const ECHO_GROUP: &str = "round-trip";
+
+/// Called with each heartbeat. Measures each time until an estimate has settled, and then every [`limits::CARD`].
+pub(crate) fn measure(cx: &mut Context, out: &mut Sink, peers: &Peers) {
+    let due = cx.now >= cx.distances.due;
+    if due {
+        cx.distances.due = cx.now + limits::CARD;
+        share(cx, out, peers);
+    }
+    for other in peers.heard().keys().filter(|id| !peers.is_silent(cx, **id)) {
+        if due || !cx.distances.own.get(other).is_some_and(RoundTrip::is_settled) {
+            let group = GroupName::new(ECHO_GROUP).expect("letters and a hyphen are a name");
+            let ask = ECHO | cx.now.as_micros();
+            out.send(*other, PeerMessage::WantSeen { ask, group }.encode());
+        }
+    }
+}
+
+/// Tells the other controllers this one's estimates, so that each can show all pairs of sites.
+fn share(cx: &Context, out: &mut Sink, peers: &Peers) {
+    if let Some(row) = cx.distances.table().get(&cx.me) {
+        let frame = PeerMessage::RoundTrips(row.clone()).encode();
+        peers.broadcast_since(cx, out, EVIDENCE_SINCE, &frame);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::kernel::controller::member::health::Cards;
+    use crate::kernel::controller::tests::fixture::*;
+    use crate::kernel::domain::MemberId;
+
+    #[test]
+    fn a_clock_difference_is_shown_without_the_travel_time() {
+        let (mut f, mut cards, far) = (Fixture::new(shared()), Cards::default(), MemberId(2));
+        // Its clock is 40 ms ahead.
+        let reading = f.cx.wall_now().0 + 40;
+        let ask = ECHO | f.cx.now.as_micros();
+        f.pass(MS * 150);
+        cards.on_card(&f.cx, &mut f.out, far, reading, 0);
+        f.pass(MS * 150);
+        f.cx.distances.on_echo(f.cx.me, f.cx.now, far, ask);
+        assert_eq!(f.cx.distances.to(far), MS * 300);
+        assert_eq!(cards.shown(&f.cx)[&far].clock_ms, 40);
+    }
+}
