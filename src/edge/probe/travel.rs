@@ -85,24 +85,32 @@ mod tests {
         Duration::from_millis(millis)
     }
 
-    /// Whether an HTTPS probe with a timeout of 500 ms passes if the service needs `service` ms to answer.
-    async fn passes(round_trip: u64, service: u64) -> bool {
-        let travel = Travel::default();
-        let steps = async {
-            sleep(ms(round_trip)).await;
-            travel.connected(ms(round_trip), 4);
-            sleep(ms(3 * round_trip + service)).await;
+    #[tokio::test]
+    async fn a_handshake_extends_the_deadline_but_a_hanging_service_still_times_out() {
+        let (travel, start) = (Travel::default(), Instant::now());
+        let distant = async {
+            travel.connected(ms(300), 4);
+            sleep(ms(200)).await;
         };
-        travel.within(Instant::now() + ms(500), steps).await.is_some()
+        assert_eq!(travel.within(start + ms(10), distant).await, Some(()));
+        assert_eq!(travel.allowance(), ms(1200));
+
+        let (travel, start) = (Travel::default(), Instant::now());
+        let hanging = async {
+            travel.connected(ms(20), 4);
+            std::future::pending::<()>().await;
+        };
+        assert_eq!(travel.within(start + ms(10), hanging).await, None);
+        assert!(start.elapsed() >= ms(90));
     }
 
-    #[tokio::test(start_paused = true)]
-    async fn the_service_has_the_same_time_at_every_distance() {
-        for round_trip in [1, 30, 180, 300] {
-            assert!(passes(round_trip, 480).await, "{round_trip}");
-            assert!(!passes(round_trip, 520).await, "{round_trip}");
-        }
-        assert!(!passes(600, 0).await, "the handshake must fit into the timeout");
+    #[test]
+    fn a_near_target_gets_no_allowance() {
+        let travel = Travel::default();
+        travel.resolved(ms(1));
+        travel.connected(ms(1), 4);
+        travel.received(60_000);
+        assert_eq!(travel.allowance(), Duration::ZERO);
     }
 
     #[test]
