@@ -85,26 +85,32 @@ mod tests {
         Duration::from_millis(millis)
     }
 
-    /// Whether an HTTPS probe with a timeout of 2 s passes if the service needs `service` ms to answer.
-    async fn passes(round_trip: u64, service: u64) -> bool {
-        let travel = Travel::default();
-        let steps = async {
-            sleep(ms(round_trip)).await;
-            travel.connected(ms(round_trip), 4);
-            sleep(ms(3 * round_trip + service)).await;
+    #[tokio::test]
+    async fn a_handshake_extends_the_deadline_but_a_hanging_service_still_times_out() {
+        let (travel, start) = (Travel::default(), Instant::now());
+        let distant = async {
+            travel.connected(ms(300), 4);
+            sleep(ms(200)).await;
         };
-        travel.within(Instant::now() + ms(2_000), steps).await.is_some()
+        assert_eq!(travel.within(start + ms(10), distant).await, Some(()));
+        assert_eq!(travel.allowance(), ms(1200));
+
+        let (travel, start) = (Travel::default(), Instant::now());
+        let hanging = async {
+            travel.connected(ms(20), 4);
+            std::future::pending::<()>().await;
+        };
+        assert_eq!(travel.within(start + ms(10), hanging).await, None);
+        assert!(start.elapsed() >= ms(90));
     }
 
-    #[tokio::test]
-    async fn travel_time_is_added_to_the_timeout_of_a_far_service_only() {
-        let results = tokio::join!(
-            passes(300, 1_200),
-            passes(300, 3_000),
-            passes(1, 2_600),
-            passes(2_600, 0)
-        );
-        assert_eq!(results, (true, false, false, false));
+    #[test]
+    fn a_near_target_gets_no_allowance() {
+        let travel = Travel::default();
+        travel.resolved(ms(1));
+        travel.connected(ms(1), 4);
+        travel.received(60_000);
+        assert_eq!(travel.allowance(), Duration::ZERO);
     }
 
     #[test]
