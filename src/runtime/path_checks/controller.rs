@@ -13,7 +13,8 @@ use tokio::time::{Instant, sleep, timeout};
 use super::secondaries;
 use crate::edge::dns::{Transfers, ask_serial};
 use crate::edge::names::Names;
-use crate::edge::probe::{PathProber, knock};
+use crate::edge::names::knock;
+use crate::edge::probe::{PathProber, unconnected};
 use crate::kernel::controller::{
     AddressCheck, AddressChecked, ControllerReport, HttpCheck, PathCheck, PathResult, View,
 };
@@ -289,9 +290,10 @@ async fn check_address(prober: &PathProber, names: &Names, address: &AddressChec
     let endpoints: Vec<Endpoint> = address.ports.iter().map(at).collect();
     if address.check.http.is_none() {
         let knocks = endpoints.iter().map(|endpoint| knock(names, endpoint, PATH_QUERY).boxed());
-        return select_ok(knocks)
-            .await
-            .map_or_else(|failure| at_ports(failure, &address.ports), |_| PathResult::Passed);
+        return select_ok(knocks).await.map_or_else(
+            |error| at_ports(unconnected(&error), &address.ports),
+            |_| PathResult::Passed,
+        );
     }
     let ask = |endpoint| {
         async move {
