@@ -141,11 +141,7 @@ impl Controller {
             PeerMessage::Credentials(told) => self.soft.credentials.on_report(&self.cx, from, told),
             PeerMessage::Upkeep(told) => self.soft.upkeep.on_report(&self.cx, from, told),
             PeerMessage::Awaited(told) => self.soft.awaited.on_member_report(&mut self.out, told),
-            PeerMessage::RoundTrips(row) => {
-                if self.cx.distances.on_shared(from, row) {
-                    self.out.view_changed();
-                }
-            }
+            PeerMessage::RoundTrips(row) => self.cx.distances.on_shared(&mut self.out, from, row),
             PeerMessage::Hint(hint) => self.on_hint(&hint),
             // Members tell each other neither.
             PeerMessage::Present(_) | PeerMessage::Brief(_) => {}

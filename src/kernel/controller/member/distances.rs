@@ -78,11 +78,17 @@ impl Distances {
         self.table.entry(me).or_default().insert(from, ms) != Some(ms)
     }
 
-    /// Another controller has shared its estimates. Returns whether the table has changed.
-    pub(crate) fn on_shared(&mut self, from: MemberId, row: SortedMap<MemberId, u64>) -> bool {
-        let changed = self.table.get(&from) != Some(&row);
-        self.table.insert(from, row);
-        changed
+    /// Another controller has shared its estimates.
+    pub(crate) fn on_shared(
+        &mut self,
+        out: &mut Sink,
+        from: MemberId,
+        row: SortedMap<MemberId, u64>,
+    ) {
+        if self.table.get(&from) != Some(&row) {
+            self.table.insert(from, row);
+            out.view_changed();
+        }
     }
 }
 

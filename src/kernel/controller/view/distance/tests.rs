@@ -57,7 +57,8 @@ fn the_default_timers_suit_300_ms_but_not_every_distance() {
 
 #[test]
 fn each_short_timer_is_named_only_where_sites_are_far() {
-    let cases: [(&str, fn(&mut Cluster)); 9] = [
+    type Shorten = fn(&mut Cluster);
+    let cases: [(&str, Shorten); 9] = [
         ("timing.election_min", |it| it.timing.election_min = MS * 150),
         ("timing.request_timeout", |it| it.timing.request_timeout = MS * 500),
         ("timing.verify_timeout", |it| it.timing.verify_timeout = MS * 500),
