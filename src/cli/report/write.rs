@@ -185,7 +185,8 @@ mod tests {
         let forced = serde_json::json!({ "kind": "forced", "by": "ann", "skipped": ["target"] });
         let said = Incident::of(&record(4, &forced), &GOALS).summary.join(" ");
         assert!(
-            said.contains("was forced: Biplane did not check whether west serves them"),
+            said.contains("by force, without prechecks")
+                && said.contains("no evidence about users"),
             "{said}"
         );
         assert!(said.contains(" Skipped by ann: target."), "{said}");
@@ -193,19 +194,41 @@ mod tests {
     }
 
     #[test]
-    fn users_are_sent_back_only_if_they_had_moved() {
+    fn a_route_is_switched_back_only_if_it_had_changed() {
         let mut undone = record(4, &serde_json::json!({ "state": "undone" }));
         let said = |record: &_| Incident::of(record, &GOALS).summary.join(" ");
-        assert!(said(&undone).contains("users were sent back to east"));
+        assert!(said(&undone).contains("the route was switched back to east"));
         undone.steps.retain(|step| step.step != "routed");
-        assert!(said(&undone).contains("users stayed on east"));
+        assert!(said(&undone).contains("the route stayed on east"));
+    }
+
+    #[test]
+    fn a_report_claims_as_much_as_the_verification_showed() {
+        let said = |verification: serde_json::Value| {
+            let record = record(4, &serde_json::json!({ "verification": verification }));
+            Incident::of(&record, &GOALS).summary.join(" ")
+        };
+        let checked = said(serde_json::json!({ "result": "verified", "proven": 1 }));
+        assert!(
+            checked.contains("Every path to west was verified")
+                && !checked.contains("counted users"),
+            "{checked}"
+        );
+        let broken = said(
+            serde_json::json!({ "result": "broken", "proven": 1, "broken": ["gateway edge cannot reach west"] }),
+        );
+        assert!(
+            broken.contains("Not all users reached west: gateway edge cannot reach west."),
+            "{broken}"
+        );
+        assert!(!broken.contains("verified"), "{broken}");
     }
 
     #[test]
     fn a_report_names_what_had_not_followed() {
         let late = serde_json::json!({ "converging": ["member a", "gateway edge"] });
         let said = Incident::of(&record(4, &late), &GOALS).summary.join(" ");
-        let named = "had not followed yet: the DNS server of controller a, gateway edge.";
+        let named = "had not followed yet: the DNS server of controller a; gateway edge.";
         assert!(said.contains(named), "{said}");
         assert!(!said.contains("All users") && !said.contains("No action is needed"), "{said}");
     }

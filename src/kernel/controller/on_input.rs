@@ -12,7 +12,7 @@ use super::paths::registry::pass_on;
 use super::peer::{PeerMessage, Present};
 use super::{CarrierReport, Controller, DataPlaneHint, GatewayReport, Input, Level, Sink};
 use crate::kernel::consensus::{FORGOTTEN, SnapshotRecord, WireError, is_answer};
-use crate::kernel::domain::{MemberId, ServiceName, read_json, reasons};
+use crate::kernel::domain::{MemberId, ServiceName, SortedMap, read_json, reasons};
 use crate::kernel::ledger::{Command, Ledger, MemberCommand};
 
 /// Whether a leader's snapshot can take the place of this node's ledger.
@@ -162,16 +162,8 @@ impl Controller {
             PeerMessage::CarrierPaths(json) => {
                 read_json(&json).ok().and_then(|report| self.on_carrier_paths(report));
             }
-            PeerMessage::OwnPaths(json) => {
-                if let Ok(report) = read_json(&json) {
-                    self.soft.paths.on_controller(&self.cx, &mut self.out, from, report);
-                }
-            }
-            PeerMessage::RoundTrips(row) => {
-                if self.cx.distances.on_shared(from, row) {
-                    self.out.view_changed();
-                }
-            }
+            PeerMessage::OwnPaths(json) => self.on_controller_paths(from, &json),
+            PeerMessage::RoundTrips(row) => self.on_round_trips(from, row),
             PeerMessage::Hint(hint) => self.on_hint(&hint),
             // Members tell each other neither.
             PeerMessage::Present(_) | PeerMessage::Brief(_) => {}
@@ -288,6 +280,18 @@ impl Controller {
             self.soft.cards.on_distance();
         } else {
             self.explaining.on_seen(from, ask, seen);
+        }
+    }
+
+    fn on_round_trips(&mut self, from: MemberId, row: SortedMap<MemberId, u64>) {
+        if self.cx.distances.on_shared(from, row) {
+            self.out.view_changed();
+        }
+    }
+
+    fn on_controller_paths(&mut self, from: MemberId, json: &[u8]) {
+        if let Ok(report) = read_json(json) {
+            self.soft.paths.on_controller(&self.cx, &mut self.out, from, report);
         }
     }
 

@@ -89,3 +89,21 @@ fn the_history_opens_an_outage_and_its_switchover_and_both_show_what_the_checks_
     page.shows("connection refused");
     page.logged_no_error(false);
 }
+
+#[test]
+fn a_broken_path_shows_in_the_readiness_and_in_the_switchover() {
+    let Some(mut page) = Page::open(PHONE) else { return };
+    let world = World::steady_of(|text| {
+        // West's address in DNS is one at which nothing listens.
+        cluster(text).replace("west = [\"127.0.0.12\"]", "west = [\"127.0.0.13\"]")
+    });
+    page.log_in(world.api_address(0), &admin(&world));
+    page.view("group/shop", "No, it could not fail over to west.");
+    page.shows("127.0.0.13 of west does not answer");
+    page.is_accessible("a group that is not ready");
+    let (code, said) = world.biplane(&["switch", "shop", "--forced", "--reason", "test"]);
+    assert_eq!(code, Some(1), "{said}");
+    let id = world.last_ended()["id"].as_str().unwrap().to_owned();
+    page.view(&format!("switchover/{id}"), "Not all users reached west");
+    page.is_accessible("a broken switchover");
+}

@@ -43,7 +43,9 @@ export function headline() {
   if (slow) return [counts.unusual > 1 ? `${count(counts.unusual, "group")} are worse than usual` : unusual(slow), true];
   if (last?.state === "undone") return [title(last), true];
   if (last && isOutage(last) && last.state === "done") return [title(last), isBroken(last)];
-  if (counts.without_standby > 1) return [`The active planes are healthy, but ${count(counts.without_standby, "group")} have no healthy standby`, true];
+  if (counts.without_standby > 1) {
+    return [`The active planes are healthy, but ${count(counts.without_standby, "group")} have no healthy standby`, true];
+  }
   if (exposed) return [`${exposed.name} is healthy, but has no healthy standby`, true];
   if (counts.not_ready > 1) return [`${count(counts.not_ready, "group")} could not fail over now`, true];
   if (notReady) return [`${notReady.name} could not fail over now`, true];

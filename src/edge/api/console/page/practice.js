@@ -20,9 +20,10 @@ function drillCard(listed) {
   const drill = read(`/v1/drills/${listed.id}`, { every: 5000 }).data ?? listed;
   const { id, group, state, home, to, left_ms: left, waits_for: waits, took_ms: took, by } = drill;
   const doing = { leaving: `is moving to ${to}`, away: `is on ${to}`, returning: `is returning to ${home}` }[state] ?? "has ended";
+  const arrived = drill.verification?.result === "verified" ? "Every path was verified" : "The route changed, not verified,";
   return h("section.card.running", { key: id },
     h("div.head", h("h2", moving(`Drill: ${group} ${doing}`)), h("p.small.soft", `${id}, by ${by}`)),
-    h("p", took != null && `${drill.verification?.result === "verified" ? "Every path was verified" : "The route changed, not verified,"} after ${span(took)}. `, left != null && `It stays for ${span(drill.stay_ms)} in all. `,
+    h("p", took != null && `${arrived} after ${span(took)}. `, left != null && `It stays for ${span(drill.stay_ms)} in all. `,
       waits && ["It waits: ", prose(stop(waits))]),
     buttons(abortDrill(drill)));
 }

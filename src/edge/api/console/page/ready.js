@@ -17,7 +17,7 @@ export function readinessSection(name) {
   return section("Could it fail over now?", loaded(read(`/v1/readiness/${name}`, { every: 3000 }), ({ ready, standby, checks }) => {
     const advice = next => next.replace("GROUP", name).replace("PLANE", standby);
     return [
-      h("p", h("b", ready ? good(`Yes, ${name} is ready to fail over to ${standby}.`) : bad(`No, ${name} could not fail over to ${standby}.`))),
+      h("p", h("b", ready ? good(`Yes, it is ready to fail over to ${standby}.`) : bad(`No, it could not fail over to ${standby}.`))),
       h("dl.pairs.readiness", checks.map(({ result, text, next }) => [
         h("dt", (RESULTS[result] ?? RESULTS.note)()),
         h("dd", prose(stop(text)), next && h("span.small.soft.sample", "Next: ", prose(stop(advice(next))))),
@@ -35,7 +35,7 @@ export function arrival({ to, verification: found }, within) {
   const { result, proven, users_served: served, broken = [], unproven = [] } = found;
   return [
     result === "verified" && `Every path to ${to} was verified within ${within}${served ? ", and gateways counted users there" : ""}.`,
-    result === "unverified" && (proven ? `The paths that could be checked led to ${to} within ${within}.` : `The route changed within ${within}.`),
+    result === "unverified" && `${proven ? `The paths that could be checked led to ${to}` : "The route changed"} within ${within}.`,
     broken.length > 0 && `Not all users reached ${to}: ${broken.join("; ")}.`,
     unproven.length > 0 && `Not verified: ${unproven.join("; ")}.`,
   ];
