@@ -18,7 +18,12 @@ fn cluster(text: String) -> String {
                   [groups.cart]\nservices = [\"cart\"]\nmode = \"observe\"\n\
                   [groups.cart.drill]\nat = \"0 3 * * 2\"\n\
                   [groups.shop]\nservices = [\"web\"]\nmode = \"ask\"";
+    let name = |group: &str| {
+        format!("[zones.\"world.test\".names.\"{group}.world.test\"]\ngroup = \"{group}\"\n")
+    };
+    let names = name("pay") + &name("cart") + "[timing]";
     let changes = [
+        ("[timing]", names.as_str()),
         ("cluster = \"world\"", "cluster = \"shop-prod\""),
         ("[groups.shop]\nservices = [\"web\", \"cart\", \"pay\"]\nmode = \"auto\"", groups),
         ("interval = \"200ms\"", "interval = \"1s\""),

@@ -56,8 +56,8 @@ fn groups_come_in_pages_with_the_troubled_ones_first() {
         let service = ServiceName::new(&format!("s{number}")).expect("a good name");
         cluster.services.insert(service.clone(), web.clone());
         let services = vec![service];
-        let settings = crate::kernel::ledger::Group { services, ..shop.clone() };
-        cluster.groups.insert(group(&format!("g{number}")), settings);
+        let like_shop = crate::kernel::ledger::Group { services, ..shop.clone() };
+        settings::add_group(&mut cluster, &format!("g{number}"), like_shop);
     }
     let mut trio = Trio::steady_of(cluster);
     let (groups, reason) = (vec![group("g159")], String::new());

@@ -88,6 +88,19 @@ pub(super) fn cluster(mode: Mode) -> Cluster {
     }
 }
 
+/// Adds a group, and a DNS name like that of `shop`, so that the group is ready to fail over.
+pub(super) fn add_group(cluster: &mut Cluster, name: &str, settings: Group) {
+    cluster.groups.insert(group(name), settings);
+    for zone in cluster.zones.values_mut() {
+        let first = zone.names[0].clone();
+        zone.names.push(ZoneName {
+            name: format!("{name}.shop.test"),
+            group: group(name),
+            ..first
+        });
+    }
+}
+
 fn shop(mode: Mode, web: ServiceName) -> Group {
     Group {
         services: vec![web],

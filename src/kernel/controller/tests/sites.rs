@@ -18,7 +18,7 @@ fn two_groups(east_leads: bool) -> Trio {
     api.services = vec![ServiceName::new("rest").unwrap()];
     api.policy.mode = Mode::Ask;
     cluster.services.insert(api.services[0].clone(), service);
-    cluster.groups.insert(group("api"), api);
+    settings::add_group(&mut cluster, "api", api);
     let console = Some("https://${controller}.biplane.example/".to_owned());
     let (kind, timeout) = (NotifyKind::Program {}, Duration::from_secs(1));
     let pager = Notify { kind, format: None, timeout, alive: None, console };

@@ -108,12 +108,12 @@ fn moved_while_some_stay(behind: &[&str], follow: &[&str]) -> (Trio, SwitchoverR
 fn gateways_that_stay_behind_are_converging_where_another_follows() {
     let (_, record) = moved_while_some_stay(&["edge-1"], &["edge-2"]);
     assert_eq!((record.state.as_str(), record.converging), ("done", vec!["gateway edge-1".into()]));
-    let worst = "verified: users are sent to west; gateway edge-1 still follows epoch 1.1";
-    assert_eq!(record.outcome, worst);
+    let behind = "route changed, not verified: gateway edge-1 still follows epoch 1.1";
+    assert!(record.outcome.starts_with(behind), "{}", record.outcome);
     // Names cost nothing: however many are made up, one that follows proves that the route can be had.
     let (_, record) = moved_while_some_stay(&["edge-1", "edge-3", "edge-4"], &["edge-2"]);
     assert_eq!((record.state.as_str(), record.converging.len()), ("done", 3));
-    assert!(record.outcome.contains("3 gateways follow old routes; edge-"), "{record:?}");
+    assert!(record.outcome.contains("gateway edge-4 still follows"), "{record:?}");
 }
 
 #[test]
