@@ -138,7 +138,7 @@ fn a_forced_switchover_to_a_wrong_upstream_exits_with_1_and_can_be_reversed() {
     set_west_upstream(&world, "127.0.0.11");
     ready_says(&world, 1, "leads to east");
     let (code, said, heard) =
-        with_user(&world, &["switch", "shop", "--forced", "--reason", "test"]);
+        with_user(&world, &["switch", "shop", "--to", "west", "--forced", "--reason", "test"]);
     assert!(code == Some(1) && said.contains("not all users reach west"), "{said}");
     assert!(!heard.contains(&Heard::Plane(WEST)), "{heard:?}");
     done(&world, &["switch", "shop", "--to", "east"]);

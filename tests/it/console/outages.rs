@@ -101,7 +101,8 @@ fn a_broken_path_shows_in_the_readiness_and_in_the_switchover() {
     page.view("group/shop", "No, it could not fail over to west.");
     page.shows("127.0.0.13 of west does not answer");
     page.is_accessible("a group that is not ready");
-    let (code, said) = world.biplane(&["switch", "shop", "--forced", "--reason", "test"]);
+    let (code, said) =
+        world.biplane(&["switch", "shop", "--to", "west", "--forced", "--reason", "test"]);
     assert_eq!(code, Some(1), "{said}");
     let id = world.last_ended()["id"].as_str().unwrap().to_owned();
     page.view(&format!("switchover/{id}"), "Not all users reached west");
