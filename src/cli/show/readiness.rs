@@ -12,8 +12,7 @@ const INDENT: &str = "            ";
 
 /// `biplane ready GROUP`.
 pub(in crate::cli) fn one(readiness: &Readiness) -> String {
-    headline(readiness)
-        + &readiness.checks.iter().map(|it| check(readiness, it)).collect::<String>()
+    headline(readiness) + &readiness.checks.iter().map(check).collect::<String>()
 }
 
 /// `biplane ready`: groups that are not ready come last, where a terminal leaves them in sight.
@@ -26,7 +25,7 @@ pub(in crate::cli) fn all(groups: &[Readiness]) -> String {
     for readiness in ready.iter().chain(&not_ready) {
         text.push_str(&headline(readiness));
         let doubts = readiness.checks.iter().filter(|it| it.result <= ReadinessResult::Unproven);
-        text.extend(doubts.map(|it| check(readiness, it)));
+        text.extend(doubts.map(check));
     }
     text + &format!(
         "{} of {} groups are ready; `biplane ready GROUP` shows every check\n",
@@ -40,10 +39,7 @@ fn headline(Readiness { group, active, standby, ready, .. }: &Readiness) -> Stri
     format!("{group}: {answer} to fail over from {active} to {standby}\n")
 }
 
-fn check(
-    readiness: &Readiness,
-    ReadinessCheck { result, text, next, .. }: &ReadinessCheck,
-) -> String {
+fn check(ReadinessCheck { result, text, next, .. }: &ReadinessCheck) -> String {
     // The indent counts as a word, so that the first line is as short as the others.
     let paragraph = |text: &str| {
         let padding = "_".repeat(INDENT.len() - 1);
@@ -51,9 +47,6 @@ fn check(
     };
     let mut lines = format!("  {result:<10}{}", paragraph(text));
     if !next.is_empty() {
-        let next = next
-            .replace("GROUP", readiness.group.as_str())
-            .replace("PLANE", readiness.standby.as_str());
         lines.push_str(&format!("{INDENT}{}", paragraph(&format!("next: {next}"))));
     }
     lines
@@ -89,13 +82,13 @@ mod tests {
         let text = "gateway edge-1 cannot reach west at 192.0.2.20:8008: connection refused\u{1b}[2J, again and again";
         serde_json::from_value(serde_json::json!({
             "group": group, "active": "east", "standby": "west", "ready": result != "no",
-            "checks": [{ "topic": "gateway", "result": result, "text": text, "next": "run `biplane explain GROUP`" }],
+            "checks": [{ "topic": "gateway", "result": result, "text": text, "next": "run `biplane explain shop`" }],
         }))
         .unwrap()
     }
 
     #[test]
-    fn a_check_fits_80_columns_and_its_advice_names_the_group() {
+    fn a_check_fits_80_columns_and_has_no_control_characters() {
         let text = one(&readiness("shop", "no"));
         assert!(
             text.starts_with(

@@ -1,5 +1,7 @@
-//! A controller's checks beside the planes' health: addresses in DNS answers, public endpoints, name servers, secondaries and
-//! receivers. Each kind has its own loop, so that a silent host delays no other kind.
+//! A controller's checks beside the planes' health: addresses in DNS answers, public endpoints, name servers, secondaries,
+//! receivers, the other controllers, and gateways that have signed off.
+//!
+//! Each kind has its own loop, so that a silent host delays no other kind.
 
 use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
@@ -58,6 +60,8 @@ impl ControllerChecks {
             self.public_endpoints(),
             self.name_servers(),
             self.receivers(),
+            self.controllers(),
+            self.departed_gateways(),
             secondaries::watch(self.transfers.as_deref(), self.views.clone(), &self.report),
         );
     }
@@ -229,6 +233,37 @@ impl ControllerChecks {
             let pause = pause_after(faults.values());
             self.set(|report| &mut report.name_servers, faults);
             self.pause(&view, pause).await;
+        }
+    }
+
+    async fn controllers(&self) {
+        loop {
+            let (view, config) = self.configured().await;
+            let others = config.members.values().filter(|member| member.id != view.member);
+            let each = others.map(|member| async {
+                let endpoint = member.member_address.endpoint();
+                let knocked = confirmed(|| knock(&self.tools.names, &endpoint, PATH_QUERY)).await;
+                let fault = knocked.err().filter(|error| !error.is_own());
+                (member.id, fault.map(|error| unconnected(&error).to_string()))
+            });
+            let faults: SortedMap<_, _> = join_all(each).await.into_iter().collect();
+            let pause = pause_after(faults.values());
+            self.set(|report| &mut report.controllers, faults);
+            self.pause(&view, pause).await;
+        }
+    }
+
+    async fn departed_gateways(&self) {
+        loop {
+            let (view, _) = self.configured().await;
+            let each = view.departed_listeners().into_iter().map(|(name, at)| async move {
+                knock(&self.tools.names, &at, PATH_QUERY).await.ok().map(|_| (name, at))
+            });
+            self.set(
+                |report| &mut report.unreported,
+                join_all(each).await.into_iter().flatten().collect(),
+            );
+            self.pause(&view, PATH_CHECK_EVERY).await;
         }
     }
 

@@ -10,7 +10,10 @@ use super::carrier::{Carrier, Checked, Followed};
 use crate::edge::actuate::{Kind, State, Status, TargetSettings};
 use crate::edge::names::Names;
 use crate::edge::probe::PathProber;
+use crate::edge::probe::local_addresses;
+use crate::kernel::controller::limits::LISTENERS_REPORTED;
 use crate::kernel::controller::{CarrierKind, CarrierReport, PathCheck};
+use crate::kernel::domain::Endpoint;
 use crate::kernel::domain::{Incarnation, PlaneName, ServiceName, SortedMap};
 
 pub(in crate::runtime) struct TargetCarrier {
@@ -33,7 +36,11 @@ impl TargetCarrier {
         } else {
             CarrierKind::RemoteTarget
         };
-        let blank = CarrierReport::new(target.gateway.clone(), incarnation, kind);
+        let mut blank = CarrierReport::new(target.gateway.clone(), incarnation, kind);
+        if kind == CarrierKind::LocalTarget {
+            let own = local_addresses().into_iter().take(LISTENERS_REPORTED);
+            blank.listeners = own.map(|ip| Endpoint { host: ip.to_string(), port: 0 }).collect();
+        }
         Self { route: target.route.clone(), blank, status, names, prober: Arc::default() }
     }
 }

@@ -3,6 +3,8 @@
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
+use rustix::process::Signal;
+
 use super::alone;
 use super::config::{done, in_force, written};
 use super::metrics::metrics;
@@ -161,4 +163,23 @@ fn a_drill_of_a_group_that_nothing_carries_exits_with_0_and_is_not_verified() {
         code == Some(1) && said.contains("no DNS name, gateway or driver carries batch"),
         "{said}"
     );
+}
+
+#[test]
+fn a_gateway_that_returns_with_a_wrong_token_is_named_and_no_switchover_is_verified() {
+    let _turn = alone();
+    let mut world = with_gateway_only();
+    ready_says(&world, 0, "reaches west");
+    world.gateway_process().signal(Signal::TERM);
+    assert!(world.gateway_process_mut().ended(LIMIT).success());
+    let token = std::fs::read_to_string(world.file("gateway.token")).unwrap();
+    std::fs::write(world.file("gateway.token"), &token[..token.len() - 4]).unwrap();
+    world.start_gateway();
+    ready_says(&world, 1, "gateway gateway-1 has signed off, but");
+    let (code, said, heard) = with_user(&world, &["switch", "shop"]);
+    assert!(code == Some(0) && said.contains("gateway-1 has signed off"), "{said}");
+    assert!(heard.iter().all(|it| *it == Heard::Plane(EAST)), "{heard:?}");
+    assert_eq!(world.last_ended()["verification"]["result"], "unverified");
+    done(&world, &["gateway", "remove", "gateway-1"]);
+    assert!(!ready_says(&world, 1, "no gateway or driver carries").contains("signed off"));
 }

@@ -90,7 +90,7 @@ fn an_outage_is_told_in_plain_words_from_its_record_in_each_format() {
     world.users_are_on(WEST);
     let id = world.last_ended()["id"].as_str().unwrap().to_owned();
     let (code, said) = world.biplane(&["report", &id]);
-    assert!(code == Some(0) && said.contains("Biplane switched users to west"), "{said}");
+    assert!(code == Some(0) && said.contains("Biplane switched the route to west"), "{said}");
     assert!(said.contains("recovered") && said.contains("in time (10 min)"), "{said}");
     let (_, page) = world.biplane(&["report", "--format", "html"]);
     assert!(

@@ -3,6 +3,7 @@
 
 use super::registry::Gateways;
 use crate::kernel::controller::alarm::conditions::Conditions;
+use crate::kernel::controller::paths::registry::PathReports;
 use crate::kernel::controller::{Action, Context, Refusal, RefusalKind, limits};
 use crate::kernel::domain::reasons;
 use crate::kernel::ledger::AlarmKind;
@@ -27,11 +28,16 @@ pub(crate) fn conditions_of_silent(cx: &Context, gateways: &Gateways, all: &mut 
 }
 
 /// Why a gateway is not removed: it lives, or nobody has heard of it.
-pub(crate) fn gateway_lives(cx: &Context, gateways: &Gateways, action: &Action) -> Option<Refusal> {
+pub(crate) fn gateway_lives(
+    cx: &Context,
+    gateways: &Gateways,
+    paths: &PathReports,
+    action: &Action,
+) -> Option<Refusal> {
     let Action::RemoveGateway { name, .. } = action else { return None };
     let Some(heard) = gateways.heard().get(name) else {
         let alarm = cx.ledger.alarms_kept().about(AlarmKind::GatewayLost, name.as_str());
-        return alarm.is_none().then(|| Refusal {
+        return (alarm.is_none() && paths.last_of(name).is_none()).then(|| Refusal {
             kind: RefusalKind::NotFound,
             why: format!("there is no gateway `{name}`").into(),
             next: "`biplane status` lists the known gateways".to_owned(),

@@ -13,7 +13,10 @@ use crate::kernel::mutants::{self, Mutant};
 pub(super) const NAME_THE_PLANE: &str = "use the address of a health check, or add an HTTP check whose answer names the plane: \
                                          body_contains = \"${plane}\"";
 const CORRECT_UPSTREAM: &str = "correct `upstream` of the route in the cluster file";
-const OPEN_THE_PATH: &str = "check `upstream` of the route in the cluster file, and the firewalls between that host and the plane";
+const MATCH_THE_PLANE: &str =
+    "check the route's `upstream`, and whether `proxy_protocol` and TLS are as the plane expects";
+const OPEN_THE_PATH: &str =
+    "check the firewalls between that host and the plane, and the route's `upstream` if it has one";
 
 /// A gateway or a driver's target that follows a group.
 pub(super) struct Carrier<'a> {
@@ -65,6 +68,39 @@ impl Survey<'_> {
                 report: self.reports.carrier(name, self.now),
             })
         })
+    }
+
+    /// The gateways of the group that accept users again after they had signed off, and do not report.
+    pub(super) fn unreported(&self, target: Target<'_>) -> Vec<Reason> {
+        let carried = |report: &&CarrierReport| {
+            target.wiring.routes.iter().any(|it| report.routes.contains_key(it))
+        };
+        let text = |report: &CarrierReport| {
+            let at =
+                self.controllers.iter().find_map(|(_, it)| it.unreported.get(&report.gateway))?;
+            Some(reasons::gateway_unreported(&report.gateway, at))
+        };
+        if self.controllers.iter().all(|(_, it)| it.unreported.is_empty()) {
+            return Vec::new();
+        }
+        self.reports.departed(&self.gateways).filter(carried).filter_map(text).collect()
+    }
+
+    /// The listeners and targets that name a route which does not exist. Any group may be meant.
+    pub(super) fn without_route(&self) -> Vec<Finding> {
+        let mut findings = Vec::new();
+        for report in self.reports.carriers(self.now) {
+            let unknown =
+                report.routes.keys().filter(|route| !self.config.routes.contains_key(*route));
+            findings.extend(unknown.map(|route| {
+                let text =
+                    reasons::listener_without_route(&label(report.kind, &report.gateway), route);
+                let advice = "correct `route` in its file, or add the route to the cluster file";
+                Finding::unproven(ReadinessTopic::Gateway, text, advice)
+            }));
+        }
+        findings.truncate(limits::PATHS_NAMED);
+        findings
     }
 
     /// Whether some carrier follows this route. One that has sent no path report may follow any route of its groups.
@@ -196,11 +232,21 @@ impl Survey<'_> {
             PathResult::Failed(_) => reasons::path_check_fails(&path, plane, leg.upstream, &why),
             _ => reasons::path_unreachable(&path, plane, leg.upstream, &why),
         };
-        // Users' connections are the gateway's own. In every other case, a check that has never passed may be barred to the sender.
-        let connects_users =
-            leg.carrier.kind == CarrierKind::Gateway && !matches!(failure, PathResult::Failed(_));
-        if connects_users || leg.paths.has_passed || !self.is_healthy(target.group, plane) {
-            return Finding::no(topic, text, OPEN_THE_PATH);
+        // A plane may bar its health page to gateways, and a driver may be barred where its proxy is not.
+        let may_be_barred = match failure {
+            _ if leg.carrier.kind != CarrierKind::Gateway => true,
+            PathResult::Failed(why) => {
+                ["status 401", "status 403", "status 404"].iter().any(|it| why.starts_with(it))
+            }
+            _ => false,
+        };
+        if !may_be_barred || leg.paths.has_passed || !self.is_healthy(target.group, plane) {
+            let advice = if matches!(failure, PathResult::Failed(_)) {
+                MATCH_THE_PLANE
+            } else {
+                OPEN_THE_PATH
+            };
+            return Finding::no(topic, text, advice);
         }
         let advice = "the check passes on neither plane from that host: allow it there, or correct `upstream`";
         Finding::unproven(topic, reasons::check_not_possible(&path, plane, &why), advice)

@@ -4,7 +4,7 @@ use super::carriers::NAME_THE_PLANE;
 use super::finding::Finding;
 use super::finding::ReadinessTopic::{Address, Dns, Secondary};
 use super::location::Location;
-use super::report::{AddressChecked, PathResult, SecondaryChecked};
+use super::report::{AddressChecked, CarrierKind, PathResult, SecondaryChecked};
 use super::survey::{Survey, Target};
 use crate::kernel::domain::{MemberId, SortedMap, reasons};
 use crate::kernel::zone::is_newer;
@@ -35,7 +35,9 @@ impl Survey<'_> {
             }
             return Finding::note(
                 Address,
-                format!("the DNS address {host} belongs to a gateway or a public endpoint"),
+                format!(
+                    "the DNS address {host} belongs to a gateway, a proxy or a public endpoint"
+                ),
             );
         }
         let results: Vec<&PathResult> = (self.address_results(target))
@@ -49,8 +51,10 @@ impl Survey<'_> {
             return Finding::no(Address, wrong_plane, CORRECT_ADDRESS);
         }
         if results.contains(&&PathResult::OtherPlane) {
-            // A proxy that follows the route answers as the active plane, and rightly so.
-            let may_follow = target.since.is_none() && !target.wiring.routes.is_empty();
+            // A proxy that follows the route rightly answers as the active plane. Biplane knows the addresses of some proxies only.
+            let unknown_proxies = self.controllers.iter().any(|(_, it)| it.serves_pull)
+                || self.carriers(target).any(|it| it.kind == CarrierKind::RemoteTarget);
+            let may_follow = target.since.is_none() && unknown_proxies;
             let advice = "correct it, unless it belongs to a proxy that follows the route: then make it the route's `front_door`";
             return if may_follow {
                 Finding::unproven(Address, wrong_plane, advice)
@@ -205,11 +209,12 @@ impl Survey<'_> {
         self.secondaries(target).into_iter().map(judge).collect()
     }
 
-    /// Whether each secondary has at least these serials.
+    /// Whether each secondary has at least these serials. If they are `overdue`, one that lacks them is broken.
     pub(super) fn secondaries_following(
         &self,
         target: Target<'_>,
         serials: &SortedMap<String, u32>,
+        overdue: bool,
     ) -> Vec<Finding> {
         let judge = |((name, zone), checks): ((&str, &str), Vec<(MemberId, &SecondaryChecked)>)| {
             let seen = || checks.iter().filter_map(|(_, it)| it.serial);
@@ -221,6 +226,9 @@ impl Survey<'_> {
                 || silent_secondary(name, &checks),
                 |serial| {
                     let text = reasons::secondary_behind(&name, &zone, &serial);
+                    if overdue {
+                        return Finding::no(Secondary, text, CHECK_SECONDARY);
+                    }
                     Finding::unproven(Secondary, text, CHECK_SECONDARY).pending_if(true)
                 },
             )

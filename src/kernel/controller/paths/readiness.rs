@@ -2,12 +2,13 @@
 
 use biplane_wire::{Decode, Encode};
 
-use super::carriers::{Carrier, label};
+use super::carriers::Carrier;
 use super::finding::ReadinessTopic::{
     Agents, Alarms, Endpoint, Gateway, Policy, Quorum, Route, Standby, Users,
 };
 use super::finding::{Finding, ReadinessResult, ReadinessTopic};
 use super::survey::{Survey, Target, texts};
+use super::wiring::{checks_of, names_plane};
 use crate::kernel::controller::lease::heard::Listener;
 use crate::kernel::controller::limits;
 use crate::kernel::domain::{
@@ -18,6 +19,7 @@ use crate::kernel::lease::RegistrationState;
 use crate::kernel::ledger::{self, AlarmKind, Evidence, Group, Mode};
 use crate::kernel::policy::{Hold, holds_in_outage};
 use crate::kernel::schema::JsonSchema;
+use crate::kernel::switchover::FailedCheck;
 
 /// Whether a group could fail over now: `GET /v1/readiness/{name}`.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
@@ -109,6 +111,11 @@ impl<'a> Inspector<'a> {
         let mut findings = self.findings(name);
         let (last_served, history) = self.last_served(group);
         findings.push(history);
+        if !checks_of(self.survey.config, name).any(names_plane) {
+            let text = "no check names the plane that answers, so Biplane trusts that each endpoint belongs to its plane";
+            let advice = "let an HTTP check expect the plane's name: body_contains = \"${plane}\"";
+            findings.push(Finding { advice, ..Finding::note(Standby, text) });
+        }
         let on_active = self.survey.broken_paths(name, group.active);
         findings.extend(
             on_active.into_iter().map(|it| Finding { result: ReadinessResult::Note, ..it }),
@@ -120,7 +127,7 @@ impl<'a> Inspector<'a> {
             result,
             reasons: Reasons::of("text", &text),
             text: text.to_string(),
-            next: advice.to_owned(),
+            next: advice.replace("GROUP", name.as_str()).replace("PLANE", group.standby.as_str()),
         };
         Some(Readiness {
             group: name.clone(),
@@ -177,6 +184,13 @@ impl<'a> Inspector<'a> {
                 all.extend(
                     target.wiring.routes.iter().filter_map(|it| self.route(group, target, it)),
                 );
+                let advice = "check its log, its token and `controllers`; if another program has the address now: `biplane gateway remove NAME`";
+                all.extend(
+                    self.survey
+                        .unreported(target)
+                        .into_iter()
+                        .map(|text| Finding::no(Gateway, text, advice)),
+                );
                 if !target.wiring.zones.is_empty() {
                     all.extend(self.name_servers.iter().cloned());
                     all.extend(self.survey.secondaries_ready(target));
@@ -192,7 +206,9 @@ impl<'a> Inspector<'a> {
         let (ledger, config) = (self.survey.ledger, self.survey.config);
         let health = ledger.sum(name, standby_index, Evidence::Reports);
         if !health.good() {
-            let text = reasons::plane_not_healthy(standby, &health.reason());
+            let saw = ledger::failed_checks(ledger, name, standby_index, Evidence::Reports);
+            let text = reasons::plane_not_healthy(standby, &health.reason())
+                .with_detail(FailedCheck::brief(&saw));
             let advice = "`biplane explain GROUP` shows what the checks see: repair the plane, or correct its endpoints";
             return Finding::no(Standby, text, advice).quiet_if(health.down > 0);
         }
@@ -238,6 +254,15 @@ impl<'a> Inspector<'a> {
                 "`biplane status` shows which controller is unreachable: start it, or replace it";
             return Some(Finding::no(Quorum, too_few(), advice).quiet_if(true));
         }
+        let survivors: Vec<MemberId> = config
+            .members
+            .values()
+            .filter(|it| it.site != *site && is_live(it.id))
+            .map(|it| it.id)
+            .collect();
+        if let Some(cut) = self.cut_link(&survivors).filter(|_| left == needed) {
+            return Some(cut);
+        }
         let critical =
             |name: &&ServiceName| config.services.get(*name).is_some_and(|it| it.critical);
         let confirms = |id: MemberId| {
@@ -258,6 +283,33 @@ impl<'a> Inspector<'a> {
             ));
         }
         healthy.then(|| Finding::ok(Quorum, format!("a majority would remain without site {site}")))
+    }
+
+    /// A link between two of these controllers that does not work. While a third one leads, nothing else shows that.
+    fn cut_link(&self, among: &[MemberId]) -> Option<Finding> {
+        let Survey { ledger, config, controllers, .. } = &self.survey;
+        let mut links = controllers.iter().flat_map(|(from, report)| {
+            report.controllers.iter().map(move |(to, fault)| (from, to, fault))
+        });
+        let (from, to, why) = links.find_map(|(from, to, fault)| {
+            (among.contains(from) && among.contains(to)).then_some((
+                from,
+                config.members.get(to)?,
+                fault.as_ref()?,
+            ))
+        })?;
+        let text =
+            reasons::controllers_apart(&config.name_of(*from), &to.name, &to.member_address, why);
+        let has_alarm =
+            ledger.alarms_kept().about(AlarmKind::MemberApart, to.name.as_str()).is_some();
+        Some(
+            Finding::no(
+                Quorum,
+                text,
+                "open that port between the two hosts: they need it to elect a leader",
+            )
+            .quiet_if(has_alarm),
+        )
     }
 
     fn policy(&self, group: Subject<'_>) -> Vec<Finding> {
@@ -487,19 +539,7 @@ fn receivers(survey: &Survey<'_>) -> Vec<Finding> {
 
 /// Gateways and drivers that cannot be assigned to a group, and so may be missing from any.
 fn strays(survey: &Survey<'_>) -> Vec<Finding> {
-    let mut findings = Vec::new();
-    for report in survey.reports.carriers(survey.now) {
-        let unknown =
-            report.routes.keys().filter(|route| !survey.config.routes.contains_key(*route));
-        findings.extend(unknown.map(|route| {
-            let text = reasons::listener_without_route(&label(report.kind, &report.gateway), route);
-            Finding::unproven(
-                Gateway,
-                text,
-                "correct `route` in its file, or add the route to the cluster file",
-            )
-        }));
-    }
+    let mut findings = survey.without_route();
     let alarms = survey.ledger.alarms_kept();
     let lost = alarms.of_kind(AlarmKind::GatewayLost);
     let unheard =

@@ -4,8 +4,9 @@ use std::sync::Arc;
 
 use biplane_wire::{Decode, Encode, json};
 
-use super::report::{CarrierReport, ControllerReport, PathResult};
+use super::report::{CarrierKind, CarrierReport, ControllerReport, PathResult};
 use super::wiring::Wiring;
+use crate::kernel::controller::gateway::registry::GatewaysShown;
 use crate::kernel::controller::member::peers::Peers;
 use crate::kernel::controller::peer::PeerMessage;
 use crate::kernel::controller::{Context, Sink, limits};
@@ -41,8 +42,17 @@ impl PathReports {
     }
 
     /// The last report of a gateway or driver, however old.
-    pub(super) fn last_of(&self, name: &GatewayName) -> Option<&CarrierReport> {
+    pub(crate) fn last_of(&self, name: &GatewayName) -> Option<&CarrierReport> {
         Some(&self.carriers.get(name)?.report)
+    }
+
+    /// The last reports of the gateways that have signed off.
+    pub(crate) fn departed<'a>(
+        &'a self,
+        present: &'a GatewaysShown,
+    ) -> impl Iterator<Item = &'a CarrierReport> {
+        let reports = self.carriers.values().map(|it| &*it.report);
+        reports.filter(|it| it.kind == CarrierKind::Gateway && !present.contains_key(&it.gateway))
     }
 
     /// The reports of controllers that still count.

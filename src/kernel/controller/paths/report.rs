@@ -6,8 +6,8 @@ use std::net::IpAddr;
 use biplane_wire::{Decode, Encode};
 
 use crate::kernel::domain::{
-    Endpoint, Epoch, GatewayName, GroupName, Incarnation, MemberName, NotifyName, PlaneName,
-    ServiceName, SortedMap, SortedSet,
+    Endpoint, Epoch, GatewayName, GroupName, Incarnation, MemberId, MemberName, NotifyName,
+    PlaneName, ServiceName, SortedMap, SortedSet,
 };
 use crate::kernel::schema::JsonSchema;
 
@@ -149,7 +149,7 @@ pub struct CarrierReport {
     /// What users got, by group.
     #[serde(default)]
     pub users: SortedMap<GroupName, GroupUsers>,
-    /// The addresses at which a gateway accepts users.
+    /// The addresses at which a gateway accepts users. For a local target, the addresses of its host, with port 0.
     #[serde(default)]
     pub listeners: Vec<Endpoint>,
     /// The controllers that accepted its last report.
@@ -251,6 +251,10 @@ pub struct ControllerReport {
     pub secondaries: Vec<SecondaryChecked>,
     /// Each receiver of alarms: why this controller could not deliver to it, if it could not.
     pub receivers: SortedMap<NotifyName, Option<String>>,
+    /// Each other controller: why this one cannot connect to its member address, if it cannot.
+    pub controllers: SortedMap<MemberId, Option<String>>,
+    /// The gateways that have signed off, and whose address accepts connections again.
+    pub unreported: SortedMap<GatewayName, Endpoint>,
     /// Whether it serves pull interfaces, whose clients Biplane does not know.
     pub serves_pull: bool,
 }

@@ -282,3 +282,29 @@ fn a_report_loses_control_characters_and_is_cut_to_its_limit() {
         "{text}"
     );
 }
+
+#[test]
+fn a_cut_link_between_the_two_controllers_that_would_remain_is_a_no() {
+    for (to, ready) in [(1, true), (3, false)] {
+        let mut f = Fixture::new(shared());
+        let controllers = SortedMap::from([(MemberId(to), Some("timed out".to_owned()))]);
+        let report = ControllerReport { controllers, ..ControllerReport::default() };
+        f.soft.paths.on_controller(&f.cx, &mut f.out, MemberId(2), Arc::new(report));
+        let found = readiness(&f);
+        assert_eq!(found.ready, ready, "{found:?}");
+        assert!(
+            ready
+                || found.checks[0]
+                    .text
+                    .starts_with("controller b cannot connect to controller c at 10.1.0.3:7410")
+        );
+    }
+}
+
+#[test]
+fn a_dns_address_that_answers_as_the_other_plane_is_a_no() {
+    let mut f = Fixture::new(named("10.0.0.9"));
+    controller_reports(&mut f, "10.0.0.9", PathResult::OtherPlane);
+    assert_eq!(readiness(&f).checks[0].text, "the DNS address 10.0.0.9 of west leads to east");
+    assert!(!readiness(&f).ready);
+}

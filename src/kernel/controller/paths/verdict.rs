@@ -123,7 +123,12 @@ impl Survey<'_> {
             findings.push(self.by_health(target, ReadinessTopic::Standby, &"the route"));
         }
         findings.extend(self.uncarried_routes(target));
-        findings.extend(self.secondaries_following(target, route.serials));
+        let unreported = self.unreported(target).into_iter();
+        findings
+            .extend(unreported.map(|text| Finding::unproven(ReadinessTopic::Gateway, text, "")));
+        findings.extend(self.without_route());
+        let overdue = route.drill && route.age >= self.config.timing.verify_timeout;
+        findings.extend(self.secondaries_following(target, route.serials, overdue));
         let late =
             route.late_dns_servers.iter().map(|name| reasons::dns_server_not_following(name));
         findings.extend(late.map(|text| Finding::unproven(ReadinessTopic::Dns, text, "")));

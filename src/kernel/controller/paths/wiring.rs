@@ -113,7 +113,7 @@ fn portable(target: &ProbeTarget) -> Option<&HttpProbe> {
 }
 
 /// Whether a check expects another answer from each plane, as with `${plane}` in `body_contains` or `header`.
-fn names_plane(check: &Check) -> bool {
+pub(super) fn names_plane(check: &Check) -> bool {
     let mut planes = check.targets.values().filter(|target| portable(target).is_some());
     planes
         .next()

@@ -50,7 +50,9 @@ impl Controller {
                 against_finish(&self.cx, &self.soft.peers, self.soft.agreement.ruleset(), action)
             })
             .or_else(|| self.soft.holders.name_lives(&self.cx, action))
-            .or_else(|| gateway_lives(&self.cx, &self.soft.gateways, action))
+            .or_else(|| {
+                gateway_lives(&self.cx, &self.soft.gateways, self.soft.paths.reports(), action)
+            })
             .or_else(|| self.standby_unreachable(action))
     }
 

@@ -7,7 +7,7 @@ use crate::kernel::controller::paths::readiness::{Inspector, Readiness};
 use crate::kernel::controller::paths::report::{CarrierChecks, CarrierReport};
 use crate::kernel::controller::paths::survey::Survey;
 use crate::kernel::controller::paths::wiring::route_checks;
-use crate::kernel::domain::{GroupName, Moment, PlaneName};
+use crate::kernel::domain::{Endpoint, GatewayName, GroupName, Moment, PlaneName};
 
 impl View {
     fn survey(&self, now: Moment) -> Option<Survey<'_>> {
@@ -33,6 +33,24 @@ impl View {
     /// Why a planned move would refuse this plane, if users cannot reach it.
     pub fn unreachable(&self, group: &GroupName, plane: &PlaneName) -> Option<String> {
         Some(self.survey(self.made)?.unreachable(group, plane)?.to_string())
+    }
+
+    /// Where the gateways that have signed off used to listen. One that is started again with a wrong token or wrong controllers
+    /// serves its old routes there, and cannot report.
+    pub fn departed_listeners(&self) -> Vec<(GatewayName, Endpoint)> {
+        let is_loopback = |endpoint: &Endpoint| endpoint.ip().is_some_and(|ip| ip.is_loopback());
+        let own = self.cluster.as_ref().and_then(|config| config.members.get(&self.member));
+        let on_one_host = own.is_some_and(|own| is_loopback(&own.member_address.endpoint()));
+        let present = || self.gateways.keys().filter_map(|name| self.paths.last_of(name));
+        let departed = self.paths.departed(&self.gateways);
+        departed
+            .flat_map(|report| report.listeners.iter().map(|at| (&report.gateway, at)))
+            .filter(|(_, at)| {
+                (on_one_host || !is_loopback(at)) && !present().any(|it| it.listeners.contains(at))
+            })
+            .take(limits::LISTENERS_REPORTED)
+            .map(|(name, at)| (name.clone(), at.clone()))
+            .collect()
     }
 
     /// The checks that the sender of this report is to run. None until there is a configuration.

@@ -15,12 +15,11 @@ const RESULTS = {
 /** The answer for one group, with every check. */
 export function readinessSection(name) {
   return section("Could it fail over now?", loaded(read(`/v1/readiness/${name}`, { every: 3000 }), ({ ready, standby, checks }) => {
-    const advice = next => next.replace("GROUP", name).replace("PLANE", standby);
     return [
       h("p", h("b", ready ? good(`Yes, it is ready to fail over to ${standby}.`) : bad(`No, it could not fail over to ${standby}.`))),
       h("dl.pairs.readiness", checks.map(({ result, text, next }) => [
         h("dt", (RESULTS[result] ?? RESULTS.note)()),
-        h("dd", prose(stop(text)), next && h("span.small.soft.sample", "Next: ", prose(stop(advice(next))))),
+        h("dd", prose(stop(text)), next && h("span.small.soft.sample", "Next: ", prose(stop(next)))),
       ])),
     ];
   }));

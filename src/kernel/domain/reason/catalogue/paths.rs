@@ -8,6 +8,7 @@ catalogue! {
     address_plane_unknown(address, plane) = "the DNS address {address} answers, but no check shows that it leads to {plane}";
     address_unreachable(address, plane, why) = "the DNS address {address} of {plane} does not answer the controllers: {why}";
     check_not_possible(path, plane, why) = "{path} could not check {plane}: {why}";
+    controllers_apart(from, to, address, why) = "controller {from} cannot connect to controller {to} at {address}: {why}";
     controllers_too_few(site, left, needed) =
         "without site {site}, {left} of the {needed} controllers that a decision needs would remain";
     dns_server_not_following(name) = "the DNS server of controller {name} has not shown the new route";
@@ -24,6 +25,8 @@ catalogue! {
     failovers_not_verified(count, way, verified, unverified, broken, stuck, unfinished) =
         "the routes of {count} groups have moved from {way}, {verified} of them verified[; not verified: {unverified}][; not all \
          users arrive: {broken}][; {stuck}][; {unfinished}]; `biplane status` shows all";
+    gateway_unreported(name, address) =
+        "gateway {name} has signed off, but {address} accepts users again, and no gateway reports for it";
     group_not_carried(group) = "no DNS name, gateway or driver carries {group}";
     group_not_ready(group, plane, why) = "{group} could not fail over to {plane} now: {why:clauses}; `biplane ready {group}` says what to do";
     listener_without_route(path, route) = "{path} is set up for the route `{route}`, which the configuration lacks";
