@@ -112,7 +112,7 @@ const OUTAGE: &[Step] = &[
     Page("switchovers"),
     Run("biplane pending"),
     Do("biplane thaw --all && touch east/healthz"),
-    Replace("Biplane switched them", "admin approved the failover"),
+    Replace("Biplane switched the route", "admin approved the failover"),
     // Two votes decide, and the third may come later.
     Replace("by a, b, c", "by …"),
     Await("biplane report"),
