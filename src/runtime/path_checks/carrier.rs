@@ -42,6 +42,9 @@ pub(in crate::runtime) trait Carrier: Send {
         check: PathCheck,
     ) -> Option<BoxFuture<'static, Checked>>;
 
+    /// The check of a plane passes after it had failed.
+    fn repaired(&mut self, _route: &ServiceName, _plane: &PlaneName) {}
+
     /// Its report, without the routes, the controllers and the sequence number.
     fn describe(&mut self) -> CarrierReport;
 
@@ -202,6 +205,9 @@ pub(in crate::runtime) async fn run(mut carrier: impl Carrier, client: Arc<ApiCl
     loop {
         senders.follow_client();
         let (routes, last) = (checker.turn(&carrier, &senders), reports.borrow().clone());
+        for (route, plane) in last.iter().flat_map(|last| repaired(&last.routes, &routes)) {
+            carrier.repaired(route, plane);
+        }
         let sequence = last.as_ref().map_or(0, |last| last.sequence + 1);
         let report = CarrierReport {
             routes,
@@ -221,6 +227,21 @@ pub(in crate::runtime) async fn run(mut carrier: impl Carrier, client: Arc<ApiCl
             () = sleep(pause) => {}
         }
     }
+}
+
+/// The paths that failed before, and now pass or have another upstream.
+fn repaired<'a>(
+    before: &'a SortedMap<ServiceName, RoutePaths>,
+    now: &'a SortedMap<ServiceName, RoutePaths>,
+) -> impl Iterator<Item = (&'a ServiceName, &'a PlaneName)> {
+    let paths = before
+        .iter()
+        .flat_map(|(route, it)| it.planes.iter().map(move |(plane, it)| (route, plane, it)));
+    paths.filter_map(|(route, plane, checked)| {
+        let next = now.get(route)?.planes.get(plane);
+        (!checked.result.passed() && next.is_none_or(|it| it.result.passed()))
+            .then_some((route, plane))
+    })
 }
 
 /// Whether a report could change a controller's judgement. Counts that merely grow wait for the next regular report.

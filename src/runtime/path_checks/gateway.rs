@@ -32,12 +32,15 @@ struct Activity {
     count: u64,
     last_user: Option<Instant>,
     busy: bool,
+    /// The counts when the path to the active plane was last repaired. Users before that say nothing about it now.
+    before_repair: SortedMap<PlaneName, UserCounts>,
 }
 
 impl Activity {
     fn users(&mut self, epoch: Epoch, traffic: Option<&Traffic>) -> GroupUsers {
         if epoch != self.epoch {
             (self.epoch, self.count) = (epoch, 0);
+            self.before_repair.clear();
             self.busy = self.last_user.is_some_and(|at| at.elapsed() < USERS_RECENT);
         }
         let tallies = traffic.filter(|it| it.epoch == epoch).into_iter().flat_map(|it| &it.planes);
@@ -46,7 +49,12 @@ impl Activity {
             self.last_user = Some(Instant::now());
         }
         let planes = tallies.map(|(plane, it)| {
-            (plane.clone(), UserCounts { answered: it.answered, failed: it.failed })
+            let before = self.before_repair.get(plane).copied().unwrap_or_default();
+            let answered = it.answered.saturating_sub(before.answered);
+            (
+                plane.clone(),
+                UserCounts { answered, failed: it.failed.saturating_sub(before.failed) },
+            )
         });
         GroupUsers { epoch, busy: self.busy, planes: planes.collect() }
     }
@@ -99,12 +107,36 @@ impl Carrier for GatewayCarrier {
         self.gateway.check_path(route, plane, check)
     }
 
+    fn repaired(&mut self, route: &ServiceName, plane: &PlaneName) {
+        let (followed, report) = (self.gateway.followed(), self.gateway.report());
+        let Some(entry) = followed.routes.get(route).filter(|entry| entry.plane == *plane) else {
+            return;
+        };
+        let Some((activity, traffic)) =
+            self.activity.get_mut(&entry.group).zip(report.traffic.get(&entry.group))
+        else {
+            return;
+        };
+        if traffic.epoch == activity.epoch {
+            let counts = traffic.planes.iter().map(|(plane, it)| {
+                (plane.clone(), UserCounts { answered: it.answered, failed: it.failed })
+            });
+            activity.before_repair = counts.collect();
+        }
+    }
+
     fn describe(&mut self) -> CarrierReport {
         let report = self.gateway.report();
         self.activity.retain(|group, _| report.groups.contains_key(group));
         let mut users = SortedMap::new();
         for (group, &epoch) in &report.groups {
-            let idle = || Activity { epoch, count: 0, last_user: None, busy: false };
+            let idle = || Activity {
+                epoch,
+                count: 0,
+                last_user: None,
+                busy: false,
+                before_repair: SortedMap::new(),
+            };
             let of_group = self
                 .activity
                 .entry(group.clone())

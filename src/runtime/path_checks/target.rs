@@ -11,9 +11,7 @@ use crate::edge::actuate::{Kind, State, Status, TargetSettings};
 use crate::edge::names::Names;
 use crate::edge::probe::PathProber;
 use crate::edge::probe::local_addresses;
-use crate::kernel::controller::limits::LISTENERS_REPORTED;
 use crate::kernel::controller::{CarrierKind, CarrierReport, PathCheck};
-use crate::kernel::domain::Endpoint;
 use crate::kernel::domain::{Incarnation, PlaneName, ServiceName, SortedMap};
 
 pub(in crate::runtime) struct TargetCarrier {
@@ -38,8 +36,7 @@ impl TargetCarrier {
         };
         let mut blank = CarrierReport::new(target.gateway.clone(), incarnation, kind);
         if kind == CarrierKind::LocalTarget {
-            let own = local_addresses().into_iter().take(LISTENERS_REPORTED);
-            blank.listeners = own.map(|ip| Endpoint { host: ip.to_string(), port: 0 }).collect();
+            blank.addresses = local_addresses();
         }
         Self { route: target.route.clone(), blank, status, names, prober: Arc::default() }
     }

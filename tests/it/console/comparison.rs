@@ -44,7 +44,7 @@ fn mesh(slow: Arc<AtomicBool>) -> SocketAddr {
 }
 
 fn settings(text: String, prometheus: SocketAddr) -> String {
-    let text = cluster(text).replace("[groups.cart]\nservices = [\"cart\"]\nmode = \"observe\"\n[groups.cart.drill]\nat = \"0 3 * * 2\"\n", "");
+    let text = cluster(text).replace("group = \"cart\"", "group = \"shop\"").replace("[groups.cart]\nservices = [\"cart\"]\nmode = \"observe\"\n[groups.cart.drill]\nat = \"0 3 * * 2\"\n", "");
     // The health checks of a busy machine are noisy. At this interval they are still learning when the test ends.
     let text = text
         .replace("services = [\"web\"]", "services = [\"web\", \"cart\"]")

@@ -115,9 +115,10 @@ impl Survey<'_> {
         let routes = target.wiring.routes.iter().filter_map(|name| self.config.routes.get(name));
         let public = routes.filter_map(|route| route.front_door.as_ref());
         let reports =
-            self.carriers(target).filter_map(|carrier| self.reports.last_of(carrier.name));
-        let mut known = public.chain(reports.flat_map(|report| &report.listeners));
-        known.any(|endpoint| self.locator(target.group).same_host(&endpoint.host, host))
+            || self.carriers(target).filter_map(|carrier| self.reports.last_of(carrier.name));
+        let is_host = |known: &str| self.locator(target.group).same_host(known, host);
+        public.chain(reports().flat_map(|it| &it.listeners)).any(|endpoint| is_host(&endpoint.host))
+            || reports().flat_map(|it| &it.addresses).any(|ip| is_host(&ip.to_string()))
     }
 
     /// Whether the name servers answer other hosts than their own.

@@ -211,6 +211,7 @@ fn bounded(mut report: CarrierReport, config: &Cluster) -> CarrierReport {
     report.users.retain(|group, _| config.groups.contains_key(group));
     report.users.values_mut().for_each(|users| users.planes.retain(|plane, _| is_plane(plane)));
     report.listeners.truncate(limits::LISTENERS_REPORTED);
+    report.addresses.truncate(limits::LISTENERS_REPORTED);
     report.controllers.retain(|name| config.members.values().any(|member| member.name == *name));
     report.fault.iter_mut().for_each(shorten);
     report

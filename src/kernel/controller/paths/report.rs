@@ -102,7 +102,7 @@ pub struct UserCounts {
 /// The users of one group at one gateway.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
 pub struct GroupUsers {
-    /// The counts begin with this epoch.
+    /// The counts begin with this epoch, and again when the path to its plane has been repaired.
     pub epoch: Epoch,
     /// Whether there were users shortly before that epoch, so that more are to be expected.
     pub busy: bool,
@@ -149,9 +149,12 @@ pub struct CarrierReport {
     /// What users got, by group.
     #[serde(default)]
     pub users: SortedMap<GroupName, GroupUsers>,
-    /// The addresses at which a gateway accepts users. For a local target, the addresses of its host, with port 0.
+    /// The addresses at which a gateway accepts users.
     #[serde(default)]
     pub listeners: Vec<Endpoint>,
+    /// The addresses of a local target's host, at which its proxy may accept users.
+    #[serde(default)]
+    pub addresses: Vec<IpAddr>,
     /// The controllers that accepted its last report.
     #[serde(default)]
     pub controllers: SortedSet<MemberName>,
@@ -171,6 +174,7 @@ impl CarrierReport {
             routes: SortedMap::new(),
             users: SortedMap::new(),
             listeners: Vec::new(),
+            addresses: Vec::new(),
             controllers: SortedSet::new(),
             fault: None,
         }
