@@ -31,7 +31,7 @@ pub(super) fn run(args: &ReadyArgs, context: &Context) -> Result<Exit, Failure> 
         }
         None => block_on(reach.read::<Vec<Readiness>>("/v1/readiness", args.stale))??,
     };
-    match (context.shared.json, group.and(groups.first())) {
+    match (context.shared.json, groups.first().filter(|_| group.is_some())) {
         (true, Some(one)) => print_json(one)?,
         (true, None) => print_json(&groups)?,
         (false, Some(one)) => print(&readiness::one(one)),

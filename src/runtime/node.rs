@@ -236,19 +236,8 @@ impl Node {
             audit: (parts.audit_mib > 0).then(|| (parts.data_dir.clone(), parts.audit_mib << 20)),
             journal: JournalSettings::new(&parts.data_dir, parts.journal_mib),
         })?;
-        let asks = task::spawn(known_names::keep(names.clone(), shell.backend().view()));
-        let rosters = shell.transport().rosters();
-        let links = roster::follow(shell.view(), Arc::clone(&parts.cluster), joins, rosters);
-        let paths = ControllerChecks::new(
-            shell.view(),
-            tools,
-            parts.transfers.clone(),
-            parts.pull.is_some(),
-        );
-        let paths = task::spawn(paths.run(shell.inbox()));
-        let keeps =
-            [keeps, asks, paths, task::spawn(links)].map(AbortOnDropHandle::new).into_iter();
-        let keeps = keeps.chain(upkeep::start(&parts, &shell)).collect();
+        let beside = start_beside(&parts, &shell, tools, joins);
+        let keeps = beside.chain([AbortOnDropHandle::new(keeps)]).collect();
         let stop = CancellationToken::new();
         let follower = Follower {
             desk: Arc::clone(&desk),
@@ -390,6 +379,23 @@ async fn start_api(
     let served = served.await.unwrap_or_else(|panic| Err(io::Error::other(panic)));
     let (address, task) = served.map_err(failed)?;
     Ok(Some(Api { address, task, threads }))
+}
+
+/// Starts the tasks that follow the kernel's view: names to keep resolved, links to members, path checks, and upkeep.
+fn start_beside(
+    parts: &NodeParts,
+    shell: &Shell,
+    tools: Tools,
+    joins: bool,
+) -> impl Iterator<Item = AbortOnDropHandle<()>> + use<> {
+    let names = known_names::keep(tools.names.clone(), shell.backend().view());
+    let rosters = shell.transport().rosters();
+    let links = roster::follow(shell.view(), Arc::clone(&parts.cluster), joins, rosters);
+    let paths =
+        ControllerChecks::new(shell.view(), tools, parts.transfers.clone(), parts.pull.is_some());
+    let tasks = [task::spawn(names), task::spawn(links), task::spawn(paths.run(shell.inbox()))];
+    let upkeep: Vec<_> = upkeep::start(parts, shell).into_iter().collect();
+    tasks.map(AbortOnDropHandle::new).into_iter().chain(upkeep)
 }
 
 /// The file's name in faults is that of everybody's cluster file.

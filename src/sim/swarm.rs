@@ -138,9 +138,7 @@ impl Plan {
             plan.draw_devices(&mut devices);
             plan.draw_carriers(&mut carriers);
         }
-        if matches!(profile, Profile::Swarm | Profile::Planes) {
-            plan.draw_paths(&mut Rng::stream(seed, Stream::Paths));
-        }
+        plan.draw_paths(profile, &mut Rng::stream(seed, Stream::Paths));
         let replaces = profile == Profile::Swarm && plan.draw_upkeep(seed);
         plan.draw_rest(&mut rng, replaces);
         let operator = rng.chance(600) && (!calm || themes.chance(200));

@@ -212,10 +212,7 @@ impl Strikes {
             Kind::KillGateway => self.world.start_gateway()?,
             Kind::ReplaceGateway => {
                 let log = if let Held::Log(log) = held { log } else { 0 };
-                seen = said_since(&self.world, "gateway", log).contains(TOOK_OVER);
-                let missing = (!seen).then(|| "a gateway's process did not take over".to_owned());
-                self.findings.extend(missing);
-                self.world.reload_gateway();
+                seen = self.took_over(log);
             }
             Kind::SwapUpstreams => Network::swap_planes(false)?,
             Kind::KillPlane => self.world.start_plane(plane)?,
@@ -275,6 +272,14 @@ impl Strikes {
         }
         self.counts.entry(kind).or_default().1 += u64::from(seen);
         Ok(())
+    }
+
+    /// Whether the gateway's new process has taken over since this place in its log. It then reads its file again.
+    fn took_over(&mut self, log: u64) -> bool {
+        let seen = said_since(&self.world, "gateway", log).contains(TOOK_OVER);
+        self.findings.extend((!seen).then(|| "a gateway's process did not take over".to_owned()));
+        self.world.reload_gateway();
+        seen
     }
 
     /// Empties a disk, and starts its node again if that had left. Whether it had.

@@ -1,6 +1,6 @@
 //! Wrong wiring and blocked paths, around the moves that depend on them.
 
-use super::{FAULTS_FROM, HEALED_AT, Plan};
+use super::{FAULTS_FROM, HEALED_AT, Plan, Profile};
 use crate::kernel::drill::DrillKind;
 use crate::sim::action::{Action, Who};
 use crate::sim::client::Wish;
@@ -10,8 +10,11 @@ use crate::sim::rng::Rng;
 
 impl Plan {
     /// In one run of five, paths fail for a while. An operator moves a group shortly before or after each fault begins.
-    pub(super) fn draw_paths(&mut self, rng: &mut Rng) {
-        if self.params.cluster.is_some() || !rng.chance(200) {
+    pub(super) fn draw_paths(&mut self, profile: Profile, rng: &mut Rng) {
+        if !matches!(profile, Profile::Swarm | Profile::Planes)
+            || self.params.cluster.is_some()
+            || !rng.chance(200)
+        {
             return;
         }
         let mut at = FAULTS_FROM + rng.between(3 * SECOND, 6 * SECOND);

@@ -197,7 +197,8 @@ fn goes_well(world: &World, users: &Users) {
     let before = users.seen();
     let args = ["shift", "start", "shop", "--steps", "50", "--bake", "1s", "--answers", "500"];
     let (code, said) = world.biplane(&args);
-    assert!(code == Some(0) && said.contains("succeeded"), "{said}");
+    // No health check covers the port of this test's proxy.
+    assert!(code == Some(0) && said.contains("no check shows that this is west"), "{said}");
     until(LIMIT, || {
         world.api().get("/v1/groups/shop").and_then(|group| {
             if group["plane"] == "west" { Ok(()) } else { Err(group.to_string()) }

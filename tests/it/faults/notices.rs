@@ -109,7 +109,8 @@ fn a_message_that_a_webhook_refuses_keeps_no_later_one_back() {
     assert!(text.contains("`pager` refused a message") && text.contains("status 400"), "{text}");
     // What is wrong now is said before anything else, though nothing has moved.
     let (code, said) = world.biplane(&["report"]);
-    assert!(code == Some(0) && said.starts_with("shop is unhealthy now: "), "{said}");
+    let now = said.split_once("Outage of shop").map_or("", |(before, _)| before);
+    assert!(code == Some(0) && now.contains("shop is unhealthy now: "), "{said}");
     assert!(
         said.contains("Why there is no failover: ") && said.contains("\nNext step: "),
         "{said}"

@@ -326,11 +326,8 @@ fn there_is_a_golden_file_for_each_command() {
         Command::Outrank { .. } => "outrank",
         Command::Members(_) => "members",
     };
-    let mut all: Vec<(String, Command)> = [story(), story_2()]
-        .concat()
-        .into_iter()
-        .map(|(file, command)| (file.to_owned(), command))
-        .collect();
+    let first = [story(), story_2()].concat().into_iter();
+    let mut all: Vec<_> = first.map(|(file, command)| (file.to_owned(), command)).collect();
     let mut each = |file: &str, bytes: Vec<u8>| {
         let (envelope, _) = Envelope::decode(&bytes).expect("a golden envelope");
         all.push((file.to_owned(), envelope.commands[0].clone()));
