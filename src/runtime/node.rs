@@ -394,8 +394,7 @@ fn start_beside(
     let paths =
         ControllerChecks::new(shell.view(), tools, parts.transfers.clone(), parts.pull.is_some());
     let tasks = [task::spawn(names), task::spawn(links), task::spawn(paths.run(shell.inbox()))];
-    let upkeep: Vec<_> = upkeep::start(parts, shell).into_iter().collect();
-    tasks.map(AbortOnDropHandle::new).into_iter().chain(upkeep)
+    tasks.map(AbortOnDropHandle::new).into_iter().chain(upkeep::start(parts, shell))
 }
 
 /// The file's name in faults is that of everybody's cluster file.

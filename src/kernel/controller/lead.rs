@@ -49,6 +49,19 @@ impl Controller {
         self.leader.flush(&self.cx, &mut self.out, &mut self.soft, &mut self.consensus);
         self.leader.change_members(&self.cx, &self.soft, &mut self.consensus);
         self.hand_over_for_drills();
+        self.hand_over_when_stalled();
+    }
+
+    /// A leader that loses most answers still hears enough to keep its office, and commits too slowly to fail a group over.
+    fn hand_over_when_stalled(&mut self) {
+        let waits_for_others = self.consensus.commit() <= self.cx.ledger.index();
+        if waits_for_others
+            && self.leader.is_stalled(&self.cx)
+            && self.consensus.transfer_leadership()
+        {
+            let text = "the other controllers confirm entries too slowly: handing leadership over; check this host's network";
+            self.out.event(Level::Warn, "leader", None, text.to_owned());
+        }
     }
 
     /// A drill wants this leader to hand over. It is tried again for as long as nobody takes over.

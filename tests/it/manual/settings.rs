@@ -32,6 +32,7 @@ const SNIPPETS: &[(&str, &str, &str)] = &[
     ("health-checks", "/secrets/", CHECK),
     ("monitoring", "[log]", "node"),
     ("pull-interfaces", "[pull]", "node"),
+    ("readiness", "kind =", "cluster/services/web/checks/added"),
     ("zone-transfers", "[secondaries.", "node"),
     ("backup-and-recovery", "[backup]", "node"),
     ("upgrades", "[upgrade]", "node"),

@@ -8,7 +8,7 @@ use super::tour::take;
 pub(super) const TOUR: &[&[Step]] = &[&[
     Page("upgrades"),
     Do(". \"$TESTS/recovery.sh\" && unpack_released && start_nodes prod a b"),
-    Until("biplane status | grep 'ruleset 11 waits for c'"),
+    Until("biplane status | grep 'ruleset 12 waits for c'"),
     Until("{ biplane upgrade finish || true; } |& grep 'add --lost c'"),
     Do("start_nodes prod c"),
     Await("$ biplane status"),
@@ -19,7 +19,7 @@ pub(super) const TOUR: &[&[Step]] = &[&[
     Until("biplane config apply door.toml"),
     Until("biplane upgrade check > said && grep 'warning: routes.web.* 127.0.0.13:7490' said"),
     Until("biplane upgrade check --json | grep routes.web.front_door"),
-    Until("biplane backup --check prod/b/data/before-ruleset-11.backup | grep 'ruleset 7'"),
+    Until("biplane backup --check prod/b/data/before-ruleset-12.backup | grep 'ruleset 7'"),
     Await("$ biplane upgrade finish"),
     Until("biplane upgrade check > said && ! grep warning said"),
     Do("biplane events | grep 'admin finished the upgrade' && stop KILL a b c"),

@@ -87,6 +87,10 @@ impl Leader {
         self.office.is_held()
     }
 
+    pub(crate) fn is_stalled(&self, cx: &Context) -> bool {
+        self.office.is_stalled(cx)
+    }
+
     pub(crate) fn take_office(&mut self, cx: &Context, out: &mut Sink, term: u64) {
         self.office.enter(cx, term);
         out.event(Level::Info, "leader", None, format!("leads in term {term}"));

@@ -45,6 +45,13 @@ impl Office {
         self.last_proposal + limits::LEDGER_TICK
     }
 
+    /// Whether a proposal has waited for longer than a confirmation round may take. Then this leader can decide nothing.
+    pub(super) fn is_stalled(&self, cx: &Context) -> bool {
+        let window = cx.timing().question_window;
+        let waited = self.proposed.oldest().map(|at| cx.now.since(at)).unwrap_or_default();
+        waited > window && waited > window + ledger::time_for_many(&cx.ledger)
+    }
+
     /// How many proposals are under way whose time is measured.
     pub(super) fn proposals_under_way(&self) -> usize {
         self.proposed.measured()

@@ -23,6 +23,11 @@ impl Proposals {
         self.times.len()
     }
 
+    /// When the oldest of them was made.
+    pub(crate) fn oldest(&self) -> Option<Moment> {
+        self.times.front().map(|(_, at)| *at)
+    }
+
     /// One more was made.
     pub(crate) fn made(&mut self, now: Moment) {
         self.made += 1;

@@ -232,9 +232,12 @@ impl Survey<'_> {
             PathResult::Failed(_) => reasons::path_check_fails(&path, plane, leg.upstream, &why),
             _ => reasons::path_unreachable(&path, plane, leg.upstream, &why),
         };
-        // A plane may bar its health page to gateways, and a driver may be barred where its proxy is not.
+        // A plane may bar its health page to gateways, and a driver may be barred where its proxy is not. A gateway without users
+        // may only be there to tell a proxy the route.
+        let users = leg.carrier.report.and_then(|report| report.users.get(target.group));
         let may_be_barred = match failure {
             _ if leg.carrier.kind != CarrierKind::Gateway => true,
+            PathResult::Failed(_) if users.is_none_or(|it| it.planes.is_empty()) => true,
             PathResult::Failed(why) => {
                 ["status 401", "status 403", "status 404"].iter().any(|it| why.starts_with(it))
             }
@@ -248,7 +251,7 @@ impl Survey<'_> {
             };
             return Finding::no(topic, text, advice);
         }
-        let advice = "the check passes on neither plane from that host: allow it there, or correct `upstream`";
+        let advice = "the check passes on neither plane from that host: allow it there, or correct `upstream` or `proxy_protocol`";
         Finding::unproven(topic, reasons::check_not_possible(&path, plane, &why), advice)
     }
 
