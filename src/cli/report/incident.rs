@@ -109,7 +109,7 @@ impl Incident {
             let what: Vec<&str> = what.into_iter().collect();
             let what = if what.is_empty() { group.to_string() } else { what.join(", ") };
             said.push(format!(
-                "From {began}, users of {group} had no service or a degraded one. Unhealthy on {from}: {what}."
+                "From {began}, {group} had an outage on its active plane. Unhealthy on {from}: {what}."
             ));
             said.extend(super::outage::what_checks_saw(&self.failed_checks));
         } else {

@@ -26,7 +26,7 @@ fn summary(group: &GroupName, summary: &ComparisonSummary) -> String {
     let ComparisonSummary { result, plane, since, finding, culprits, .. } = summary;
     let plane = plane.as_ref().map_or("", |plane| plane.as_str());
     let result = match result {
-        _ if finding.is_some() && !result.is_unusual() => "requests of its users fail".to_owned(),
+        _ if finding.is_some() && !result.is_unusual() => "its requests fail on a plane".to_owned(),
         ComparisonResult::Learning => "still learning how its planes usually differ".to_owned(),
         ComparisonResult::Usual => "its planes differ no more than usual".to_owned(),
         ComparisonResult::ActiveWorse => format!("the active plane {plane} is worse"),

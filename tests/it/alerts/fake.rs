@@ -1,7 +1,7 @@
 //! The named exception of this test: what real processes on one machine cannot be brought to in a minute is said by an
 //! exporter that is no node: a clock that is wrong, a disk that is slow, a panic of the DNS server, a flood of queries (DNS
 //! does not limit loopback), a packet filter that refuses, a member cut off from other sites, another version, a thousand alarms,
-//! and the alarms of backups, restores and the plane comparison, which their own tests raise.
+//! and the alarms of backups, restores, paths, lost sites and the plane comparison, which their own tests raise.
 //! Its text is made by the product's own recorder with the names of the product's own table.
 
 use std::io::{Read as _, Write as _};
@@ -35,11 +35,14 @@ pub(super) const FAKED: &[&str] = &[
     "BiplaneMemberIsolated",
     "BiplaneMemberLags",
     "BiplaneMoreAlarms",
+    "BiplaneNotReady",
     "BiplaneOldController",
+    "BiplanePathBroken",
     "BiplanePlaneWorse",
     "BiplaneQuestionStaysOpen",
     "BiplaneQueueDrops",
     "BiplaneRestore",
+    "BiplaneSiteLost",
     "BiplaneStandby",
     "BiplaneUpgrade",
     "BiplaneVersionsDiffer",

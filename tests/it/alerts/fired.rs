@@ -246,7 +246,9 @@ fn each_alert_fires_in_a_real_prometheus() {
     let mut prometheus = Prometheus::start(&world, fake.address);
     prometheus.scrapes(NODES.len() + 2);
     prometheus.fires("a steady cluster", FROM_THE_BEGINNING);
-    let expected: BTreeSet<&str> = FROM_THE_BEGINNING.iter().chain(BY_LOAD).copied().collect();
+    let mut expected: BTreeSet<&str> = FROM_THE_BEGINNING.iter().chain(BY_LOAD).copied().collect();
+    // No controller can reach the receiver, so this begins to fire after half a minute.
+    expected.insert("BiplaneNotReady");
     prometheus.is_quiet_but_for(&expected);
     Fake::suffers();
     prometheus.fires("what only the exporter says", FAKED);
