@@ -84,6 +84,12 @@ pub fn name_of(frame: &[u8]) -> &'static str {
         13 => "holders",
         14 => "losses",
         15 => "traffic",
+        16 => "credentials",
+        17 => "upkeep",
+        18 => "awaited",
+        19 => "gateway paths",
+        20 => "paths",
+        21 => "round trips",
         _ => "frame",
     }
 }

@@ -1,34 +1,52 @@
 //! Ends a drill whose users do not reach the other plane, or fall back to the plane that it has left.
 
+use std::time::Duration;
+
 use biplane_wire::{Decode, Encode};
 
 use crate::kernel::controller::switchover::witnesses::Witnesses;
 use crate::kernel::controller::{Context, Sink, limits};
-use crate::kernel::domain::Moment;
+use crate::kernel::domain::{DrillId, LedgerTime, Moment, SortedMap};
 use crate::kernel::drill::State;
-use crate::kernel::ledger::Command;
+use crate::kernel::ledger::{Command, seen_within_ms};
 
 /// The leader's watch over the drills that keep a group on the other plane.
 #[derive(Clone, Debug, Default, Encode, Decode)]
 pub(crate) struct Stays {
     next_look: Moment,
+    /// Since when something has spoken against each drill.
+    doubted: SortedMap<DrillId, Moment>,
 }
 
 impl Stays {
     /// A proposal that is lost is repeated in the next look. The ledger ignores one that comes twice.
-    pub(crate) fn watch(&mut self, cx: &Context, out: &mut Sink, witnesses: &Witnesses<'_>) {
+    pub(crate) fn watch(
+        &mut self,
+        cx: &Context,
+        out: &mut Sink,
+        witnesses: &Witnesses<'_>,
+        now: Option<LedgerTime>,
+    ) {
         let drills = cx.ledger.drills();
-        if drills.live.is_empty() || cx.now < self.next_look {
+        if (drills.live.is_empty() && self.doubted.is_empty()) || cx.now < self.next_look {
             return;
         }
         self.next_look = cx.now + limits::VERIFY_PAUSE;
-        let Some(survey) = witnesses.survey(cx) else { return };
+        let doubted = std::mem::take(&mut self.doubted);
+        let Some((survey, now)) = witnesses.survey(cx).zip(now) else { return };
         let away = drills.running().filter(|it| it.state == State::Away && it.to != it.home);
         for drill in away.filter(|it| it.trouble.is_none() && it.cut_short.is_none()) {
             let route = cx.ledger.routes().get(&drill.group).filter(|it| it.plane == drill.to);
-            if let Some(why) =
-                route.and_then(|it| survey.against_stay(&drill.group, &it.plane, it.epoch))
-            {
+            let against =
+                route.and_then(|it| survey.against_stay(&drill.group, &it.plane, it.epoch));
+            let Some(why) = against else { continue };
+            let since = doubted.get(&drill.id).copied().unwrap_or(cx.now);
+            self.doubted.insert(drill.id, since);
+            // Gateways notice a dead plane before the health checks do. That is an outage, which interrupts the drill.
+            let detection = seen_within_ms(&cx.ledger, &drill.group).unwrap_or_default();
+            let patience = Duration::from_millis(detection) + limits::RESEND;
+            let ends_soon = drill.until.is_some_and(|until| until <= now + 2 * limits::RESEND);
+            if cx.now.since(since) >= patience || ends_soon {
                 self.next_look = cx.now + limits::RESEND;
                 out.propose(Command::CutShort { drill: drill.id, why });
             }

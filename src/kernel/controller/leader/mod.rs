@@ -152,7 +152,7 @@ impl Leader {
         self.bootstrap.keep_first_text(cx, out, &soft.file);
         self.office.tick_ledger(cx, out, self.decisions.is_waiting());
         self.watching.watch(cx, out, &soft.losses, &soft.shifting);
-        self.stays.watch(cx, out, &Witnesses::of(soft));
+        self.stays.watch(cx, out, &Witnesses::of(soft), self.office.ledger_now(cx));
     }
 
     fn drive_switchovers(&mut self, cx: &Context, out: &mut Sink, soft: &SoftState) {
