@@ -51,7 +51,9 @@ impl Receiver {
         let told = |id: &str| heard.taken.contains(id) || heard.refused.as_deref() == Some(id);
         let alarms = events.as_array().into_iter().flatten();
         let alarms = alarms.filter(|event| event["kind"] == "alarm");
+        let mut sites = LostSites::default();
         let missing: Vec<String> = alarms
+            .filter(|event| !sites.covers(event["text"].as_str().unwrap_or_default()))
             .filter(|event| !event["id"].as_str().is_some_and(told))
             .map(|event| format!("{}: {}", event["id"], event["text"]))
             .collect();
@@ -101,4 +103,31 @@ fn read(stream: &TcpStream) -> Option<Value> {
     let mut body = vec![0; length];
     reader.read_exact(&mut body).ok()?;
     serde_json::from_slice(&body).ok()
+}
+
+/// Follows the events of alarms. While `site-lost` is open, it speaks for the alarms that the loss explains.
+#[derive(Debug, Default)]
+struct LostSites {
+    open: BTreeSet<String>,
+    covered: BTreeSet<String>,
+}
+
+impl LostSites {
+    /// Takes the next event, such as `a7-0 member-lost: …`. Returns whether receivers need not get it.
+    fn covers(&mut self, event: &str) -> bool {
+        let mut words = event.split(' ');
+        let (id, kind) = (words.next().unwrap_or_default(), words.next().unwrap_or_default());
+        let explained =
+            ["member-lost:", "dns-behind:", "standby:", "ask:", "held:"].contains(&kind);
+        if kind == "site-lost:" {
+            self.open.insert(id.to_owned());
+        } else if kind == "site-lost" {
+            self.open.remove(id);
+        } else if explained && !self.open.is_empty() {
+            self.covered.insert(id.to_owned());
+        } else if explained {
+            self.covered.remove(id);
+        }
+        self.covered.contains(id)
+    }
 }
