@@ -190,7 +190,7 @@ impl Cluster {
 
     /// What is answered for every name while its group is on this plane.
     pub(crate) fn address(plane: usize) -> Ipv4Addr {
-        Ipv4Addr::new(192, 0, 2, 1 + u8::try_from(plane).expect("small"))
+        Ipv4Addr::new(127, 0, 0, 21 + u8::try_from(plane).expect("small"))
     }
 
     fn cluster_file(&self) -> String {

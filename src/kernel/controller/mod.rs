@@ -63,7 +63,7 @@ pub use digest::OutputDigest;
 pub use drill::next::NextDrill;
 pub use drill::report::{DrillPlan, DrillReport};
 pub use following::{Following, Offer, SerialQuestion, Served};
-pub use gateway::registry::GatewaysShown;
+pub use gateway::shown::GatewaysShown;
 pub use ids::{EffectId, RequestId};
 pub use input::{
     Action, ClientRequest, ConfigRequest, DataPlaneHint, DrillRequest, GatewayReport, Input,
@@ -79,7 +79,7 @@ pub use output::{
 };
 pub use paths::finding::{ReadinessResult, ReadinessTopic};
 pub use paths::readiness::{Readiness, ReadinessCheck, ReadinessSummary};
-pub use paths::registry::PathReports;
+pub use paths::received::PathReports;
 pub use paths::report::{
     AddressCheck, AddressChecked, CarrierChecks, CarrierKind, CarrierReport, ControllerReport,
     GroupUsers, HttpCheck, PathCheck, PathResult, PlaneChecked, RoutePaths, SecondaryChecked,

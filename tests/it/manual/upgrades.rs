@@ -26,7 +26,7 @@ pub(super) const TOUR: &[&[Step]] = &[&[
     Run("--keep-ruleset"),
     InputOf("[upgrade]", "tee -a old/?/node.toml"),
     Do("start_nodes old a b c"),
-    Until("biplane status | grep 'from 7 to 11$'"),
+    Until("biplane status | grep 'from 7 to 12$'"),
 ]];
 
 #[test]

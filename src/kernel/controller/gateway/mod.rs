@@ -2,4 +2,5 @@
 
 pub(super) mod newer;
 pub(super) mod registry;
+pub(crate) mod shown;
 pub(super) mod silent;

@@ -4,12 +4,10 @@ use std::sync::Arc;
 
 use biplane_wire::{Decode, Encode};
 
+use super::shown::GatewaysShown;
 use crate::kernel::controller::{Context, GatewayReport, Level, Sink, limits};
 use crate::kernel::domain::{Epoch, GatewayName, GroupName, Moment, SortedMap, SortedSet};
 use crate::kernel::ledger::{AlarmKind, Ledger};
-
-/// Gateways: which epoch of each group each follows, and when it said so.
-pub type GatewaysShown = SortedMap<GatewayName, (SortedMap<GroupName, Epoch>, Moment)>;
 
 /// That a gateway follows older routes than those in force.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]

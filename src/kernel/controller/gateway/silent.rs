@@ -3,7 +3,7 @@
 
 use super::registry::Gateways;
 use crate::kernel::controller::alarm::conditions::Conditions;
-use crate::kernel::controller::paths::registry::PathReports;
+use crate::kernel::controller::paths::received::PathReports;
 use crate::kernel::controller::{Action, Context, Refusal, RefusalKind, limits};
 use crate::kernel::domain::reasons;
 use crate::kernel::ledger::AlarmKind;

@@ -2,8 +2,8 @@
 
 use std::net::IpAddr;
 
-use super::wiring::checks_of;
-use crate::kernel::domain::{Endpoint, GroupName, PlaneName, SortedMap};
+use crate::kernel::domain::{Endpoint, GroupName, PlaneName, ProbeKind, SortedMap};
+use crate::kernel::health::Check;
 use crate::kernel::ledger::Cluster;
 
 /// Where an address that is meant for one plane leads.
@@ -66,4 +66,16 @@ impl Locator<'_> {
         let resolved = self.resolved.iter().filter_map(move |names| names.get(host));
         host.parse().ok().into_iter().chain(resolved.flatten().copied())
     }
+}
+
+/// The health checks of a group that connect to its planes. A Prometheus server is at neither.
+pub(super) fn checks_of<'a>(
+    config: &'a Cluster,
+    group: &GroupName,
+) -> impl Iterator<Item = &'a Check> + Clone + use<'a> {
+    let services = config.groups.get(group).into_iter().flat_map(|group| &group.services);
+    let services = services.filter_map(|name| config.services.get(name));
+    services.flat_map(|service| service.checks.values()).filter(|check| {
+        check.targets.values().all(|target| !matches!(target.kind, ProbeKind::Prometheus(_)))
+    })
 }

@@ -9,7 +9,7 @@
 //! |---|---|
 //! | `report` | what gateways, drivers and controllers report, and which checks they run |
 //! | `wiring` | the routes and addresses of each group, from the configuration |
-//! | `registry` | the newest report of each sender |
+//! | `registry`, `received` | the newest report of each sender |
 //! | `survey` | the findings about one group and plane; `carriers` and `dns` judge each kind of path |
 //! | `verdict` | the result of a verification |
 //! | `readiness` | whether a group could fail over now |
@@ -21,6 +21,7 @@ mod dns;
 pub(crate) mod finding;
 mod location;
 pub(crate) mod readiness;
+pub(crate) mod received;
 pub(crate) mod registry;
 pub(crate) mod report;
 pub(crate) mod survey;

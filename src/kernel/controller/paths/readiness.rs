@@ -7,8 +7,9 @@ use super::finding::ReadinessTopic::{
     Agents, Alarms, Endpoint, Gateway, Policy, Quorum, Route, Standby, Users,
 };
 use super::finding::{Finding, ReadinessResult, ReadinessTopic};
+use super::location::checks_of;
 use super::survey::{Survey, Target, texts};
-use super::wiring::{checks_of, names_plane};
+use super::wiring::names_plane;
 use crate::kernel::controller::lease::heard::Listener;
 use crate::kernel::controller::limits;
 use crate::kernel::domain::{

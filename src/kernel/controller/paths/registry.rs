@@ -4,75 +4,14 @@ use std::sync::Arc;
 
 use biplane_wire::{Decode, Encode, json};
 
-use super::report::{CarrierKind, CarrierReport, ControllerReport, PathResult};
+use super::received::{PathReports, Received};
+use super::report::{CarrierReport, ControllerReport, PathResult};
 use super::wiring::Wiring;
-use crate::kernel::controller::gateway::registry::GatewaysShown;
 use crate::kernel::controller::member::peers::Peers;
 use crate::kernel::controller::peer::PeerMessage;
 use crate::kernel::controller::{Context, Sink, limits};
-use crate::kernel::domain::{
-    GatewayName, GroupName, MemberId, Moment, PlaneName, SortedMap, WallTime,
-};
+use crate::kernel::domain::{GatewayName, GroupName, MemberId, Moment, PlaneName};
 use crate::kernel::ledger::{Cluster, EVIDENCE_SINCE, Ledger};
-
-/// A report, and when it arrived.
-#[derive(Clone, Debug, Encode, Decode)]
-pub(crate) struct Received<T> {
-    pub(crate) report: Arc<T>,
-    pub(crate) at: Moment,
-}
-
-/// The reports that a controller has received.
-#[derive(Clone, Debug, Default, Encode, Decode)]
-pub struct PathReports {
-    carriers: SortedMap<GatewayName, Received<CarrierReport>>,
-    controllers: SortedMap<MemberId, Received<ControllerReport>>,
-    /// When gateways last counted users that a plane answered, as far as this process has seen.
-    served: SortedMap<GroupName, SortedMap<PlaneName, WallTime>>,
-}
-
-impl PathReports {
-    /// The reports of gateways and drivers that still count.
-    pub(super) fn carriers(&self, now: Moment) -> impl Iterator<Item = &CarrierReport> {
-        self.carriers.values().filter_map(move |it| it.current(now))
-    }
-
-    pub(super) fn carrier(&self, name: &GatewayName, now: Moment) -> Option<&CarrierReport> {
-        self.carriers.get(name)?.current(now)
-    }
-
-    /// The last report of a gateway or driver, however old.
-    pub(crate) fn last_of(&self, name: &GatewayName) -> Option<&CarrierReport> {
-        Some(&self.carriers.get(name)?.report)
-    }
-
-    /// The last reports of the gateways that have signed off.
-    pub(crate) fn departed<'a>(
-        &'a self,
-        present: &'a GatewaysShown,
-    ) -> impl Iterator<Item = &'a CarrierReport> {
-        let reports = self.carriers.values().map(|it| &*it.report);
-        reports.filter(|it| it.kind == CarrierKind::Gateway && !present.contains_key(&it.gateway))
-    }
-
-    /// The reports of controllers that still count.
-    pub(super) fn controllers(
-        &self,
-        now: Moment,
-    ) -> impl Iterator<Item = (MemberId, &ControllerReport)> {
-        self.controllers.iter().filter_map(move |(id, it)| Some((*id, it.current(now)?)))
-    }
-
-    pub(super) fn served(&self, group: &GroupName, plane: &PlaneName) -> Option<WallTime> {
-        self.served.get(group)?.get(plane).copied()
-    }
-}
-
-impl<T> Received<T> {
-    fn current(&self, now: Moment) -> Option<&T> {
-        (now.since(self.at) <= limits::PATH_REPORT_LIFE).then_some(&self.report)
-    }
-}
 
 /// Receives path reports, and passes them on to the other controllers.
 #[derive(Clone, Debug, Default, Encode, Decode)]
@@ -173,7 +112,7 @@ impl Paths {
 }
 
 /// Sends a report to the other controllers. It travels as JSON, so that later versions can add fields.
-pub(in crate::kernel::controller) fn pass_on(
+pub(in super::super) fn pass_on(
     cx: &Context,
     out: &mut Sink,
     peers: &Peers,

@@ -4,10 +4,10 @@ use std::sync::Arc;
 
 use super::finding::{Finding, ReadinessTopic};
 use super::location::{Locator, Resolved};
-use super::registry::PathReports;
+use super::received::PathReports;
 use super::report::ControllerReport;
 use super::wiring::{GroupWiring, Wiring};
-use crate::kernel::controller::gateway::registry::GatewaysShown;
+use crate::kernel::controller::gateway::shown::GatewaysShown;
 use crate::kernel::controller::{Context, limits};
 use crate::kernel::domain::{Epoch, GroupName, MemberId, Moment, PlaneName, Reason, reasons};
 use crate::kernel::ledger::{Cluster, EVIDENCE_SINCE, Evidence, Ledger};

@@ -1,6 +1,6 @@
 //! The routes and addresses of each group, and how they are checked. All of it follows from the configuration.
 
-use super::location::{Location, Locator};
+use super::location::{Location, Locator, checks_of};
 use super::report::{AddressCheck, HttpCheck, PathCheck};
 use crate::kernel::controller::limits;
 use crate::kernel::domain::{
@@ -90,18 +90,6 @@ fn host_names<'a>(
         targets.map(|it| &it.endpoint).chain(routes.flat_map(|it| it.upstream.values()));
     let hosts = endpoints.map(|it| &it.host).chain(group.addresses.values().flatten());
     hosts.filter(|host| host.parse::<std::net::IpAddr>().is_err())
-}
-
-/// The health checks of a group that connect to its planes. A Prometheus server is at neither.
-pub(super) fn checks_of<'a>(
-    config: &'a Cluster,
-    group: &GroupName,
-) -> impl Iterator<Item = &'a Check> + Clone + use<'a> {
-    let services = config.groups.get(group).into_iter().flat_map(|group| &group.services);
-    let services = services.filter_map(|name| config.services.get(name));
-    services.flat_map(|service| service.checks.values()).filter(|check| {
-        check.targets.values().all(|target| !matches!(target.kind, ProbeKind::Prometheus(_)))
-    })
 }
 
 /// A check that sends credentials cannot be run by a gateway, and must not be sent to an address that may be wrong.

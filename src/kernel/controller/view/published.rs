@@ -6,9 +6,9 @@ use biplane_wire::{Decode, Encode};
 
 use super::distance::SiteRoundTrip;
 use crate::kernel::controller::compare::learned::Learned;
-use crate::kernel::controller::gateway::registry::GatewaysShown;
+use crate::kernel::controller::gateway::shown::GatewaysShown;
 use crate::kernel::controller::lease::heard::HoldersHeard;
-use crate::kernel::controller::paths::registry::PathReports;
+use crate::kernel::controller::paths::received::PathReports;
 use crate::kernel::controller::paths::wiring::Wiring;
 use crate::kernel::controller::shift::shown::SoFar;
 use crate::kernel::controller::versions::UpgradeShown;
