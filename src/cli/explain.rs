@@ -29,7 +29,7 @@ pub struct ExplainArgs {
     samples: bool,
 }
 
-/// What the checks saw when the switchover began.
+/// The results of the failed checks when the switchover began.
 fn checks_of_then(record: &SwitchoverRecord) -> String {
     let checks = record.impact.failed_checks.iter();
     let lines: Vec<String> =

@@ -128,7 +128,7 @@ pub(super) fn run(args: ReportArgs, context: &Context) -> Result<Exit, Failure> 
     reach.shown()
 }
 
-/// What a report is made from.
+/// The record from which a report is made.
 enum Record {
     Switchover(Box<SwitchoverRecord>),
     Outage(Box<Outage>),

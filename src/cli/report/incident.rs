@@ -35,7 +35,7 @@ pub(super) struct Incident {
     pub(super) summary: Vec<String>,
     /// The services that were down, and their observers.
     pub(super) located: Vec<Located>,
-    /// What the checks saw.
+    /// The results of the failed checks.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub(super) failed_checks: Vec<FailedCheck>,
     /// The stages from the fault to the recovery.
@@ -165,7 +165,7 @@ fn rolled_back(SwitchoverRecord { steps, from, outcome, .. }: &SwitchoverRecord)
     format!("The switchover failed, and the route {users} {from}: {outcome}.")
 }
 
-/// What is known about the users of a switchover that is done. `after` says how long it took.
+/// The evidence about the users of a switchover that is done. `after` says how long it took.
 fn arrival(record: &SwitchoverRecord, after: &str) -> Vec<String> {
     let to = &record.to;
     let list = |what: &str, all: &[String]| {

@@ -16,7 +16,7 @@ pub(super) struct Defaults<'a> {
     pub(super) endpoints: &'a SortedMap<ServiceName, Endpoints>,
 }
 
-/// What takes its addresses from a service.
+/// The kind of table that takes its addresses from a service.
 #[derive(Clone, Copy)]
 pub(super) enum User<'a> {
     /// The route of this name.
