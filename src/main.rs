@@ -1,9 +1,9 @@
-//! The one binary: everything it can do is in [`biplane::cli`].
+//! The entry point of the `biplane` binary. All commands are implemented in [`biplane::cli`].
 
 use std::process::ExitCode;
 
-/// glibc keeps what each thread has freed apart: a node with 10,000 services stood at half as much again (decision
-/// 0008).
+/// glibc's allocator keeps freed memory per thread, so a controller with 10,000 services used 50 %
+/// more memory with it (design decision 8).
 #[global_allocator]
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 

@@ -1,8 +1,9 @@
-//! Times and numbers, as people and their programs write them.
+//! Parses times and numbers in the formats that spreadsheets and exports commonly use.
 
 use crate::kernel::domain::WallTime;
 
-/// Seconds since 1970 of a date with an optional time, as in RFC 3339 or `31.01.2026 12:00`. Without a zone it is UTC.
+/// Parses a date with an optional time, as in RFC 3339 or `31.01.2026 12:00`, into Unix seconds.
+/// The default time zone is UTC.
 pub fn date_time(text: &str) -> Option<f64> {
     let (date, rest) = text.split_at_checked(10)?;
     let date = match date.split('.').collect::<Vec<_>>()[..] {
@@ -28,7 +29,7 @@ pub fn date_time(text: &str) -> Option<f64> {
     Some(midnight + of_day(clock)? - offset)
 }
 
-/// `H:MM` or `H:MM:SS.fff`, in seconds.
+/// Parses `H:MM` or `H:MM:SS.fff` into seconds since midnight.
 fn of_day(clock: &str) -> Option<f64> {
     let mut parts = clock.splitn(3, ':');
     let (hours, minutes) = (parts.next()?.parse::<u8>().ok()?, parts.next()?.parse::<u8>().ok()?);
@@ -38,7 +39,7 @@ fn of_day(clock: &str) -> Option<f64> {
         .then(|| f64::from(hours) * 3_600.0 + f64::from(minutes) * 60.0 + seconds)
 }
 
-/// Whether a cell says that there is no value.
+/// Returns whether a cell is empty or holds a marker for a missing value, such as `NaN`.
 pub(super) fn is_missing(cell: &str) -> bool {
     const WORDS: [&str; 10] =
         ["", "nan", "null", "none", "na", "n/a", "#n/a", "inf", "infinity", "undefined"];
@@ -46,7 +47,7 @@ pub(super) fn is_missing(cell: &str) -> bool {
     WORDS.iter().any(|known| word.eq_ignore_ascii_case(known))
 }
 
-/// The decimal mark of a file. The other sign may group thousands.
+/// The decimal mark of a file. The other character may serve as thousands separator.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Mark {
     Point,
@@ -54,7 +55,7 @@ pub(super) enum Mark {
 }
 
 impl Mark {
-    /// The mark that a cell proves. `1,234` and `1.234` prove none.
+    /// Infers the decimal mark from a cell. Returns `None` if the cell is ambiguous, like `1,234`.
     pub(super) fn of(cell: &str) -> Option<Self> {
         if !cell.contains(['.', ',']) {
             return None;
@@ -66,7 +67,7 @@ impl Mark {
         }
     }
 
-    /// The finite number in a cell.
+    /// Parses a cell as a finite number with this decimal mark.
     pub(super) fn number(self, cell: &str) -> Option<f64> {
         let (decimal, thousands) = if self == Self::Point { ('.', ',') } else { (',', '.') };
         let plain = |text: &str| text.parse().ok().filter(|number: &f64| number.is_finite());
@@ -96,7 +97,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn one_moment_has_many_spellings() {
+    fn date_time_accepts_common_formats_and_rejects_invalid_ones() {
         for text in [
             "2024-03-01T12:30:00Z",
             "2024-03-01 12:30",
@@ -117,7 +118,7 @@ mod tests {
     }
 
     #[test]
-    fn a_number_is_read_by_the_mark_of_its_file() {
+    fn number_is_parsed_with_the_given_decimal_mark() {
         for (cell, point, comma) in [
             ("-1.5e3", Some(-1_500.0), None),
             ("1,5E-3", None, Some(0.001_5)),

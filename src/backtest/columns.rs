@@ -1,4 +1,4 @@
-//! What the columns of a table mean: single signals, or services on two planes.
+//! Interprets the columns of a table as independent signals or as services on two planes.
 
 use super::History;
 use super::failure::Failure;
@@ -8,16 +8,16 @@ use super::table::{Column, Table};
 use super::words::quoted;
 use crate::kernel::domain::SortedMap;
 
-/// The quantity in one column of a table of planes.
+/// The quantity that a column holds in a table of two planes.
 #[derive(Clone, Copy, Debug, PartialEq)]
 enum Unit {
-    /// Latency, with the microseconds in its unit.
+    /// Latency, with the number of microseconds per unit.
     Latency(f64),
     Failed,
     Requests,
 }
 
-/// Service, plane and unit of a name such as `cart.east.us`.
+/// Splits a column name such as `cart.east.us` into service, plane and unit.
 fn parts(name: &str) -> Option<(&str, &str, Unit)> {
     let mut parts = name.rsplitn(3, '.').map(str::trim);
     let unit = match parts.next()?.to_lowercase().as_str() {
@@ -32,7 +32,8 @@ fn parts(name: &str) -> Option<(&str, &str, Unit)> {
     Some((parts.next()?, plane, unit))
 }
 
-/// A note for two columns such as `cart_east_ms` and `cart_west_ms`, which look meant for the plane comparison.
+/// Returns a note if two columns, such as `cart_east_ms` and `cart_west_ms`, seem meant for the
+/// plane comparison but use the wrong separator.
 fn misspelled(columns: &[Column]) -> Option<String> {
     let mut planes = SortedMap::new();
     columns.iter().find_map(|Column { name, .. }| {
@@ -51,7 +52,7 @@ fn misspelled(columns: &[Column]) -> Option<String> {
     })
 }
 
-/// The history in a table. `requests` is the default where a `requests` column is missing.
+/// Converts a table into a history. `requests` is the default where a `requests` column is missing.
 pub(super) fn history(
     table: Table,
     requests: u64,
@@ -72,7 +73,7 @@ pub(super) fn history(
         return Ok(History::Signals(columns.into_iter().map(series).collect(), labels));
     }
     let (mut figures, mut rates) = (SortedMap::new(), Vec::new());
-    // Without a count, the most failures in a row show how many requests there were at least.
+    // The highest failure count of any row is a lower bound for the number of requests.
     let failed =
         columns.iter().filter(|column| matches!(parts(&column.name), Some((_, _, Unit::Failed))));
     let requests = failed

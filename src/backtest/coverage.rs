@@ -1,4 +1,4 @@
-//! What the plane comparison cannot judge, because only one plane has values.
+//! Tracks the windows that the plane comparison cannot evaluate because only one plane has values.
 
 use std::cmp::Reverse;
 
@@ -6,18 +6,20 @@ use super::words::{Second, count, quoted};
 use crate::kernel::domain::Order as _;
 use crate::kernel::insight::Reading;
 
-/// Most services that a note of a backtest names for lack of values. Further ones are only counted.
+/// Maximum number of services that the notes of a backtest name for missing values. Further ones
+/// are only counted.
 const SERVICES_SHOWN: usize = 5;
-/// Fewer windows in a row without values get no note: the planes may be sampled in turns.
+/// Minimum number of consecutive windows without values for a backtest to report a gap. Shorter
+/// gaps occur when the planes are sampled alternately.
 const SILENT_WINDOWS: usize = 3;
 
-/// The windows in which a service has values only on the other plane.
+/// The windows in which a service has values only on the other plane, excluding short gaps.
 #[derive(Clone, Copy, Debug, Default)]
 struct Silence {
     windows: usize,
     first: f64,
     last: f64,
-    /// Such windows since its last value, and the first of them.
+    /// Length and start time of the current run of such windows.
     run: (usize, f64),
 }
 
@@ -32,7 +34,7 @@ impl Silence {
     }
 }
 
-/// By service and plane.
+/// Gaps in the data, indexed by service and plane.
 #[derive(Debug)]
 pub(super) struct Silences(Vec<[Silence; 2]>);
 
@@ -41,10 +43,10 @@ impl Silences {
         Self(vec![Default::default(); services])
     }
 
-    /// Takes the readings of a window, by service and plane.
+    /// Records the readings of one window, indexed by service and plane.
     pub(super) fn observe(&mut self, second: f64, readings: &[[Reading; 2]]) {
         for (silences, both) in self.0.iter_mut().zip(readings) {
-            // Zero failures are no sign of life where the other plane has a latency.
+            // If a plane reports a latency, zero failures alone do not count as data.
             let timed = both.iter().any(|reading| reading.median_us.is_some());
             let heard = both
                 .map(|it| it.median_us.is_some() || it.failures > 0 || (!timed && it.answers > 0));
@@ -58,7 +60,8 @@ impl Silences {
         }
     }
 
-    /// Notes on the services that are never compared, which are sorted, and on the longest silences of the others.
+    /// Returns notes on the services that were never compared and on the longest gaps of the
+    /// others. `uncompared` must be sorted.
     pub(super) fn notes(
         &self,
         services: &[String],

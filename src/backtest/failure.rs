@@ -1,13 +1,13 @@
-//! Why a history cannot be judged.
+//! The error type of backtests.
 
-/// What is wrong, and what to do about it.
+/// A backtest error, with advice for the user.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Failure {
-    /// What happened.
+    /// The error message.
     pub what: String,
-    /// The next step.
+    /// The suggested next step.
     pub next: String,
-    /// Whether an option is wrong, and not the history.
+    /// Whether the error is in the options rather than in the history.
     pub of_options: bool,
 }
 

@@ -1,4 +1,5 @@
-//! Likely culprits of past incidents, from a JSON file of services, their calls and their figures.
+//! Ranks the likely culprits of past incidents, from a JSON file of services, calls and
+//! measurements.
 
 use biplane_wire::{Decode, Encode};
 
@@ -9,20 +10,20 @@ use crate::kernel::domain::{SortedMap, read_json};
 use crate::kernel::insight::{Calls, culprits};
 
 const FORMAT: &str = "docs/guides/backtest.md describes the file";
-/// Healthy values of a service that it takes to know its usual one.
+/// Minimum number of healthy values that a backtest needs to compute the baseline of a service.
 const USUAL_VALUES: usize = 3;
 
-/// By service and signal. `null` is a missing value, or a missing signal.
+/// Measurements by service and signal. `null` marks a missing value or a missing signal.
 type Figures = SortedMap<String, SortedMap<String, Option<Vec<Option<f64>>>>>;
 
-/// One system with its incidents. A file is one, or has several in `sets`.
+/// One system with its incidents. A file describes one system, or several under `sets`.
 #[derive(Decode)]
 struct System {
     #[serde(default)]
     sets: SortedMap<String, Self>,
     #[serde(default)]
     calls_whom: SortedMap<String, Vec<String>>,
-    /// While all is well.
+    /// Measurements taken while the system was healthy.
     #[serde(default)]
     well: Figures,
     #[serde(default)]
@@ -33,9 +34,9 @@ struct System {
 struct Issue {
     /// The signal that rose.
     worse: String,
-    /// Where the problem was noticed. It is not named.
+    /// The service where the problem was noticed. It is never named as a culprit.
     front: Option<String>,
-    /// The known cause. Only the score reads it.
+    /// The known cause. Used only for scoring.
     culprit: Option<String>,
     rows: Figures,
 }
@@ -43,16 +44,17 @@ struct Issue {
 #[derive(Debug, Encode)]
 struct Ranked {
     set: String,
-    /// Its place in the set, from 1.
+    /// Position of the incident in its set, starting at 1.
     issue: usize,
     signal: String,
     culprits: Vec<String>,
-    /// Each culprit's own rise, in the unit of the signal.
+    /// Each culprit's own rise (the part of its increase that the services it calls do not
+    /// explain), in the unit of the signal.
     own_rises: Vec<f64>,
-    /// Whether the order is that of each own rise times the calls of its service.
+    /// Whether culprits are ranked by their own rise multiplied by their call rate.
     weighted: bool,
     known: Option<String>,
-    /// The place of the known cause among the culprits, from 1.
+    /// Position of the known cause among the culprits, starting at 1.
     rank: Option<usize>,
 }
 
@@ -66,7 +68,7 @@ struct Score {
 #[derive(Debug, Encode)]
 pub struct Report {
     incidents: Vec<Ranked>,
-    /// By signal, over the incidents with a known cause.
+    /// The score per signal, over the incidents with a known cause.
     score: SortedMap<String, Score>,
 }
 
@@ -138,9 +140,9 @@ pub(super) fn rank(text: &str) -> Result<Report, Failure> {
 /// The usual values of a system.
 struct Baseline<'a> {
     system: &'a System,
-    /// The median by service and signal, once it was needed.
+    /// Medians by service and signal, computed on first use.
     medians: SortedMap<(&'a str, &'a str), Option<f64>>,
-    /// How often each service is called. Empty if the file does not say.
+    /// The call rate of each service. Empty if the file has no call rates.
     rates: SortedMap<&'a str, u64>,
 }
 
@@ -159,7 +161,7 @@ impl<'a> Baseline<'a> {
         Self { system, medians: SortedMap::new(), rates }
     }
 
-    /// The highest value during the incident, minus the median while all is well.
+    /// Returns the highest value during the incident minus the healthy median.
     fn rise(&mut self, issue: &'a Issue, service: &'a str) -> Option<f64> {
         let usual = *self.medians.entry((service, &issue.worse)).or_insert_with(|| {
             Some(values(&self.system.well, service, &issue.worse))
@@ -170,7 +172,8 @@ impl<'a> Baseline<'a> {
         Some(highest - usual?).filter(|rise| rise.is_finite())
     }
 
-    /// Names and own rises. `None` if no service has a rise to judge by.
+    /// Returns the culprits' names and own rises, or `None` if no rise can be computed for any
+    /// service.
     fn culprits(&mut self, issue: &'a Issue) -> Option<(Vec<String>, Vec<f64>)> {
         let (names, rises): (Vec<&str>, Vec<f64>) = issue
             .rows

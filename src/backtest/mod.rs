@@ -1,6 +1,7 @@
-//! The detection rules over a user's own history (F8).
+//! Runs the detection rules over a user's own metric history (layer F8).
 //!
-//! `table` reads a history; `signals`, `planes` and `incidents` each apply one rule of the kernel to it.
+//! `table` parses a history. `signals`, `planes` and `incidents` each apply one rule of the kernel
+//! to it.
 
 #![allow(clippy::float_arithmetic, reason = "histories hold measured values")]
 
@@ -27,37 +28,37 @@ pub use words::{paragraph, quoted};
 /// The data read from a file or from Prometheus.
 #[derive(Debug)]
 pub enum History {
-    /// Series that are judged one by one.
+    /// Independent series, each checked for unusual values.
     Signals(Vec<Series>, Labels),
-    /// Two planes that are compared.
+    /// Measurements of two planes, to be compared with each other.
     Planes(Planes),
 }
 
-/// How planes are compared.
+/// Options for the plane comparison.
 #[derive(Clone, Copy, Debug)]
 pub struct Options<'a> {
-    /// Each caller, and the services that it calls.
+    /// The call graph: each caller with the services that it calls.
     pub calls: &'a [(String, Vec<String>)],
-    /// Windows to learn before the first report.
+    /// Number of windows to learn from before the first report.
     pub learn: u32,
-    /// Requests in a row of a table that does not count them.
+    /// Number of requests assumed per row if the table has no `requests` column.
     pub requests: u64,
 }
 
-/// The result, with the field `kind` in JSON.
+/// The result of a backtest. In JSON, the field `kind` names the variant.
 #[derive(Debug, Serialize)]
 #[serde(tag = "kind", rename_all = "snake_case")]
 pub enum Report {
-    /// Unusual values.
+    /// Unusual values in single series.
     Values(signals::Report),
-    /// Times when one plane was worse.
+    /// Periods in which one plane, or both, performed worse than usual.
     Planes(planes::Report),
     /// The likely culprits of incidents.
     Incidents(incidents::Report),
 }
 
 impl Report {
-    /// For people.
+    /// Renders the report as human-readable text.
     pub fn text(&self) -> String {
         match self {
             Self::Values(report) => report.text(),
@@ -67,10 +68,10 @@ impl Report {
     }
 }
 
-/// Judges the content of a file. Assumptions and skipped input are added to `notes`.
+/// Runs a backtest on the content of a file. Assumptions and skipped input are added to `notes`.
 ///
 /// # Errors
-/// If the file is no history, or as [`judge`].
+/// Fails if the file cannot be parsed as a history, or if [`judge`] fails.
 pub fn judge_file(
     bytes: Vec<u8>,
     options: Options<'_>,
@@ -85,10 +86,10 @@ pub fn judge_file(
     judge(columns::history(table, options.requests, notes)?, options, notes)
 }
 
-/// Judges a history. Assumptions are added to `notes`.
+/// Runs a backtest on a parsed history. Assumptions are added to `notes`.
 ///
 /// # Errors
-/// If `calls` names a service that the history does not have.
+/// Fails if `options.calls` names a service that is not in the history.
 pub fn judge(
     history: History,
     options: Options<'_>,

@@ -1,4 +1,4 @@
-//! The plane comparison over a history of services on two planes.
+//! Runs the plane comparison over a history of services on two planes.
 
 use serde::Serialize;
 
@@ -11,7 +11,8 @@ use crate::kernel::insight::{Assessment, Calls, Comparison, Finding, Reading, Si
 
 /// Maximum number of windows times services in a backtest of two planes.
 const MAX_READINGS: usize = 20_000_000;
-/// Windows without readings after which the comparison has dropped every finding, so that more of them change nothing.
+/// Maximum number of empty windows that a backtest feeds to the comparison for one gap. By then the
+/// comparison has dropped every finding, so more would change nothing.
 const GAP_WINDOWS: u64 = 31;
 
 /// A kind of measurement of one service on one plane in one window.
@@ -21,16 +22,16 @@ pub enum Figure {
     Micros,
     /// The number of failed requests.
     Failed,
-    /// Good and failed ones.
+    /// The number of requests, both successful and failed.
     Requests,
 }
 
-/// Seconds with their values, in any order. NaN and negative values are missing ones.
+/// Pairs of time in seconds and value, in any order. NaN and negative values count as missing.
 pub type Points = Vec<(f64, f64)>;
-/// By service, plane and figure.
+/// Series keyed by service, plane and kind of measurement.
 pub type Figures = SortedMap<(String, String, Figure), Points>;
 
-/// A series that is read once, in order of time.
+/// A series that is consumed in time order.
 #[derive(Debug, Default)]
 struct Feed(Points);
 
@@ -42,63 +43,64 @@ impl Feed {
         Self(points)
     }
 
-    /// The value at a second; of several, the lowest.
+    /// Removes and returns the value at `second`. If there are several, the lowest is used.
     fn at(&mut self, second: f64) -> Option<f64> {
         self.0.pop_if(|(at, _)| *at <= second).map(|(_, value)| value)
     }
 }
 
-/// Services on two planes, window by window.
+/// The measurements of services on two planes, per window.
 #[derive(Debug)]
 pub struct Planes {
     services: Vec<String>,
     planes: [String; 2],
-    /// In order, each once.
+    /// The times of the windows, sorted and without duplicates.
     seconds: Vec<f64>,
-    /// By service, plane and figure.
+    /// Indexed by service, plane and `Figure`.
     feeds: Vec<[[Feed; 3]; 2]>,
     rates: Feed,
-    /// Requests in a window, where only failures are counted.
+    /// Number of requests assumed per window where only failures are counted.
     requests: f64,
 }
 
-/// A finding, with names.
+/// A `Finding` with names in place of indices.
 #[derive(Debug, Serialize)]
 struct Fault {
-    /// The plane that is worse; none if the problem is shared.
+    /// The plane that is worse, or `None` if both planes have the problem.
     plane: Option<String>,
     service: String,
     signal: Signal,
-    /// By plane: microseconds, or failures in a million requests.
+    /// Values by plane, in microseconds or in failures per million requests.
     values: SortedMap<String, u64>,
     usual: SortedMap<String, u64>,
     culprits: Vec<String>,
 }
 
-/// Windows in a row with the same problem. The figures are those of the first.
+/// Consecutive windows with the same problem. The values are those of the first window.
 #[derive(Debug, Serialize)]
 struct Episode {
-    /// The window in which the comparison first reports it.
+    /// The first window in which the comparison reports the problem.
     second: Second,
-    /// The last such window.
+    /// The last window in which the comparison reports the problem.
     until: Second,
     #[serde(flatten)]
     fault: Fault,
-    /// The fault of each plane, where the problem is shared because both have one of their own.
+    /// The fault of each plane, if the problem counts as shared because each has a different one.
     #[serde(skip_serializing_if = "Option::is_none")]
     separate: Option<[Fault; 2]>,
 }
 
-/// The first window of the episode that still lasts.
+/// The first window of the current episode.
 struct Onset {
-    /// Its findings: plane, service and signal.
+    /// The findings of that window, as plane, service and signal.
     named: Vec<(Option<usize>, usize, Signal)>,
-    /// By service and plane.
+    /// Indexed by service and plane.
     readings: Vec<[Reading; 2]>,
 }
 
 impl Onset {
-    /// Whether later findings are the same problem. Services that suffered from the start may take turns as the worst.
+    /// Returns whether later findings belong to the same problem. The worst service may change
+    /// among those that were affected from the start.
     fn explains(&self, findings: &[(Option<usize>, &Finding)]) -> bool {
         self.named.len() == findings.len()
             && self.named.iter().zip(findings).all(
@@ -110,7 +112,7 @@ impl Onset {
             )
     }
 
-    /// Whether the service of a finding had a third of its rise already.
+    /// Returns whether the service of `finding` already had over a third of its rise at the onset.
     fn showed(&self, plane: Option<usize>, finding: &Finding) -> bool {
         (0..2).filter(|at| plane.is_none_or(|plane| plane == *at)).any(|at| {
             let Reading { median_us, answers, failures } = self.readings[finding.service][at];
@@ -127,7 +129,7 @@ impl Onset {
     }
 }
 
-/// The findings of the last window, each with the plane that it blames.
+/// Returns the findings of the last window, each with the plane that it blames.
 fn findings(comparison: &Comparison) -> Vec<(Option<usize>, &Finding)> {
     if let Some([first, second]) = comparison.separate() {
         return vec![(Some(0), first), (Some(1), second)];
@@ -136,7 +138,7 @@ fn findings(comparison: &Comparison) -> Vec<(Option<usize>, &Finding)> {
     assessment.finding().map(|finding| (assessment.worse_plane(), finding)).into_iter().collect()
 }
 
-/// Whether a service has latencies on both planes, or failures.
+/// Returns whether a service has latencies on both planes, or request counts on both.
 fn comparable([first, second]: &[[Feed; 3]; 2]) -> bool {
     let timed = |feeds: &[Feed; 3]| !feeds[Figure::Micros as usize].0.is_empty();
     let counted =
@@ -148,19 +150,19 @@ fn comparable([first, second]: &[[Feed; 3]; 2]) -> bool {
 pub struct Report {
     planes: [String; 2],
     services: Vec<String>,
-    /// Those of them that lack values on one of the planes throughout.
+    /// The services that have no values at all on one of the planes.
     uncompared: Vec<String>,
     windows: usize,
-    /// Those of them after learning.
+    /// Number of windows evaluated after the learning phase.
     judged: usize,
-    /// One plane is worse.
+    /// Episodes in which one plane is worse.
     alarms: Vec<Episode>,
-    /// Both are.
+    /// Episodes in which both planes are worse than usual.
     shared: Vec<Episode>,
 }
 
 impl Planes {
-    /// Fails unless the figures name exactly two planes, and some service is on both.
+    /// Fails unless `figures` names exactly two planes and at least one service has values on both.
     pub fn new(figures: Figures, rates: Points, requests: f64) -> Result<Self, Failure> {
         let names: SortedSet<&String> = figures.keys().map(|(_, plane, _)| plane).collect();
         let &[first, second] = &names.iter().copied().collect::<Vec<_>>()[..] else {
@@ -199,7 +201,7 @@ impl Planes {
         Ok(Self { services, planes, seconds, feeds, rates: Feed::new(rates), requests })
     }
 
-    /// Call relations by name. Fails for a name that is no service.
+    /// Resolves service names into a call graph. Fails on an unknown service.
     pub(super) fn calls(&self, named: &[(String, Vec<String>)]) -> Result<Calls, Failure> {
         let index = |name: &String| {
             self.services.binary_search(name).map_err(|_| {
@@ -272,7 +274,7 @@ impl Planes {
         }
     }
 
-    /// The episode that begins with the last window, if that has a finding.
+    /// Starts an episode at the last window, or returns `None` if that window has no finding.
     fn episode(&self, second: Second, comparison: &Comparison) -> Option<Episode> {
         let assessment = comparison.assessment();
         let fault = self.fault(assessment.worse_plane(), assessment.finding()?);
@@ -301,7 +303,7 @@ impl Planes {
 fn reading(feeds: &mut [Feed; 3], second: f64, assumed: f64) -> Reading {
     let [micros, failed, requests] = feeds.each_mut().map(|feed| feed.at(second));
     let whole = |number: f64| number.round() as u64;
-    // Exports write a latency of zero where nothing answered.
+    // Exports write a latency of zero for a window without responses.
     let median_us = micros.filter(|micros| *micros > 0.0).map(whole);
     let failures = failed.map_or(0, whole);
     let requests = requests.or_else(|| failed.map(|_| assumed)).map_or(0, whole);

@@ -1,16 +1,17 @@
-//! Brings numbers of any size to the whole numbers that the kernel's rules take, and back.
+//! Converts floats of any magnitude to the integers that the kernel's rules take, and back.
 
-/// The largest value is scaled to this whole number.
+/// The integer to which the largest value is scaled.
 const FULL: f64 = 4e18;
 
-/// One factor for a set of numbers. The rules give the same results at any factor.
+/// A common scale factor for a set of numbers. The rules give the same results at any factor.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Scale {
     largest: f64,
 }
 
 impl Scale {
-    /// For finite numbers. Those above 10^12 times the median count as that, so that a freak value leaves the others apart.
+    /// Chooses a scale for finite numbers. Values are capped at 10^12 times the median, so that an
+    /// outlier cannot erase the differences between the others.
     pub(super) fn of(numbers: impl Iterator<Item = f64>) -> Self {
         let mut sizes: Vec<f64> = numbers.map(f64::abs).filter(|size| *size > 0.0).collect();
         sizes.sort_unstable_by(f64::total_cmp);
@@ -23,7 +24,7 @@ impl Scale {
         ((number / self.largest).clamp(-1.0, 1.0) * FULL).round() as i64
     }
 
-    /// The number again, to six digits.
+    /// Converts a scaled integer back, rounded to six significant digits.
     pub(super) fn back(self, whole: i64) -> f64 {
         rounded(whole as f64 / FULL * self.largest, 6)
     }

@@ -1,4 +1,4 @@
-//! Unusual values in single signals, and their score against known anomalies.
+//! Finds unusual values in single signals, and scores them against known anomalies.
 
 use serde::Serialize;
 
@@ -8,30 +8,30 @@ use crate::kernel::domain::Order as _;
 use crate::kernel::insight::{Range, Side};
 
 const WEEK: f64 = 7.0 * 86_400.0;
-/// The rule only learns for this long.
+/// Length of the learning phase, in which the rule reports nothing.
 pub(super) const LEARNING_SECONDS: f64 = 2.0 * 86_400.0;
 
-/// From the earliest of these seconds to the latest; 0 without any.
+/// Returns the difference between the latest and the earliest time, or 0 if there are none.
 pub(super) fn span(seconds: impl Iterator<Item = f64> + Clone) -> f64 {
     let (first, last) = (seconds.clone().reduce(f64::min), seconds.reduce(f64::max));
     first.zip(last).map_or(0.0, |(first, last)| last - first)
 }
 
-/// One signal: seconds with their values, in any order. NaN is a missing value.
+/// The time series of one signal. NaN marks a missing value.
 #[derive(Debug)]
 pub struct Series {
-    /// As the report shows it.
+    /// The name shown in the report.
     pub name: String,
-    /// Seconds and values.
+    /// Pairs of time in seconds and value, in any order.
     pub points: Vec<(f64, f64)>,
 }
 
 /// The known anomalies, from the comments of a file.
 #[derive(Debug, Default, PartialEq)]
 pub struct Labels {
-    /// `# judged from second N`: earlier values are only learned.
+    /// From `# judged from second N`. Earlier values are used only for learning.
     judged_from: Option<f64>,
-    /// `# anomaly FROM TO`
+    /// From lines of the form `# anomaly FROM TO`.
     anomalies: Vec<(f64, f64)>,
 }
 
@@ -57,7 +57,8 @@ impl Labels {
         labels
     }
 
-    /// An alarm counts where it begins. `alarms` are in order of time.
+    /// Matches each alarm to the known anomalies by its start time. `alarms` must be sorted by
+    /// time.
     fn score(&self, alarms: &[Alarm]) -> Option<Score> {
         if *self == Self::default() {
             return None;
@@ -76,12 +77,12 @@ impl Labels {
     }
 }
 
-/// Unusual values with fewer than 12 usual ones between them.
+/// A run of unusual values with fewer than 12 usual values between any two of them.
 #[derive(Debug, Serialize)]
 struct Alarm {
-    /// When it begins.
+    /// Time of the first unusual value.
     second: Second,
-    /// Its last unusual value.
+    /// Time of the last unusual value.
     until: Second,
     series: String,
     /// This field and the next three describe the first value.
@@ -102,10 +103,10 @@ struct Score {
 pub struct Report {
     series: usize,
     values: usize,
-    /// The time that was judged, summed over the series.
+    /// The evaluated time, summed over all series.
     weeks: f64,
     alarms: Vec<Alarm>,
-    /// Only if the file names its anomalies.
+    /// Present only if the file lists its known anomalies.
     #[serde(skip_serializing_if = "Option::is_none")]
     score: Option<Score>,
 }

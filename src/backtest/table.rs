@@ -1,4 +1,4 @@
-//! A history as delimited text: a time in the first column, and numbers in the others.
+//! Parses a history from delimited text, with times in the first column and numbers in the others.
 
 use super::cells::{Mark, date_time, is_missing};
 use super::failure::Failure;
@@ -7,21 +7,22 @@ use super::times;
 use super::words::{count, quoted};
 use crate::kernel::domain::{SortedMap, SortedSet};
 
-/// Maximum number of cells in a history file, with those that short rows leave out.
+/// Maximum number of cells in a history file, including those that short rows omit.
 const MAX_CELLS: usize = 20_000_000;
-/// The first that splits a line into a time and more is the file's. A space matches any white space.
+/// Candidate separators. The first that splits a line into a time and further cells is used for the
+/// whole file. A space also matches a run of spaces.
 const SEPARATORS: [char; 5] = ['\t', ';', ',', '|', ' '];
 const FORMAT: &str =
     "write a time and a number on each line, such as 300,18.5 or 2026-01-31T12:00:00Z,18.5";
 
-/// The rows of a file, in its order.
+/// The rows of a file, in file order.
 #[derive(Debug, PartialEq)]
 pub(super) struct Table {
-    /// By row.
+    /// The time of each row.
     pub(super) seconds: Vec<f64>,
-    /// Whether the times are dates, not numbers.
+    /// Whether the times are written as dates rather than numbers.
     pub(super) dated: bool,
-    /// Those with numbers.
+    /// The numeric columns.
     pub(super) columns: Vec<Column>,
     pub(super) labels: Labels,
 }
@@ -29,11 +30,11 @@ pub(super) struct Table {
 #[derive(Debug, PartialEq)]
 pub(super) struct Column {
     pub(super) name: String,
-    /// By row. NaN where there is no value.
+    /// The value of each row, or NaN if it is missing.
     pub(super) values: Vec<f64>,
 }
 
-/// The text of a file in UTF-8 or UTF-16, with line feeds.
+/// Decodes UTF-8 or UTF-16 and normalises line endings to line feeds.
 pub(super) fn decode(bytes: &[u8]) -> String {
     let wide = |unit: fn([u8; 2]) -> u16| {
         let units: Vec<u16> = bytes.as_chunks().0.iter().copied().map(unit).collect();
@@ -47,7 +48,7 @@ pub(super) fn decode(bytes: &[u8]) -> String {
     text.replace(['\u{feff}', '\u{1a}'], "").replace("\r\n", "\n").replace('\r', "\n")
 }
 
-/// The cells of a line, without quotes and white space, and without empty ones at the end.
+/// Splits a line into cells. Trims quotes and white space, and drops trailing empty cells.
 fn split(line: &str, separator: char) -> Vec<&str> {
     let mut quoted = false;
     let ends = |c: char| {
@@ -71,11 +72,11 @@ fn is_time(cell: &str) -> bool {
     time(cell, Mark::Point).or_else(|| time(cell, Mark::Comma)).is_some()
 }
 
-/// The separator, if this line is a row.
+/// Returns the separator of `line`, or `None` if it is not a data row.
 fn separator_of(line: &str) -> Option<char> {
     SEPARATORS.into_iter().find(|separator| {
         let cells = split(line, *separator);
-        // A title can begin with a year.
+        // A title line may begin with a year, which looks like a time.
         let is_title = *separator == ' '
             && !cells.get(1).is_some_and(|cell| is_time(cell))
             && times::of_two_cells(&cells).is_none();
@@ -83,7 +84,7 @@ fn separator_of(line: &str) -> Option<char> {
     })
 }
 
-/// Why none of these lines is a row.
+/// Builds the error for a file in which no line is a data row.
 fn no_rows(lines: &[(usize, &str)]) -> Failure {
     let Some(&(number, line)) = lines.get(1).or_else(|| lines.first()) else {
         return Failure::failed("the file has no rows", FORMAT);
@@ -101,7 +102,7 @@ fn no_rows(lines: &[(usize, &str)]) -> Failure {
     })
 }
 
-/// Reads a table. Fails with the number of the first line that cannot be read.
+/// Parses a table. The error names the first line that cannot be parsed.
 pub(super) fn read(text: &str, notes: &mut Vec<String>) -> Result<Table, Failure> {
     let is_comment = |line: &str| line.trim_start_matches([' ', '\t', '"']).starts_with('#');
     let is_blank = |line: &str| line.chars().all(|c| c.is_whitespace() || ",;|\"".contains(c));
@@ -120,7 +121,7 @@ pub(super) fn read(text: &str, notes: &mut Vec<String>) -> Result<Table, Failure
     let top = split(lines[first].1, separator);
     let time_cells = 1 + usize::from(times::of_two_cells(&top).is_some());
     let rows = Rows { lines: &lines[first..], separator, time_cells, header: header.as_deref() };
-    // Between blanks, date and time of day may have one name.
+    // In a space-separated file, the date and time columns may share one header name.
     let names = header.as_ref().map(|names| {
         &names[if separator == ' ' && names.len() < top.len() { 0 } else { time_cells - 1 }..]
     });
@@ -147,27 +148,28 @@ pub(super) fn read(text: &str, notes: &mut Vec<String>) -> Result<Table, Failure
     Ok(table)
 }
 
-/// The lines below the header, with their numbers.
+/// The lines below the header, with their line numbers.
 struct Rows<'a> {
     lines: &'a [(usize, &'a str)],
     separator: char,
-    /// 2 where date and time of day have a cell each, otherwise 1.
+    /// 2 if date and time of day are in separate cells, otherwise 1.
     time_cells: usize,
     header: Option<&'a [&'a str]>,
 }
 
-/// By column, the first cell that is neither a number nor missing, with its line.
+/// For each column, the first cell that is neither a number nor missing, with its line number.
 type Texts<'a> = Vec<Option<(usize, &'a str)>>;
 
 impl<'a> Rows<'a> {
-    /// The cells of each row, with its line.
+    /// Returns the line number and cells of each row.
     fn cells(&self) -> impl Iterator<Item = (usize, Vec<&'a str>)> {
         let rows = self.lines.iter().map(|&(number, line)| (number, split(line, self.separator)));
-        // Files that were joined repeat their header.
+        // Concatenated files repeat their header.
         rows.filter(|(_, cells)| Some(&cells[..]) != self.header)
     }
 
-    /// The decimal mark: what the first telling cell proves. Fails where `1,234` could be read in two ways.
+    /// Infers the decimal mark from the first unambiguous cell. Fails if `1,234` could be read in
+    /// two ways.
     fn mark(&self, notes: &mut Vec<String>) -> Result<Mark, Failure> {
         let cells = || {
             self.cells()
@@ -189,7 +191,8 @@ impl<'a> Rows<'a> {
         }
     }
 
-    /// For a file that proves no mark. Fails where a column has both `4.800` and `900`, unless commas separate the cells.
+    /// Checks a file without an unambiguous cell. Fails if a column has both `4.800` and `900`,
+    /// unless the file is comma-separated.
     fn check_points(&self, notes: &mut Vec<String>) -> Result<(), Failure> {
         if self.separator == ',' {
             return Ok(());
@@ -222,7 +225,7 @@ impl<'a> Rows<'a> {
         Ok(())
     }
 
-    /// Adds every row.
+    /// Appends all rows to `table`, and returns the first non-numeric cell of each column.
     fn fill(&self, table: &mut Table, mark: Mark) -> Result<Texts<'a>, Failure> {
         let mut texts = vec![None; table.columns.len()];
         let width = table.columns.len() + self.time_cells;
@@ -256,7 +259,7 @@ impl<'a> Rows<'a> {
         Ok(texts)
     }
 
-    /// Fails where the first column only counts the rows, and another one holds the times.
+    /// Fails if the first column is only a row index and another column holds the times.
     fn check_first_column(&self, table: &Table, texts: &Texts<'_>) -> Result<(), Failure> {
         let named = self.header.is_some_and(|names| times::is_name(names[0]));
         let counts = table.seconds.first().is_some_and(|first| *first <= 1.0)
@@ -271,7 +274,7 @@ impl<'a> Rows<'a> {
         other.filter(|_| counts && !named).map_or(Ok(()), |at| Err(times::misplaced(at + 1)))
     }
 
-    /// Fails where a column of text tells rows of the same time apart, as in `time,host,value`.
+    /// Fails if rows with the same time differ in a text column, as in `time,host,value`.
     fn check_series(
         &self,
         table: &Table,
@@ -301,7 +304,7 @@ impl<'a> Rows<'a> {
                     "give each series a column of its own; to compare planes, name them SERVICE.PLANE.UNIT",
                 ));
             }
-            // Series take turns in most rows; a remark on a period does not.
+            // Interleaved series change the text in many rows. A label for a period rarely does.
             let turns: Vec<_> = order.windows(2).filter_map(differ).collect();
             if let Some((_, _, name)) = turns.first().filter(|_| turns.len() * 3 > rows.len()) {
                 notes.push(format!(
@@ -321,7 +324,8 @@ impl<'a> Rows<'a> {
 }
 
 impl Table {
-    /// Removes the columns that hold only text, and returns their places and names. Fails for text among numbers.
+    /// Removes the columns that hold only text, and returns their indices and names. Fails if a
+    /// column mixes text and numbers.
     fn remove_texts(
         &mut self,
         texts: &Texts<'_>,
@@ -352,7 +356,8 @@ impl Table {
         Ok(removed)
     }
 
-    /// Converts times that are too large for seconds: as seconds, they would lie after the year 5000.
+    /// Converts milliseconds, microseconds or nanoseconds to seconds. They are detected as times
+    /// that, read as seconds, would lie after the year 5000.
     fn count_in_seconds(&mut self, notes: &mut Vec<String>) {
         let earliest = self.seconds.iter().copied().fold(f64::INFINITY, f64::min);
         let units = [(1e9, "nanoseconds"), (1e6, "microseconds"), (1e3, "milliseconds")];
@@ -375,7 +380,7 @@ mod tests {
     }
 
     #[test]
-    fn one_table_has_many_spellings() {
+    fn table_is_parsed_in_common_encodings_and_separators() {
         let wide: Vec<u8> =
             "\u{feff}0\t1.5\r\n60\t-2000".encode_utf16().flat_map(u16::to_le_bytes).collect();
         for text in [
@@ -392,7 +397,7 @@ mod tests {
     }
 
     #[test]
-    fn what_cannot_be_read_is_refused_with_its_line() {
+    fn parse_errors_name_the_offending_line() {
         for (text, why) in [
             ("", "no rows"),
             ("t,v\n01/02/2024,1", "line 2: the date `01/02/2024`"),
@@ -409,13 +414,13 @@ mod tests {
     }
 
     #[test]
-    fn a_table_has_so_many_cells_and_no_more() {
+    fn table_over_the_cell_limit_is_rejected() {
         let text = "t".to_owned() + &",v".repeat(MAX_CELLS / 1_000) + &"\n0,1".repeat(1_000);
         assert!(rows(text.as_bytes()).unwrap_err().contains("more than 20000000 cells"));
     }
 
     #[test]
-    fn any_text_is_read_whole_or_refused() {
+    fn random_text_yields_a_consistent_table_or_an_error() {
         let parts = [
             "0",
             "17",

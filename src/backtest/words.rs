@@ -1,4 +1,4 @@
-//! Times, numbers and names in the output of a backtest.
+//! Formats times, numbers and names for the output of a backtest.
 
 use std::time::Duration;
 
@@ -8,10 +8,10 @@ use super::scale::rounded;
 use crate::kernel::domain::legible::{one_line, wrapped};
 use crate::kernel::domain::{WallTime, spoken_span};
 
-/// Characters of a cell or a name that a message shows.
+/// Maximum number of characters of a cell or name that a backtest quotes in a message.
 const QUOTED_CHARS: usize = 40;
 
-/// A time in seconds, as the history counts them. In JSON it is a whole number where it can be.
+/// A time in seconds, on the history's own time axis. Serialised as an integer where possible.
 #[derive(Clone, Copy, Debug, PartialEq, PartialOrd)]
 pub(super) struct Second(pub(super) f64);
 
@@ -26,7 +26,8 @@ impl Serialize for Second {
 }
 
 impl Second {
-    /// A date and time in UTC if it lies between 1980 and 5000; otherwise the number, which then counts from some start.
+    /// Formats the time as a UTC date if it lies between the years 1980 and 5000, otherwise as
+    /// elapsed seconds.
     pub(super) fn text(self) -> String {
         if (3.2e8..9.5e10).contains(&self.0) {
             format!("{:.19}Z", WallTime((self.0 * 1_000.0) as u64).to_string())
@@ -37,13 +38,13 @@ impl Second {
         }
     }
 
-    /// The time from this second until a later one.
+    /// Formats the duration from this time to `later`.
     pub(super) fn until(self, later: Self) -> String {
         spoken_span(Duration::from_secs((later.0 - self.0).round() as u64))
     }
 }
 
-/// A number to four digits, with an exponent if it is huge or tiny.
+/// Formats a number to four significant digits, with an exponent if it is very large or small.
 pub(super) fn number(value: f64) -> String {
     let value = rounded(value, 4);
     if value == 0.0 || (1e-3..1e9).contains(&value.abs()) {
@@ -53,23 +54,23 @@ pub(super) fn number(value: f64) -> String {
     }
 }
 
-/// `1 row`, `2 rows`.
+/// Formats a count with its noun: `1 row`, `2 rows`.
 pub(super) fn count(how_many: usize, noun: &str) -> String {
     format!("{how_many} {noun}{}", if how_many == 1 { "" } else { "s" })
 }
 
-/// The beginning of a text from the input, in backquotes.
+/// Truncates a text from the input and wraps it in backquotes.
 pub fn quoted(text: &str) -> String {
     let shown: String = text.chars().take(QUOTED_CHARS).collect();
     format!("`{}{}`", one_line(&shown), if shown.len() < text.len() { "…" } else { "" })
 }
 
-/// A sentence in lines that fit a terminal.
+/// Wraps a sentence to the width of a terminal.
 pub fn paragraph(text: &str) -> String {
     wrapped(&one_line(text), "  ")
 }
 
-/// A sentence below another one.
+/// Wraps a sentence as an indented detail below a paragraph.
 pub(super) fn detail(text: &str) -> String {
     let lines = wrapped(&format!("·· {}", one_line(text)), "   ");
     lines.replacen("··", "  ", 1)

@@ -1,4 +1,4 @@
-//! `biplane agent FILE`: reads the agent's file, then runs it.
+//! `biplane agent FILE`: loads the configuration and runs an agent.
 
 use std::path::PathBuf;
 

@@ -13,7 +13,7 @@ use crate::kernel::domain::Order as _;
 use crate::kernel::domain::{AlarmId, AskId, nearest};
 use crate::kernel::ledger::AlarmKind;
 
-/// Time between two requests about an approved request.
+/// Interval at which the command line polls the state of an approval request.
 const EVERY: Duration = Duration::from_millis(50);
 
 /// Arguments of `pending`.
@@ -98,8 +98,8 @@ fn ask_table(asks: &[AskStatus]) -> String {
     table.render() + &asks.iter().map(advised).collect::<String>()
 }
 
-/// Finds a request by its id, or the pending one of a group. A fencing confirmation needs its id: the name of the group may refer
-/// to an older request.
+/// Finds an approval request by its id, or the pending request of a group. A fencing confirmation
+/// can only be found by its id, because a group name might refer to an older request.
 async fn find(reach: &Reach, which: &str) -> Result<AskStatus, Failure> {
     let asks: Vec<AskStatus> = reach.client.get_json("/v1/asks").await?;
     let by_id = asks.iter().find(|ask| ask.id.to_string() == which);
@@ -109,7 +109,7 @@ async fn find(reach: &Reach, which: &str) -> Result<AskStatus, Failure> {
         .filter(moves)
         .filter(|ask| ask.group.as_str().eq_ignore_ascii_case(which.trim()))
         .collect();
-    // Failovers come before switchovers that a person proposed.
+    // Prefer failovers to switchovers that an operator proposed.
     of_group.order_by_key(|ask| ask.proposed_by.is_some());
     let of_group = || of_group.first().copied();
     let meant = nearest(&which.to_lowercase(), asks.iter().map(|ask| ask.group.as_str()));
@@ -140,7 +140,8 @@ pub(super) fn approve(args: &ApproveArgs, context: &Context) -> Result<Exit, Fai
     })?
 }
 
-/// Waits until the observers have checked again whether the group may still fail over, and until it has.
+/// Waits for the result of an approval: a valid fencing confirmation, or the end of the switchover.
+/// Before a failover, the observers check the group again.
 async fn wait_for(
     reach: &Reach,
     ask: &AskStatus,
@@ -163,7 +164,7 @@ async fn wait_for(
     until_switched(reach, ask.id, limit, json).await
 }
 
-/// Waits until a request was answered and its switchover has ended.
+/// Waits until an approval request is decided and its switchover has ended.
 pub(super) async fn until_switched(
     reach: &Reach,
     id: AskId,
@@ -191,7 +192,7 @@ pub(super) async fn until_switched(
     }
 }
 
-/// Waits until another person has approved a fencing confirmation.
+/// Waits until a second operator has approved a fencing confirmation.
 pub(super) async fn until_certified(
     reach: &Reach,
     id: AskId,
@@ -204,7 +205,7 @@ pub(super) async fn until_certified(
     Err(not_approved(ask, "see which agents the switchover waits for"))
 }
 
-/// Polls a request until it is `settled`, for `limit` at most.
+/// Polls an approval request until `settled` returns true, for at most `limit`.
 async fn until(
     reach: &Reach,
     id: AskId,
@@ -226,7 +227,8 @@ async fn until(
     }
 }
 
-/// The failure of a command whose approval request was denied or has ended; `next` says why to run `explain`.
+/// Builds the error for an approval request that was denied or has ended. `next` gives the reason
+/// to run `biplane explain`.
 fn not_approved(ask: AskStatus, next: &str) -> Failure {
     let AskStatus { id, state, why, answered, group, .. } = ask;
     let by = answered.map(|done| format!(" by {}", done.by)).unwrap_or_default();
@@ -294,7 +296,7 @@ pub(super) fn acknowledge(args: &AckArgs, context: &Context) -> Result<Exit, Fai
     Ok(Exit::Done)
 }
 
-/// The next step if the outcome of a request is unknown.
+/// Returns the advice for a request whose outcome is unknown.
 fn check_with(list: &str) -> String {
     format!("`biplane {list}` shows it; it is safe to repeat the command")
 }
@@ -304,7 +306,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn an_ask_says_what_is_asked_and_how_long_it_waits() {
+    fn request_table_shows_state_cause_and_time_left() {
         let ask = |state: &str, more: serde_json::Value| -> AskStatus {
             let mut ask = serde_json::json!({
                 "id": "p7-0", "group": "shop", "to": "west", "base": "1.3",

@@ -1,4 +1,4 @@
-//! `biplane audit head | export | verify`.
+//! `biplane audit head | export | verify`: exports the audit log and verifies its hash chain.
 
 use std::fs::File;
 use std::io::BufReader;
@@ -59,7 +59,7 @@ pub(super) fn run(command: AuditCommand, context: &Context) -> Result<Exit, Fail
             let mut out = create(&file)?;
             let exported = block_on(export(&reach, &mut out, &file, from))?;
             if exported.is_err() {
-                // An incomplete export is useless, and would block its name.
+                // An incomplete export is useless, and would block a retry under the same name.
                 let _ = std::fs::remove_file(&file);
             }
             let exported = exported?;
@@ -77,9 +77,10 @@ struct Exported {
     first: Option<u64>,
     last: Option<u64>,
     head: String,
-    /// Gaps that no controller can fill: after these entries.
+    /// Indices of the entries that are followed by a gap that no controller can fill.
     gaps: Vec<u64>,
-    /// The head before the first entry: that of an empty log, or of an entry that is no longer stored.
+    /// The chain hash before the first exported entry: that of the empty log, or of an entry that
+    /// was not exported.
     begins_after: Option<String>,
 }
 
@@ -148,7 +149,7 @@ async fn export(reach: &Reach, out: &mut Out, file: &Path, from: u64) -> Result<
     Ok(done)
 }
 
-/// The longest page without a gap that any controller has.
+/// Fetches the longest gapless page, starting at `from`, that any controller has.
 async fn fullest(
     reach: &Reach,
     from: u64,
@@ -177,7 +178,7 @@ async fn fullest(
     if !best.is_empty() {
         return Ok(best);
     }
-    // All controllers have a gap: use the entries after it, if there are any.
+    // Every controller has a gap here. Continue with the entries after it, if any.
     for client in reach.each() {
         match client.get_json::<AuditPage>(&format!("/v1/audit?from={from}")).await {
             Ok(page) if !page.lines.is_empty() => {
@@ -190,10 +191,12 @@ async fn fullest(
     refused.map_or(Ok(Vec::new()), |error| Err(error.into()))
 }
 
-/// A page with this many lines is long enough: no other controller is asked.
+/// Number of lines at which an audit export accepts a page without asking other controllers for a
+/// longer one.
 const PAGE_ENOUGH: usize = 100;
 
-/// The lines without a gap after `before`, up to entry `until`.
+/// Returns the leading lines that form an unbroken chain from the hash `before`, up to index
+/// `until`.
 fn sound_part(lines: Vec<AuditLine>, before: Option<&str>, until: u64) -> Vec<AuditLine> {
     let mut part: Vec<AuditLine> = Vec::new();
     for line in lines {

@@ -71,7 +71,7 @@ pub(super) async fn save(reach: &Reach, file: &Path, stale: bool) -> Result<Back
     Ok(backup)
 }
 
-/// Writes the bytes of a backup, but over no other kind of file.
+/// Writes a backup. Refuses to overwrite anything but an empty file or an intact backup.
 pub(super) fn write(file: &Path, bytes: &[u8]) -> Result<(), Failure> {
     let failed = |why: String, next| Failure::failed(format!("{}: {why}", file.display()), next);
     if let Ok(found) = std::fs::metadata(file)
@@ -97,7 +97,7 @@ pub(super) fn read(file: &Path) -> Result<Backup, Failure> {
     })
 }
 
-/// The text of the configuration in force.
+/// Returns the text of the active configuration in a backup.
 pub(super) fn config_text(backup: &Backup) -> Option<&str> {
     let ledger = &backup.ledger;
     ledger.configs().get(&ledger.config_version()).map(|kept| kept.text.as_str())

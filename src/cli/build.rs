@@ -1,5 +1,5 @@
-//! Build script: which commit a release build is of, for reports that must be repeatable. A debug build says that it is
-//! one: it is made anew with every change, and asking git each time would cost a whole compilation.
+//! Build script that records the commit of a release build, so that reports can be reproduced.
+//! Debug builds skip this: querying git on every change would cost a full recompilation.
 
 use std::process::Command;
 

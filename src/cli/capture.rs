@@ -1,8 +1,8 @@
-//! Collects what a command prints, instead of writing it to the streams of the process.
+//! Captures the output of a command instead of writing it to standard output and standard error.
 
 use std::cell::RefCell;
 
-/// What a command printed.
+/// The captured output of a command.
 #[derive(Debug, Default)]
 pub(super) struct Printed {
     /// Standard output.
@@ -22,7 +22,8 @@ pub(super) fn printed_by<T>(command: impl FnOnce() -> T) -> (T, Printed) {
     (result, PRINTED.take().unwrap_or_default())
 }
 
-/// Adds to the collected output. Returns false if this thread collects none: the caller then prints.
+/// Appends to the captured output. Returns `false` if this thread is not capturing, in which case
+/// the caller prints.
 pub(super) fn collect(add: impl FnOnce(&mut Printed)) -> bool {
     PRINTED.with_borrow_mut(|printed| printed.as_mut().map(add).is_some())
 }

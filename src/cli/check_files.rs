@@ -1,4 +1,5 @@
-//! Checks whether a node has the files that health checks name: secrets to send, and CA certificates.
+//! Checks whether a node has the files that health checks name: secrets to send, and CA
+//! certificates.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -7,16 +8,16 @@ use crate::config::line_of;
 use crate::kernel::domain::ProbeKind;
 use crate::kernel::ledger::Cluster;
 
-/// A file that a check names.
+/// A file that a health check refers to.
 struct Named {
-    /// Path of the check in the cluster file.
+    /// Key path of the check in the cluster file.
     keys: Vec<String>,
     path: String,
-    /// Whether the check sends the contents.
+    /// Whether the check sends the file's contents, as opposed to using it as a CA.
     secret: bool,
 }
 
-/// Every check of a cluster file, with its keys.
+/// Returns every check in a cluster file, with its key path.
 fn checks(cluster: &Cluster) -> impl Iterator<Item = (Vec<String>, &ProbeKind)> {
     let of_services = cluster.services.iter().flat_map(|(name, service)| {
         service.checks.iter().filter_map(move |(check, settings)| {
@@ -54,7 +55,8 @@ fn named_by(cluster: &Cluster) -> Vec<Named> {
     named
 }
 
-/// Files that are missing on this machine, each with its line in the cluster file. `secrets`: directories of files to send.
+/// Returns a warning, with its line in the cluster file, for each file that this node cannot read
+/// or may not send. `secrets` lists the directories whose files it may send.
 pub(super) fn missing(
     (file, text): (&Path, &str),
     cluster: &Cluster,
@@ -85,7 +87,7 @@ fn obstacle(Named { path, secret, .. }: &Named, secrets: &[PathBuf]) -> Option<S
     })
 }
 
-/// A hint for a cluster file that names files and is checked without node.toml.
+/// Returns a hint if checks refer to files, which cannot be verified without `node.toml`.
 pub(super) fn of_nodes(cluster: &Cluster) -> Option<String> {
     let named = named_by(cluster);
     let Named { keys, path, .. } = named.first()?;

@@ -1,16 +1,16 @@
-//! Where a client's files are.
+//! Locates the directory that holds a client's files.
 
 use std::ffi::OsString;
 use std::path::{Path, PathBuf};
 
 use super::exit::Failure;
 
-/// Name of the variable that names the directory.
+/// The environment variable that names the directory.
 pub(super) const VARIABLE: &str = "BIPLANE_DIR";
-/// The client's own file in it.
+/// Name of the client's configuration file in that directory.
 pub(super) const CLIENT_FILE: &str = "client.toml";
 
-/// The settings of a process that name the client's directory.
+/// The possible sources of the client directory.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Surroundings {
     /// `--dir`.
@@ -22,13 +22,13 @@ pub(super) struct Surroundings {
 }
 
 impl Surroundings {
-    /// Those of this process.
+    /// Reads the environment variables of this process.
     pub(super) fn of_this_process(option: Option<PathBuf>) -> Self {
         Self { option, variable: std::env::var_os(VARIABLE), home: std::env::var_os("HOME") }
     }
 
-    /// `--dir`, else `$BIPLANE_DIR`, else `~/.config/biplane`. The first that is given must hold the client's
-    /// file: a mistyped directory must not lead to another cluster.
+    /// Returns the first of `--dir`, `$BIPLANE_DIR` and `~/.config/biplane` that is set. It must
+    /// contain `client.toml`: a mistyped directory must not fall back to another cluster.
     pub(super) fn directory(&self) -> Result<PathBuf, Failure> {
         let filled = |value: &Option<OsString>| value.clone().filter(|value| !value.is_empty());
         let (dir, source) = if let Some(dir) = &self.option {
@@ -64,7 +64,7 @@ mod tests {
     }
 
     #[test]
-    fn the_option_comes_before_the_variable_and_the_variable_before_home() {
+    fn dir_option_overrides_variable_which_overrides_home() {
         let (a, b, home) =
             (place_with_client_file(), place_with_client_file(), tempfile::tempdir().unwrap());
         let at_home = home.path().join(".config/biplane");
@@ -83,7 +83,7 @@ mod tests {
     }
 
     #[test]
-    fn a_mistyped_directory_never_leads_to_another_cluster() {
+    fn mistyped_directory_does_not_fall_back_to_another_cluster() {
         let good = place_with_client_file();
         let around = Surroundings {
             option: Some(PathBuf::from("/nowhere")),

@@ -1,4 +1,4 @@
-//! `biplane compare`.
+//! `biplane compare`: shows the plane comparison of one group or of all groups.
 
 use super::exit::{Exit, Failure};
 use super::show::comparison;
@@ -17,7 +17,7 @@ pub struct CompareArgs {
     stale: bool,
 }
 
-/// Asks and prints.
+/// Fetches the comparison and prints it.
 pub(super) fn run(args: &CompareArgs, context: &Context) -> Result<Exit, Failure> {
     let group = args.group.as_deref().map(typed::name::<GroupName>).transpose();
     let group = group

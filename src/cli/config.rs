@@ -94,7 +94,8 @@ fn show(version: Option<u64>, list: bool, context: &Context) -> Result<Exit, Fai
     } else {
         let number = body.version;
         print_exactly(&text_of(body)?);
-        // With an earlier version, the command would always fail.
+        // Give the hint only for the active version. With an earlier one, the suggested command
+        // would always fail.
         if version.is_none() {
             say(&format!(
                 "biplane: configuration {number}; `config apply --version {number}` fails if another one is active by then"
@@ -112,7 +113,7 @@ async fn kept(reach: &Reach, version: Option<u64>) -> Result<ConfigBody, ApiErro
     reach.client.get_json(&path_of(version)).await
 }
 
-/// The text, or the reason why it is missing.
+/// Returns the configuration text, or an error if the cluster has not stored it yet.
 pub(super) fn text_of(body: ConfigBody) -> Result<String, Failure> {
     body.text.ok_or_else(|| {
         Failure::failed(
@@ -144,7 +145,7 @@ fn apply(args: ApplyArgs, context: &Context) -> Result<Exit, Failure> {
     block_on(apply_to(own, args, context, &reach))?
 }
 
-/// The text of a valid cluster file. Errors are reported here, with the name of the file.
+/// Reads and validates a cluster file locally, so that errors can name the file.
 fn read_checked(file: &Path) -> Result<String, Failure> {
     let text = reach::read(file)?;
     for warning in parse_cluster(&file.display().to_string(), &text)?.warnings {
@@ -177,7 +178,7 @@ async fn apply_to(
         output(json, &plan, || planned(&plan))?;
         return Ok(if plan.obstacle.is_none() { Exit::Done } else { Exit::Failed });
     }
-    // For the active configuration, the last line says enough.
+    // If the configuration is already active, the final line is enough.
     if !json && !plan.in_force {
         print(&planned(&plan));
     }
@@ -193,7 +194,7 @@ fn unsettled(error: ApiError) -> Failure {
     Failure::in_doubt(error, "the configuration may or may not be active", next)
 }
 
-/// `before`: whether it was active before the command.
+/// Formats the result of `config apply`. `before` is whether the configuration was already active.
 fn done(body: &ConfiguredBody, before: bool) -> String {
     let ConfiguredBody { version, changed } = body;
     if !*changed || before {
@@ -242,12 +243,12 @@ fn planned(plan: &ConfigPlan) -> String {
     text
 }
 
-/// The group whose kind a path names.
+/// Returns the group name if `path` is `groups.NAME.kind`.
 fn group_of_kind(path: &str) -> Option<&str> {
     path.strip_prefix("groups.")?.strip_suffix(".kind")
 }
 
-/// A change as the file would show it; a new table comes with its keys.
+/// Formats a change in the syntax of the file. A new table is followed by its keys.
 pub(super) fn lines(change: &Change) -> Vec<String> {
     let Change { path, was, is, added, removed } = change;
     let one = |line: String| vec![line];
@@ -288,7 +289,7 @@ mod tests {
     }
 
     #[test]
-    fn a_plan_is_told_line_by_line_in_the_words_of_the_file() {
+    fn plan_lists_each_change_in_file_syntax() {
         let home = |was, is| change("groups.shop.home", was, is);
         let services = Change {
             added: vec![json!("pay")],
@@ -337,7 +338,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_in_force_is_said_to_be_and_nothing_else() {
+    fn already_active_configuration_is_reported_as_unchanged() {
         let same = ConfigPlan { in_force: true, ..plan(Vec::new()) };
         assert_eq!(planned(&same), "this is configuration 3, which is active\n");
         let words = |changed, before| done(&ConfiguredBody { version: 3, changed }, before);

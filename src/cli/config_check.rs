@@ -57,7 +57,8 @@ pub(super) fn faults_of(file: &Path) -> Option<String> {
     (!report.ok).then_some(words)
 }
 
-/// Why the process of a valid file could not start with the certificates that it names, or would be rejected by the others.
+/// Checks the certificates that a valid file names. Returns the reason why its process could not
+/// start or would be rejected by its peers.
 pub(super) fn tls_fault_of(file: &Path) -> Option<String> {
     let text = reach::read(file).ok()?;
     let fault = match kind_of(file, &text) {
@@ -109,7 +110,7 @@ fn of_fault(faults: &Faults, fault: &Fault) -> FaultReport {
     }
 }
 
-/// The kind of a file, from the start of its name, or else from its contents.
+/// Detects the kind of a file from the start of its name, or else from its contents.
 fn kind_of(file: &Path, text: &str) -> &'static str {
     const KINDS: [&str; 7] =
         ["cluster", "node", "gateway", "agent", "client", "observer", "driver"];
@@ -130,7 +131,7 @@ fn kind_of(file: &Path, text: &str) -> &'static str {
     }
 }
 
-/// Reads a file of its kind.
+/// Parses a file according to its kind, and returns its warnings or errors.
 fn warnings_of(file: &Path, name: &str, text: &str) -> Result<Vec<String>, Faults> {
     match kind_of(file, text) {
         "node" => parse_node(file, text).map(|node| programs::of_node(file, text, &node)),
@@ -157,7 +158,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_file_is_known_by_its_name_or_by_what_it_holds() {
+    fn file_kind_is_detected_from_name_or_contents() {
         let kind = |name: &str, text: &str| kind_of(Path::new(name), text);
         assert_eq!(kind("a/node-1.toml", "[planes.east]"), "node");
         let gateway = "name = \"x\"\ncontrollers = []\ndata_dir = \"data\"\n[[listen]]\n";

@@ -1,13 +1,14 @@
-//! `biplane console`: a link that opens the web console, logged in.
+//! `biplane console`: prints a one-time login link for the web console.
 
 use super::exit::{Exit, Failure};
 use super::reach::Reach;
 use super::{Context, block_on, print, print_json, say};
 use crate::edge::api::LoginLink;
 
-/// Asks any controller for a one-time link. Returns it, and the minutes for which it is valid.
+/// Requests a one-time login link from any controller. Returns the URL and its lifetime in minutes.
 pub(super) async fn link(reach: &Reach) -> Result<(String, u64), Failure> {
-    // With a key the client may try the next controller. A link that nobody receives just expires.
+    // The idempotency key lets the client retry at the next controller. A link that is never
+    // received simply expires.
     let asked = reach.client.post_json::<_, LoginLink>("/v1/login/links", &(), Some("link"));
     let answer = asked.await?;
     let LoginLink { path, valid_ms, .. } = answer.body;

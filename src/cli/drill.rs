@@ -16,7 +16,7 @@ use crate::kernel::controller::{DrillPlan, DrillReport};
 use crate::kernel::domain::{DrillId, GroupName, PlaneName, RuleName, Verdict, VerificationResult};
 use crate::kernel::drill::{Drill, DrillKind, State};
 
-/// Time between two requests about a running drill.
+/// Interval at which the command line polls a running drill.
 const EVERY: Duration = Duration::from_millis(100);
 
 /// Commands on drills.
@@ -196,7 +196,7 @@ async fn start(reach: &Reach, args: StartArgs, json: bool) -> Result<Exit, Failu
     let DrillBegun { drill, url } =
         sent.map_err(|error| Failure::unsettled(error, &check_with("list")))?.body;
     if no_wait {
-        // One that was refused is over already.
+        // A refused drill has already ended, so report the refusal even with `--no-wait`.
         let path = format!("/v1/drills/{drill}");
         if let Ok(DrillReport { drill, .. }) = reach.client.get_json::<DrillReport>(&path).await
             && drill.verdict == Some(Verdict::Refused)
@@ -214,7 +214,7 @@ async fn start(reach: &Reach, args: StartArgs, json: bool) -> Result<Exit, Failu
     ended(&drill)
 }
 
-/// Follows a drill, and prints each change.
+/// Polls a drill until it ends, and prints each change.
 async fn until_ended(reach: &Reach, id: DrillId, json: bool) -> Result<Drill, Failure> {
     let shown_by = format!("biplane drill status {id}");
     let (path, what) = (format!("/v1/drills/{id}"), format!("drill {id}"));
@@ -240,7 +240,7 @@ async fn until_ended(reach: &Reach, id: DrillId, json: bool) -> Result<Drill, Fa
     Ok(follow::until_it_rests(&reach.client, followed, ended).await?.drill)
 }
 
-/// The planes of a drill, or the one on which its group stays.
+/// Describes the direction of a drill, or the plane on which its group stays.
 fn way(home: &PlaneName, to: &PlaneName) -> String {
     if home == to { format!("which stays on {home}") } else { format!("from {home} to {to}") }
 }
@@ -324,7 +324,7 @@ async fn abort(reach: &Reach, args: AbortArgs, json: bool) -> Result<Exit, Failu
     if drill.verdict == Some(Verdict::Interrupted) { Ok(Exit::Done) } else { ended(&drill) }
 }
 
-/// The running drill. If there are several, the command must name one.
+/// Returns the only running drill. Fails if there is none, or more than one.
 async fn the_live_one(reach: &Reach) -> Result<DrillId, Failure> {
     let drills: Vec<Drill> = reach.client.get_json("/v1/drills").await?;
     let live: Vec<&Drill> = drills.iter().filter(|drill| drill.verdict.is_none()).collect();
@@ -342,12 +342,12 @@ async fn the_live_one(reach: &Reach) -> Result<DrillId, Failure> {
     }
 }
 
-/// The next step if the outcome of a request is unknown.
+/// Returns the advice for a request whose outcome is unknown.
 fn check_with(verb: &str) -> String {
     format!("`biplane drill {verb}` shows it; a group can only have one drill at a time")
 }
 
-/// The next event that a running drill waits for.
+/// Formats the event that a running drill is waiting for, and any capacity warning.
 fn waits(report: &DrillReport) -> String {
     let next = match &report.waits_for {
         Some(what) => Some(format!("waits for: {}\n", printable(what))),
@@ -426,7 +426,7 @@ mod tests {
     }
 
     #[test]
-    fn only_a_drill_that_succeeded_ends_well() {
+    fn only_a_successful_drill_exits_with_success() {
         assert_eq!(ended(&drill("succeeded")), Ok(Exit::Done));
         for verdict in ["failed", "interrupted", "refused"] {
             let failure = ended(&drill(verdict)).unwrap_err();
@@ -435,7 +435,7 @@ mod tests {
     }
 
     #[test]
-    fn a_drill_is_told_with_its_time_and_its_goal() {
+    fn drill_summary_shows_recovery_time_and_goal() {
         let text = words(&drill("failed"));
         assert!(text.contains("recovery time: 1.2 s") && text.contains("goal: 1.0 s"), "{text}");
         assert!(table(&[drill("failed")]).contains("d9-0"));
@@ -443,7 +443,7 @@ mod tests {
     }
 
     #[test]
-    fn a_kind_that_there_is_not_is_told_with_those_that_there_are() {
+    fn unknown_drill_kind_error_lists_the_valid_kinds() {
         assert_eq!(kind("outage"), Ok(DrillKind::Outage));
         assert!(kind("x").unwrap_err().contains("dry-run"));
     }

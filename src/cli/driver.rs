@@ -1,4 +1,4 @@
-//! `biplane driver FILE`: reads the driver's file, then runs it or checks its targets.
+//! `biplane driver FILE`: loads the configuration, then runs a driver or checks its targets.
 
 use std::path::PathBuf;
 
@@ -50,12 +50,13 @@ pub(super) fn run(args: &DriverArgs, context: &Context) -> Result<Exit, Failure>
     Ok(Exit::Done)
 }
 
-/// For `biplane config check`: the files of targets that this host cannot use.
+/// Returns a warning for each target whose files this host cannot use. Used by
+/// `biplane config check`.
 pub(super) fn warnings(settings: &DriverSettings) -> Vec<String> {
     let of = |target: &TargetSettings| {
         Some(format!("`targets.{}`: {}", target.name, target.check_files().err()?))
     };
-    // Targets read their files on a runtime.
+    // Targets need an async runtime to read their files.
     on_runtime(async { Ok(settings.targets.iter().filter_map(of).collect()) }).unwrap_or_default()
 }
 

@@ -1,4 +1,4 @@
-//! `biplane evacuate`: switches all groups away from a plane, with one record.
+//! `biplane evacuate`: switches all groups away from a plane, tracked in a single record.
 
 use std::time::Duration;
 
@@ -12,9 +12,9 @@ use crate::kernel::controller::SwitchoverRecord;
 use crate::kernel::domain::{EvacuationId, GroupName, PlaneName, VerificationResult};
 use crate::kernel::ledger::Evacuation;
 
-/// Time between two requests about a running evacuation.
+/// Interval at which the command line polls a running evacuation.
 const EVERY: Duration = Duration::from_millis(200);
-/// The next step if the outcome of a request is unknown.
+/// Advice for a request whose outcome is unknown.
 const CHECK: &str = "`biplane evacuate` shows the last evacuation; only one runs at a time";
 
 /// Arguments of `biplane evacuate`.
@@ -93,9 +93,10 @@ async fn follow(reach: &Reach, args: EvacuateArgs, json: bool) -> Result<Exit, F
     ))
 }
 
-/// Prints the switchovers of an evacuation whose users were not shown to arrive. Returns how many of them are broken.
+/// Prints the evacuation's finished switchovers that were not verified. Returns the number whose
+/// verification found a broken path.
 async fn tell_unverified(reach: &Reach, id: EvacuationId, json: bool) -> usize {
-    // The evacuation has ended, even if its records cannot be read.
+    // The evacuation has already ended, so failing to read the records is not an error.
     let records: Vec<SwitchoverRecord> =
         reach.client.get_json("/v1/switchovers").await.unwrap_or_default();
     let mut broken = 0;
@@ -114,7 +115,7 @@ async fn tell_unverified(reach: &Reach, id: EvacuationId, json: bool) -> usize {
     broken
 }
 
-/// Follows an evacuation, and prints its progress.
+/// Polls an evacuation until it ends, and prints its progress.
 async fn until_over(reach: &Reach, id: EvacuationId, json: bool) -> Result<Evacuation, Failure> {
     let (path, what) = (format!("/v1/evacuations/{id}"), id.to_string());
     let followed = Followed { path, what, shown_by: "biplane evacuate", every: EVERY };
@@ -180,7 +181,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn who_stays_is_told_with_the_reason_and_what_to_do_after() {
+    fn summary_lists_remaining_groups_and_the_undrain_command() {
         let it: Evacuation = serde_json::from_value(serde_json::json!({
             "id": "v9-0", "plane": "east", "by": "ann", "reason": "fire", "at_once": 10, "began": { "at": 1, "wall": 1 },
             "ended": { "at": 2, "wall": 2 }, "moved": ["shop"], "left": { "mail": "the target is drained" },

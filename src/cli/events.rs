@@ -1,4 +1,4 @@
-//! `biplane events`.
+//! `biplane events`: prints or follows the events of a cluster.
 
 use std::sync::Arc;
 
@@ -42,7 +42,7 @@ pub(super) fn run(args: &EventsArgs, context: &Context) -> Result<Exit, Failure>
     })?
 }
 
-/// One event a line; with `--json` one JSON object a line.
+/// Formats an event as one line of text, or of JSON.
 fn line(event: &LoggedEvent, json: bool) -> Result<String, Failure> {
     if json {
         let text = serde_json::to_string(event).map_err(|error| Failure {
@@ -80,7 +80,8 @@ async fn follow(reach: Reach, newest: EventId, json: bool) -> Result<(), Failure
                     "biplane: lost the connection to {controller}: {}; trying the next controller",
                     printable(&why)
                 ));
-                // An answer says why. One that lets us in all the same has not heard of it yet.
+                // A plain request returns the reason for the rejection. If it succeeds, that
+                // controller does not know of the revocation yet, so keep following.
                 if turned_away
                     && let Err(error) = client.get_json::<EventsBody>("/v1/events").await
                     && matches!(error.status(), Some(401 | 403))
@@ -99,7 +100,7 @@ mod tests {
     use crate::kernel::ledger::EventKind;
 
     #[test]
-    fn an_event_is_one_line() {
+    fn event_is_formatted_as_one_line() {
         let id = EventId { index: 12, nth: 1 };
         let (at, kind) = (WallTime(951_827_696_789), EventKind::Freeze);
         let event = LoggedEvent {

@@ -1,4 +1,4 @@
-//! How a command ends: exit codes, and failures that say what to do next.
+//! Exit codes, and the error type of commands, which includes a suggested next step.
 
 use std::fmt;
 use std::process::ExitCode;
@@ -8,7 +8,7 @@ use serde::Serialize;
 use crate::config::Faults;
 use crate::edge::api::client::ApiError;
 
-/// The exit code. The table in `docs/reference/exit-codes.md` is compared with this one by a test.
+/// The exit code of a command. A test compares it with the table in `docs/reference/exit-codes.md`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Exit {
     /// Success.
@@ -28,7 +28,7 @@ pub enum Exit {
 }
 
 impl Exit {
-    /// Every way to end, in the order of their numbers.
+    /// All exit codes, in numerical order.
     pub const ALL: [Self; 7] = [
         Self::Done,
         Self::Failed,
@@ -39,7 +39,7 @@ impl Exit {
         Self::Replaced,
     ];
 
-    /// The number that the shell sees.
+    /// Returns the numeric exit status.
     pub const fn code(self) -> u8 {
         match self {
             Self::Done => 0,
@@ -52,7 +52,7 @@ impl Exit {
         }
     }
 
-    /// One line for `--help` and the documents.
+    /// Returns a one-line description for `--help` and the documentation.
     pub const fn meaning(self) -> &'static str {
         match self {
             Self::Done => "success",
@@ -72,25 +72,25 @@ impl From<Exit> for ExitCode {
     }
 }
 
-/// The commands that list existing names.
+/// Advice that names the commands which list groups, planes and switchovers.
 const SHOWN_BY: &str =
     "`biplane status` lists groups and planes; `biplane explain last` shows the last switchover";
 
-/// Lists of the API that `status` shows too.
+/// The API collections for which the advice in `SHOWN_BY` applies.
 const NAMED: [&str; 3] = ["/v1/groups", "/v1/planes", "/v1/switchovers"];
 
-/// The exit codes as lines of `--help`.
+/// Formats the exit codes for `--help`.
 pub(super) fn exit_help() -> String {
     let lines = Exit::ALL.map(|exit| format!("  {:>2}  {}", exit.code(), exit.meaning()));
     format!("Exit codes:\n{}", lines.join("\n"))
 }
 
-/// Why a command did not do what was asked.
+/// The error of a command.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Failure {
-    /// How to end.
+    /// The exit code.
     pub exit: Exit,
-    /// The problem.
+    /// The error message.
     pub what: String,
     /// The next step; empty if `what` already contains it.
     pub next: String,
@@ -105,28 +105,29 @@ struct FailureJson<'a> {
 }
 
 impl Failure {
-    /// A command that failed or was refused.
+    /// Creates the error for a command that failed or was refused.
     pub fn failed(what: impl Into<String>, next: impl Into<String>) -> Self {
         Self { exit: Exit::Failed, what: what.into(), next: next.into() }
     }
 
-    /// An invalid command line.
+    /// Creates the error for an invalid command line.
     pub fn usage(what: impl Into<String>, next: impl Into<String>) -> Self {
         Self { exit: Exit::Usage, what: what.into(), next: next.into() }
     }
 
-    /// The error of a request that changes something. `next` is the next step if its outcome is unknown.
+    /// Converts the error of a mutating request. `next` is the advice to give if its outcome is
+    /// unknown.
     pub(super) fn unsettled(error: ApiError, next: &str) -> Self {
         Self::in_doubt(error, "the request may or may not have taken effect", next)
     }
 
-    /// The same, with other words for what is unknown.
+    /// Like `unsettled`, but `doubt` describes the unknown outcome.
     pub(super) fn in_doubt(error: ApiError, doubt: &str, next: &str) -> Self {
         let ApiError::UnknownOutcome { why, .. } = error else { return error.into() };
         Self { exit: Exit::Unknown, what: format!("{why}: {doubt}"), next: next.to_owned() }
     }
 
-    /// For standard error.
+    /// Formats the error for standard error, as text or JSON.
     pub fn render(&self, json: bool) -> String {
         if !json {
             return format!("biplane: {self}");
@@ -153,7 +154,7 @@ impl From<Faults> for Failure {
     }
 }
 
-/// The next step without a quorum.
+/// Advice for a cluster without a quorum.
 const NO_QUORUM: &str = "start the missing controllers: `biplane status` names them";
 
 impl From<ApiError> for Failure {
@@ -172,14 +173,16 @@ impl From<ApiError> for Failure {
                 } else {
                     problem.detail.clone()
                 },
-                // The API names a path that lists the right names; here the command that shows them helps more.
+                // The API's advice names a path that lists the valid names. On the command line, a
+                // command is more useful.
                 next: match problem.status {
                     404 if NAMED.iter().any(|list| problem.next.contains(list)) => {
                         let meant = problem.next.split_inclusive("? ").next();
                         let meant = meant.filter(|meant| meant.starts_with("did you mean"));
                         meant.unwrap_or_default().to_owned() + SHOWN_BY
                     }
-                    // A parameter of the API, which no command has.
+                    // Replace advice about a query parameter, which does not apply on the command
+                    // line.
                     _ => problem.next.replace(
                         "ask another node, or add ?stale=true for this node's last known state",
                         NO_QUORUM,
@@ -197,14 +200,14 @@ mod tests {
     use crate::edge::api::{Problem, ProblemKind};
 
     #[test]
-    fn every_way_to_end_has_its_own_number() {
+    fn exit_codes_are_distinct_and_stable() {
         let mut codes = Exit::ALL.map(Exit::code).to_vec();
         codes.dedup();
         assert_eq!(codes, [0, 1, 2, 3, 4, 70, 78]);
     }
 
     #[test]
-    fn a_refusal_fails_and_says_what_to_do() {
+    fn refusal_exits_with_1_and_keeps_the_advice() {
         let problem = Problem::new(ProblemKind::Conflict, "dwell: 20 s left", "wait, or --forced");
         let failure = Failure::from(ApiError::Problem(Box::new(problem)));
         assert_eq!(failure, Failure::failed("dwell: 20 s left", "wait, or --forced"));
@@ -214,7 +217,7 @@ mod tests {
     }
 
     #[test]
-    fn what_the_api_says_to_do_is_said_unless_a_command_shows_the_same() {
+    fn api_advice_is_kept_unless_a_command_replaces_it() {
         let next = |next: &str| {
             let problem = Problem::new(ProblemKind::NotFound, "there is none", next);
             Failure::from(ApiError::Problem(Box::new(problem))).next
@@ -227,7 +230,7 @@ mod tests {
     }
 
     #[test]
-    fn an_unknown_outcome_is_never_a_failure() {
+    fn unknown_outcome_has_its_own_exit_code() {
         let error = ApiError::UnknownOutcome {
             why: "silent".into(),
             settle: "/v1/switchovers/last".into(),
@@ -238,7 +241,7 @@ mod tests {
     }
 
     #[test]
-    fn silence_of_all_controllers_has_a_code_of_its_own() {
+    fn unreachable_cluster_has_its_own_exit_code() {
         assert_eq!(Failure::from(ApiError::Unreachable(Vec::new())).exit, Exit::Unreachable);
     }
 }

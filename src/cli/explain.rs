@@ -1,4 +1,4 @@
-//! `biplane explain`.
+//! `biplane explain`: shows why a group switched or did not, or the details of one switchover.
 
 use serde::Serialize;
 
@@ -29,7 +29,7 @@ pub struct ExplainArgs {
     samples: bool,
 }
 
-/// The results of the failed checks when the switchover began.
+/// Formats the checks that were failing when the switchover began.
 fn checks_of_then(record: &SwitchoverRecord) -> String {
     let checks = record.impact.failed_checks.iter();
     let lines: Vec<String> =
@@ -61,7 +61,8 @@ impl ExplainArgs {
     }
 }
 
-/// A switchover, and its group as it is now, where that is still there.
+/// The `--json` output for a switchover: its record, and the current state of its group if that
+/// still exists.
 #[derive(Serialize)]
 struct Recorded {
     #[serde(flatten)]
@@ -70,7 +71,7 @@ struct Recorded {
     now: Option<Explanation>,
 }
 
-/// Asks and prints.
+/// Fetches the explanation and prints it.
 pub(super) fn run(args: &ExplainArgs, context: &Context) -> Result<Exit, Failure> {
     let subject = args.subject()?;
     let reach = reach::Reach::open(&context.shared)?;
@@ -79,9 +80,10 @@ pub(super) fn run(args: &ExplainArgs, context: &Context) -> Result<Exit, Failure
         Subject::Switchover(id) => {
             let path = format!("/v1/switchovers/{id}");
             let (record, refused) = block_on(reach.read::<SwitchoverRecord>(&path, args.stale))??;
-            // The record contains the decision and its reasons; the current state often still shows the cause.
+            // Also fetch the group's current state, which often still shows the cause of the
+            // switchover.
             let path = format!("/v1/explain/{}", record.group);
-            // Without a quorum, the second request does not wait for one again.
+            // If the first request found no quorum, do not wait for one again.
             let stale = args.stale || refused.is_some();
             let now = block_on(reach.read::<Explanation>(&path, stale))?.ok();
             let now = now.map(|(explanation, _)| explanation);
@@ -93,7 +95,7 @@ pub(super) fn run(args: &ExplainArgs, context: &Context) -> Result<Exit, Failure
                 }
                 print(&wrong_now(&reach, now.as_ref(), stale)?);
                 print(&(show::switchover(&record) + &checks_of_then(&record)));
-                // The switchover above is not shown again.
+                // Omit the switchover that was just printed.
                 if let Some(now) = now.map(|now| without(now, &record.id)) {
                     print(&format!("\nThe group now:\n{}", show::explanation(&now, args.samples)));
                 }
@@ -127,7 +129,7 @@ pub(super) fn run(args: &ExplainArgs, context: &Context) -> Result<Exit, Failure
     refused.map_or(Ok(Exit::Done), Err)
 }
 
-/// The current problem of the group, which is shown first.
+/// Formats the current problem of the group, which is printed first.
 fn wrong_now(
     reach: &reach::Reach,
     now: Option<&Explanation>,
@@ -140,7 +142,7 @@ fn wrong_now(
     Ok(trouble::text(&trouble))
 }
 
-/// The command that shows an id that is neither a switchover nor a group.
+/// If `word` is the id of another kind of record, returns a hint that names the command for it.
 fn told_by(word: &str) -> Option<String> {
     let (what, command) = if word.parse::<DrillId>().is_ok() {
         ("a drill", format!("drill report {word}"))
@@ -174,7 +176,7 @@ mod tests {
     }
 
     #[test]
-    fn a_word_is_a_switchover_or_a_group() {
+    fn argument_is_parsed_as_switchover_or_group() {
         let shop = Subject::Group(GroupName::new("shop").unwrap());
         assert_eq!(subject("shop", false), Ok(shop));
         assert_eq!(subject("last", false), Ok(Subject::Switchover("last".to_owned())));
@@ -182,12 +184,12 @@ mod tests {
     }
 
     #[test]
-    fn a_group_with_the_name_of_something_else_can_still_be_asked_for() {
+    fn group_flag_allows_a_group_named_last() {
         assert_eq!(subject("last", true), Ok(Subject::Group(GroupName::new("last").unwrap())));
     }
 
     #[test]
-    fn the_id_of_something_else_leads_to_who_tells_of_it() {
+    fn other_ids_get_a_hint_to_the_right_command() {
         let told = |word| told_by(word).unwrap_or_default();
         assert!(told("d12-0").contains("`biplane drill report d12-0`"));
         assert!(told("g12-0").contains("`biplane shift status g12-0`"));
@@ -198,7 +200,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_no_name_is_a_wrong_command_line() {
+    fn invalid_name_is_a_usage_error() {
         assert_eq!(subject("../etc", false).unwrap_err().exit, Exit::Usage);
     }
 }

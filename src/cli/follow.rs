@@ -9,25 +9,26 @@ use super::say;
 use crate::edge::api::client::{ApiClient, ApiError};
 use crate::kernel::controller::SwitchoverRecord;
 
-/// Time between two requests: short for a person, and no load for a controller.
+/// Interval at which the command line polls a running switchover. It feels immediate, and puts
+/// little load on a controller.
 const EVERY: Duration = Duration::from_millis(50);
 
-/// Whether it ended in time.
+/// The result of waiting for a switchover.
 #[derive(Debug)]
 pub(super) enum Ended {
-    /// It did.
+    /// The switchover ended in time.
     Yes(Box<SwitchoverRecord>),
-    /// It still runs, or no controller responds.
+    /// The switchover is still running, or no controller responds.
     NotYet,
 }
 
-/// Whether nothing more happens in this state.
+/// Returns whether a switchover in this state makes no further progress.
 pub(super) fn is_final(state: &str) -> bool {
     matches!(state, "done" | "undone" | "stuck" | "overtaken")
 }
 
-/// Polls until the switchover ends, for `limit` at most; every answer goes to `tell`. Controllers may come and
-/// go meanwhile: only a refusal ends it early.
+/// Polls until the switchover ends, for at most `limit`, and passes every response to `tell`.
+/// Transient errors are retried; only a refusal ends the wait early.
 pub(super) async fn until_ended(
     client: &ApiClient,
     id: &str,
@@ -62,23 +63,25 @@ pub(super) async fn until_ended(
     }
 }
 
-/// The longest time without an answer while a record is followed: an election may be running.
+/// Maximum time without a response while the command line follows a drill, shift or evacuation. It
+/// leaves room for a leader election.
 const PATIENCE: Duration = Duration::from_secs(60);
 
-/// A record that is followed.
+/// Describes a record to poll.
 #[derive(Debug)]
 pub(super) struct Followed<'a> {
-    /// Where it is read.
+    /// The API path of the record.
     pub(super) path: String,
-    /// Its kind and id, as in "shift g120-0".
+    /// The kind and id of the record, as in "shift g120-0".
     pub(super) what: String,
-    /// The command that shows it.
+    /// The command that shows the record.
     pub(super) shown_by: &'a str,
-    /// Time between two requests.
+    /// The polling interval.
     pub(super) every: Duration,
 }
 
-/// Polls until `rests`, which gets every answer, returns true: nothing more happens without a person.
+/// Polls a record and passes every response to `rests`, until that returns true because the record
+/// has ended or waits for an operator.
 pub(super) async fn until_it_rests<T: Decode>(
     client: &ApiClient,
     Followed { path, what, shown_by, every }: Followed<'_>,
@@ -107,7 +110,7 @@ pub(super) async fn until_it_rests<T: Decode>(
     }
 }
 
-/// Whether another try may succeed: no controller responds, or none can answer at the moment.
+/// Returns whether a retry may succeed: no controller is reachable, or the response was a 5xx.
 pub(super) fn passes(error: &ApiError) -> bool {
     matches!(error, ApiError::Unreachable(_)) || error.status().is_some_and(|status| status >= 500)
 }
@@ -118,7 +121,7 @@ mod tests {
     use crate::edge::api::{Problem, ProblemKind};
 
     #[test]
-    fn a_cluster_that_elects_a_leader_is_waited_for_and_a_refusal_is_not() {
+    fn unavailable_cluster_is_transient_but_not_found_is_not() {
         let problem = |kind| ApiError::Problem(Box::new(Problem::new(kind, "", "")));
         assert!(passes(&ApiError::Unreachable(Vec::new())));
         assert!(passes(&problem(ProblemKind::Unavailable)));

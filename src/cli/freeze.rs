@@ -94,7 +94,7 @@ pub struct UndrainArgs {
     reason: String,
 }
 
-/// A time as people write it.
+/// Parses a non-zero duration such as `90s` or `8h`.
 pub(super) fn span(text: &str) -> Result<Duration, String> {
     let span = crate::config::duration(text).filter(|span| !span.is_zero());
     span.ok_or_else(|| format!("`{text}` is not a time: write for example 90s, 30m or 8h"))
@@ -104,7 +104,7 @@ pub(super) fn in_ms(span: Option<Duration>) -> Option<u64> {
     span.map(whole_ms)
 }
 
-/// `for 8 h`, or until a command ends it.
+/// Formats the length of a restriction: `for 8 h`, or until the command `end` is run.
 fn until(span: Option<Duration>, end: &str) -> String {
     span.map_or_else(|| format!("until `{end}`"), |span| format!("for {}", duration(span)))
 }
@@ -122,7 +122,7 @@ pub(super) fn freeze(args: FreezeArgs, context: &Context) -> Result<Exit, Failur
     Ok(Exit::Done)
 }
 
-/// The message if an earlier freeze lasts longer than the new one, and so stays in force.
+/// Returns a message if an earlier freeze outlasts the new one and so stays in force.
 fn longer_freezes(whose: &Whose, span: Duration, context: &Context) -> Option<String> {
     let reach = Reach::open(&context.shared).ok()?;
     let status: Status = block_on(reach.client.get_json("/v1/status")).ok()?.ok()?;
@@ -148,7 +148,8 @@ fn longer_freezes(whose: &Whose, span: Duration, context: &Context) -> Option<St
     ))
 }
 
-/// Whether a freeze or an exclusion has no end, or was set for longer than `span` and ends after it.
+/// Returns whether a freeze or exclusion has no end, or was set for longer than `span` and also
+/// ends later.
 fn lasts_longer(by: &RestrictionAuthor, span: Duration) -> bool {
     let ms = in_ms(Some(span)).unwrap_or(u64::MAX);
     let end = Clock.wall().0.saturating_add(ms);
@@ -189,7 +190,7 @@ pub(super) fn drain(args: DrainArgs, context: &Context) -> Result<Exit, Failure>
     set(&format!("/v1/planes/{plane}/drain"), &body, &told, context)
 }
 
-/// An existing exclusion that lasts longer than the new one.
+/// Returns the existing exclusion of `plane` if it outlasts the new one.
 fn longer_drain(
     plane: &PlaneName,
     span: Duration,
@@ -228,7 +229,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_time_is_read_as_people_write_it() {
+    fn duration_must_be_positive_and_have_a_unit() {
         assert_eq!(span("90s"), Ok(Duration::from_secs(90)));
         assert_eq!(span("8h"), Ok(Duration::from_secs(8 * 3600)));
         for wrong in ["", "0s", "8", "h", "-1m"] {

@@ -1,4 +1,4 @@
-//! `biplane gateway FILE`: reads the gateway's file, then runs it.
+//! `biplane gateway FILE`: loads the configuration and runs a gateway.
 
 use std::path::{Path, PathBuf};
 
@@ -34,7 +34,7 @@ pub(super) fn run(args: &GatewayArgs, context: &Context) -> Result<Exit, Failure
     if let Some(command) = &args.command {
         return remove_gateway::run(command, context);
     }
-    // Before there is another thread: it takes the variables out of the environment.
+    // This must run before any other thread starts, because it removes environment variables.
     let given = given();
     let file = args.file.as_deref().unwrap_or_else(|| Path::new("gateway.toml"));
     let text = reach::read(file)?;
@@ -51,13 +51,14 @@ pub(super) fn run(args: &GatewayArgs, context: &Context) -> Result<Exit, Failure
     Ok(Exit::Done)
 }
 
-/// Sockets that systemd opened for this process (sd_listen_fds(3)), with the names of its unit.
+/// Takes the sockets that systemd opened for this process (sd_listen_fds(3)), with their names from
+/// the socket unit.
 fn given() -> Sockets {
     let names = std::env::var("LISTEN_FDNAMES").unwrap_or_default();
     let mut names = names.split(':').map(str::to_owned);
     let mut given = ListenFd::from_env();
     let count = given.len();
-    // What is no TCP socket is nothing for a gateway.
+    // Sockets other than TCP listeners are ignored.
     let socket = |at| Some((names.next().unwrap_or_default(), given.take_tcp_listener(at).ok()??));
     Sockets::new((0..count).filter_map(socket).collect())
 }

@@ -1,4 +1,4 @@
-//! `biplane holder remove`: an agent that is gone for good.
+//! `biplane holder remove`: removes an agent that is permanently gone.
 
 use super::exit::{Exit, Failure};
 use super::reach::Reach;

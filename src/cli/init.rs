@@ -1,5 +1,8 @@
-//! `biplane init`: creates all files of a new cluster in one directory: the cluster file, a directory for each
-//! controller with its certificate, key and birth token, and the files of clients and gateways.
+//! `biplane init`: creates all files of a new cluster in one directory.
+//!
+//! These are the cluster file, the files of clients and gateways, and a directory for each
+//! controller with its certificate, its key and its birth token (which permits its first start on
+//! an empty data directory).
 
 use std::fmt::Write as _;
 use std::fs::{self, DirBuilder, File, OpenOptions};
@@ -17,17 +20,15 @@ use crate::kernel::ledger::{Cluster, Member, Observer};
 /// A controller of the new cluster.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct NewMember {
-    /// Its name.
     pub name: MemberName,
-    /// Its Raft id.
+    /// The Raft id.
     pub id: MemberId,
-    /// Its site.
     pub site: SiteName,
-    /// Where the other members reach it.
+    /// The address at which other controllers reach this one.
     pub member: Address,
-    /// Where clients reach its API; a witness has none.
+    /// The API address, or `None` for a witness.
     pub api: Option<Address>,
-    /// Where it answers DNS; a witness does not.
+    /// The DNS address, or `None` for a witness.
     pub dns: Option<Address>,
 }
 
@@ -47,48 +48,46 @@ impl From<&Member> for NewMember {
 /// Options of a new cluster.
 #[derive(Clone, Debug)]
 pub struct InitOptions {
-    /// The controllers' certificates expire at the start of this day: year, month, day.
+    /// The controllers' certificates expire at the start of this day, given as year, month and day.
     pub certificates_until: (i32, u8, u8),
-    /// The directory. It must be missing or empty.
+    /// The output directory. It must be missing or empty.
     pub dir: PathBuf,
     /// The cluster's name.
     pub cluster: MemberName,
-    /// Its members.
     pub members: Vec<NewMember>,
-    /// The whole cluster file, instead of the template.
+    /// The text of a cluster file to use instead of the template.
     pub cluster_toml: Option<String>,
-    /// 32 random bytes for the token, and 16 for each member's birth token.
+    /// Random bytes: 32 each for the admin and gateway tokens, then 16 for each controller's birth
+    /// token.
     pub entropy: Vec<u8>,
 }
 
-/// The new cluster.
+/// The result of a successful `init`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct InitReport {
-    /// Its directory.
+    /// The directory that was written.
     pub dir: PathBuf,
-    /// The next commands.
+    /// The commands to run next.
     pub next: Vec<String>,
     /// Warnings about the cluster file.
     pub warnings: Vec<String>,
 }
 
-/// Why `init` failed.
+/// An error from `init`.
 #[derive(Debug, thiserror::Error)]
 pub enum InitError {
     /// The directory is not empty.
     #[error("{0} is not empty: `init` only writes into an empty directory. Choose another one")]
     NotEmpty(PathBuf),
-    /// The cluster file is faulty.
+    /// The cluster file is invalid.
     #[error("{0}")]
     Cluster(String),
     /// A file could not be written.
     #[error("{path}: {error}. Some files may already exist: remove {dir} before you try again")]
     Write {
-        /// Which.
         path: PathBuf,
-        /// Why.
         error: io::Error,
-        /// The directory.
+        /// The output directory, which may be partly written.
         dir: PathBuf,
     },
     /// A certificate could not be created.
@@ -99,15 +98,16 @@ pub enum InitError {
 /// The admin address in `gateway.toml`.
 pub(super) const GATEWAY_ADMIN: &str = "127.0.0.1:7460";
 
-/// The tokens file of a witness.
+/// The contents of a witness's `tokens` file.
 pub(super) const NO_TOKENS: &str = "# A witness serves no API, so it needs no tokens.\n";
 
-/// Bytes of entropy for this number of controllers.
+/// Returns the number of random bytes that `init` needs for this many controllers.
 pub const fn entropy_needed(members: usize) -> usize {
     64 + 16 * members
 }
 
-/// Creates the directory. Checks the cluster file first, so that an invalid one leaves no files behind.
+/// Creates the directory. Checks the cluster file first, so that an invalid one leaves no files
+/// behind.
 pub fn init(options: &InitOptions) -> Result<InitReport, InitError> {
     assert!(options.entropy.len() >= entropy_needed(options.members.len()), "enough entropy");
     let text = options.cluster_toml.clone().unwrap_or_else(|| template(options));
@@ -142,7 +142,7 @@ pub fn init(options: &InitOptions) -> Result<InitReport, InitError> {
     })
 }
 
-/// Creates a token; returns its hash.
+/// Creates a token, writes it to `file`, and returns its hash.
 pub(super) fn write_token(
     writer: &Writer<'_>,
     file: &str,
@@ -155,7 +155,7 @@ pub(super) fn write_token(
     Ok(hash)
 }
 
-/// The hosts that the certificate of a controller with these addresses names.
+/// Returns the hosts to name in the certificate of a controller with these addresses.
 pub(super) fn hosts_of(api: Option<&Address>, member: &Address) -> Vec<String> {
     let mut hosts: Vec<String> =
         api.into_iter().chain([member]).map(|at| at.endpoint().host).collect();
@@ -185,7 +185,7 @@ pub(super) fn write_member(
     writer.public(&format!("{name}/node.toml"), &node_toml(name, "../cluster.toml"))
 }
 
-/// The node.toml of a controller whose files lie beside it.
+/// Returns the `node.toml` of a controller whose files are in the same directory.
 pub(super) fn node_toml(name: &MemberName, cluster_file: &str) -> String {
     format!(
         "# A controller. docs/reference/configuration.md explains every key.\n\
@@ -279,8 +279,8 @@ fn next_commands(options: &InitOptions, cluster: &Cluster) -> Vec<String> {
     next
 }
 
-/// The mode of the group in a new cluster file, with an explanation. With fewer than three sites there is no automatic
-/// failover, and `auto` would not request an approval either.
+/// Returns the `mode` line of the template's group, with its comment. With fewer than three sites
+/// there is no automatic failover, and `auto` would not request an approval either.
 fn mode(members: &[NewMember]) -> &'static str {
     let sites: SortedSet<&SiteName> = members.iter().map(|member| &member.site).collect();
     if sites.len() >= 3 {
@@ -292,7 +292,8 @@ fn mode(members: &[NewMember]) -> &'static str {
     }
 }
 
-/// The entries of `name_servers` in the example zone: one for each host on which a controller answers DNS.
+/// Returns the entries of `name_servers` in the example zone: one for each host on which a
+/// controller serves DNS.
 fn name_servers(members: &[NewMember]) -> String {
     let hosts = members.iter().filter_map(|member| Some(member.dns.as_ref()?.endpoint().host));
     let hosts: SortedSet<String> = hosts.collect();
@@ -303,7 +304,8 @@ fn name_servers(members: &[NewMember]) -> String {
     hosts.iter().zip(1..).map(entry).collect::<Vec<_>>().join(", ")
 }
 
-/// A cluster file to edit: the given controllers, and two planes and one service as an example.
+/// Returns a cluster file for the user to edit, with the given controllers, two example planes and
+/// one example service.
 fn template(options: &InitOptions) -> String {
     let mut text = format!(
         "# The cluster file: the same on every controller. docs/reference/configuration.md explains every key.\n\
@@ -342,7 +344,7 @@ fn template(options: &InitOptions) -> String {
     text
 }
 
-/// Writes files in one directory; only the owner can read secrets.
+/// Writes files into one directory. Secrets are readable only by their owner.
 pub(super) struct Writer<'a> {
     pub(super) dir: &'a Path,
 }
@@ -419,7 +421,7 @@ mod tests {
     }
 
     #[test]
-    fn what_init_writes_is_what_the_others_read() {
+    fn generated_files_parse_and_secrets_are_private() {
         let temp = tempfile::tempdir().unwrap();
         let dir = temp.path().join("new");
         let report = init(&options(&dir)).unwrap();
@@ -445,7 +447,7 @@ mod tests {
     }
 
     #[test]
-    fn at_fewer_than_three_sites_a_new_cluster_asks_a_person() {
+    fn template_uses_ask_mode_with_fewer_than_three_sites() {
         let all = options(Path::new("/nowhere"));
         for (sites, wanted) in [(1, Mode::Ask), (2, Mode::Ask), (3, Mode::Auto)] {
             let mut members = all.members.clone();
@@ -459,7 +461,7 @@ mod tests {
     }
 
     #[test]
-    fn the_template_has_each_address_once_and_the_controllers_as_name_servers() {
+    fn template_lists_addresses_once_and_controllers_as_name_servers() {
         let mut options = options(Path::new("/nowhere"));
         let hosts = ["192.0.2.10", "[2001:db8::10]", "c.example"];
         for (member, host) in options.members.iter_mut().zip(hosts) {
@@ -483,7 +485,7 @@ mod tests {
     }
 
     #[test]
-    fn a_directory_that_holds_anything_is_left_alone() {
+    fn non_empty_directory_is_refused_and_left_unchanged() {
         let temp = tempfile::tempdir().unwrap();
         fs::write(temp.path().join("mine"), "x").unwrap();
         assert!(matches!(init(&options(temp.path())), Err(InitError::NotEmpty(_))));
@@ -491,7 +493,7 @@ mod tests {
     }
 
     #[test]
-    fn a_faulty_cluster_file_leaves_nothing_behind() {
+    fn invalid_cluster_file_creates_no_files() {
         let temp = tempfile::tempdir().unwrap();
         let dir = temp.path().join("new");
         let faulty = InitOptions { cluster_toml: Some("cluster = 1".to_owned()), ..options(&dir) };

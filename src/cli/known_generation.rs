@@ -1,5 +1,5 @@
-//! A client's directory remembers the newest generation that a command has met. Later commands then ignore controllers from before
-//! that restore, even if no other one answers.
+//! Stores the newest generation that any command has seen in the client directory. Later commands
+//! then ignore controllers from before that restore, even if no other controller responds.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -8,10 +8,11 @@ use crate::edge::api::client::NewestLog;
 use crate::edge::identity::{Fingerprint, Trust};
 use crate::kernel::domain::Epoch;
 
-/// Holds a generation and an authority of its cluster. It exists only after a restore.
+/// The file that holds the generation and the fingerprint of a CA of its cluster. It exists only
+/// after a restore.
 const FILE: &str = "generation";
 
-/// Writes the file when it is dropped, if the directory is writable.
+/// The newest generation seen. It is saved on drop, if the directory is writable.
 #[derive(Debug)]
 pub(super) struct KnownGeneration {
     file: PathBuf,
@@ -20,7 +21,7 @@ pub(super) struct KnownGeneration {
 }
 
 impl KnownGeneration {
-    /// Reads the file in `dir`. One of another cluster, or a damaged one, counts for nothing.
+    /// Reads the file in `dir`. A damaged file, or one from another cluster, is ignored.
     pub(super) fn read(dir: &Path, trust: &Trust) -> Self {
         let (file, authorities) = (dir.join(FILE), trust.fingerprints());
         let known = Self { file, authorities, newest: NewestLog::default() };
@@ -46,7 +47,8 @@ impl Drop for KnownGeneration {
             && self.stored() < Some(generation)
             && let Some(authority) = self.authorities.last()
         {
-            // Without the file, the next command still compares the controllers that answer.
+            // Best effort: without the file, the next command still compares the controllers that
+            // respond.
             let _ = fs::write(&self.file, format!("{generation} {authority}\n"));
         }
     }
@@ -57,7 +59,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_a_whole_line_about_this_cluster_counts() {
+    fn damaged_or_foreign_generation_file_is_ignored() {
         let ours = [Fingerprint::try_from("a".repeat(16)).unwrap()];
         assert_eq!(generation_in("3 aaaaaaaaaaaaaaaa\r\n", &ours), Some(3));
         for other in ["3 bbbbbbbbbbbbbbbb\n", "3 aaaa", "x aaaaaaaaaaaaaaaa", "3", ""] {

@@ -1,4 +1,4 @@
-//! `biplane completions` and `biplane man`: what a package installs beside the binary.
+//! `biplane completions` and `biplane man`: generate shell completions and man pages for packaging.
 
 use std::path::PathBuf;
 

@@ -1,14 +1,16 @@
-//! Changes single values in the text of a cluster file. Comments, order and layout stay as people wrote them.
+//! Edits single values in the text of a cluster file, preserving comments, order and layout.
 
 use toml::de::DeTable;
 
-/// Sets `key = value` in the table of a member, however that table is written. `value` is TOML, such as `7` or `"east"`. A key
-/// that is missing is added after `id`. None if the text has no such member, or the result would not be valid TOML.
+/// Sets `key = value` in the table of a member, in any TOML table syntax. `value` is TOML, such as
+/// `7` or `"east"`. A missing key is added after `id`.
+///
+/// Returns `None` if there is no such member, or if the result would not be valid TOML.
 pub(super) fn set_member_value(text: &str, member: &str, key: &str, value: &str) -> Option<String> {
     set_value(text, &["members", member], key, value)
 }
 
-/// The same for a key of any table.
+/// Like `set_member_value`, for the table at the path `tables`.
 pub(super) fn set_value(text: &str, tables: &[&str], key: &str, value: &str) -> Option<String> {
     let top = DeTable::parse(text).ok()?;
     let (mut table, mut inline) = (top.get_ref(), false);
@@ -23,7 +25,7 @@ pub(super) fn set_value(text: &str, tables: &[&str], key: &str, value: &str) -> 
     } else {
         let (id, number) = table.iter().find(|(key, _)| key.get_ref() == "id")?;
         let (start, end) = (id.span().start, number.span().end);
-        // What stands before `id` is its indentation, or the tables of a dotted key.
+        // Reuse the text before `id`: its indentation, or the prefix of a dotted key.
         let opens = if inline { &['{', ',', '\n'][..] } else { &['\n'] };
         let before = &text[text[..start].rfind(opens).map_or(0, |at| at + 1)..start];
         if inline {
@@ -42,7 +44,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_value_is_replaced_or_added_in_every_way_to_write_a_table() {
+    fn value_is_replaced_or_added_in_every_table_syntax() {
         for (text, wanted) in [
             (
                 "# id = 1\n[members.a] # first\n  id = 1 # old\n[members.b]\nid = 1",

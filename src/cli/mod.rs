@@ -1,4 +1,4 @@
-//! The command line (F9): words for people. One file per subcommand.
+//! The command-line interface (layer F9). Each subcommand has its own module.
 
 #![allow(
     clippy::disallowed_types,
@@ -210,10 +210,10 @@ pub enum Command {
     DemoPlane(demo::plane::PlaneArgs),
 }
 
-/// Input of a command other than its own arguments.
+/// The input of a command other than its own arguments.
 #[derive(Clone, Debug)]
 pub struct Context {
-    /// Options of every command.
+    /// The options that all commands accept.
     pub shared: Shared,
 }
 
@@ -223,7 +223,8 @@ pub fn main(args: impl IntoIterator<Item = OsString>) -> ExitCode {
     let cli = match parse(args) {
         Ok(cli) => cli,
         Err(error) => {
-            // Help and version are no mistakes. A closed pipe is nobody's fault.
+            // `--help` and `--version` arrive here too, but are not errors. A closed pipe is
+            // ignored.
             let _ = error.print();
             return if error.use_stderr() { Exit::Usage.into() } else { Exit::Done.into() };
         }
@@ -231,7 +232,8 @@ pub fn main(args: impl IntoIterator<Item = OsString>) -> ExitCode {
     let Cli { shared, command } = cli;
     let json = shared.json;
     let act = || parent::bind(shared.parent).and_then(|()| run(command, &Context { shared }));
-    // Nothing is used after a panic but the exit code: the hook has said what it was, or kept it where panics may be findings.
+    // After a panic only the exit code is needed, so unwind safety does not matter. The panic hook
+    // has printed the panic or, in the simulator, recorded it.
     match std::panic::catch_unwind(std::panic::AssertUnwindSafe(act)) {
         Ok(Ok(exit)) => say_what_was_lost(exit, json).into(),
         Ok(Err(failure)) => {
@@ -250,8 +252,8 @@ pub fn main(args: impl IntoIterator<Item = OsString>) -> ExitCode {
     }
 }
 
-/// Commands that use no cluster: they accept `--dir`, like all commands, but their help omits it. (`init` and `man` have
-/// a directory of their own.)
+/// Commands that do not contact a cluster. They accept `--dir` like all commands, but their help
+/// omits it. (`init` and `man` have their own directory argument.)
 const WITHOUT_A_CLUSTER: &[&[&str]] = &[
     &["demo"],
     &["node"],
@@ -270,12 +272,12 @@ const WITHOUT_A_CLUSTER: &[&[&str]] = &[
     &["completions"],
 ];
 
-/// The command line, for the parser and for the generated documentation.
+/// Returns the clap definition, used for parsing and for the generated documentation.
 pub fn command_line() -> clap::Command {
     without_dir(Cli::command(), &[])
 }
 
-/// The commands under this path, each without `--dir` in its help where nothing reads it.
+/// Hides `--dir` in the help of every subcommand below `path` that does not use it.
 fn without_dir(command: clap::Command, path: &[String]) -> clap::Command {
     command.mut_subcommands(|inner| {
         let path = [path, &[inner.get_name().to_owned()]].concat();
@@ -283,7 +285,7 @@ fn without_dir(command: clap::Command, path: &[String]) -> clap::Command {
         if !WITHOUT_A_CLUSTER.iter().any(|words| *words == path) {
             return inner;
         }
-        // In the place of the one that every command has.
+        // Overrides the global `--dir` argument.
         let dir = clap::Arg::new("dir").long("dir").value_name("DIR").hide(true).global(true);
         inner.arg(dir.value_parser(clap::value_parser!(PathBuf)))
     })
@@ -350,8 +352,9 @@ fn run(command: Command, context: &Context) -> Result<Exit, Failure> {
     }
 }
 
-/// Reports each panic as a bug, with its place. A panic on the main thread ends the program with [`Exit::Bug`]; the
-/// owner of any other thread decides what its panic means.
+/// Installs a panic hook that reports each panic as a bug, with its location. A panic on the main
+/// thread ends the program with [`Exit::Bug`]; the owner of any other thread decides what its panic
+/// means.
 fn say_bugs_plainly() {
     std::panic::set_hook(Box::new(|info| {
         let what = info.payload_as_str().unwrap_or("no message");
@@ -363,14 +366,14 @@ fn say_bugs_plainly() {
     }));
 }
 
-/// A runtime for commands that talk to controllers.
+/// Runs a future to completion on a single-threaded runtime, for commands that talk to controllers.
 fn block_on<F: Future>(future: F) -> Result<F::Output, Failure> {
     let mut output = None;
     run_to_end(Box::pin(future.map(|it| output = Some(it))))?;
     Ok(output.expect("the future has ended"))
 }
 
-/// Not generic, so that the runtime's code is compiled once.
+/// The non-generic part of `block_on`, so that the runtime's code is compiled only once.
 fn run_to_end(future: LocalBoxFuture<'_, ()>) -> Result<(), Failure> {
     let runtime = tokio::runtime::Builder::new_current_thread()
         .enable_all()
@@ -380,11 +383,12 @@ fn run_to_end(future: LocalBoxFuture<'_, ()>) -> Result<(), Failure> {
     Ok(())
 }
 
-/// The first error of standard output, if there was one.
+/// The first error in writing to standard output, if any.
 static LOST: std::sync::OnceLock<String> = std::sync::OnceLock::new();
 
-/// Prints to standard output, without control characters: text from files and controllers must not steer a terminal.
-/// A closed pipe is no error. Any other failure is reported at the end, so that the command does not stop half way.
+/// Prints to standard output, without control characters: text from files and controllers must not
+/// control the terminal. A closed pipe is ignored. Any other error is reported on exit, so that the
+/// command does not stop half way.
 fn print(text: &str) {
     reads_on(text);
 }
@@ -394,11 +398,11 @@ fn say(text: &str) {
     if capture::collect(|printed| printed.err.extend([text, "\n"])) {
         return;
     }
-    // A closed standard error is no failure.
+    // A closed standard error is ignored.
     let _ = writeln!(std::io::stderr(), "{}", legible::lines(text));
 }
 
-/// Prints a text byte for byte; on a terminal, without control characters.
+/// Prints `text` unchanged, except on a terminal, where control characters are filtered out.
 fn print_exactly(text: &str) {
     if std::io::stdout().is_terminal() {
         return print(text);
@@ -406,7 +410,8 @@ fn print_exactly(text: &str) {
     write_out(text);
 }
 
-/// Prints. Returns false after a closed pipe or a write error, so that endless output can stop.
+/// Like `print`, but returns `false` after a closed pipe or a write error, so that streaming output
+/// can stop.
 fn reads_on(text: &str) -> bool {
     write_out(&legible::lines(text))
 }
@@ -418,13 +423,13 @@ fn write_out(text: &str) -> bool {
     let mut out = std::io::stdout().lock();
     let Err(error) = out.write_all(text.as_bytes()).and_then(|()| out.flush()) else { return true };
     if error.kind() != std::io::ErrorKind::BrokenPipe {
-        // The first cause is the one to tell.
+        // Only the first error is reported.
         let _ = LOST.set(error.to_string());
     }
     false
 }
 
-/// A command whose output was lost has failed.
+/// Reports an earlier error on standard output, and turns a successful exit into a failure.
 fn say_what_was_lost(exit: Exit, json: bool) -> Exit {
     let Some(why) = LOST.get() else { return exit };
     let failure = Failure::failed(
@@ -436,7 +441,7 @@ fn say_what_was_lost(exit: Exit, json: bool) -> Exit {
     if exit == Exit::Done { failure.exit } else { exit }
 }
 
-/// Prints the value for `--json`, or else the text.
+/// Prints `value` as JSON if `json` is set, and `text` otherwise.
 fn output<T: Serialize>(json: bool, value: &T, text: impl Fn() -> String) -> Result<(), Failure> {
     if json {
         return print_json(value);
@@ -459,12 +464,12 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_command_line_is_well_formed() {
+    fn clap_definition_is_valid() {
         command_line().debug_assert();
     }
 
     #[test]
-    fn dir_is_in_the_help_of_commands_that_ask_a_cluster_and_taken_by_all() {
+    fn dir_is_always_accepted_but_shown_only_for_cluster_commands() {
         let help = |words: &[&str]| {
             let args = ["biplane"].iter().chain(words).chain(&["--help"]).map(OsString::from);
             parse(args).unwrap_err().to_string()

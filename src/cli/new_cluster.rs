@@ -44,7 +44,7 @@ pub(super) fn run(args: InitArgs, context: &Context) -> Result<Exit, Failure> {
     Ok(Exit::Done)
 }
 
-/// Takes the controllers and everything else from a cluster file.
+/// Builds the options from an existing cluster file, which names the controllers.
 fn of_file(dir: PathBuf, file: &Path, days: u16) -> Result<InitOptions, Failure> {
     let text = reach::read(file)?;
     let checked = parse_cluster(&file.display().to_string(), &text)?;
@@ -87,7 +87,7 @@ fn of_arguments(args: InitArgs) -> Result<InitOptions, Failure> {
     Ok(InitOptions { dir, cluster, members, cluster_toml: None, entropy, certificates_until })
 }
 
-/// This number of random bytes.
+/// Returns at least `bytes` random bytes.
 pub(super) fn entropy(bytes: usize) -> Vec<u8> {
     let mut entropy = Vec::new();
     while entropy.len() < bytes {
@@ -100,7 +100,8 @@ fn refused(error: &InitError) -> Failure {
     Failure::failed(error.to_string(), "")
 }
 
-/// `NAME`: on this machine, at ports of its own. `NAME=ADDRESS`: at the default ports.
+/// Parses `NAME` (on localhost, with ports offset by `number`) or `NAME=ADDRESS` (with the default
+/// ports).
 fn new_member(text: &str, site: &str, number: u16) -> Result<NewMember, String> {
     let (name, address) = text.split_once('=').map_or((text, None), |(n, a)| (n, Some(a)));
     let at = |ip: IpAddr, port: u16| SocketAddr::new(ip, port);

@@ -1,4 +1,4 @@
-//! `biplane node FILE`: reads every file that a node needs, then runs it.
+//! `biplane node FILE`: loads the configuration and runs a controller.
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -43,13 +43,13 @@ pub(super) fn run(args: &NodeArgs) -> Result<Exit, Failure> {
     Ok(Exit::Done)
 }
 
-/// Sets the process's log up.
+/// Initialises logging for the process.
 pub(super) fn start_log(log: &LogSettings) -> Result<(), Failure> {
     let format = if log.json { LogFormat::Json } else { LogFormat::Text };
     init_logging(format, &log.filter).map_err(|error| Failure::failed(error.to_string(), ""))
 }
 
-/// A runtime for servers.
+/// Runs `work` on a multi-threaded runtime, for long-running processes.
 pub(super) fn on_runtime<T>(work: impl Future<Output = Result<T, Failure>>) -> Result<T, Failure> {
     orphans::wait_for_them();
     let runtime = tokio::runtime::Builder::new_multi_thread()
@@ -59,7 +59,7 @@ pub(super) fn on_runtime<T>(work: impl Future<Output = Result<T, Failure>>) -> R
     runtime.block_on(work)
 }
 
-/// The cluster file, checked, and its text.
+/// Reads and validates the cluster file. Returns the cluster and the file's text.
 pub(super) fn read_cluster(file: &Path) -> Result<(Arc<Cluster>, Arc<str>), Failure> {
     let text = reach::read(file)?;
     let checked = parse_cluster(&file.display().to_string(), &text)?;

@@ -33,7 +33,7 @@ pub struct TestArgs {
     node: PathBuf,
 }
 
-/// The result of a test.
+/// The `--json` output of `notify test`.
 #[derive(Serialize)]
 struct Tested<'a> {
     name: &'a NotifyName,
@@ -113,7 +113,7 @@ fn word(format: &Format) -> &'static str {
     named.map_or("template", |(word, _)| word)
 }
 
-/// The message that the leader would send for a real alarm, with a unique id.
+/// Builds a message like the one that the leader sends for a real alarm, with a unique id.
 fn message(
     cluster: &str,
     name: &NotifyName,

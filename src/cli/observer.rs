@@ -1,4 +1,4 @@
-//! `biplane observer FILE`: reads the observer's files, then runs it.
+//! `biplane observer FILE`: loads the configuration and runs a standalone observer.
 
 use std::path::PathBuf;
 

@@ -1,10 +1,10 @@
-//! Self-contained HTML pages, for readers without access to the cluster, and for later.
+//! Builds self-contained HTML pages, which can be archived or read without access to the cluster.
 
 use super::render::printable;
 
 const STYLE: &str = include_str!("page.css");
 
-/// A page: its title, and its body as markup.
+/// Returns a complete HTML document. `title` is escaped; `body` must already be markup.
 pub(super) fn page(title: &str, body: &str) -> String {
     format!(
         "<!doctype html>\n<html lang=\"en\">\n<head>\n<meta charset=\"utf-8\">\n\

@@ -1,13 +1,13 @@
-//! A child that ends with its parent, also when the parent is killed.
+//! Ties the lifetime of this process to its parent, even if the parent is killed.
 
 use rustix::process::{Pid, Signal, getppid, set_parent_process_death_signal};
 
 use super::exit::Failure;
 
-/// Asks the kernel to kill this process when the thread that started it ends, then looks whether the parent
-/// is still there: it may have died before the request.
+/// Asks Linux to kill this process when the thread that started it ends. Then checks that the
+/// parent still exists, because it may have died before the request.
 ///
-/// SIGKILL, because a stopped process takes nothing else.
+/// The signal is SIGKILL because a stopped process reacts to no other.
 pub(super) fn bind(parent: Option<i32>) -> Result<(), Failure> {
     let Some(parent) = parent else { return Ok(()) };
     set_parent_process_death_signal(Some(Signal::KILL)).map_err(|error| {
@@ -27,9 +27,9 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_process_that_is_not_the_parent_is_refused() {
+    fn binding_to_a_process_other_than_the_parent_fails() {
         assert!(bind(Some(i32::MAX)).is_err());
-        // The tests themselves must outlive nobody.
+        // Clear the signal again, so that it cannot kill the test process.
         set_parent_process_death_signal(None).unwrap();
         assert!(bind(None).is_ok());
     }

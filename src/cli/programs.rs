@@ -1,7 +1,8 @@
 //! Checks whether the programs that a file names can run on this machine.
 //!
-//! A program that cannot run is a warning, not an error: a file may be checked on one machine and used on another. A process that
-//! starts with the file logs the same warnings: otherwise a missing `activate` would be found only when it is needed.
+//! A program that cannot run is a warning, not an error: a file may be checked on one machine and
+//! used on another. A process that starts with the file logs the same warnings: otherwise a missing
+//! `activate` would be found only when it is needed.
 
 use std::io::ErrorKind;
 use std::os::unix::fs::PermissionsExt as _;
@@ -23,7 +24,7 @@ struct Source<'a> {
 }
 
 impl Source<'_> {
-    /// A problem at a path of keys, with its line.
+    /// Formats a problem at a key path, with the file name and line.
     fn says(&self, keys: &[&str], why: &str) -> String {
         let line = line_of(self.text, keys).map(|line| format!(":{line}")).unwrap_or_default();
         format!("{}{line}: `{}`: {why}", self.file.display(), keys.join("."))
@@ -35,7 +36,7 @@ impl Source<'_> {
     }
 }
 
-/// Why a program cannot run on this machine, and the next step.
+/// Returns why a program cannot run on this machine, with advice, or `None` if it can.
 fn obstacle(program: &Path) -> Option<String> {
     let shown = program.display();
     match std::fs::metadata(program) {
@@ -55,7 +56,7 @@ fn obstacle(program: &Path) -> Option<String> {
     }
 }
 
-/// Why a secret cannot be read, or is not secret.
+/// Returns a warning if a secret file is missing or accessible to other users.
 fn secret(file: &Path) -> Option<String> {
     let shown = file.display();
     match std::fs::metadata(file) {
@@ -70,7 +71,7 @@ fn secret(file: &Path) -> Option<String> {
     }
 }
 
-/// The hooks of an agent that cannot run here, and its token, if it is not there.
+/// Returns warnings about an agent's token file and about hooks that cannot run here.
 pub(super) fn of_agent(file: &Path, text: &str, settings: &AgentSettings) -> Vec<String> {
     let source = Source { file, text };
     let mut told: Vec<String> =
@@ -88,7 +89,7 @@ pub(super) fn of_agent(file: &Path, text: &str, settings: &AgentSettings) -> Vec
     told
 }
 
-/// Certificates and authorities of a gateway's listeners that cannot be used here.
+/// Returns warnings about listener certificates and CAs that are unusable or expired.
 pub(super) fn of_gateway(file: &Path, settings: &GatewaySettings) -> Vec<String> {
     let unusable = |listen: &Listen| {
         let why = Tls::read(listen.http.as_ref()?).err()?;
@@ -104,7 +105,7 @@ pub(super) fn of_gateway(file: &Path, settings: &GatewaySettings) -> Vec<String>
     settings.listen.iter().filter_map(unusable).chain(certificates.filter_map(expired)).collect()
 }
 
-/// Programs of a controller that cannot run here: those of its own file, and those of the cluster file.
+/// Returns warnings about the programs and files named in `node.toml` and in its cluster file.
 pub(super) fn of_node(file: &Path, text: &str, settings: &NodeSettings) -> Vec<String> {
     let source = Source { file, text };
     let devices =
@@ -120,7 +121,7 @@ pub(super) fn of_node(file: &Path, text: &str, settings: &NodeSettings) -> Vec<S
     told
 }
 
-/// Without these the node does not start.
+/// Returns warnings about files that the controller needs in order to start.
 fn files(source: &Source<'_>, settings: &NodeSettings) -> Vec<String> {
     let NodeSettings { ca, certificate, key, tokens, .. } = settings;
     let named = [("ca", ca), ("certificate", certificate), ("key", key), ("tokens", tokens)];
@@ -131,7 +132,8 @@ fn files(source: &Source<'_>, settings: &NodeSettings) -> Vec<String> {
     };
     let mut told: Vec<String> = named.into_iter().filter_map(lacks).collect();
     if told.len() == named.len() {
-        // None of them is here: the file is checked where it is written, not where it is used.
+        // If all are missing, the file is being checked on another machine than the one that uses
+        // it.
         told.clear();
     }
     let console = settings.console.as_ref().and_then(|files| CompanyTls::read(files).err());
@@ -170,7 +172,8 @@ fn of_cluster(node: &Path, settings: &NodeSettings) -> Vec<String> {
     told
 }
 
-/// Uses the controller's own rule; for a missing program, only its path counts.
+/// Returns whether `exec` allows `program`, by the controller's own rule. For a missing program,
+/// only the path is compared.
 fn may_run(exec: &[PathBuf], program: &str) -> bool {
     let path = Path::new(program);
     if path.exists() {
@@ -179,7 +182,7 @@ fn may_run(exec: &[PathBuf], program: &str) -> bool {
     exec.iter().any(|dir| path.starts_with(dir))
 }
 
-/// Every program that a cluster file names, with its keys.
+/// Returns every program that a cluster file names, with its key path.
 fn named_by(cluster: &Cluster) -> Vec<(Vec<String>, String)> {
     let mut named = Vec::new();
     let mut note = |keys: &[&str], program: &str| {
@@ -210,7 +213,7 @@ fn named_by(cluster: &Cluster) -> Vec<(Vec<String>, String)> {
     named
 }
 
-/// A hint for a cluster file that names programs and is checked without node.toml.
+/// Returns a hint if the cluster file names programs, which cannot be verified without `node.toml`.
 pub(super) fn of_members(cluster: &Cluster) -> Option<String> {
     let named = named_by(cluster);
     let (keys, program) = named.first()?;

@@ -1,4 +1,4 @@
-//! From a directory to controllers.
+//! Builds an API client from the files in a client directory.
 
 use std::fs::File;
 use std::io::{self, Read as _};
@@ -18,25 +18,25 @@ use crate::edge::api::client::{ApiClient, ApiError};
 use crate::edge::identity::{Trust, api_client_tls, certified_client_tls};
 use crate::kernel::domain::Address;
 
-/// The controllers of one cluster, as a client reaches them.
+/// An API client for the controllers of one cluster.
 #[derive(Debug)]
 pub(super) struct Reach {
-    /// The client. It uses any controller that responds.
+    /// The underlying client, which uses any controller that responds.
     pub(super) client: ApiClient,
     controllers: Vec<Address>,
-    /// The reason why some output came from one controller only.
+    /// The error that forced a stale read from a single controller, if there was one.
     old: OnceLock<Failure>,
     _known: KnownGeneration,
 }
 
 impl Reach {
-    /// Reads the client's directory.
+    /// Locates the client directory and loads it.
     pub(super) fn open(shared: &Shared) -> Result<Self, Failure> {
         let dir = Surroundings::of_this_process(shared.dir.clone()).directory()?;
         Self::in_directory(&dir)
     }
 
-    /// The same, of this directory.
+    /// Loads the client directory `dir`.
     pub(super) fn in_directory(dir: &Path) -> Result<Self, Failure> {
         let file = dir.join(CLIENT_FILE);
         let text = read(&file)?;
@@ -61,7 +61,8 @@ impl Reach {
         Ok(Self { client, controllers: settings.controllers, old: OnceLock::new(), _known: known })
     }
 
-    /// Reads a path. Without a quorum, the state that one controller knows, and the reason.
+    /// Sends a GET request. Without a quorum, falls back to one controller's local state, and also
+    /// returns the error that caused the fallback.
     pub(super) async fn read<T: Decode>(
         &self,
         path: &str,
@@ -85,8 +86,8 @@ impl Reach {
         }
     }
 
-    /// Reads data that a command only shows. Without a quorum it is the state that one controller knows, and
-    /// [`Self::shown`] reports that.
+    /// Fetches data that a command only displays. Without a quorum, it falls back to one
+    /// controller's local state, and [`Self::shown`] reports that.
     pub(super) async fn show<T: Decode>(&self, path: &str) -> Result<T, ApiError> {
         let (body, refused) = self.read(path, self.old.get().is_some()).await?;
         if let Some(why) = refused {
@@ -95,24 +96,25 @@ impl Reach {
         Ok(body)
     }
 
-    /// The end of a command that only shows data.
+    /// Ends a read-only command. Fails if any of its data came from a stale read.
     pub(super) fn shown(mut self) -> Result<Exit, Failure> {
         self.old.take().map_or(Ok(Exit::Done), Err)
     }
 
-    /// Sends a command whose body is only a reason. `next` is the next step if its outcome is unknown.
+    /// Posts a command whose body is only a reason. `next` is the advice to give if its outcome is
+    /// unknown.
     pub(super) async fn order(&self, path: &str, reason: &str, next: &str) -> Result<(), Failure> {
         let body = ReasonBody { reason: reason.to_owned() };
         let sent = self.client.post_json::<_, ()>(path, &body, None).await;
         sent.map(drop).map_err(|error| Failure::unsettled(error, next))
     }
 
-    /// Each controller by itself.
+    /// Returns a separate client for each controller.
     pub(super) fn each(&self) -> impl Iterator<Item = ApiClient> + '_ {
         self.controllers.iter().map(|controller| self.client.of(controller.clone()))
     }
 
-    /// A path of the API as a whole address, for people.
+    /// Turns an API path into a full URL for display.
     pub(super) fn url(&self, path: &str) -> String {
         self.controllers
             .first()
@@ -120,7 +122,7 @@ impl Reach {
     }
 }
 
-/// The next step if the controllers reject the credential.
+/// Returns the advice to give if the controllers reject the credential.
 fn credential(shown: &Credential, client: &Path) -> String {
     let client = client.display();
     match shown {
@@ -137,7 +139,7 @@ fn credential(shown: &Credential, client: &Path) -> String {
     }
 }
 
-/// Adds to an error that the output comes from one controller only.
+/// Adds a note to `error` that the output comes from one controller and may be stale.
 fn old_news(error: ApiError) -> Failure {
     let Failure { exit, what, next } = Failure::from(error);
     let next = format!("the output is the state that one controller knows, and may be old; {next}");
@@ -158,12 +160,12 @@ fn one_token(file: &Path) -> Result<String, Failure> {
     ))
 }
 
-/// Reads a text file of limited length.
+/// Reads a text file, up to the size limit for configuration files.
 pub(super) fn read(path: &Path) -> Result<String, Failure> {
     Ok(read_or(path)??)
 }
 
-/// The same, with separate errors for the text and for reading it.
+/// Like `read`, but keeps I/O errors (outer) apart from invalid text (inner).
 pub(super) fn read_or(path: &Path) -> Result<Result<String, Faults>, Failure> {
     let bytes = bytes_of(path).map_err(|error| {
         Failure::failed(
@@ -174,7 +176,7 @@ pub(super) fn read_or(path: &Path) -> Result<Result<String, Faults>, Failure> {
     Ok(text_of(&path.display().to_string(), bytes))
 }
 
-/// The bytes of a file, up to one more than a file may have.
+/// Reads at most one byte more than the size limit, so that an oversized file can be detected.
 fn bytes_of(path: &Path) -> io::Result<Vec<u8>> {
     let mut bytes = Vec::new();
     File::open(path)?.take(FILE.max + 1).read_to_end(&mut bytes)?;

@@ -1,4 +1,4 @@
-//! `biplane ready`.
+//! `biplane ready`: shows whether groups could fail over now.
 
 use super::exit::{Exit, Failure};
 use super::show::readiness;
@@ -17,7 +17,7 @@ pub struct ReadyArgs {
     stale: bool,
 }
 
-/// Prints the answers. Exits with 1 if a group is not ready.
+/// Prints the readiness of one group or of all. Exits with 1 if a group is not ready.
 pub(super) fn run(args: &ReadyArgs, context: &Context) -> Result<Exit, Failure> {
     let group = args.group.as_deref().map(typed::name::<GroupName>).transpose();
     let group = group

@@ -1,4 +1,4 @@
-//! `biplane gateway remove`: a gateway that is gone for good.
+//! `biplane gateway remove`: removes gateways that are permanently gone.
 
 use super::exit::{Exit, Failure};
 use super::reach::Reach;

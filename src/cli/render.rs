@@ -1,4 +1,4 @@
-//! Text for people: tables and durations. Pure.
+//! Pure functions that format tables and durations.
 
 use std::time::Duration;
 
@@ -6,19 +6,19 @@ use crate::kernel::domain::legible::one_line;
 pub(super) use crate::kernel::domain::legible::wrapped;
 use crate::kernel::domain::spoken_span;
 
-/// A table with a head, left-aligned, two blanks between columns, no trailing blanks.
+/// A left-aligned table with a header row, two spaces between columns and no trailing spaces.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(super) struct Table {
     rows: Vec<Vec<String>>,
 }
 
 impl Table {
-    /// A table with these column heads.
+    /// Creates a table with these column headers.
     pub(super) fn new(head: &[&str]) -> Self {
         Self { rows: vec![head.iter().map(|cell| (*cell).to_owned()).collect()] }
     }
 
-    /// Adds a row. Line breaks in a cell become blanks.
+    /// Adds a row. Line breaks in a cell become spaces.
     pub(super) fn row<I>(&mut self, cells: I)
     where
         I: IntoIterator,
@@ -28,17 +28,17 @@ impl Table {
         self.rows.push(cells.into_iter().map(flat).collect());
     }
 
-    /// Whether there is nothing below the head.
+    /// Returns whether the table has no rows below the header.
     pub(super) fn is_empty(&self) -> bool {
         self.rows.len() <= 1
     }
 
-    /// The table, or this line if it is empty.
+    /// Renders the table, or the line `empty` if it has no rows.
     pub(super) fn render_or(&self, empty: &str) -> String {
         if self.is_empty() { format!("{empty}\n") } else { self.render() }
     }
 
-    /// The table as lines, each ended by a line feed.
+    /// Renders the table. Every line ends with a line feed.
     pub(super) fn render(&self) -> String {
         let columns = self.rows.iter().map(Vec::len).max().unwrap_or(0);
         let width = |column: usize| {
@@ -61,22 +61,22 @@ impl Table {
     }
 }
 
-/// A text from a controller or a file as one line, without control characters that could steer a terminal.
+/// Returns untrusted text as one line, without control characters that could affect a terminal.
 pub(super) fn printable(text: &str) -> String {
     one_line(text)
 }
 
-/// A duration as people say it: `0 ms`, `85 ms`, `1.2 s`, `45 s`, `2 min 5 s`, `3 h 20 min`, `2 d 4 h`.
+/// Formats a duration: `0 ms`, `85 ms`, `1.2 s`, `45 s`, `2 min 5 s`, `3 h 20 min`, `2 d 4 h`.
 pub(super) fn duration(duration: Duration) -> String {
     spoken_span(duration)
 }
 
-/// Milliseconds, as [`duration`].
+/// Formats milliseconds like [`duration`].
 pub(super) fn millis(millis: u64) -> String {
     duration(Duration::from_millis(millis))
 }
 
-/// Microseconds, as [`duration`], but for what is shorter than ten milliseconds: `1.5 ms`.
+/// Formats microseconds like [`duration`], with one decimal below ten milliseconds: `1.5 ms`.
 pub(super) fn micros(us: u64) -> String {
     if us < 10_000 {
         return format!("{}.{} ms", us / 1_000, us / 100 % 10);
@@ -84,7 +84,6 @@ pub(super) fn micros(us: u64) -> String {
     millis(us / 1_000)
 }
 
-/// `yes` or `no`.
 pub(super) const fn yes_no(yes: bool) -> &'static str {
     if yes { "yes" } else { "no" }
 }
@@ -104,14 +103,14 @@ mod tests {
     }
 
     #[test]
-    fn what_a_controller_sends_cannot_move_the_cursor() {
+    fn control_characters_in_cells_are_escaped() {
         let mut table = Table::new(&["A"]);
         table.row(["a\u{1b}[2Jb\r\nc\u{202e}"]);
         assert_eq!(table.render(), "A\na\\u001b[2Jb  c\\u202e\n");
     }
 
     #[test]
-    fn a_row_may_be_shorter_or_longer_than_the_head() {
+    fn rows_may_be_shorter_or_longer_than_the_header() {
         let mut table = Table::new(&["A", "B"]);
         table.row(["1"]);
         table.row(["1", "2", "3"]);
@@ -119,7 +118,7 @@ mod tests {
     }
 
     #[test]
-    fn durations_read_as_people_say_them() {
+    fn durations_are_formatted_in_suitable_units() {
         let cases = [
             (0, "0 ms"),
             (999, "999 ms"),

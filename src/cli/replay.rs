@@ -1,4 +1,4 @@
-//! `biplane replay`.
+//! `biplane replay`: replays a controller's journal and checks that it yields the same outputs.
 
 mod policy;
 mod what_if;
@@ -76,7 +76,8 @@ fn no_journal(dir: &Path) -> Failure {
     )
 }
 
-/// Hides panics: if the controller panicked, the replay panics too, and the report shows it.
+/// Runs `act` with panic messages suppressed. If the controller panicked, the replay panics too,
+/// and the report shows it.
 fn quietly<T>(act: impl FnOnce() -> T) -> T {
     let hook = std::panic::take_hook();
     std::panic::set_hook(Box::new(|_| {}));
@@ -160,7 +161,7 @@ fn notes_of(segment: &SegmentReport) -> Vec<String> {
     notes
 }
 
-/// The result in a sentence.
+/// Summarises the report in a sentence.
 fn sentence(report: &Report) -> String {
     let of = |outcome| report.segments.iter().filter(move |segment| segment.outcome == outcome);
     let inputs: u64 = report.segments.iter().map(|segment| segment.inputs).sum();

@@ -1,4 +1,5 @@
-//! `biplane report`: an incident report for a switchover or an outage: user impact, and recovery times against the goals.
+//! `biplane report`: writes an incident report for a switchover or an outage, with the user impact
+//! and the recovery times against the goals.
 
 mod incident;
 mod months;
@@ -100,7 +101,8 @@ pub(super) fn run(args: ReportArgs, context: &Context) -> Result<Exit, Failure> 
     }
     let goals = goals.unwrap_or_else(|| configured(&reach));
     let record = block_on(find(&reach, &which))?;
-    // Current problems come first: those of all groups, or of the group of this record.
+    // The report begins with current problems: those of all groups for `last`, otherwise those of
+    // the record's group.
     let last = which == "last";
     let only = record.as_ref().ok().map(Record::group).filter(|_| !last);
     let now = Trouble::now(&reach, only)?;
@@ -143,7 +145,8 @@ impl Record {
     }
 }
 
-/// `last` is the newest switchover, unless an outage began after it.
+/// Fetches the record that `which` names. `last` is the newest switchover, unless an outage began
+/// after it.
 async fn find(reach: &Reach, which: &str) -> Result<Record, ApiError> {
     let outage = async || reach.show::<Outage>(&format!("/v1/outages/{which}")).await.map(Box::new);
     if which.parse::<OutageId>().is_ok() {
@@ -155,7 +158,7 @@ async fn find(reach: &Reach, which: &str) -> Result<Record, ApiError> {
         Ok(record) => record.id.parse::<SwitchoverId>().ok().map(|id| id.index),
         Err(error) => (error.status() == Some(404)).then_some(0),
     };
-    // An older controller does not have this route.
+    // Errors are ignored, because older controllers do not have the outages endpoint.
     if let Some(index) = decided_in
         && let Ok(outage) = outage().await
         && outage.id.index > index
@@ -165,13 +168,13 @@ async fn find(reach: &Reach, which: &str) -> Result<Record, ApiError> {
     switchover.map(|record| Record::Switchover(Box::new(record)))
 }
 
-/// Current problems, if there is no switchover yet.
+/// The `--json` output if there are current problems but no switchover yet.
 #[derive(serde::Serialize)]
 struct Now {
     now: Vec<Trouble>,
 }
 
-/// The goals of the active cluster file, or the defaults if it cannot be read.
+/// Returns the goals of the active configuration, or the defaults if it cannot be read.
 fn configured(reach: &Reach) -> Goals {
     let asked = block_on(reach.show::<ConfigBody>("/v1/config"));
     let text = asked.ok().and_then(Result::ok).and_then(|config| config.text);
@@ -184,7 +187,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn goals_are_three_times_that_grow() {
+    fn goals_must_be_three_non_decreasing_durations() {
         let minutes = |minutes: u64| Duration::from_secs(60 * minutes);
         let (detect, locate, recover) = (minutes(1), minutes(5), minutes(10));
         assert_eq!(goals("1m,5m,10m"), Ok(Goals { detect, locate, recover, drill: None }));

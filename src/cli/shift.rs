@@ -14,7 +14,7 @@ use crate::kernel::controller::{ShiftPlan, ShiftReport, SoFar};
 use crate::kernel::domain::{GroupName, ShiftId, Verdict};
 use crate::kernel::shift::{Found, Rung, Seen, Shift, State};
 
-/// Time between two requests about a running shift.
+/// Interval at which the command line polls a running shift.
 const EVERY: Duration = Duration::from_millis(500);
 /// Commands on shifts.
 #[derive(Clone, Debug, clap::Subcommand)]
@@ -100,7 +100,7 @@ pub struct ResumeArgs {
     next: bool,
 }
 
-/// A percentage with at most one decimal place, as thousandths.
+/// Parses a percentage with at most one decimal place into thousandths.
 fn permille(text: &str) -> Result<u16, String> {
     let (whole, tenth) = text.split_once('.').unwrap_or((text, "0"));
     let digits = |part: &str| part.bytes().all(|digit| digit.is_ascii_digit());
@@ -145,7 +145,7 @@ pub(super) fn run(command: ShiftCommand, context: &Context) -> Result<Exit, Fail
     }
 }
 
-/// The running shift, or the newest.
+/// Returns the running shift, or else the newest.
 async fn newest(reach: &Reach) -> Result<ShiftId, Failure> {
     let shifts: Vec<Shift> = reach.show("/v1/shifts").await?;
     let live = shifts.iter().find(|shift| shift.verdict.is_none()).or_else(|| shifts.first());
@@ -192,7 +192,7 @@ async fn start(reach: &Reach, args: StartArgs, json: bool) -> Result<Exit, Failu
     let ShiftBegun { shift: id, url } =
         sent.map_err(|error| Failure::unsettled(error, &check_with("list")))?.body;
     if no_wait {
-        // One that was refused is over already.
+        // A refused shift has already ended, so report the refusal even with `--no-wait`.
         let shift = reach.client.get_json::<Shift>(&format!("/v1/shifts/{id}")).await;
         if let Ok(shift) = shift
             && shift.verdict == Some(Verdict::Refused)
@@ -210,7 +210,7 @@ async fn start(reach: &Reach, args: StartArgs, json: bool) -> Result<Exit, Failu
     ended(&shift)
 }
 
-/// Follows a shift until it has ended or waits for a person, and prints each change.
+/// Polls a shift until it has ended or waits for an operator, and prints each change.
 async fn until_it_rests(reach: &Reach, id: ShiftId, json: bool) -> Result<Shift, Failure> {
     let shown_by = format!("biplane shift status {id}");
     let (path, what) = (format!("/v1/shifts/{id}"), format!("shift {id}"));
@@ -272,7 +272,7 @@ async fn steer(reach: &Reach, args: SteerArgs, what: &str, json: bool) -> Result
     Ok(Exit::Done)
 }
 
-/// The running shift. If there are several, the command must name one.
+/// Returns the only running shift. Fails if there is none, or more than one.
 async fn the_live_one(reach: &Reach, what: &str) -> Result<ShiftId, Failure> {
     let shifts: Vec<Shift> = reach.client.get_json("/v1/shifts").await?;
     let live: Vec<&Shift> = shifts.iter().filter(|shift| shift.verdict.is_none()).collect();
@@ -291,7 +291,7 @@ async fn the_live_one(reach: &Reach, what: &str) -> Result<ShiftId, Failure> {
     }
 }
 
-/// The next step if the outcome of a request is unknown.
+/// Returns the advice for a request whose outcome is unknown.
 fn check_with(verb: &str) -> String {
     format!("`biplane shift {verb}` shows it; a group can only have one shift at a time")
 }
@@ -365,7 +365,7 @@ fn table(shifts: &[Shift]) -> String {
     table.render_or("no shift has run yet: `biplane shift plan GROUP` shows what one would do")
 }
 
-/// Its verdict, or its state while it has none.
+/// Returns the verdict of a shift, or its state if it has no verdict yet.
 fn result(shift: &Shift) -> &'static str {
     let unverified =
         shift.reasons.get("why").and_then(|why| why.kind()) == Some("route_not_verified");
@@ -396,7 +396,7 @@ mod tests {
     }
 
     #[test]
-    fn only_a_shift_that_succeeded_ends_well() {
+    fn only_a_successful_shift_exits_with_success() {
         assert_eq!(ended(&shift("succeeded")), Ok(Exit::Done));
         for verdict in ["failed", "interrupted", "refused"] {
             let failure = ended(&shift(verdict)).unwrap_err();
@@ -407,7 +407,7 @@ mod tests {
     }
 
     #[test]
-    fn a_shift_is_told_with_what_each_plane_did() {
+    fn shift_summary_shows_the_measurements_of_both_planes() {
         let text = words(&shift("failed"), None);
         for part in ["5 %", "9000", "591", "1.5 ms", "9 of 600 failed"] {
             assert!(text.contains(part), "{part}: {text}");

@@ -1,4 +1,4 @@
-//! The text output of `status`, `explain` and switchovers. Pure.
+//! Pure functions that render the text output of `status`, `explain` and switchovers.
 
 use std::fmt::Write as _;
 use std::time::Duration;
@@ -22,7 +22,7 @@ use crate::kernel::health::SampleSeen;
 use crate::kernel::ledger::RestrictionAuthor;
 use crate::kernel::switchover::lag_in_words;
 
-/// `biplane status`.
+/// Renders the output of `biplane status`.
 pub(super) fn status(status: &Status) -> String {
     let mut text = String::new();
     let leader = status.leader.as_ref().map_or("none", MemberName::as_str);
@@ -67,7 +67,7 @@ fn section(text: &mut String, table: &Table) {
     }
 }
 
-/// ` by ann until 2026-11-26 12:00:00`.
+/// Formats the author and end of a restriction, as in ` by ann until 2026-11-26 12:00:00`.
 fn placed(placed: &RestrictionAuthor) -> String {
     let until = placed.until.map(|until| format!(" until {until}")).unwrap_or_default();
     format!(" by {}{until}", placed.by)
@@ -190,7 +190,7 @@ fn gateways(status: &Status) -> Table {
     table
 }
 
-/// `biplane switch --dry-run`.
+/// Renders the output of `biplane switch --dry-run`.
 pub(super) fn plan(plan: &Plan) -> String {
     let mut text = String::new();
     let Plan { group, epoch, from, to, steps, obstacles, warnings, advice } = plan;
@@ -214,7 +214,7 @@ pub(super) fn plan(plan: &Plan) -> String {
     text
 }
 
-/// One switchover, whole.
+/// Renders the full record of a switchover.
 pub(super) fn switchover(record: &SwitchoverRecord) -> String {
     let mut text = String::new();
     let SwitchoverRecord { id, group, from, to, kind, state, base, .. } = record;
@@ -267,7 +267,7 @@ pub(super) fn switchover(record: &SwitchoverRecord) -> String {
     text
 }
 
-/// How far a plane was behind, and when.
+/// Formats the replication lag of a plane and the time of its measurement.
 fn lag_words(lag: &LagStatus) -> String {
     let (behind, at) = (lag_in_words(lag.lag_ms.into()), lag.wall);
     format!("{} was {behind} behind at {at}", lag.plane)
@@ -298,7 +298,7 @@ fn line(text: &mut String, label: &str, value: &str) {
     }
 }
 
-/// The steps, each with the time since the one before.
+/// Tabulates the steps, each with the time since the previous one.
 fn steps(steps: &[StepRecord]) -> Table {
     let mut table = Table::new(&["STEP", "AFTER", "AT"]);
     let mut before = None;
@@ -313,7 +313,7 @@ fn steps(steps: &[StepRecord]) -> Table {
     table
 }
 
-/// The health votes of the observers, with a column for each plane.
+/// Tabulates the observers' health votes (ballots), with a column for each plane.
 fn ballots(record: &SwitchoverRecord) -> Table {
     let planes = [&record.from, &record.to];
     let [from, to] = planes.map(|plane| plane.as_str().to_uppercase());
@@ -328,7 +328,7 @@ fn ballots(record: &SwitchoverRecord) -> Table {
     table
 }
 
-/// The reports of each observer, and whether they count.
+/// Tabulates the reports of each observer, and whether they count.
 fn observers(explanation: &Explanation) -> Table {
     let mut table = Table::new(&["OBSERVER", "SITE", "COUNTS", "REPORTS", "VOTE"]);
     for (name, observer) in &explanation.observers {
@@ -342,7 +342,7 @@ fn observers(explanation: &Explanation) -> Table {
     table
 }
 
-/// `web east down, west up; …`
+/// Formats health states as `web east down, west up; …`.
 fn states(states: &SortedMap<ServiceName, SortedMap<PlaneName, HealthState>>) -> String {
     let service = |(name, planes): (&ServiceName, &SortedMap<PlaneName, HealthState>)| {
         let planes: Vec<String> =
@@ -352,7 +352,8 @@ fn states(states: &SortedMap<ServiceName, SortedMap<PlaneName, HealthState>>) ->
     states.iter().map(service).collect::<Vec<_>>().join("; ")
 }
 
-/// The last check results of every observer, with their thresholds; and the number of passing checks, which are omitted.
+/// Tabulates every observer's latest check results, with their thresholds. Unless `all` is set,
+/// passing checks are omitted; their number is returned too.
 fn samples(explanation: &Explanation, all: bool) -> (Table, usize) {
     let mut well = 0;
     let head = [
@@ -400,7 +401,7 @@ fn samples(explanation: &Explanation, all: bool) -> (Table, usize) {
     (table, well)
 }
 
-/// Results of a check in the text output; `--json` has all.
+/// Maximum number of results per check in the text output of `explain`. `--json` shows all.
 const SAMPLES: usize = 3;
 
 fn sample(sample: &SampleSeen) -> String {
@@ -412,7 +413,7 @@ fn sample(sample: &SampleSeen) -> String {
     }
 }
 
-/// `biplane explain GROUP`. `all`: with the results of passing checks.
+/// Renders the output of `biplane explain GROUP`. `all` includes the results of passing checks.
 pub(super) fn explanation(explanation: &Explanation, all: bool) -> String {
     let mut text = String::new();
     let GroupStatus { name, plane, epoch, decision, because, .. } = &explanation.group;
@@ -445,7 +446,7 @@ pub(super) fn explanation(explanation: &Explanation, all: bool) -> String {
     if well > 0 {
         push(&mut text, &format!("\n{well} checks pass; --samples lists their results too"));
     }
-    // Without results from the observers, show those of the controller that answers.
+    // Without results from the observers, show those of the responding controller.
     if all || explanation.observers.values().all(|explained| explained.checks.is_none()) {
         section(&mut text, &own_probes(explanation));
     }
@@ -456,7 +457,7 @@ pub(super) fn explanation(explanation: &Explanation, all: bool) -> String {
     text
 }
 
-/// The results of the controller that answers.
+/// Tabulates the check results of the responding controller.
 fn own_probes(explanation: &Explanation) -> Table {
     let mut probes = Table::new(&["SERVICE", "PLANE", "CHECK", "LAST RESULT OF THIS CONTROLLER"]);
     for (service, planes) in &explanation.probes {
@@ -470,7 +471,8 @@ fn own_probes(explanation: &Explanation) -> Table {
     probes
 }
 
-/// The DNS servers and gateways that did not use the new route yet when a switchover ended.
+/// Returns the DNS servers and gateways that had not adopted the new route when the switchover
+/// ended.
 pub(super) fn not_updated(record: &SwitchoverRecord) -> Vec<String> {
     let named = |who: &String| match who.strip_prefix("member ") {
         Some(name) => format!("the DNS server of controller {name}"),

@@ -1,4 +1,4 @@
-//! `biplane status`.
+//! `biplane status`: shows the state of the cluster.
 
 use std::io::IsTerminal as _;
 use std::time::Duration;
@@ -19,7 +19,7 @@ pub struct StatusArgs {
     watch: Option<u64>,
 }
 
-/// Clears a terminal.
+/// The escape sequence that clears a terminal.
 const CLEAR: &str = "\x1b[H\x1b[2J";
 
 /// Prints the status, once or repeatedly.

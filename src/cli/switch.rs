@@ -1,4 +1,4 @@
-//! `biplane switch`.
+//! `biplane switch`: starts a switchover and follows it, or confirms that a plane is fenced.
 
 use std::time::Duration;
 
@@ -16,7 +16,7 @@ use crate::kernel::domain::{Epoch, GroupName, PlaneName, RuleName, VerificationR
 use crate::kernel::switchover::{AcceptedLoss, LAGGED};
 use crate::runtime::clock::Clock;
 
-/// Default of `--wait`, in seconds.
+/// Default for `biplane switch --wait`, in seconds.
 const WAIT: u64 = 60;
 
 /// Arguments.
@@ -87,13 +87,14 @@ pub(super) fn run(args: SwitchArgs, context: &Context) -> Result<Exit, Failure> 
     }
 }
 
-/// The plane whose fence the group waits for.
+/// Returns the plane that must be fenced before the group can continue, if any.
 async fn fenced_plane(reach: &Reach, group: &GroupName) -> Option<PlaneName> {
     let status: GroupStatus = reach.client.get_json(&format!("/v1/groups/{group}")).await.ok()?;
     Some(status.lease?.fence?.plane)
 }
 
-/// Requests the approval of a second person, and waits for it unless `--no-wait` is given.
+/// Requests a second operator's approval that `plane` is fenced, and waits for it unless
+/// `--no-wait` is given.
 async fn certify(
     args: SwitchArgs,
     plane: PlaneName,
@@ -172,7 +173,7 @@ async fn switch(args: SwitchArgs, context: &Context, reach: &Reach) -> Result<Ex
         } else {
             print(&format!("switchover {switchover} started: biplane explain {switchover}\n"));
             let path = format!("/v1/switchovers/{switchover}");
-            // The switchover has started, even if its record cannot be read.
+            // Ignore a failure to read the record: the switchover has started regardless.
             if let Ok(record) = reach.client.get_json::<SwitchoverRecord>(&path).await {
                 warn(json, &record.passed_over);
             }
@@ -200,14 +201,16 @@ async fn switch(args: SwitchArgs, context: &Context, reach: &Reach) -> Result<Ex
     }
 }
 
-/// The epoch at which the switchover starts: that of the route when the command was given.
+/// Runs the client-side checks, and returns the epoch on which the switchover is conditional:
+/// `--epoch`, or else that of the current route.
 async fn from_where(
     args: &SwitchArgs,
     reach: &Reach,
     json: bool,
 ) -> Result<Option<Epoch>, Failure> {
     if args.forced && args.to.is_none() {
-        // A repeated command, or the same one from a colleague, would send users back to the failed plane.
+        // Without an explicit target, a repeated command, or the same one from a colleague, would
+        // send users back to the failed plane.
         return Err(Failure::usage(
             "--forced does not check the target, so it needs --to PLANE",
             format!(
@@ -217,7 +220,7 @@ async fn from_where(
         ));
     }
     let before = group_now(reach, &args.group).await?;
-    // With a key it may be a repeated command, which the cluster recognises.
+    // With an idempotency key this may be a retry, which the cluster recognises.
     if args.to.is_none()
         && args.key.is_none()
         && args.epoch.is_none_or(|epoch| epoch == before.epoch)
@@ -231,7 +234,8 @@ async fn from_where(
     Ok(args.epoch.or(Some(before.epoch)))
 }
 
-/// Refuses a switch to "the other plane" while a switchover is unfinished: it may undo the same switch by a colleague.
+/// Refuses a switch to "the other plane" while a switchover is unfinished: it may undo the same
+/// switch by a colleague.
 fn not_twice(before: &GroupStatus) -> Result<(), Failure> {
     let GroupStatus { name, plane, switchover: Some(id), .. } = before else { return Ok(()) };
     Err(Failure::failed(
@@ -240,7 +244,7 @@ fn not_twice(before: &GroupStatus) -> Result<(), Failure> {
     ))
 }
 
-/// Requests the approval of another person. With a limit, waits for the switchover.
+/// Requests the approval of a second operator. If `limit` is set, waits for the switchover.
 async fn propose(
     reach: &Reach,
     group: &GroupName,
@@ -265,7 +269,7 @@ async fn propose(
     }
 }
 
-/// The line for a new approval request.
+/// Formats the line that announces a new approval request.
 pub(super) fn awaits_approval(ask: &impl std::fmt::Display) -> String {
     format!("{ask}: another person must approve it with `biplane approve {ask}`\n")
 }
@@ -278,7 +282,7 @@ pub(super) async fn ended_of(
 ) -> Result<Exit, Failure> {
     let exit = ended(record, json);
     warn(json, &not_followed(record));
-    // The result is final, even if the group cannot be read.
+    // Ignore a failure to read the group: the result is already final.
     if record.handover.enforcement.is_some()
         && let Ok(status) = group_now(reach, &record.group).await
     {
@@ -291,7 +295,8 @@ async fn group_now(reach: &Reach, group: &GroupName) -> Result<GroupStatus, Fail
     Ok(reach.client.get_json(&format!("/v1/groups/{group}")).await?)
 }
 
-/// Before a switchover: agents that will not receive the order to stop.
+/// Returns warnings about unresponsive agents on the active plane, which will not receive the order
+/// to stop.
 fn silent(status: &GroupStatus) -> Vec<String> {
     let holders = status.lease.iter().flat_map(|lease| &lease.holders);
     let silent = holders.filter(|holder| holder.plane == status.plane);
@@ -309,7 +314,8 @@ fn silent(status: &GroupStatus) -> Vec<String> {
         .collect()
 }
 
-/// After a switchover: agents that never confirmed that they have stopped the service.
+/// Returns warnings about agents that never confirmed, after a switchover, that they stopped the
+/// service.
 fn unreturned(status: &GroupStatus) -> Vec<String> {
     let left = status.lease.iter().flat_map(|lease| &lease.unreturned);
     left.map(|left| {
@@ -321,7 +327,8 @@ fn unreturned(status: &GroupStatus) -> Vec<String> {
     .collect()
 }
 
-/// Controllers and gateways that did not use the new route yet when the switchover ended.
+/// Returns warnings about controllers and gateways that had not adopted the new route when the
+/// switchover ended.
 fn not_followed(record: &SwitchoverRecord) -> Vec<String> {
     let SwitchoverRecord { from, to, converging, .. } = record;
     let done = record.state == "done";
@@ -344,12 +351,13 @@ fn warn(json: bool, warnings: &[String]) {
     }
 }
 
-/// A key that no other command has.
+/// Generates a random idempotency key.
 fn fresh_key() -> String {
     hex(&Clock.entropy()[..16])
 }
 
-/// An unknown outcome, with the address to check and the key that makes it safe to repeat the command.
+/// Converts an API error. For an unknown outcome, the advice gives the URL to check and the key
+/// that makes a retry safe.
 fn unsettled(error: ApiError, reach: &Reach, key: &str) -> Failure {
     let ApiError::UnknownOutcome { why, settle } = error else { return error.into() };
     Failure {
@@ -362,7 +370,7 @@ fn unsettled(error: ApiError, reach: &Reach, key: &str) -> Failure {
     }
 }
 
-/// The steps that were not printed yet.
+/// Formats the steps that have not been printed yet. `told` counts the printed ones and is updated.
 pub(super) fn news(record: &SwitchoverRecord, told: &mut usize) -> String {
     let mut text = String::new();
     if *told == 0 {
@@ -457,7 +465,7 @@ mod tests {
     }
 
     #[test]
-    fn each_step_is_told_once() {
+    fn each_step_is_printed_once() {
         let mut told = 0;
         let first = news(&record("routing", 1), &mut told);
         assert_eq!(
@@ -470,7 +478,7 @@ mod tests {
     }
 
     #[test]
-    fn only_done_is_success() {
+    fn only_a_done_switchover_exits_with_success() {
         assert_eq!(ended(&record("done", 3), false), Ok(Exit::Done));
         for state in ["undone", "stuck", "overtaken"] {
             let failure = ended(&record(state, 2), false).unwrap_err();
@@ -480,7 +488,7 @@ mod tests {
     }
 
     #[test]
-    fn keys_do_not_repeat() {
+    fn idempotency_keys_are_unique() {
         let key = fresh_key();
         assert_eq!(key.len(), 32);
         assert_ne!(key, fresh_key());

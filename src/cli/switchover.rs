@@ -1,4 +1,5 @@
-//! `biplane switchover retry | skip | abort | pause | resume`: actions on a running or stuck switchover.
+//! `biplane switchover retry | skip | abort | pause | resume`: actions on a running or stuck
+//! switchover.
 
 use super::exit::{Exit, Failure};
 use super::reach::Reach;

@@ -1,5 +1,6 @@
-//! Checks the certificate files of a process before it restarts. A running process keeps good files in memory, so bad ones on
-//! disk do no harm until then. Files that this user may not read are not judged.
+//! Checks the certificate files of a process before it restarts. A running process keeps its last
+//! good files in memory, so bad files on disk only do harm at a restart. Files that this user may
+//! not read are skipped.
 
 use std::fs::File;
 use std::io::ErrorKind;
@@ -26,7 +27,7 @@ pub(super) fn of_observer(settings: &ObserverSettings) -> Option<String> {
     fault(&files, name.as_deref(), false)
 }
 
-/// Returns the fault of a `ca.crt`.
+/// Returns the error in a `ca.crt`, if any.
 pub(super) fn of_ca(ca: &Path) -> Option<String> {
     Trust::read(ca).err().filter(|_| !is_forbidden(ca)).map(|error| error.to_string())
 }

@@ -1,4 +1,4 @@
-//! `biplane token`: access to the cluster.
+//! `biplane token`: creates, lists and revokes API tokens.
 
 use clap::Subcommand;
 use serde::Serialize;
@@ -127,7 +127,7 @@ fn listed(tokens: &SortedMap<PrincipalName, TokenShown>) -> String {
         .render_or("no stored tokens; tokens in the controllers' own `tokens` files are not listed")
 }
 
-/// Year, month and day of a time in UTC.
+/// Returns the year, month and day of a time, in UTC.
 pub(super) fn day_of(at: WallTime) -> (i32, u8, u8) {
     let text = at.to_string();
     let number =
@@ -141,7 +141,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_time_has_a_day() {
+    fn day_of_returns_the_utc_date() {
         let at = WallTime::of_date("2027-03-09").unwrap();
         assert_eq!(day_of(at), (2027, 3, 9));
     }

@@ -1,13 +1,13 @@
-//! Values of a configuration file in TOML. Pure.
+//! Pure functions that format configuration values, given as JSON, in TOML syntax.
 
 use serde_json::{Map, Value};
 
 use crate::kernel::ledger::key_as_written;
 
-/// A value on one line: `"5s"`, `["web", "cart"]`, `{ switches = 3, window = "1h" }`.
+/// Formats a value on one line: `"5s"`, `["web", "cart"]`, `{ switches = 3, window = "1h" }`.
 pub(super) fn value(value: &Value) -> String {
     match value {
-        // TOML knows the escapes of JSON, and wants one more.
+        // TOML accepts JSON's escapes, but also requires DEL to be escaped.
         Value::String(text) => Value::from(text.as_str()).to_string().replace('\u{7f}', "\\u007f"),
         Value::Array(list) => {
             let items: Vec<String> = list.iter().map(self::value).collect();
@@ -25,7 +25,7 @@ pub(super) fn value(value: &Value) -> String {
     }
 }
 
-/// A table, a key a line; a table of tables in dotted keys.
+/// Formats a table with one key per line. Nested tables use dotted keys.
 pub(super) fn lines(table: &Map<String, Value>) -> Vec<String> {
     let mut lines = Vec::new();
     for (key, value) in table {
@@ -34,7 +34,7 @@ pub(super) fn lines(table: &Map<String, Value>) -> Vec<String> {
             Value::Object(inner) if inner.values().any(Value::is_object) => {
                 lines.extend(self::lines(inner).iter().map(|line| format!("{key}.{line}")));
             }
-            // A check has many keys.
+            // A health check has too many keys for one line.
             Value::Object(inner) if inner.contains_key("kind") => {
                 lines.extend(self::lines(inner).iter().map(|line| format!("{key}.{line}")));
             }
@@ -52,7 +52,7 @@ mod tests {
     use crate::config::parse_cluster;
     use crate::kernel::ledger::as_written;
 
-    /// Defaults in the example, and other values for them.
+    /// Pairs of a default in the example file and a different value to replace it with.
     const EDITS: &[(&str, &str)] = &[
         ("require = \"all\"", "require = { at_least = 2 }"),
         ("tls_verify = true", "tls_verify = false"),
@@ -148,15 +148,14 @@ program = true
         text + MORE
     }
 
-    /// All settings, written as TOML, are read back as the same settings.
     #[test]
-    fn settings_in_the_words_of_the_file_are_read_as_the_same_settings() {
+    fn all_settings_round_trip_through_toml() {
         for text in [include_str!("../../config/cluster.toml"), &everything()] {
             let cluster = parse_cluster("first.toml", text).unwrap().cluster;
             let words = as_written(&cluster);
             let line = |(key, table): (&String, &Value)| format!("{key} = {}\n", value(table));
             let again: String = words.iter().map(line).collect();
-            // The one number that JSON would round is told as a text.
+            // This number is rendered as a string, because JSON would round it.
             let rounded = "\"123456789012345678.123456789\"";
             let again = again.replace(rounded, rounded.trim_matches('"'));
             let read = parse_cluster("again.toml", &again).unwrap().cluster;
@@ -166,7 +165,7 @@ program = true
     }
 
     #[test]
-    fn values_are_written_as_a_file_has_them() {
+    fn values_are_formatted_as_inline_toml() {
         let budget = json!({ "switches": 3, "window": "1h" });
         assert_eq!(value(&budget), "{ switches = 3, window = \"1h\" }");
         assert_eq!(value(&json!(["a", "b"])), "[\"a\", \"b\"]");
@@ -177,7 +176,7 @@ program = true
     }
 
     #[test]
-    fn a_table_is_a_key_a_line() {
+    fn table_is_formatted_with_one_key_per_line() {
         let service = json!({
             "checks": { "page": { "kind": "http", "header": { "name": "x" } }, "port": { "kind": "tcp" } },
             "critical": true,

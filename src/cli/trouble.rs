@@ -12,14 +12,15 @@ use crate::kernel::domain::Order as _;
 use crate::kernel::domain::{GroupName, PlaneName, WallTime};
 use crate::kernel::ledger::AlarmKind;
 
-/// The most groups whose problems are shown in full; the others are counted.
+/// Maximum number of groups whose problems `explain` and `report` show in full. The others are only
+/// counted.
 const TOLD: usize = 5;
 
-/// A group whose users have no service or a degraded one.
+/// The current problem of a group: its users have no service or a degraded one.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub(super) struct Trouble {
     pub(super) group: GroupName,
-    /// The time of its first alarm.
+    /// The time of the group's earliest open alarm.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(super) since: Option<WallTime>,
     /// The unhealthy services.
@@ -28,12 +29,12 @@ pub(super) struct Trouble {
     pub(super) why: String,
     /// The next step.
     pub(super) next: String,
-    /// Whether a switchover or shift waits for a person.
+    /// Whether a switchover or shift waits for an operator.
     #[serde(skip)]
     stuck: bool,
 }
 
-/// Critical services that are not up on a plane.
+/// Describes each critical service that is not up on `plane`.
 fn ill(group: &GroupStatus, plane: &PlaneName) -> Vec<String> {
     let critical = group.services.iter().filter(|service| service.critical);
     let ill = critical.filter_map(|service| {
@@ -44,7 +45,7 @@ fn ill(group: &GroupStatus, plane: &PlaneName) -> Vec<String> {
 }
 
 impl Trouble {
-    /// The problem of a group, if it has one.
+    /// Returns the problem of a group, if it has one.
     pub(super) fn of(group: &GroupStatus, alarms: &[AlarmStatus]) -> Option<Self> {
         let name = &group.name;
         let kinds = [AlarmKind::Held, AlarmKind::Ask, AlarmKind::Stuck];
@@ -53,7 +54,7 @@ impl Trouble {
         };
         let own: Vec<&AlarmStatus> = alarms.iter().filter(own).collect();
         let stuck = own.iter().find(|alarm| alarm.kind == AlarmKind::Stuck);
-        // A drill is not a problem.
+        // A group in a drill is not reported as unhealthy.
         let well = group.decision == "stay" || group.drill.is_some();
         if well && stuck.is_none() {
             return None;
@@ -65,7 +66,7 @@ impl Trouble {
         let by_plane: Vec<Vec<String>> = planes.iter().map(|plane| ill(group, plane)).collect();
         let both = by_plane.len() > 1 && by_plane.iter().all(|ill| !ill.is_empty());
         let shown = if both { by_plane.concat() } else { by_plane.into_iter().next()? };
-        // A shift that waits for a person holds the group, and nothing is unhealthy.
+        // A shift that waits for an operator holds the group although nothing is unhealthy.
         if shown.is_empty() && own.is_empty() {
             return None;
         }
@@ -76,7 +77,8 @@ impl Trouble {
         };
         let by_hand = format!("`biplane switch {name}` moves it now");
         let next = match group.decision.as_str() {
-            // Only a switchover that waits no longer by itself can be retried: its alarm says so.
+            // Only a switchover that has given up waiting can be retried. The text of its alarm
+            // tells which case this is.
             _ if let Some(alarm) = stuck => match &group.switchover {
                 Some(id)
                     if let text = alarm.reasons.legacy("text", &alarm.text)
@@ -109,7 +111,8 @@ impl Trouble {
         Some(Self { group: name.clone(), since, what, why, next, stuck: stuck.is_some() })
     }
 
-    /// The problems of all groups, or of this one. Empty if they cannot be read.
+    /// Fetches the problems of all groups, or of the group `only`. Returns none if the status
+    /// cannot be read.
     pub(super) fn now(reach: &Reach, only: Option<&GroupName>) -> Result<Vec<Self>, Failure> {
         let Ok(status) = block_on(reach.show::<Status>("/v1/status"))? else {
             return Ok(Vec::new());
@@ -119,7 +122,7 @@ impl Trouble {
         Ok(groups.filter_map(|group| Self::of(group, &alarms)).collect())
     }
 
-    /// The problems of the cluster itself, one on each line.
+    /// Fetches the problems of the cluster itself, formatted one per line.
     pub(super) fn of_cluster(reach: &Reach) -> Result<String, Failure> {
         let Ok(status) = block_on(reach.show::<Status>("/v1/status"))? else {
             return Ok(String::new());
@@ -137,7 +140,7 @@ impl Trouble {
         Ok(text)
     }
 
-    /// The problem, its reason and the next step, as sentences.
+    /// Formats the problem, its reason and the next step as sentences.
     pub(super) fn sentences(&self) -> [String; 3] {
         let Self { group, since, what, why, next, stuck } = self;
         let (state, cause) = if *stuck {
@@ -154,7 +157,7 @@ impl Trouble {
     }
 }
 
-/// The first problems as sentences, and the number of the others.
+/// Formats the first few problems as sentences, and counts the rest.
 pub(super) fn sentences(troubles: &[Trouble]) -> Vec<String> {
     let mut all: Vec<String> = troubles.iter().take(TOLD).flat_map(Trouble::sentences).collect();
     let more = troubles.len().saturating_sub(TOLD);
@@ -164,7 +167,7 @@ pub(super) fn sentences(troubles: &[Trouble]) -> Vec<String> {
     all
 }
 
-/// For a terminal: a paragraph, or nothing.
+/// Formats problems as a paragraph for a terminal. Returns an empty string if there are none.
 pub(super) fn text(troubles: &[Trouble]) -> String {
     let mut text = String::new();
     for sentence in sentences(troubles) {
@@ -200,7 +203,7 @@ mod tests {
     }
 
     #[test]
-    fn a_group_that_is_down_and_held_is_told_with_why_since_when_and_what_to_do() {
+    fn blocked_failover_is_shown_with_cause_time_and_next_step() {
         let trouble = Trouble::of(&group("hold", "down", "down"), &[held("")]).unwrap();
         let said = text(&[trouble]);
         for part in [
@@ -213,7 +216,7 @@ mod tests {
     }
 
     #[test]
-    fn what_a_person_can_do_at_once_is_said() {
+    fn next_step_names_the_command_an_operator_can_run() {
         let next = |decision, alarm: &str| {
             Trouble::of(&group(decision, "down", "up"), &[held(alarm)]).unwrap().next
         };
@@ -227,7 +230,7 @@ mod tests {
     }
 
     #[test]
-    fn only_a_switchover_that_is_stuck_can_be_retried() {
+    fn retry_is_suggested_only_for_a_stuck_switchover() {
         let next = |text: &str| {
             let alarm = AlarmStatus { kind: AlarmKind::Stuck, ..held(text) };
             let moving = GroupStatus {
@@ -241,13 +244,13 @@ mod tests {
     }
 
     #[test]
-    fn a_group_that_is_well_is_in_no_trouble() {
+    fn healthy_group_has_no_problem() {
         assert_eq!(Trouble::of(&group("stay", "up", "down"), &[]), None);
         assert_eq!(Trouble::of(&group("hold", "up", "up"), &[]), None, "a shift waits");
     }
 
     #[test]
-    fn so_many_groups_are_told_of_and_the_others_are_counted() {
+    fn problems_over_the_limit_are_only_counted() {
         let trouble = Trouble::of(&group("hold", "down", "down"), &[]).unwrap();
         assert_eq!(sentences(&vec![trouble.clone(); TOLD]).len(), 3 * TOLD);
         let more = sentences(&vec![trouble; TOLD + 1]);

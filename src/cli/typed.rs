@@ -1,8 +1,9 @@
-//! Names as people type them: in capitals, or with a copied space. Names only have lower-case letters, so the meaning is clear.
+//! Parses names from the command line, tolerating capitals and surrounding spaces. Valid names are
+//! lower case, so this is unambiguous.
 
 use crate::kernel::domain::NameError;
 
-/// A name of any kind, from the command line.
+/// Parses a name of any kind. The error quotes the text as it was typed.
 pub(super) fn name<N: TryFrom<String, Error = NameError>>(text: &str) -> Result<N, NameError> {
     N::try_from(text.trim().to_ascii_lowercase()).map_err(|_| NameError(text.to_owned()))
 }
@@ -13,7 +14,7 @@ mod tests {
     use crate::kernel::domain::GroupName;
 
     #[test]
-    fn a_name_in_capitals_is_taken_and_what_is_no_name_is_told_as_it_was_typed() {
+    fn names_are_normalised_and_errors_quote_the_original() {
         for typed in ["shop", "Shop", "SHOP", " shop "] {
             assert_eq!(name::<GroupName>(typed).unwrap().as_str(), "shop");
         }

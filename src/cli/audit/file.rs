@@ -1,5 +1,5 @@
-//! An exported audit log: a header, the entries and a footer, each a line of JSON, and a last line with the checksum
-//! of all bytes before it.
+//! The format of an exported audit log: JSON lines with a header, the entries and a footer,
+//! followed by a line with the checksum of all preceding bytes.
 
 use std::fs::File;
 use std::io::{self, BufWriter, Write as _};
@@ -11,13 +11,14 @@ use crate::kernel::domain::WallTime;
 use crate::kernel::domain::bits::hex;
 use crate::kernel::ledger::AuditHead;
 
-/// The format that this version writes, and the newest that it reads. Format 1 had no checksum.
+/// The audit export format that this version writes, and the newest that it reads. Format 1 has no
+/// checksum.
 pub(super) const FORMAT: u32 = 2;
 
 /// The first line of an export.
 #[derive(Debug, Encode, Decode)]
 pub(super) struct Header {
-    /// The format.
+    /// The format version.
     pub(super) biplane_audit: u32,
     pub(super) cluster: String,
     pub(super) exported_at: WallTime,
@@ -28,27 +29,27 @@ pub(super) struct Header {
 pub(super) struct Footer {
     /// The head of the chain when the export began.
     pub(super) end: AuditHead,
-    /// How many entries the export has.
+    /// The number of entries in the export.
     #[serde(default)]
     pub(super) entries: Option<u64>,
-    /// Its first one.
+    /// The index of the first entry.
     #[serde(default)]
     pub(super) first: Option<u64>,
 }
 
-/// The last line.
+/// The last line, which holds the checksum.
 #[derive(Debug, Encode, Decode)]
 pub(super) struct Sum {
     /// SHA-256 of all bytes before this line, in hexadecimal digits.
     pub(super) sha256: String,
 }
 
-/// A sum of bytes, as text.
+/// Finalises a hash and returns it in hexadecimal.
 pub(super) fn digits(sum: Sha256) -> String {
     hex(&sum.finalize())
 }
 
-/// A file that is written.
+/// A writer for an export, which hashes all that it writes.
 #[derive(Debug)]
 pub(super) struct Out {
     file: BufWriter<File>,

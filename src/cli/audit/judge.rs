@@ -9,7 +9,7 @@ use sha2::{Digest as _, Sha256};
 use super::file::{FORMAT, Footer, Header, Sum, digits};
 use crate::kernel::ledger::{AuditLine, Restored};
 
-/// The errors of a file, and the range of its entries.
+/// The result of verifying an export: its range of entries and any errors.
 #[derive(Debug, Default, Serialize)]
 pub(super) struct Verified {
     pub(super) entries: u64,
@@ -19,18 +19,18 @@ pub(super) struct Verified {
     pub(super) faults: Vec<String>,
 }
 
-/// Maximum number of errors that are reported; further ones are omitted.
+/// Maximum number of errors that `audit verify` reports. Further ones are omitted.
 pub(super) const FAULTS: usize = 100;
 
-/// Reads an export line by line.
+/// The state of a verification that reads an export line by line.
 #[derive(Default)]
 struct Judge<'a> {
     noted: &'a [String],
     seen: Vec<&'a String>,
-    /// Whether the file must end with a sum.
+    /// Whether the format requires a final checksum.
     summed: bool,
     footer: Option<Footer>,
-    /// The checksum of the bytes so far, and the one in the file.
+    /// The running hash of the bytes read so far.
     sum: Sha256,
     said: Option<(String, Sum)>,
     /// The last restore that the file records.
@@ -84,7 +84,8 @@ impl Judge<'_> {
             return self.fault(format!("line {place} comes after the end"));
         }
         if let Ok(sum) = json::from_str::<Sum>(text) {
-            // The one line that no sum covers has no other spelling.
+            // The checksum does not cover its own line, so that line must have exactly the
+            // canonical form.
             if text != format!("{{\"sha256\":\"{}\"}}\n", sum.sha256) {
                 self.fault("the last line was changed".to_owned());
             }
@@ -112,11 +113,13 @@ impl Judge<'_> {
                 "between entry {last} and entry {index} (line {place}) entries were removed or changed"
             ));
         }
-        // Only a head within the file proves that the noted entry is in it.
+        // Only an entry's own hash, not its `before` hash, proves that the noted entry is in the
+        // file.
         let here = |head: &&String| **head == line.head;
         self.seen.extend(self.noted.iter().filter(here));
         if let Some(restored) = line.entry.as_deref().and_then(Restored::in_audit_entry) {
-            // The restored log continues the chain of its backup, whose entries it may lack.
+            // A restored log continues the hash chain of its backup, but may lack the backup's
+            // entries.
             self.seen.extend(self.noted.iter().filter(|head| **head == line.before));
             self.restored = Some(restored);
         }
@@ -130,7 +133,7 @@ impl Judge<'_> {
         match (self.footer.take(), self.said.take()) {
             (Some(footer), Some((is, Sum { sha256 }))) => {
                 self.ends(&footer);
-                // Where the chain tells what was changed, that is said already.
+                // Report a checksum mismatch only if no more specific error was found.
                 if is != sha256 && self.done.faults.is_empty() {
                     self.fault(
                         "a byte outside the entries was changed: the checksum in the last line does not match"

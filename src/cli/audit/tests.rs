@@ -1,4 +1,4 @@
-//! Each change to an exported file is reported.
+//! Tests that verification detects every change to an exported audit log.
 
 use sha2::{Digest as _, Sha256};
 
@@ -8,7 +8,7 @@ use super::*;
 use crate::kernel::domain::WallTime;
 use crate::kernel::ledger::{Audit, AuditRecord};
 
-/// An export of `count` entries, as lines.
+/// Builds the lines of an export with `count` entries.
 fn export(count: u64) -> Vec<String> {
     let mut audit = Audit::default();
     let header =
@@ -28,7 +28,7 @@ fn export(count: u64) -> Vec<String> {
     summed(lines)
 }
 
-/// Adds the checksum of all lines.
+/// Appends the checksum line.
 fn summed(mut lines: Vec<String>) -> Vec<String> {
     let sha256 = digits(Sha256::new().chain_update(text(&lines)));
     lines.push(serde_json::to_string(&Sum { sha256 }).unwrap());
@@ -48,14 +48,14 @@ fn head_of(line: &str) -> String {
 }
 
 #[test]
-fn an_untouched_export_is_sound_and_holds_what_was_noted() {
+fn unmodified_export_verifies_against_noted_heads() {
     let lines = export(9);
     let noted = [head_of(&lines[9]), head_of(&lines[3])];
     assert_eq!(faults(&lines, &noted), Vec::<String>::new());
 }
 
 #[test]
-fn one_changed_byte_is_named() {
+fn modified_entry_is_reported_with_its_index() {
     let lines = export(9);
     for number in 1..=9 {
         let mut changed = lines.clone();
@@ -64,7 +64,7 @@ fn one_changed_byte_is_named() {
         assert_eq!(told.len(), 1, "{told:?}");
         assert!(told[0].starts_with(&format!("entry {number} (line {})", number + 1)), "{told:?}");
     }
-    // Every byte of a line, one after the other.
+    // Change each byte of one line in turn.
     let line = lines[4].clone();
     for at in 0..line.len() {
         let mut bytes = line.clone().into_bytes();
@@ -76,7 +76,7 @@ fn one_changed_byte_is_named() {
 }
 
 #[test]
-fn a_changed_entry_whose_head_was_made_to_fit_is_named_by_the_next_one() {
+fn rehashed_entry_breaks_the_link_to_the_next() {
     let mut lines = export(9);
     let mut line: AuditLine = serde_json::from_str(&lines[5]).unwrap();
     let mut audit = Audit { head: line.before.as_str().into(), ..Audit::default() };
@@ -90,7 +90,7 @@ fn a_changed_entry_whose_head_was_made_to_fit_is_named_by_the_next_one() {
 }
 
 #[test]
-fn an_entry_that_was_cut_out_or_moved_is_named() {
+fn removed_or_reordered_entry_is_detected() {
     let mut lines = export(9);
     lines.remove(4);
     let told = faults(&lines, &[]);
@@ -101,12 +101,13 @@ fn an_entry_that_was_cut_out_or_moved_is_named() {
 }
 
 #[test]
-fn a_tail_that_was_cut_off_is_named_against_the_end_and_against_a_noted_head() {
+fn truncation_is_detected_by_the_footer_or_a_noted_head() {
     let lines = export(9);
     let noted = head_of(&lines[9]);
     let told = faults(&lines[..8], &[]);
     assert_eq!(told, ["the end of the file is missing"]);
-    // Even with the end put back, and even with an end that was made to fit.
+    // The truncation is detected with the original footer put back. With a rewritten footer, only a
+    // noted head reveals it.
     let with_end = [&lines[..8], &lines[10..]].concat();
     let told = faults(&with_end, &[]);
     assert!(
@@ -124,7 +125,7 @@ fn a_tail_that_was_cut_off_is_named_against_the_end_and_against_a_noted_head() {
 }
 
 #[test]
-fn what_is_no_export_is_said_to_be_none() {
+fn foreign_file_or_newer_format_is_rejected() {
     assert!(faults(&["{}".to_owned()], &[])[0].starts_with("line 1 is not the beginning"));
     let newer = r#"{"biplane_audit":3,"cluster":"x","exported_at":1}"#.to_owned();
     assert!(faults(&[newer], &[])[0].contains("newer than this version supports"));
@@ -132,7 +133,7 @@ fn what_is_no_export_is_said_to_be_none() {
 }
 
 #[test]
-fn an_export_takes_lines_up_to_a_gap_and_up_to_the_end() {
+fn export_page_stops_at_a_gap_or_the_last_index() {
     let lines: Vec<AuditLine> =
         export(9)[1..10].iter().map(|line| serde_json::from_str(line).unwrap()).collect();
     let indices = |lines: Vec<AuditLine>| lines.iter().map(|line| line.index).collect::<Vec<_>>();
@@ -143,7 +144,7 @@ fn an_export_takes_lines_up_to_a_gap_and_up_to_the_end() {
 }
 
 #[test]
-fn so_many_faults_are_told_and_further_ones_are_left_out() {
+fn errors_over_the_limit_are_omitted() {
     for wrong in [FAULTS, FAULTS + 1] {
         let mut lines = export(0);
         assert_eq!(faults(&lines, &[]), Vec::<String>::new());
@@ -155,7 +156,7 @@ fn so_many_faults_are_told_and_further_ones_are_left_out() {
 }
 
 #[test]
-fn what_is_cut_off_at_the_beginning_is_named_and_an_empty_trail_is_none() {
+fn removed_leading_entries_are_detected_even_if_none_remain() {
     for cut in 1..=9 {
         let mut lines = export(9);
         lines.drain(1..=cut);
@@ -165,7 +166,7 @@ fn what_is_cut_off_at_the_beginning_is_named_and_an_empty_trail_is_none() {
 }
 
 #[test]
-fn one_changed_byte_anywhere_is_named() {
+fn any_changed_or_inserted_byte_is_detected() {
     let whole = text(&export(3));
     for at in 0..whole.len() {
         let mut bytes = whole.clone().into_bytes();
@@ -179,9 +180,9 @@ fn one_changed_byte_anywhere_is_named() {
     assert!(judge(longer.as_bytes(), &[]).faults[0].contains("comes after the end"));
 }
 
-/// All entries are rewritten after a noted head.
+/// All entries are rewritten as a chain that starts from the noted head.
 #[test]
-fn a_log_that_was_made_to_fit_behind_a_noted_head_does_not_have_it() {
+fn chain_that_only_starts_from_a_noted_head_is_rejected() {
     let lines = export(9);
     let noted = head_of(&lines[9]);
     let mut audit = Audit { head: noted.as_str().into(), ..Audit::default() };

@@ -1,4 +1,5 @@
-//! A history from a Prometheus: its options, paging, and which series is which service on which plane.
+//! Fetches a history from Prometheus: the options, paging, and the mapping of series to services
+//! and planes.
 
 use std::path::PathBuf;
 use std::time::{SystemTime, UNIX_EPOCH};
@@ -12,17 +13,18 @@ use crate::edge::identity::{read_token, webhook_tls};
 use crate::edge::probe::History as Server;
 use crate::kernel::domain::SortedMap;
 
-/// Maximum number of steps in a backtest over a Prometheus.
+/// Maximum number of steps in a backtest that reads from Prometheus.
 const MAX_STEPS: u64 = 1_000_000;
 /// Maximum number of values that one query of a backtest returns.
 const MAX_VALUES: usize = 10_000_000;
-/// Steps in the first page, which tells how many series there are.
+/// Number of steps in the first page of a Prometheus query, which reveals how many series there
+/// are.
 const FIRST_PAGE: u64 = 100;
-/// Steps in a later page: Prometheus refuses more than 11,000.
+/// Maximum number of steps in each later page. Prometheus refuses more than 11,000.
 const PAGE: u64 = 10_000;
-/// Values that a page aims at, over all series.
+/// Target number of values in one page of a Prometheus query, summed over all series.
 const PAGE_VALUES: u64 = 500_000;
-/// The number of requests assumed for a share of failures.
+/// The number of requests assumed per window, to turn a failure ratio into counts.
 const REQUESTS: f64 = 10_000.0;
 const DAY: u64 = 86_400;
 
@@ -68,7 +70,7 @@ pub(super) struct Source {
     ca: Option<PathBuf>,
 }
 
-/// In seconds.
+/// An absolute time (Unix seconds), or a number of seconds before a reference time.
 #[derive(Clone, Copy, Debug)]
 enum Time {
     At(u64),
@@ -101,7 +103,8 @@ fn parse_step(text: &str) -> Result<u64, &'static str> {
     step.map(|step| step.as_secs()).ok_or("write whole seconds, such as 10s or 5m")
 }
 
-/// The plane of `PLANE=QUERY`, and the query. No PromQL begins with a name and a single `=`.
+/// Splits `[PLANE=]QUERY`. This is unambiguous, because no PromQL query begins with a name and a
+/// single `=`.
 fn plane_and_query(text: &str) -> (Option<&str>, &str) {
     let is_name = |name: &str| {
         !name.is_empty() && name.chars().all(|c| c.is_alphanumeric() || "-_".contains(c))
@@ -114,7 +117,7 @@ fn plane_and_query(text: &str) -> (Option<&str>, &str) {
 
 type LabelSet = SortedMap<String, String>;
 
-/// A server and the time to ask it for.
+/// A Prometheus server and the time range to query.
 struct Session {
     server: Server,
     from: u64,
@@ -123,7 +126,8 @@ struct Session {
 }
 
 impl Session {
-    /// Every series of a query, page by page. Fails if there is none, unless `may_be_empty`.
+    /// Fetches every series of a query, page by page. Fails if there is none, unless
+    /// `may_be_empty`.
     fn series(
         &self,
         query: &str,
@@ -153,7 +157,8 @@ impl Session {
                 ));
             }
             start += steps * self.step;
-            // Until a series appears, its page could be of any size.
+            // Until a series appears, the size of a page cannot be predicted, so use a moderate
+            // one.
             steps = PAGE_VALUES
                 .checked_div(all.len() as u64)
                 .unwrap_or(PAGE / 10)
@@ -171,7 +176,7 @@ impl Session {
 }
 
 impl Source {
-    /// Reads the history that the options name.
+    /// Fetches the history that the options describe.
     pub(super) fn fetch(&self, notes: &mut Vec<String>) -> Result<History, Failure> {
         if self.query.is_none() && self.latency.is_empty() && self.failures.is_empty() {
             let next =
@@ -236,7 +241,8 @@ impl Source {
         Ok(Session { server, from, to, step })
     }
 
-    /// Adds the series of a `--latency` or `--failures`, and returns their number.
+    /// Adds the series of one `--latency` or `--failures` query to `figures`, and returns their
+    /// number.
     fn add(
         &self,
         session: &Session,
@@ -285,7 +291,7 @@ impl Source {
     }
 }
 
-/// A series' name as Prometheus writes it.
+/// Formats the name of a series in Prometheus notation.
 fn name_of(mut labels: LabelSet) -> String {
     let name = labels.remove("__name__");
     let pairs: Vec<String> =
@@ -301,7 +307,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_plane_is_told_from_a_query_with_an_equals_sign() {
+    fn plane_prefix_is_not_confused_with_promql_operators() {
         assert_eq!(plane_and_query("eu-1=up{a=\"b\"}"), (Some("eu-1"), "up{a=\"b\"}"));
         for query in ["up{a=\"b\"}", "up==1", "up!=1", "up >= 1", "=up"] {
             assert_eq!(plane_and_query(query), (None, query));

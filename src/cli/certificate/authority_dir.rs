@@ -1,4 +1,4 @@
-//! The directory of the cluster's authority, and how files in it are replaced.
+//! Reads the directory of the cluster's certificate authority, and replaces files in it safely.
 
 use std::fs::{self, DirBuilder, File, OpenOptions};
 use std::io::{self, Write as _};
@@ -11,13 +11,13 @@ use crate::config::parse_cluster;
 use crate::edge::identity::{Authority, IdentityError};
 use crate::kernel::ledger::Cluster;
 
-/// The authorities that every party is to trust.
+/// The file with the CA certificates that every process and client must trust.
 pub(crate) const BUNDLE: &str = "ca.crt";
-/// The key that signs.
+/// The file with the signing key.
 pub(crate) const KEY: &str = "ca.key";
-/// Mode of a new certificate file.
+/// Permissions of a new certificate file.
 pub(crate) const PUBLIC: u32 = 0o644;
-/// Mode of a new key file.
+/// Permissions of a new key file.
 pub(crate) const SECRET: u32 = 0o600;
 
 impl From<IdentityError> for Failure {
@@ -26,7 +26,7 @@ impl From<IdentityError> for Failure {
     }
 }
 
-/// The authority that signs.
+/// Loads the signing authority from `dir`.
 pub(in crate::cli) fn open(dir: &Path) -> Result<Authority, Failure> {
     let read = |name: &str| {
         reach::read(&dir.join(name)).map_err(|failure| {
@@ -47,7 +47,7 @@ pub(super) fn cluster(file: &Path) -> Result<Cluster, Failure> {
     Ok(parse_cluster(&file.display().to_string(), &reach::read(file)?)?.cluster)
 }
 
-/// The failure of a change to this file.
+/// Builds the error for a failed write to `path`.
 pub(super) fn unwritten(path: &Path, error: &io::Error) -> Failure {
     Failure::failed(
         format!("cannot write {}: {error}", path.display()),
@@ -55,8 +55,8 @@ pub(super) fn unwritten(path: &Path, error: &io::Error) -> Failure {
     )
 }
 
-/// Writes files (name, text, mode) into `dir`. All are complete on disk before the first one replaces its predecessor, whose
-/// owner and mode it keeps.
+/// Writes `files` (name, text, mode) into `dir`. All are synced to disk before the first is renamed
+/// into place. A replaced file keeps its owner and mode.
 pub(crate) fn replace(dir: &Path, files: &[(&str, &str, u32)]) -> Result<(), Failure> {
     let made = DirBuilder::new().mode(0o700).recursive(true).create(dir);
     made.map_err(|error| unwritten(dir, &error))?;

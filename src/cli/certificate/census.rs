@@ -1,4 +1,5 @@
-//! Asks all controllers what they know of the parties, and `biplane certificate list`.
+//! Collects from all controllers what they know about the certificates of each party (process or
+//! client). Also implements `biplane certificate list`.
 
 use futures_util::future::join_all;
 
@@ -10,16 +11,16 @@ use crate::edge::api::client::{ApiError, Census};
 use crate::edge::api::{PartiesBody, Party, PartyKind};
 use crate::edge::identity::{Fingerprint, OwnCertificate};
 
-/// The answers of the controllers.
+/// The merged responses of the controllers.
 #[derive(Debug, Default)]
 pub(super) struct Survey {
     pub(super) census: Census,
-    /// Why some controllers gave no report.
+    /// The errors of the controllers that gave no report.
     silent: Vec<String>,
 }
 
 impl Survey {
-    /// Asks each controller. Fails if none answers.
+    /// Queries every controller. Fails if none responds.
     pub(super) async fn take(reach: &Reach) -> Result<Self, Failure> {
         let clients: Vec<_> = reach.each().collect();
         let asked =
@@ -44,7 +45,7 @@ impl Survey {
         }
     }
 
-    /// Says on standard error which controllers gave no report.
+    /// Prints a warning for each controller that gave no report.
     pub(super) fn warn(&self) {
         for why in &self.silent {
             say(&format!(
@@ -54,7 +55,8 @@ impl Survey {
     }
 }
 
-/// The controllers that would reject the holder of `own`, or that it would reject. Empty if no controller reports.
+/// Returns the controllers that would reject the certificate `own`, or that its owner would reject.
+/// Empty if no controller responds.
 pub(in crate::cli) async fn strangers_to(reach: &Reach, own: &OwnCertificate) -> Vec<String> {
     let Ok(survey) = Survey::take(reach).await else { return Vec::new() };
     let (signer, trusted) = (own.signer(), own.trust().fingerprints());

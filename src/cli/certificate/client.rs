@@ -1,4 +1,4 @@
-//! `biplane certificate NAME`: the first certificate of a client or an observer.
+//! `biplane certificate NAME`: issues the first certificate of a client or an observer.
 
 use std::fs::OpenOptions;
 use std::io::Write as _;
@@ -34,7 +34,7 @@ pub(super) struct ClientArgs {
     days: u16,
 }
 
-/// Creates NAME.crt and NAME.key in this directory, without a controller.
+/// Creates `NAME.crt` and `NAME.key` in the current directory, without contacting a controller.
 pub(super) fn run(args: &ClientArgs, context: &Context) -> Result<Exit, Failure> {
     let ClientArgs { name: Some(name), role, observer: _, cluster: Some(cluster), authority, days } =
         args

@@ -45,8 +45,8 @@ pub(super) fn run(args: &CertificateArgs, context: &Context) -> Result<Exit, Fai
     }
 }
 
-/// A client may have the name of a subcommand, as in `certificate renew --role viewer`. For such a command line, this returns
-/// one that the parser reads that way.
+/// Supports clients named like a subcommand, as in `certificate renew --role viewer`. For such a
+/// command line, returns the arguments with the name moved behind `--`.
 pub(super) fn with_name_last(args: &[OsString]) -> Option<Vec<OsString>> {
     let at = args.iter().position(|word| word == "certificate")? + 1;
     let name = args.get(at)?.to_str()?;

@@ -1,5 +1,5 @@
-//! `biplane certificate renew`: new keys and certificates for controllers and observers. It uses no connection, so it also
-//! works after all certificates have expired.
+//! `biplane certificate renew`: issues new keys and certificates for controllers and observers. It
+//! needs no connection, so it also works after all certificates have expired.
 
 use std::path::{Path, PathBuf};
 
@@ -45,7 +45,7 @@ pub(super) struct OutputArgs {
 #[derive(Debug, Serialize)]
 pub(super) struct Renewed {
     name: MemberName,
-    /// The host of a controller; the cluster file has none for an observer.
+    /// The host of a controller. `None` for an observer, whose host is not in the cluster file.
     host: Option<String>,
     certificate: PathBuf,
     key: PathBuf,
@@ -75,7 +75,7 @@ pub(super) fn run(args: &RenewArgs, context: &Context) -> Result<Exit, Failure> 
     Ok(Exit::Done)
 }
 
-/// Writes the files of these names, or of all if there is none.
+/// Renews the certificates of `names`, or of all controllers and observers if `names` is empty.
 pub(super) fn renew(
     dir: &Path,
     cluster: &Cluster,
@@ -116,7 +116,7 @@ pub(super) fn renew(
     Ok(renewed)
 }
 
-/// The files, and what to do with them.
+/// Formats the new files as a table, followed by the next step.
 pub(super) fn described(renewed: &[Renewed]) -> String {
     let mut table = Table::new(&["NAME", "HOST", "VALID UNTIL", "FILES"]);
     for Renewed { name, host, certificate, key, until } in renewed {

@@ -15,7 +15,7 @@ use crate::edge::api::ConfigBody;
 use crate::edge::api::client::Gate;
 use crate::kernel::ledger::Cluster;
 
-/// Pause between two questions to the controllers while a party lags.
+/// Interval at which a CA rotation polls the controllers while a process or client is not ready.
 const PAUSE: Duration = Duration::from_millis(250);
 
 /// The steps, in their order.
@@ -122,7 +122,7 @@ fn out_of_order(step: &StepArgs, due: &str) -> Failure {
     )
 }
 
-/// Waits until no party lags, and returns the configuration in force.
+/// Waits until every party meets the condition `gate`, and returns the active configuration.
 fn pass(gate: &Gate, step: &StepArgs, context: &Context) -> Result<Cluster, Failure> {
     if step.offline {
         return authority_dir::cluster(&step.authority.join("cluster.toml"));
@@ -162,7 +162,8 @@ fn warn(gate: &Gate, survey: &Survey) {
     }
 }
 
-/// Without a configuration, the controllers would have reported no member at all, so this also guards the checks.
+/// Fetches the active configuration. Failing without one also protects the readiness check:
+/// unconfigured controllers report no members, so it would pass trivially.
 async fn in_force(reach: &Reach) -> Result<Cluster, Failure> {
     let (config, _): (ConfigBody, _) = reach.read("/v1/config", false).await?;
     let text = config.text.ok_or_else(|| {

@@ -1,4 +1,5 @@
-//! The files of a rotation in the authority's directory. They are its only state, and each step can be repeated after a crash.
+//! The files of a rotation in the authority's directory. They are its only state, and each step can
+//! be repeated after a crash.
 //!
 //! | after | `ca.crt` | `ca.key` | also there |
 //! |---|---|---|---|
@@ -20,7 +21,7 @@ const NEXT: &str = "ca-next.crt";
 const NEXT_KEY: &str = "ca-next.key";
 const PREVIOUS_KEY: &str = "ca-previous.key";
 
-/// How far a rotation has come.
+/// The progress of a CA rotation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Stage {
     Idle,
@@ -28,7 +29,7 @@ pub(super) enum Stage {
     Issued,
 }
 
-/// The rotation in this directory.
+/// A CA rotation in the given authority directory.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Rotation<'a>(pub(super) &'a Path);
 
@@ -41,17 +42,18 @@ impl Rotation<'_> {
         }
     }
 
-    /// Whether this is the authority's directory. Those of clients and controllers have a `ca.crt`, too.
+    /// Returns whether this is the authority's directory. `ca.crt` is no evidence, because clients
+    /// and controllers have one too.
     pub(super) fn is_at_authority(self) -> bool {
         [KEY, "cluster.toml"].iter().any(|file| self.0.join(file).exists())
     }
 
-    /// The authorities in `ca.crt`.
+    /// Reads the authorities in `ca.crt`.
     pub(super) fn bundle(self) -> Result<Trust, Failure> {
         Ok(Trust::read(&self.0.join(BUNDLE))?)
     }
 
-    /// The new authority.
+    /// Returns the fingerprint of the new authority.
     pub(super) fn next(self) -> Result<Fingerprint, Failure> {
         let first = Trust::read(&self.0.join(NEXT))?.fingerprints().into_iter().next();
         first.ok_or_else(|| Failure::failed(format!("{NEXT} holds no certificate"), ""))
@@ -70,7 +72,7 @@ impl Rotation<'_> {
         self.publish(&bundle, cluster)
     }
 
-    /// Makes the new key the one that signs. The old one may be lost.
+    /// Makes the new key the signing key. This also works if the old key has been lost.
     pub(super) fn promote(self) -> Result<(), Failure> {
         if self.stage() != Stage::Prepared {
             return Ok(());
@@ -85,7 +87,7 @@ impl Rotation<'_> {
         Ok(())
     }
 
-    /// Leaves only the new authority, and deletes the old key.
+    /// Removes the old authority from the bundle, and deletes its key.
     pub(super) fn finish(self, cluster: &Cluster) -> Result<(), Failure> {
         let new = reach::read(&self.0.join(NEXT))?;
         Authority::open(&new, &reach::read(&self.0.join(KEY))?)?;

@@ -1,4 +1,4 @@
-//! One child process of the demo: this same binary, bound to the life of its parent.
+//! Runs this binary as a child process of the demo, tied to the lifetime of its parent.
 
 use std::ffi::{OsStr, OsString};
 use std::fs::OpenOptions;
@@ -10,24 +10,25 @@ use rustix::process::{Pid, Signal, kill_process};
 use tokio::io::{AsyncBufReadExt as _, AsyncWriteExt as _, BufReader, Lines};
 use tokio::process::{ChildStdin, ChildStdout, Command};
 
-/// A child carries an order out within this.
+/// Timeout for a child process of the demo to acknowledge a command or to exit.
 const OBEYS_WITHIN: Duration = Duration::from_secs(5);
 
-/// A running child. Dropping it kills it.
+/// A running child process, killed on drop.
 ///
-/// The kernel sends the death signal when the *thread* that started the child ends, so children are started
-/// on the main thread only.
+/// Linux sends the parent-death signal when the *thread* that started the child ends, so children
+/// are started on the main thread only.
 #[derive(Debug)]
 pub(super) struct Child {
     name: String,
     process: tokio::process::Child,
-    /// For children that take orders: where to, and where the echoes come from.
+    /// For a child that accepts commands: its standard input, and the output on which it echoes
+    /// them.
     orders: Option<(ChildStdin, Lines<BufReader<ChildStdout>>)>,
     log: PathBuf,
 }
 
 impl Child {
-    /// Starts `biplane ARGS…`; what it says goes to the end of `log`.
+    /// Starts `biplane ARGS…` and appends its output to `log`.
     pub(super) fn start<I>(name: &str, args: I, log: &Path) -> Result<Self, String>
     where
         I: IntoIterator,
@@ -36,7 +37,8 @@ impl Child {
         Self::spawn(name, args, log, false)
     }
 
-    /// The same, for a child that takes orders on standard input and echoes each when it is carried out.
+    /// Like `start`, for a child that reads commands from standard input and echoes each once it
+    /// has been executed.
     pub(super) fn start_obedient<I>(name: &str, args: I, log: &Path) -> Result<Self, String>
     where
         I: IntoIterator,
@@ -58,7 +60,7 @@ impl Child {
             .args(args.into_iter().map(Into::into))
             .arg("--parent")
             .arg(std::process::id().to_string())
-            // Ctrl-C on the terminal is for the demo; it ends its children itself.
+            // A separate process group keeps Ctrl-C from the children. The demo stops them itself.
             .process_group(0)
             .env_remove("BIPLANE_DIR")
             .stdin(if obedient { Stdio::piped() } else { Stdio::null() })
@@ -74,7 +76,7 @@ impl Child {
         Ok(Self { name: name.to_owned(), process, orders, log: log.to_owned() })
     }
 
-    /// Waits until the child says this line.
+    /// Waits for the child's next line of output, and fails unless it equals `line`.
     pub(super) async fn hears(&mut self, line: &str) -> Result<(), String> {
         let Some((_, echoes)) = &mut self.orders else {
             return Err(format!("{} takes no orders", self.name));
@@ -89,7 +91,7 @@ impl Child {
         }
     }
 
-    /// Gives an order and waits until it is carried out.
+    /// Sends a command and waits until it has been executed.
     pub(super) async fn order(&mut self, line: &str) -> Result<(), String> {
         if let Some((input, _)) = &mut self.orders {
             let sent = input.write_all(format!("{line}\n").as_bytes()).await;
@@ -104,22 +106,22 @@ impl Child {
         kill_process(pid, signal).map_err(|error| format!("cannot signal {}: {error}", self.name))
     }
 
-    /// SIGKILL.
+    /// Sends SIGKILL.
     pub(super) fn kill(&self) -> Result<(), String> {
         self.signal(Signal::KILL)
     }
 
-    /// SIGSTOP.
+    /// Sends SIGSTOP.
     pub(super) fn stop(&self) -> Result<(), String> {
         self.signal(Signal::STOP)
     }
 
-    /// SIGCONT.
+    /// Sends SIGCONT.
     pub(super) fn go_on(&self) -> Result<(), String> {
         self.signal(Signal::CONT)
     }
 
-    /// Waits for the end of a child that was killed.
+    /// Waits for a killed child to exit.
     pub(super) async fn buried(&mut self) -> Result<(), String> {
         match tokio::time::timeout(OBEYS_WITHIN, self.process.wait()).await {
             Ok(Ok(_)) => Ok(()),
@@ -128,7 +130,7 @@ impl Child {
         }
     }
 
-    /// An error if it has ended by itself, with the last line of its log.
+    /// Fails, with the last line of the child's log, if the child has exited.
     pub(super) fn alive(&mut self) -> Result<(), String> {
         match self.process.try_wait() {
             Ok(None) => Ok(()),
@@ -151,7 +153,7 @@ fn last_line(log: &Path) -> Option<String> {
     text.lines().rev().find(|line| !line.trim().is_empty()).map(str::to_owned)
 }
 
-/// Words as arguments.
+/// Converts strings and paths into an argument list.
 pub(super) fn args<const N: usize>(words: [&dyn AsRef<OsStr>; N]) -> Vec<OsString> {
     words.iter().map(|word| word.as_ref().to_owned()).collect()
 }

@@ -1,4 +1,4 @@
-//! The configuration of the demo: the files of `biplane init`, with a special cluster file.
+//! Writes the demo's configuration: the files of `biplane init`, with a custom cluster file.
 
 use std::ffi::OsString;
 use std::fmt::Write as _;
@@ -15,18 +15,18 @@ use super::ports::{Block, NODES, PLANES, SERVICES};
 use super::story::GROUP;
 use crate::kernel::domain::{MemberId, MemberName, SiteName};
 
-/// The demo's files are not meant to be kept.
+/// Lifetime of the demo's certificates, in days. Its files are not meant to be kept.
 const CERTIFICATE_DAYS: u16 = 365;
 
-/// Where the logs of the processes are, in the demo's directory.
+/// The subdirectory for process logs.
 pub(super) const LOGS: &str = "log";
-/// The client's directory: BIPLANE_DIR.
+/// The subdirectory that serves as the client directory (`BIPLANE_DIR`).
 pub(super) const CLIENT: &str = "cluster";
 
 /// The sites of the controllers, in order. The planes are at the first two.
 const SITES: [&str; 3] = ["east", "west", "third"];
 
-/// Health check settings of a profile: interval, fast interval, timeout, fall.
+/// Returns the health check settings of a profile: interval, fast interval, timeout and `fall`.
 const fn checks(profile: Profile) -> (&'static str, &'static str, &'static str, u32) {
     match profile {
         Profile::Default => ("1s", "200ms", "500ms", 3),
@@ -34,7 +34,7 @@ const fn checks(profile: Profile) -> (&'static str, &'static str, &'static str, 
     }
 }
 
-/// Writes everything.
+/// Writes all configuration files into `dir`.
 pub(super) fn write(dir: &Path, block: &Block, profile: Profile) -> Result<(), Failure> {
     let bad =
         |error: String| Failure::failed(format!("cannot create the demo's files: {error}"), "");
@@ -58,14 +58,16 @@ pub(super) fn write(dir: &Path, block: &Block, profile: Profile) -> Result<(), F
         entropy: entropy(entropy_needed(NODES.len())),
     };
     init(&options).map_err(|error| bad(error.to_string()))?;
-    // `init` gives a gateway the common admin port; the demo has a block of its own.
+    // `init` gives the gateway the default admin port, but the demo must stay in its own port
+    // block.
     let gateway = cluster.join("gateway.toml");
     let text = std::fs::read_to_string(&gateway).map_err(|error| bad(error.to_string()))?;
     let text = text.replacen(GATEWAY_ADMIN, &block.gateway_admin().to_string(), 1);
     std::fs::write(&gateway, text).map_err(|error| bad(error.to_string()))
 }
 
-/// The demo's own cluster file: automatic, three sites, and room for the story in dwell, budget and flap limit.
+/// Returns the demo's cluster file: automatic failover and three sites, with a cooldown, budget and
+/// flap limit that allow the scenario.
 fn cluster_file(block: &Block, profile: Profile) -> String {
     let mut text = String::from("# The cluster of `biplane demo`.\ncluster = \"demo\"\n\n");
     // Writing to a String cannot fail.
@@ -118,12 +120,12 @@ fn cluster_file(block: &Block, profile: Profile) -> String {
     text
 }
 
-/// How a node is started.
+/// Returns the arguments that start a controller.
 pub(super) fn node_args(dir: &Path, name: &str) -> Vec<OsString> {
     args([&"node", &dir.join(CLIENT).join(name).join("node.toml")])
 }
 
-/// How the gateway is started.
+/// Returns the arguments that start the gateway.
 pub(super) fn gateway_args(dir: &Path) -> Vec<OsString> {
     args([&"gateway", &dir.join(CLIENT).join("gateway.toml")])
 }
@@ -135,7 +137,7 @@ mod tests {
     use crate::kernel::ledger::Mode;
 
     #[test]
-    fn the_cluster_file_is_sound_and_warns_of_nothing() {
+    fn demo_cluster_file_is_valid_without_warnings() {
         let block = Block::claim().unwrap();
         for profile in [Profile::Default, Profile::Fast] {
             let text = cluster_file(&block, profile);
@@ -147,7 +149,7 @@ mod tests {
     }
 
     #[test]
-    fn the_gateway_stays_in_the_demos_block() {
+    fn gateway_uses_ports_of_the_demo_block() {
         let dir = tempfile::tempdir().unwrap();
         let block = Block::claim().unwrap();
         write(dir.path(), &block, Profile::Fast).unwrap();

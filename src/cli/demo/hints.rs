@@ -1,4 +1,4 @@
-//! Commands that the demo prints to copy.
+//! Example commands that the demo prints for the user to copy.
 
 use std::path::Path;
 
@@ -6,7 +6,7 @@ use super::load::NAME;
 use super::ports::{Block, PLANES};
 use super::story::GROUP;
 
-/// Lines for a shell, in order. Each works without changes.
+/// Returns shell commands to run in order. Each works unchanged.
 pub(super) fn lines(block: &Block, client: &Path) -> Vec<String> {
     let mut lines = Vec::new();
     lines.extend(path_line());
@@ -19,7 +19,8 @@ pub(super) fn lines(block: &Block, client: &Path) -> Vec<String> {
     lines
 }
 
-/// Makes `biplane` this binary, unless it is already.
+/// Returns a command that puts this binary first on `PATH`, or `None` if `biplane` already resolves
+/// to it.
 fn path_line() -> Option<String> {
     let program = std::env::current_exe().ok()?;
     let found = std::env::split_paths(&std::env::var_os("PATH")?)
@@ -32,7 +33,7 @@ fn path_line() -> Option<String> {
     Some(format!("export PATH={}:\"$PATH\"", quoted(&dir)))
 }
 
-/// A word for a POSIX shell.
+/// Quotes a word for a POSIX shell.
 fn quoted(word: &str) -> String {
     let plain = |c: char| c.is_ascii_alphanumeric() || "/._-".contains(c);
     if !word.is_empty() && word.chars().all(plain) {
@@ -46,7 +47,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn words_survive_the_shell() {
+    fn quoted_words_pass_through_the_shell_unchanged() {
         for word in ["/tmp/a", "/tmp/with blank", "it's", "$HOME", ""] {
             let said = std::process::Command::new("sh")
                 .args(["-c", &format!("printf %s {}", quoted(word))])
@@ -57,7 +58,7 @@ mod tests {
     }
 
     #[test]
-    fn the_printed_switch_names_the_passive_plane() {
+    fn suggested_switch_targets_the_standby_plane() {
         let lines = lines(&Block::claim().unwrap(), Path::new("/tmp/demo"));
         assert!(lines.contains(&"biplane switch shop --to west".to_owned()), "{lines:?}");
         assert!(lines.contains(&"export BIPLANE_DIR=/tmp/demo".to_owned()), "{lines:?}");

@@ -1,5 +1,6 @@
-//! The client of the demo: a request to the gateway and a query to every DNS server every ten milliseconds.
-//! Open loop: the next request leaves on time, whether or not the previous one was answered.
+//! The demo's load generator. Every ten milliseconds it sends a request to the gateway and a query
+//! to each DNS server. The load is open-loop: each request is sent on time, whether or not the
+//! previous one was answered.
 
 use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
@@ -19,23 +20,23 @@ use super::ports::{Block, NODES, PLANES};
 use crate::edge::dns::ask_addresses;
 use crate::edge::task;
 
-/// 100 questions a second, of each kind.
+/// Interval between the demo's requests to the gateway and to each DNS server.
 const EVERY: Duration = Duration::from_millis(10);
-/// A user who waited for this long has gone.
+/// Timeout for each request of the demo's simulated users.
 const PATIENCE: Duration = Duration::from_secs(1);
-/// Maximum number of bytes that the client reads of an answer.
+/// Maximum size of a response body that the demo's client reads, in bytes.
 const ANSWER_BYTES: usize = 64 * 1024;
 /// The name that users resolve.
 pub(super) const NAME: &str = "shop.biplane.test";
 
-/// The running load. It ends when it is dropped.
+/// A running load generator. It stops on drop.
 #[derive(Debug)]
 pub(super) struct Load {
     _tasks: Vec<AbortOnDropHandle<()>>,
 }
 
 impl Load {
-    /// Begins to ask.
+    /// Starts sending requests.
     pub(super) fn start(block: &Block, log: &Arc<ClientLog>) -> Self {
         let mut tasks = Vec::new();
         let gateway = block.gateway();
@@ -48,7 +49,8 @@ impl Load {
     }
 }
 
-/// Asks every ten milliseconds. Each question ends within [`PATIENCE`], which bounds how many are under way.
+/// Spawns a task that calls `ask` at a fixed interval and logs the results. `REQUEST_TIMEOUT`
+/// bounds the number of requests in flight.
 fn every<A, F>(log: Arc<ClientLog>, asked: Asked, ask: A) -> AbortOnDropHandle<()>
 where
     A: Fn() -> F + Send + 'static,
@@ -56,7 +58,7 @@ where
 {
     AbortOnDropHandle::new(task::spawn(async move {
         let mut ticks = tokio::time::interval(EVERY);
-        // A machine that froze owes no burst of users.
+        // Do not send a burst of requests after the machine has stalled.
         ticks.set_missed_tick_behavior(MissedTickBehavior::Skip);
         loop {
             ticks.tick().await;
@@ -74,10 +76,10 @@ async fn request(gateway: SocketAddr) -> Heard {
     get(gateway).await.unwrap_or_else(Heard::Fault)
 }
 
-/// One request on a fresh connection, as a user's first would be.
+/// Sends one request on a new connection, like a user's first request.
 async fn get(gateway: SocketAddr) -> Result<Heard, String> {
     let stream = TcpStream::connect(gateway).await.map_err(|error| format!("connect: {error}"))?;
-    // Comfort, not need.
+    // Only an optimisation, so a failure is ignored.
     let _ = stream.set_nodelay(true);
     let (mut sender, connection) =
         http1::handshake(TokioIo::new(stream)).await.map_err(|error| error.to_string())?;
@@ -110,7 +112,8 @@ async fn query(server: SocketAddr) -> Heard {
     }
 }
 
-/// The plane that all of these addresses belong to.
+/// Returns the plane to which all `addresses` belong, or a fault if they are empty, mixed or
+/// unknown.
 fn plane_of(addresses: &[IpAddr]) -> Heard {
     let of = |plane: usize| IpAddr::V4(Block::plane(plane));
     let known = (0..PLANES.len())
@@ -125,7 +128,7 @@ mod tests {
 
     use super::*;
 
-    /// The result for a user whose answer has a body of `bytes` bytes.
+    /// Returns the client's result for a response with a body of `bytes` bytes.
     async fn heard(bytes: usize) -> Result<Heard, String> {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let gateway = listener.local_addr().unwrap();
@@ -138,7 +141,7 @@ mod tests {
             let plane = PLANES[1];
             let head =
                 format!("HTTP/1.1 200 OK\r\nx-plane: {plane}\r\ncontent-length: {bytes}\r\n\r\n");
-            // A user who has heard enough hangs up.
+            // The client closes the connection once the body exceeds its limit.
             let _ = stream.write_all(&[head.into_bytes(), vec![b'x'; bytes]].concat()).await;
         });
         let heard = get(gateway).await;
@@ -147,14 +150,14 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn an_answer_of_the_limit_is_read_and_one_byte_more_is_a_fault() {
+    async fn response_body_over_the_limit_is_a_fault() {
         assert_eq!(heard(ANSWER_BYTES).await, Ok(Heard::Plane(1)));
         let why = heard(ANSWER_BYTES + 1).await.expect_err("too long");
         assert!(why.starts_with("body: length limit exceeded"), "{why}");
     }
 
     #[test]
-    fn an_empty_or_mixed_answer_is_a_fault() {
+    fn empty_mixed_or_unknown_dns_answer_is_a_fault() {
         let (east, west) = (IpAddr::V4(Block::plane(0)), IpAddr::V4(Block::plane(1)));
         assert_eq!(plane_of(&[west]), Heard::Plane(1));
         for bad in [vec![], vec![east, west], vec![IpAddr::from([192, 0, 2, 1])]] {

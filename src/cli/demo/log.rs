@@ -1,5 +1,5 @@
-//! The client's own log: every request, its time and its answer. All figures of the demo about outages and switchovers
-//! come from it.
+//! The demo client's log of every request, with its time and result. All figures that the demo
+//! reports about outages and switchovers come from this log.
 
 use std::collections::VecDeque;
 use std::fs::File;
@@ -11,52 +11,51 @@ use std::time::{Duration, Instant};
 use super::onlooker::{Sight, Stages};
 use crate::kernel::domain::Order as _;
 
-/// Newest entries in memory: several minutes. The file has all.
+/// Maximum number of requests that the demo keeps in memory, enough for several minutes. Its log
+/// file has all.
 const HELD: usize = 200_000;
-/// Newest cluster states in memory: a switchover shows about ten. The file has all.
+/// Maximum number of cluster states that the demo keeps in memory. A switchover produces about ten.
+/// Its log file has all.
 const SIGHTS: usize = 1_000;
 
-/// The receiver of a request.
+/// The destination of a request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Asked {
     /// An HTTP request through the gateway, on a fresh connection.
     Gateway,
-    /// An A query to this node's DNS server.
+    /// An A query to the DNS server of the controller with this index.
     Dns(usize),
 }
 
 /// The result of a request.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum Heard {
-    /// This plane.
+    /// The response came from, or pointed to, the plane with this index.
     Plane(usize),
-    /// No answer that helps a user.
+    /// The request failed, for this reason.
     Fault(String),
 }
 
-/// One request.
+/// One completed request.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Entry {
-    /// Its receiver.
     pub(super) asked: Asked,
-    /// Since the log began.
+    /// The send time, relative to the start of the log.
     pub(super) sent: Duration,
-    /// Until the answer, or until there was none.
+    /// The time until the response or the failure.
     pub(super) took: Duration,
-    /// Its result.
     pub(super) heard: Heard,
 }
 
 /// A number of requests, and how many of them failed.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(super) struct Count {
-    /// All requests that have ended.
+    /// The number of completed requests.
     pub(super) sent: u64,
-    /// Failed requests.
     pub(super) failed: u64,
 }
 
-/// The log.
+/// A thread-safe log of requests and cluster states, kept in memory and in a CSV file.
 #[derive(Debug)]
 pub(super) struct ClientLog {
     began: Instant,
@@ -67,7 +66,7 @@ pub(super) struct ClientLog {
 #[derive(Debug)]
 struct Inner {
     entries: VecDeque<Entry>,
-    /// Cluster states, each with the time of its answer.
+    /// Cluster states, each with the time at which it was received.
     sights: VecDeque<(Duration, Sight)>,
     /// When the newest cluster state was requested.
     looked: Option<Duration>,
@@ -75,12 +74,12 @@ struct Inner {
     counted_from: Duration,
     requests: Count,
     file: BufWriter<File>,
-    /// The first thing that went wrong with the file.
+    /// The first error in writing the file.
     broken: Option<String>,
 }
 
 impl ClientLog {
-    /// Begins a log in a new file.
+    /// Creates a log in a new file.
     pub(super) fn create(path: &Path, planes: [&'static str; 2]) -> io::Result<Self> {
         let mut file = BufWriter::new(File::create_new(path)?);
         writeln!(file, "sent_ms,took_ms,asked,answer")?;
@@ -97,16 +96,16 @@ impl ClientLog {
     }
 
     fn lock(&self) -> MutexGuard<'_, Inner> {
-        // An entry is pushed whole or not at all, so a panic elsewhere leaves nothing half done.
+        // Entries are pushed atomically, so a poisoned lock still guards consistent data.
         self.inner.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Time since the log began.
+    /// Returns the time since the start of the log.
     pub(super) fn now(&self) -> Duration {
         self.began.elapsed()
     }
 
-    /// Adds an answer that has just come, to a question sent at `sent`.
+    /// Records a request that was sent at `sent` and has just completed.
     pub(super) fn note(&self, asked: Asked, sent: Duration, heard: Heard) {
         let took = self.now().saturating_sub(sent);
         self.push(Entry { asked, sent, took, heard });
@@ -126,7 +125,7 @@ impl ClientLog {
         inner.entries.push_back(entry);
     }
 
-    /// Adds a cluster state that was requested at `sent`, unless it equals the last one.
+    /// Records a cluster state that was requested at `sent`, unless it equals the previous one.
     pub(super) fn see(&self, sent: Duration, sight: Sight) {
         let now = self.now();
         let mut inner = self.lock();
@@ -141,17 +140,18 @@ impl ClientLog {
         inner.sights.push_back((now, sight));
     }
 
-    /// Whether the newest sight of the cluster was asked for at or after `since`.
+    /// Returns whether the newest cluster state was requested at or after `since`.
     pub(super) fn looked(&self, since: Duration) -> bool {
         self.lock().looked >= Some(since)
     }
 
-    /// Adds an action of the client at `at`.
+    /// Records a fault that the demo injected at `at`.
     pub(super) fn did(&self, at: Duration, what: &str) {
         self.lock().write(&row(at, Duration::ZERO, "fault", &quoted(what)));
     }
 
-    /// The stages of the switchover after a fault at `fault`; `before` is the previous switchover.
+    /// Returns the stages of the switchover after a fault at time `fault`. `before` is the id of
+    /// the previous switchover.
     pub(super) fn stages(&self, fault: Duration, before: Option<&str>) -> Stages {
         Stages::of(self.lock().sights.make_contiguous(), fault, before)
     }
@@ -168,7 +168,7 @@ impl ClientLog {
         row(entry.sent, entry.took, &asked, &heard)
     }
 
-    /// Flushes the file. Returns its first error since the beginning.
+    /// Flushes the file. Fails with the first write error since the log was created.
     pub(super) fn flush(&self) -> Result<(), String> {
         let mut inner = self.lock();
         if let Err(error) = inner.file.flush() {
@@ -177,20 +177,20 @@ impl ClientLog {
         inner.broken.clone().map_or(Ok(()), Err)
     }
 
-    /// Counts requests from now on: earlier, the service was not up yet.
+    /// Resets the request counts, to exclude requests from before the service was up.
     pub(super) fn count_from_now(&self) {
         let mut inner = self.lock();
         inner.counted_from = self.now();
         inner.requests = Count::default();
     }
 
-    /// Requests through the gateway that count, so far.
+    /// Returns the counts of gateway requests since the last reset.
     pub(super) fn requests(&self) -> Count {
         self.lock().requests
     }
 
-    /// The plane that answered the last `count` requests, all sent at or after `since`. `None` if there are fewer, or
-    /// one failed, or they differ.
+    /// Returns the plane that answered the last `count` requests, all sent at or after `since`.
+    /// Returns `None` if there are fewer, if one failed, or if they disagree.
     pub(super) fn agreed(&self, asked: Asked, since: Duration, count: usize) -> Option<usize> {
         let inner = self.lock();
         let mut last =
@@ -210,14 +210,14 @@ impl ClientLog {
         (agreeing == count).then_some(first)
     }
 
-    /// The last result from this receiver.
+    /// Returns the latest result from this destination.
     pub(super) fn last(&self, asked: Asked) -> Option<Heard> {
         let inner = self.lock();
         inner.entries.iter().rev().find(|entry| entry.asked == asked).map(|e| e.heard.clone())
     }
 
-    /// How long users of the gateway were without it: from the first request that failed, sent in the span, to
-    /// the first one after which all succeeded. Zero if none failed.
+    /// Returns the length of the gateway outage within `from..to`: from the first failed request to
+    /// the first request after which all succeeded. Zero if none failed.
     pub(super) fn outage(&self, from: Duration, to: Duration) -> Duration {
         let mut asked: Vec<Entry> = {
             let inner = self.lock();
@@ -232,7 +232,8 @@ impl ClientLog {
         again.saturating_sub(asked[first].sent)
     }
 
-    /// How many requests through the gateway failed that were under way or sent in the span.
+    /// Returns the number of failed gateway requests that were in flight at some time in
+    /// `from..to`.
     pub(super) fn lost(&self, from: Duration, to: Duration) -> u64 {
         let inner = self.lock();
         let lost = inner.entries.iter().filter(|entry| {
@@ -244,7 +245,7 @@ impl ClientLog {
         lost.count() as u64
     }
 
-    /// How long after `from` this node's DNS server first answered with this plane.
+    /// Returns how long after `from` this controller's DNS server first answered with `plane`.
     pub(super) fn moved(&self, node: usize, plane: usize, from: Duration) -> Option<Duration> {
         let inner = self.lock();
         let heard = inner.entries.iter().filter(|entry| {
@@ -269,7 +270,7 @@ fn row(sent: Duration, took: Duration, asked: &str, heard: &str) -> String {
     format!("{sent:.3},{took:.3},{asked},{heard}\n")
 }
 
-/// As RFC 4180 section 2 wants text: quoted, quotes doubled.
+/// Quotes a CSV field as in RFC 4180 section 2, doubling inner quotes.
 fn quoted(text: &str) -> String {
     format!("\"{}\"", text.replace('"', "\"\""))
 }
@@ -282,7 +283,8 @@ mod tests {
         Duration::from_millis(ms)
     }
 
-    /// A log whose entries are (sent, asked, plane or fault), each answered after 1 ms.
+    /// Builds a log from (send time, destination, plane or `None` for a fault). Each request takes
+    /// 1 ms.
     fn log_of(entries: &[(u64, Asked, Option<usize>)]) -> (tempfile::TempDir, ClientLog) {
         let dir = tempfile::tempdir().unwrap();
         let log = ClientLog::create(&dir.path().join("log.csv"), ["east", "west"]).unwrap();
@@ -294,7 +296,7 @@ mod tests {
     }
 
     #[test]
-    fn agreement_needs_enough_good_and_equal_answers_since_then() {
+    fn agreement_needs_enough_recent_responses_from_one_plane() {
         use Asked::Gateway;
         let at = |n: u64, plane| (n * 10, Gateway, plane);
         let (_dir, log) = log_of(&[at(0, Some(0)), at(1, None), at(2, Some(1)), at(3, Some(1))]);
@@ -308,7 +310,7 @@ mod tests {
     }
 
     #[test]
-    fn an_outage_runs_from_the_first_failure_to_the_lasting_recovery() {
+    fn outage_spans_first_failure_to_lasting_recovery() {
         use Asked::Gateway;
         let (_dir, log) = log_of(&[
             (0, Gateway, Some(0)),
@@ -327,7 +329,7 @@ mod tests {
     }
 
     #[test]
-    fn requests_before_everything_was_up_do_not_count() {
+    fn requests_sent_before_the_reset_are_not_counted() {
         let (_dir, log) = log_of(&[(0, Asked::Gateway, None)]);
         log.count_from_now();
         let heard = || Heard::Plane(0);
@@ -337,7 +339,7 @@ mod tests {
     }
 
     #[test]
-    fn a_node_has_moved_when_the_first_new_answer_is_there() {
+    fn dns_switch_time_ends_at_the_first_new_answer() {
         let dns = Asked::Dns(2);
         let (_dir, log) =
             log_of(&[(5, dns, Some(1)), (10, dns, Some(0)), (20, dns, None), (30, dns, Some(1))]);
@@ -346,7 +348,7 @@ mod tests {
     }
 
     #[test]
-    fn the_file_has_a_row_for_every_question() {
+    fn csv_file_has_one_row_per_request() {
         let (dir, log) = log_of(&[(5, Asked::Dns(0), Some(1)), (6, Asked::Gateway, None)]);
         log.flush().unwrap();
         let text = std::fs::read_to_string(dir.path().join("log.csv")).unwrap();

@@ -1,7 +1,8 @@
-//! `biplane demo`: a cluster on one machine, with real processes, disks and faults.
+//! `biplane demo`: runs a cluster on one machine, with real processes, disks and faults.
 //!
-//! `ports` has the addresses, `files` writes the configuration, `child` and `world` run the processes, `load` and
-//! `log` are the users, `story` has the steps, `summary` the results.
+//! `ports` assigns the addresses and `files` writes the configuration. `child` and `world` run the
+//! processes, and `load` and `log` simulate users. `story` holds the steps of the scenario, and
+//! `summary` its results.
 
 mod child;
 mod files;
@@ -69,17 +70,17 @@ pub struct DemoArgs {
     keep: Option<PathBuf>,
 }
 
-/// Between two looks at what users see, after the story.
+/// Interval at which the demo checks which plane serves users, once its scenario has ended.
 const LOOK: Duration = Duration::from_millis(100);
 
-/// Runs the demo.
 pub(super) fn run(args: DemoArgs, context: &Context) -> Result<Exit, Failure> {
     let runtime = tokio::runtime::Builder::new_multi_thread()
         .worker_threads(2)
         .enable_all()
         .build()
         .map_err(|error| Failure::failed(format!("cannot start the async runtime: {error}"), ""))?;
-    // The children are bound to the life of this thread: all are started from this future, none from a task.
+    // Child processes die with the thread that started them, so all are started from this future
+    // and none from a task.
     runtime.block_on(demo(args, context.shared.json))
 }
 
@@ -121,7 +122,7 @@ async fn demo(args: DemoArgs, json: bool) -> Result<Exit, Failure> {
     let ended = match played {
         Ok(load) if stays && story.summary.ok() => tokio::select! {
             ended = stay(&mut story, &room, load) => ended,
-            // After the story this is how it is meant to end.
+            // After the scenario, a signal is the normal way to exit.
             () = stop.wanted() => Ok(()),
         },
         Ok(_) => Ok(()),
@@ -144,13 +145,13 @@ async fn demo(args: DemoArgs, json: bool) -> Result<Exit, Failure> {
     Err(Failure::failed("a step of the demo failed", next))
 }
 
-/// The story, then the summary. The users go on asking.
+/// Runs the scenario and prints the summary. Returns the load generator, which is still running.
 async fn play(story: &mut Story, room: &Room) -> Result<Load, Failure> {
     story.world.start().await.map_err(|why| {
         Failure::failed(why, format!("see {}", room.path().join(files::LOGS).display()))
     })?;
     let load = Load::start(&story.world.block, &story.log);
-    // The summary has the result.
+    // The summary records any failure.
     let _ = story.run().await;
     story.summary.requests = story.log.requests().into();
     story.log.flush().map_err(|why| {
@@ -162,7 +163,7 @@ async fn play(story: &mut Story, room: &Room) -> Result<Load, Failure> {
     Ok(load)
 }
 
-/// Prints commands to try, and each change of the active plane. Does not end by itself.
+/// Prints commands to try, then each change of the active plane. Returns only on an error.
 async fn stay(story: &mut Story, room: &Room, _load: Load) -> Result<(), Failure> {
     let (url, minutes) = super::console::link(&story.reach).await?;
     story.timeline.text(&format!(
@@ -182,13 +183,13 @@ async fn stay(story: &mut Story, room: &Room, _load: Load) -> Result<(), Failure
             let name = plane.map_or("no plane", |plane| PLANES[plane]);
             story.timeline.event(&format!("users are served by {name}"));
         }
-        // A full disk was reported before; nothing here depends on the file.
+        // Write errors were reported earlier, and nothing here depends on the file.
         let _ = story.log.flush();
         tokio::time::sleep(LOOK).await;
     }
 }
 
-/// Ctrl-C, or a polite kill.
+/// Listens for SIGINT and SIGTERM.
 struct Stop {
     interrupt: Signal,
     terminate: Signal,

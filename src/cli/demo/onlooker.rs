@@ -1,5 +1,5 @@
-//! A client that polls the cluster during a switchover. Each new observation is a row of the client's own log, and the
-//! durations of the stages are computed from these rows alone.
+//! Polls the cluster during a switchover. Each new observation becomes a row of the client's log,
+//! and the durations of the stages are computed from these rows alone.
 
 use std::fmt;
 use std::sync::Arc;
@@ -15,17 +15,18 @@ use crate::edge::task;
 use crate::kernel::controller::{Explanation, GroupStatus};
 use crate::kernel::domain::{HealthState, whole_ms};
 
-/// Between an answer and the next question: figures are as fine as this and the answer's time.
+/// Pause between the demo's polls of the cluster during a switchover. Together with the response
+/// time, it sets the resolution of the measured stages.
 const PAUSE: Duration = Duration::from_millis(2);
 
-/// The state of a switchover in one answer to `/v1/explain/{group}`.
+/// The state of the group in one response from `/v1/explain/{group}`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Sight {
-    /// An observer reports that something is not up on the plane where the group was.
+    /// Whether any observer reports a service as not up on the active plane.
     pub(super) suspected: bool,
-    /// Where the group's route leads.
+    /// The active plane.
     pub(super) plane: String,
-    /// The group's last switchover, and its state.
+    /// The id and state of the group's last switchover.
     pub(super) switchover: Option<(String, String)>,
 }
 
@@ -56,22 +57,23 @@ impl fmt::Display for Sight {
     }
 }
 
-/// The durations of the stages of a switchover, as a client sees them. Steps between two polls count as zero.
+/// The durations of the stages of a switchover, as a client sees them. Steps between two polls
+/// count as zero.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize)]
 pub(super) struct Stages {
-    /// From the fault to a report that something is not up.
+    /// From the fault to the first report that a service is not up.
     pub(super) detection_ms: Option<u64>,
-    /// From there to a new switchover.
+    /// From detection to the start of a new switchover.
     pub(super) decision_ms: Option<u64>,
-    /// From there to the new route.
+    /// From the start of the switchover to the new route.
     pub(super) routing_ms: Option<u64>,
-    /// From there to the end of the switchover, verified.
+    /// From the new route to the verified end of the switchover.
     pub(super) verification_ms: Option<u64>,
 }
 
 impl Stages {
-    /// Computes the stages from the observations since the fault, each with its time; `before` is the group's last
-    /// switchover at the fault.
+    /// Computes the stages from timestamped observations. `fault` is the time of the fault, and
+    /// `before` the id of the group's last switchover at that time.
     pub(super) fn of(sights: &[(Duration, Sight)], fault: Duration, before: Option<&str>) -> Self {
         let since = || sights.iter().filter(move |(at, _)| *at >= fault);
         let new = |sight: &Sight| {
@@ -85,7 +87,8 @@ impl Stages {
         let first = |is: &dyn Fn(&Sight) -> bool| since().find(|(_, s)| is(s)).map(|(at, _)| *at);
         let decided = first(&new);
         let suspected = first(&|sight| sight.suspected);
-        // A look that came late shows the decision and what led to it at once.
+        // A late poll may show the decision without an earlier report. Detection then coincides
+        // with the decision.
         let detected = match (suspected, decided) {
             (Some(suspected), Some(decided)) => Some(suspected.min(decided)),
             (suspected, decided) => suspected.or(decided),
@@ -104,21 +107,21 @@ impl Stages {
     }
 }
 
-/// The running onlooker. It ends when it is dropped.
+/// A background task that polls the cluster. It stops on drop.
 #[derive(Debug)]
 pub(super) struct Onlooker {
     _task: AbortOnDropHandle<()>,
 }
 
 impl Onlooker {
-    /// Begins to look, through a client of its own.
+    /// Starts polling, with its own API client.
     pub(super) fn start(reach: Reach, log: Arc<ClientLog>) -> Self {
         let task = task::spawn(async move {
             let path = format!("/v1/explain/{GROUP}");
             loop {
                 let sent = log.now();
                 let asked = reach.client.get_json::<Explanation>(&path).await;
-                // Without an answer there is nothing to see: the next look comes at once.
+                // Errors are ignored: the next poll follows shortly.
                 if let Ok(explanation) = asked {
                     log.see(sent, Sight::of(&explanation));
                 }
@@ -143,7 +146,7 @@ mod tests {
     }
 
     #[test]
-    fn the_stages_of_a_switchover_are_told_apart() {
+    fn each_stage_of_a_switchover_is_timed_separately() {
         let sights = at(&[
             (10, sight(true, "east", "s1", "done")),
             (40, sight(false, "east", "s1", "done")),
@@ -163,7 +166,7 @@ mod tests {
     }
 
     #[test]
-    fn what_came_between_two_looks_took_no_time_and_what_never_came_has_none() {
+    fn stages_between_polls_are_zero_and_unreached_stages_are_none() {
         let sights = at(&[
             (40, sight(false, "east", "s1", "done")),
             (90, sight(false, "west", "s2", "verifying")),

@@ -1,7 +1,9 @@
-//! `biplane demo-plane`: one plane of the demo. Its services answer over HTTP, and can be made to fail.
+//! `biplane demo-plane`: one plane of the demo. Its services respond over HTTP, and can be made to
+//! fail.
 //!
-//! Orders come as lines on standard input: `good`, `error`, `blackhole`. Each is carried out and then echoed
-//! on standard output. At the end of input the plane ends: its parent process is gone.
+//! Commands arrive as lines on standard input: `good`, `error` or `blackhole`. Each is executed and
+//! then echoed on standard output. The process exits at the end of input, which means that its
+//! parent is gone.
 
 use std::convert::Infallible;
 use std::io::Write as _;
@@ -22,15 +24,16 @@ use tokio::sync::{Semaphore, mpsc, watch};
 use super::super::exit::{Exit, Failure};
 use crate::edge::task;
 
-/// Connections served at once, over all services.
+/// Maximum number of concurrent connections to a demo plane, over all its services.
 const CONNECTIONS: usize = 1024;
-/// The listen queue of a good plane.
+/// Listen backlog of a healthy demo plane.
 const QUEUE: i32 = 1024;
-/// A request's head must arrive within this.
+/// Timeout for a demo plane to receive the head of a request.
 const HEAD_TIMEOUT: Duration = Duration::from_secs(5);
-/// A connect on loopback that takes longer than this goes unanswered.
+/// Time after which the demo considers a connection attempt on loopback unanswered.
 const UNANSWERED: Duration = Duration::from_millis(100);
-/// More connects than this cannot fit a queue of length zero.
+/// Maximum number of connections that a demo plane opens to fill its own zero-length listen
+/// backlog.
 const FILLERS: usize = 8;
 
 /// Arguments.
@@ -50,7 +53,7 @@ fn service(text: &str) -> Result<(String, SocketAddr), String> {
     Ok((name.to_owned(), address))
 }
 
-/// How the plane behaves.
+/// The current behaviour of the plane.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Mood {
     Good,
@@ -115,7 +118,8 @@ async fn serve(args: PlaneArgs) -> Result<Exit, Failure> {
     Ok(Exit::Done)
 }
 
-/// Lines of standard input. Their reader cannot be cancelled, so it has a thread of its own.
+/// Returns the lines of standard input. The blocking read cannot be cancelled, so it runs on its
+/// own thread.
 fn orders() -> mpsc::Receiver<String> {
     let (sender, receiver) = mpsc::channel(1);
     std::thread::spawn(move || {
@@ -129,13 +133,15 @@ fn orders() -> mpsc::Receiver<String> {
     receiver
 }
 
-/// A listening socket takes a new length of its queue (`inet_listen` in Linux; nothing is dropped).
+/// Changes the backlog of a listening socket. Linux allows this (`inet_listen`), and drops no
+/// queued connection.
 fn set_queue(listener: &TcpListener, length: i32) -> Result<(), Failure> {
     rustix::net::listen(listener, length)
         .map_err(|error| Failure::failed(format!("cannot set the listen queue: {error}"), ""))
 }
 
-/// Fills the queue: with one connection waiting in a queue of length zero, connects go unanswered.
+/// Fills a zero-length backlog, so that further connection attempts go unanswered. One waiting
+/// connection is normally enough.
 async fn fill(listener: &TcpListener) -> Result<Vec<TcpStream>, Failure> {
     let wrong = |why: String| Failure::failed(format!("cannot fill the listen queue: {why}"), "");
     let address = listener.local_addr().map_err(|error| wrong(error.to_string()))?;
@@ -157,7 +163,7 @@ fn echo(line: &str) -> Result<(), Failure> {
         .map_err(|error| Failure::failed(format!("cannot write to standard output: {error}"), ""))
 }
 
-/// The answers of a service.
+/// Builds the HTTP responses of one service.
 struct Voice {
     plane: String,
     service: String,
@@ -186,14 +192,14 @@ async fn accept(
             },
             accepted = listener.accept() => accepted,
         };
-        // Out of file descriptors, or the client is gone already.
+        // Out of file descriptors, or the client has already gone.
         let Ok((stream, _)) = accepted else { continue };
         let voice = Arc::clone(&voice);
         task::spawn(async move {
             let answer = service_fn(move |_: Request<hyper::body::Incoming>| {
                 std::future::ready(Ok::<_, Infallible>(voice.answer()))
             });
-            // A client that breaks off is its own affair.
+            // Connection errors are ignored, since a client may disconnect at any time.
             let _ = http1::Builder::new()
                 .timer(TokioTimer::new())
                 .header_read_timeout(HEAD_TIMEOUT)
@@ -228,7 +234,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_service_is_a_name_and_an_address() {
+    fn service_argument_needs_a_name_and_a_socket_address() {
         assert_eq!(
             service("web=127.0.0.1:80"),
             Ok(("web".to_owned(), ([127, 0, 0, 1], 80).into()))
@@ -238,7 +244,7 @@ mod tests {
     }
 
     #[test]
-    fn a_filled_queue_leaves_connects_unanswered_until_it_is_long_again() {
+    fn full_backlog_drops_connects_until_it_is_raised() {
         let done: Result<(), Failure> = super::super::super::block_on(async {
             let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
             let address = listener.local_addr().unwrap();

@@ -1,4 +1,4 @@
-//! Where the demo lives on loopback: a block of a hundred ports.
+//! Assigns the demo's addresses from a block of a hundred loopback ports.
 
 use std::net::{IpAddr, Ipv4Addr, SocketAddr, TcpListener, UdpSocket};
 
@@ -11,16 +11,17 @@ pub(super) const PLANES: [&str; 2] = ["east", "west"];
 /// The services of each plane, in the order of their ports.
 pub(super) const SERVICES: [&str; 3] = ["web", "cart", "pay"];
 
-/// The first block; its ports are in the documents.
+/// First port of the demo's first port block, which the documentation uses.
 const FIRST: u16 = 7400;
-/// Below the ports that the system hands to outgoing connections.
+/// First port of the demo's last port block. It lies below the system's ephemeral ports.
 const LAST: u16 = 32_000;
-/// The demo holds this port of its block as long as it lives, so that two never share a block.
+/// Offset of the port that a demo keeps bound while it runs, so that two demos never share a port
+/// block.
 const CLAIM: u16 = 99;
 
 const LOCALHOST: IpAddr = IpAddr::V4(Ipv4Addr::LOCALHOST);
 
-/// A block of ports that was free, and is held.
+/// A reserved block of ports that were free when it was claimed.
 #[derive(Debug)]
 pub(super) struct Block {
     base: u16,
@@ -28,7 +29,7 @@ pub(super) struct Block {
 }
 
 impl Block {
-    /// The first free block from 7400 on.
+    /// Claims the first free block, starting at port 7400.
     pub(super) fn claim() -> Result<Self, Failure> {
         (FIRST..=LAST).step_by(100).find_map(Self::claim_at).ok_or_else(|| {
             Failure::failed(
@@ -46,7 +47,7 @@ impl Block {
         free.then_some(block)
     }
 
-    /// Every TCP address of the demo.
+    /// Returns every TCP address of the demo.
     fn tcp(&self) -> impl Iterator<Item = SocketAddr> + '_ {
         let nodes = (0..NODES.len()).flat_map(|n| [self.api(n), self.member(n), self.dns(n)]);
         let planes = (0..PLANES.len()).flat_map(move |plane| {
@@ -55,22 +56,22 @@ impl Block {
         nodes.chain([self.gateway(), self.gateway_admin()]).chain(planes)
     }
 
-    /// The first port.
+    /// Returns the first port of the block.
     pub(super) const fn base(&self) -> u16 {
         self.base
     }
 
-    /// Where a node's API is.
+    /// Returns the API address of a controller.
     pub(super) fn api(&self, node: usize) -> SocketAddr {
         self.of_node(0, node)
     }
 
-    /// Where the other members reach a node.
+    /// Returns the address at which the other controllers reach a controller.
     pub(super) fn member(&self, node: usize) -> SocketAddr {
         self.of_node(10, node)
     }
 
-    /// Where a node's DNS server is.
+    /// Returns the DNS address of a controller.
     pub(super) fn dns(&self, node: usize) -> SocketAddr {
         self.of_node(20, node)
     }
@@ -80,23 +81,23 @@ impl Block {
         SocketAddr::new(LOCALHOST, self.base + ten + 1 + node)
     }
 
-    /// Where users enter.
+    /// Returns the gateway address to which users connect.
     pub(super) fn gateway(&self) -> SocketAddr {
         SocketAddr::new(LOCALHOST, self.base + 80)
     }
 
-    /// The gateway's admin address.
+    /// Returns the gateway's admin address.
     pub(super) fn gateway_admin(&self) -> SocketAddr {
         SocketAddr::new(LOCALHOST, self.base + 60)
     }
 
-    /// A plane's own address.
+    /// Returns the loopback IP address of a plane.
     pub(super) fn plane(plane: usize) -> Ipv4Addr {
         let plane = u8::try_from(plane).expect("there are two planes");
         Ipv4Addr::new(127, 0, 0, 11 + plane)
     }
 
-    /// Where a plane serves a service.
+    /// Returns the address of a service on a plane.
     pub(super) fn service(&self, plane: usize, service: usize) -> SocketAddr {
         let service = u16::try_from(service).expect("there are three services");
         SocketAddr::new(Self::plane(plane).into(), self.base + 90 + service)
@@ -115,7 +116,7 @@ mod tests {
     }
 
     #[test]
-    fn a_block_with_one_taken_port_is_passed_over() {
+    fn block_with_a_port_in_use_is_skipped() {
         let block = Block::claim().unwrap();
         let (base, dns) = (block.base(), block.dns(2));
         drop(block);
@@ -124,7 +125,7 @@ mod tests {
     }
 
     #[test]
-    fn the_first_block_has_the_ports_of_the_documents() {
+    fn first_block_uses_the_documented_ports() {
         let claim = TcpListener::bind("127.0.0.1:0").unwrap();
         let block = Block { base: FIRST, _claim: claim };
         let said =

@@ -1,4 +1,4 @@
-//! The directory of one demo.
+//! Creates and cleans up the working directory of a demo.
 
 use std::os::unix::fs::DirBuilderExt as _;
 use std::path::{Path, PathBuf};
@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use super::super::exit::Failure;
 use super::files;
 
-/// A directory of our own, mode 0700.
+/// The demo's working directory, created with mode 0700.
 #[derive(Debug)]
 pub(super) struct Room {
     path: PathBuf,
@@ -14,8 +14,8 @@ pub(super) struct Room {
 }
 
 impl Room {
-    /// Creates `keep`, which keeps all files, or a directory in the system's temporary directory, which only keeps
-    /// the logs.
+    /// Creates the directory `keep`, where all files are retained, or else a temporary directory,
+    /// where only the logs are.
     pub(super) fn make(keep: Option<PathBuf>, base: u16) -> Result<Self, Failure> {
         let kept = keep.is_some();
         let path = keep.unwrap_or_else(|| {
@@ -43,12 +43,12 @@ impl Room {
         Ok(Self { path, keep: kept })
     }
 
-    /// Where it is: absolute.
+    /// Returns the absolute path.
     pub(super) fn path(&self) -> &Path {
         &self.path
     }
 
-    /// Removes keys and data, unless all is to be kept.
+    /// Removes keys and data, unless `--keep` was given.
     pub(super) fn leave(&self) {
         if self.keep {
             return;
@@ -70,7 +70,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_directory_with_something_in_it_is_refused() {
+    fn non_empty_directory_is_refused() {
         let dir = tempfile::tempdir().unwrap();
         std::fs::write(dir.path().join("precious"), "").unwrap();
         let failure = Room::make(Some(dir.path().to_owned()), 7400).unwrap_err();
@@ -79,7 +79,7 @@ mod tests {
     }
 
     #[test]
-    fn keys_and_data_go_and_logs_stay() {
+    fn cleanup_removes_keys_and_data_but_keeps_logs() {
         let dir = tempfile::tempdir().unwrap();
         let room = Room { path: dir.path().to_owned(), keep: false };
         for name in ["client.csv", "ca.key"] {

@@ -1,13 +1,14 @@
-//! Checks of the cluster's own status. They do not replace checks from outside.
+//! Checks on the status that the cluster itself reports. They do not replace the checks from
+//! outside.
 
 use super::super::reach::Reach;
 use super::ports::NODES;
 use crate::kernel::controller::{Explanation, GroupStatus, Status};
 
-/// Guards that do not block a switchover.
+/// Conditions (guards) that need not be met in a healthy cluster, and so are ignored.
 const NO_HINDRANCE: [&str; 3] = ["source", "mode", "sites"];
 
-/// One look at the cluster.
+/// A snapshot of the cluster's status and of the group's explanation.
 #[derive(Clone, Debug)]
 pub(super) struct Look {
     status: Status,
@@ -15,7 +16,7 @@ pub(super) struct Look {
 }
 
 impl Look {
-    /// Asks the controllers.
+    /// Fetches a snapshot from the controllers.
     pub(super) async fn at(reach: &Reach, group: &str) -> Result<Self, String> {
         let asked = reach.client.get_json::<Status>("/v1/status").await;
         let status = asked.map_err(|error| error.to_string())?;
@@ -28,17 +29,18 @@ impl Look {
         &self.group.group
     }
 
-    /// The leader's name.
+    /// Returns the leader's name.
     pub(super) fn leader(&self) -> Option<&str> {
         self.status.leader.as_ref().map(crate::kernel::domain::MemberName::as_str)
     }
 
-    /// The cluster's decision about the group.
+    /// Describes the cluster's current decision about the group.
     pub(super) fn mood(&self) -> String {
         format!("{}: {}", self.group().decision, self.group().because)
     }
 
-    /// There is a quorum, a leader, and no member is lost or isolated.
+    /// Checks that there is a quorum and a leader, and `count` controllers of which none is lost or
+    /// isolated.
     pub(super) fn all_members_are_there(&self, count: usize) -> Result<(), String> {
         if !self.status.quorum || self.status.leader.is_none() {
             return Err("no leader yet".to_owned());
@@ -53,7 +55,7 @@ impl Look {
         })
     }
 
-    /// Every service is up on both planes, and every observer says so.
+    /// Checks that every service is up on both planes, according to every observer.
     pub(super) fn all_verdicts_are_up(&self) -> Result<(), String> {
         for service in &self.group().services {
             for (plane, seen) in &service.planes {
@@ -69,21 +71,21 @@ impl Look {
         Ok(())
     }
 
-    /// No guard would block an automatic switchover.
+    /// Checks that no condition would block an automatic switchover.
     pub(super) fn nothing_holds(&self) -> Result<(), String> {
         let hindrance = |guard: &str| !NO_HINDRANCE.contains(&guard);
         let closed = self.group.guards.iter().find(|g| !g.open && hindrance(&g.guard));
         closed.map_or(Ok(()), |guard| Err(format!("{}: {}", guard.guard, guard.value)))
     }
 
-    /// The group's route leads to this plane.
+    /// Checks that `plane` is the group's active plane.
     pub(super) fn route_is(&self, plane: &str) -> Result<(), String> {
         let now = self.group().plane.as_str();
         if now == plane { Ok(()) } else { Err(format!("the route leads to {now}")) }
     }
 }
 
-/// The name of a controller's DNS server in the timeline.
+/// Returns the name of a controller's DNS server for the timeline.
 pub(super) fn dns_word(node: usize) -> String {
     format!("the DNS server of {}", NODES[node])
 }
@@ -117,7 +119,7 @@ mod tests {
     }
 
     #[test]
-    fn a_good_cluster_misses_nothing() {
+    fn healthy_cluster_passes_all_checks() {
         let look = look();
         assert_eq!(look.all_members_are_there(1), Ok(()));
         assert_eq!(look.all_verdicts_are_up(), Ok(()));
@@ -126,7 +128,7 @@ mod tests {
     }
 
     #[test]
-    fn whatever_is_missing_is_named() {
+    fn failed_checks_name_their_cause() {
         let mut bad = look();
         bad.status.members[0].role = "lost".to_owned();
         assert!(bad.all_members_are_there(1).unwrap_err().contains("node-1 is lost"));

@@ -1,5 +1,5 @@
-//! The steps of the demo: the active plane fails and recovers, then fails together with the leader and recovers. Every
-//! step is verified from outside, through the gateway and every DNS server.
+//! The demo's scenario: the active plane fails and recovers, then fails together with the leader
+//! and recovers. Every step is verified from outside, through the gateway and every DNS server.
 
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -22,26 +22,26 @@ use crate::runtime::clock::Clock;
 
 /// The group of the demo.
 pub(super) const GROUP: &str = "shop";
-/// The preferred plane of the group.
+/// Index of the preferred plane in the demo.
 const HOME: usize = 0;
-/// The other one.
+/// Index of the other plane in the demo.
 const AWAY: usize = 1;
-/// A step that takes longer than this has failed.
+/// Timeout for each condition that a step of the demo waits for.
 const STEP: Duration = Duration::from_secs(20);
-/// Between two looks at the cluster.
+/// Interval at which a step of the demo polls its condition.
 const LOOK: Duration = Duration::from_millis(50);
-/// Good answers in a row that count as steady: half a second.
+/// Number of consecutive successful responses (half a second) that the demo counts as steady.
 const STEADY: usize = 50;
-/// Equal answers in a row from the gateway that confirm a plane.
+/// Number of consecutive gateway responses from one plane that confirm it in the demo.
 const REQUESTS: usize = 10;
-/// The same for a DNS server.
+/// Number of consecutive answers from a DNS server that confirm a plane in the demo.
 const QUERIES: usize = 3;
 
-/// A step failed; the summary has the reason.
+/// The error for a failed step. The reason is in the summary.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Stopped;
 
-/// Everything that the story moves and looks at.
+/// The state of the running scenario.
 #[derive(Debug)]
 pub(super) struct Story {
     pub(super) world: World,
@@ -53,7 +53,7 @@ pub(super) struct Story {
 }
 
 impl Story {
-    /// The whole story, up to the first step that fails.
+    /// Runs the scenario, up to the first step that fails.
     pub(super) async fn run(&mut self) -> Result<(), Stopped> {
         self.step("start", async |story| {
             story.everything_is_well(HOME).await?;
@@ -71,7 +71,7 @@ impl Story {
         self.step("switch-home", Self::switch_home).await.map(|_| ())
     }
 
-    /// Runs one step and notes how it went.
+    /// Runs one step and records its result.
     async fn step<T>(
         &mut self,
         name: &'static str,
@@ -92,7 +92,8 @@ impl Story {
         acted.map_err(|_| Stopped)
     }
 
-    /// Polls until a condition is met. Reports the missing condition meanwhile, and after a timeout.
+    /// Polls `look` until it succeeds. Shows the unmet condition while waiting, and returns it as
+    /// the error after a timeout.
     async fn until<T>(
         &mut self,
         stage: &str,
@@ -122,8 +123,8 @@ impl Story {
         Ok(format!("{STEADY} requests in a row answered by {}", PLANES[HOME]))
     }
 
-    /// The active plane goes out, alone or together with a node. Two steps: the fault, and the switchover as
-    /// users see it. A client looks at the cluster all the while.
+    /// Fails the active plane, alone or together with the controller `node`, while a client polls
+    /// the cluster. This takes two steps: the fault, and the switchover as users see it.
     async fn plane_out(&mut self, node: Option<usize>) -> Result<Timing, Stopped> {
         let names = if node.is_some() {
             ["plane-and-leader-out", "still-right"]
@@ -147,7 +148,7 @@ impl Story {
         Ok(self.timing(made, before.as_deref()))
     }
 
-    /// Sends the onlooker, waits until it sees the group where it is, and breaks the plane.
+    /// Starts the cluster poller, waits for its first observation, and then injects the fault.
     async fn make_fault(
         &mut self,
         node: Option<usize>,
@@ -221,7 +222,7 @@ impl Story {
         Ok(format!("{} and {} are running again and up to date", PLANES[HOME], NODES[node]))
     }
 
-    /// An operator switches the group back to the preferred plane.
+    /// Switches the group back to the preferred plane, as an operator would.
     async fn switch_home(&mut self) -> Result<String, String> {
         let home = PlaneName::new(PLANES[HOME]).map_err(|error| error.to_string())?;
         let reason = "the demo's operator returns it to the preferred plane".to_owned();
@@ -248,7 +249,8 @@ impl Story {
         Ok(format!("the operator switched {GROUP} back to {} ({id})", PLANES[HOME]))
     }
 
-    /// Every node, plane and verdict is good, nothing holds an automatic switchover, and users are on this plane.
+    /// Waits until all controllers and services are healthy, nothing blocks an automatic
+    /// switchover, and users are on `plane`.
     async fn everything_is_well(&mut self, plane: usize) -> Result<(), String> {
         self.until("all controllers and services to be healthy", async |story| {
             let look = Look::at(&story.reach, GROUP).await?;
@@ -269,8 +271,8 @@ impl Story {
         .await
     }
 
-    /// Whether all requests since `since` lead to this plane: through the gateway, and by the DNS server of every running
-    /// controller.
+    /// Checks that the latest requests since `since` all reached `plane`, through the gateway and
+    /// through the DNS server of every running controller.
     fn users_are_on(&self, plane: usize, since: Duration, requests: usize) -> Result<(), String> {
         let wrong = |who: String, heard: Option<Heard>| match heard {
             Some(Heard::Plane(plane)) => format!("{who} answers {}", PLANES[plane]),
@@ -310,7 +312,7 @@ impl Story {
         last.ok().map(|record| record.id)
     }
 
-    /// The durations of an outage that began at `made`, from the client's log.
+    /// Computes the durations of an outage that began at `made`, from the client's log.
     fn timing(&self, made: Duration, before: Option<&str>) -> Timing {
         let moved: Option<Vec<Duration>> =
             self.world.living().map(|node| self.log.moved(node, AWAY, made)).collect();
@@ -324,7 +326,7 @@ impl Story {
     }
 }
 
-/// The text of a completed step.
+/// A step's result that includes a description for the timeline.
 trait Told {
     fn words(&self) -> &str;
 }

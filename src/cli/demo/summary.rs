@@ -7,16 +7,15 @@ use serde::Serialize;
 use super::log::Count;
 use super::onlooker::Stages;
 
-/// One step of the story, verified from outside or not.
+/// The result of one step of the scenario.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub(super) struct Step {
-    /// Its name.
     pub(super) name: &'static str,
-    /// Whether it was verified.
+    /// Whether the step was verified from outside.
     pub(super) ok: bool,
-    /// How long it took.
+    /// The duration of the step.
     pub(super) ms: u64,
-    /// The missing condition.
+    /// The unmet condition, if the step failed.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(super) missing: Option<String>,
 }
@@ -24,9 +23,9 @@ pub(super) struct Step {
 /// An outage as users saw it, in milliseconds.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize)]
 pub(super) struct Outage {
-    /// From the first request through the gateway that failed to the lasting recovery.
+    /// From the first failed gateway request to the lasting recovery.
     pub(super) gateway: Option<u64>,
-    /// From the fault to the new address at the last living node.
+    /// From the fault until every running controller's DNS server answered with the new address.
     pub(super) dns: Option<u64>,
 }
 
@@ -35,30 +34,29 @@ pub(super) struct Outage {
 pub(super) struct Timing {
     /// The outage for users.
     pub(super) outage_ms: Outage,
-    /// Requests through the gateway that this outage cost.
+    /// The number of gateway requests that failed in this outage.
     pub(super) requests_lost: u64,
     /// The stages of the failover, as a client saw them.
     #[serde(flatten)]
     pub(super) stages: Stages,
 }
 
-/// Everything, as `--json` prints it.
+/// The results of the whole demo, as `--json` prints them.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
 pub(super) struct Summary {
-    /// The story.
     pub(super) steps: Vec<Step>,
     /// The first outage: the active plane alone.
     #[serde(flatten)]
     pub(super) plane: Timing,
-    /// The second: the active plane and the leader at once.
+    /// The second outage: the active plane and the leader at once.
     pub(super) plane_and_leader: Timing,
-    /// Requests through the gateway over the whole story.
+    /// Gateway requests over the whole scenario.
     pub(super) requests: Requests,
-    /// Where the client's own log is.
+    /// The path of the client's log.
     pub(super) log: String,
 }
 
-/// Requests through the gateway.
+/// Counts of gateway requests.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize)]
 pub(super) struct Requests {
     sent: u64,
@@ -72,12 +70,12 @@ impl From<Count> for Requests {
 }
 
 impl Summary {
-    /// Whether every step of the story was seen.
+    /// Returns whether at least one step ran and all steps succeeded.
     pub(super) fn ok(&self) -> bool {
         !self.steps.is_empty() && self.steps.iter().all(|step| step.ok)
     }
 
-    /// For people.
+    /// Renders the summary as human-readable text.
     pub(super) fn render(&self) -> String {
         let mut text = String::from("\nOn loopback, as the client saw it:\n");
         outage(&mut text, "active plane failed", &self.plane);
@@ -112,7 +110,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_json_has_the_documented_fields() {
+    fn summary_json_has_the_documented_fields() {
         let step = Step { name: "steady", ok: true, ms: 7, missing: None };
         let summary = Summary { steps: vec![step], ..Summary::default() };
         let json = serde_json::to_value(&summary).unwrap();
@@ -128,7 +126,7 @@ mod tests {
     }
 
     #[test]
-    fn a_story_without_steps_or_with_a_failed_one_is_no_success() {
+    fn summary_without_steps_or_with_a_failed_step_is_not_ok() {
         assert!(!Summary::default().ok());
         let step = |ok| Step { name: "steady", ok, ms: 7, missing: None };
         let both = Summary { steps: vec![step(true), step(false)], ..Summary::default() };

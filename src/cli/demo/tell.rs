@@ -1,17 +1,18 @@
-//! The demo's timeline: live on a terminal, a line an event elsewhere.
+//! Prints the demo's timeline: with a live status line on a terminal, and one line per event
+//! elsewhere.
 
 use std::io::{self, IsTerminal as _, Write};
 use std::time::{Duration, Instant};
 
 use super::super::render::printable;
 
-/// Where the timeline goes, and how.
+/// The writer of the timeline.
 pub(super) struct Timeline {
     began: Instant,
     out: Box<dyn Write + Send>,
     live: bool,
     width: usize,
-    /// The stage that the demo waits for now.
+    /// The stage that the demo is currently waiting for.
     waiting: String,
 }
 
@@ -21,11 +22,12 @@ impl std::fmt::Debug for Timeline {
     }
 }
 
-/// Assumed where the terminal does not say.
+/// Terminal width that the demo assumes if the terminal does not report one.
 const WIDTH: usize = 80;
 
 impl Timeline {
-    /// On standard output, or on standard error if the first is for JSON.
+    /// Starts a timeline on standard output, or on standard error if standard output is reserved
+    /// for JSON.
     pub(super) fn start(json: bool) -> Self {
         let (out, live): (Box<dyn Write + Send>, bool) = if json {
             (Box::new(io::stderr()), io::stderr().is_terminal())
@@ -37,7 +39,7 @@ impl Timeline {
         } else {
             rustix::termios::tcgetwinsize(io::stdout())
         };
-        // Some terminals say zero.
+        // Some terminals report a width of zero.
         let told = size.ok().map(|size| usize::from(size.ws_col)).filter(|columns| *columns > 0);
         let width = told.unwrap_or(WIDTH).max(20);
         Self::with(out, live, width)
@@ -47,12 +49,12 @@ impl Timeline {
         Self { began: Instant::now(), out, live, width, waiting: String::new() }
     }
 
-    /// Since the demo began.
+    /// Returns the time since the demo began.
     pub(super) fn elapsed(&self) -> Duration {
         self.began.elapsed()
     }
 
-    /// Something happened.
+    /// Prints an event with a timestamp.
     pub(super) fn event(&mut self, text: &str) {
         let line = format!("{} {}\n", self.stamp(), printable(text));
         self.wipe();
@@ -60,8 +62,8 @@ impl Timeline {
         self.waiting.clear();
     }
 
-    /// Shows the next expected stage. On a terminal it is the last line, with the current time; elsewhere it is a line
-    /// when the stage begins.
+    /// Shows the stage being waited for. On a terminal, this updates the last line in place.
+    /// Elsewhere it prints one line when the stage begins.
     pub(super) fn waiting(&mut self, stage: &str, missing: &str) {
         if self.live {
             let line = format!("{} waiting: {stage} (now: {})", self.stamp(), printable(missing));
@@ -75,7 +77,7 @@ impl Timeline {
         }
     }
 
-    /// Text as it is.
+    /// Prints text verbatim.
     pub(super) fn text(&mut self, text: &str) {
         self.wipe();
         self.write(text);
@@ -93,12 +95,12 @@ impl Timeline {
     }
 
     fn write(&mut self, text: &str) {
-        // A closed output does not stop the demo: its exit code has the result.
+        // A closed output does not stop the demo, whose exit code still gives the result.
         let _ = self.out.write_all(text.as_bytes()).and_then(|()| self.out.flush());
     }
 }
 
-/// A line of at most `width` characters; a shortened one ends in `…`.
+/// Truncates a line to at most `width` characters, marking a cut with `…`.
 fn cut(line: &str, width: usize) -> String {
     if line.chars().count() <= width {
         return line.to_owned();
@@ -147,7 +149,7 @@ mod tests {
     }
 
     #[test]
-    fn on_a_terminal_the_last_line_says_what_is_missing_and_never_wraps() {
+    fn terminal_status_line_shows_the_unmet_condition_without_wrapping() {
         let text = told(true);
         assert!(text.contains("waiting: ready (now: no leader"), "{text}");
         assert!(text.contains("…"), "{text}");

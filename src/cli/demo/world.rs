@@ -1,4 +1,5 @@
-//! The demo's processes: three controllers, a gateway and two planes; and faults for them.
+//! Manages the demo's processes (three controllers, a gateway and two planes) and injects faults
+//! into them.
 
 use std::path::{Path, PathBuf};
 use std::time::Duration;
@@ -25,7 +26,7 @@ pub enum Fault {
 }
 
 impl Fault {
-    /// A description of the fault.
+    /// Describes the fault for the timeline.
     pub(super) const fn words(self) -> &'static str {
         match self {
             Self::Kill => "killed (SIGKILL)",
@@ -36,7 +37,7 @@ impl Fault {
     }
 }
 
-/// The processes, and where they live.
+/// The demo's processes, with their ports and directory.
 #[derive(Debug)]
 pub(super) struct World {
     pub(super) block: Block,
@@ -47,7 +48,7 @@ pub(super) struct World {
 }
 
 impl World {
-    /// A world without processes, in a directory that [`files::write`] has filled.
+    /// Creates a world with no processes yet, in a directory that [`files::write`] has filled.
     pub(super) fn new(block: Block, dir: &Path) -> Self {
         Self {
             block,
@@ -58,7 +59,7 @@ impl World {
         }
     }
 
-    /// Starts everything. The planes are ready when this returns; the others need a moment.
+    /// Starts all processes. The planes are ready on return; the others may still be starting.
     pub(super) async fn start(&mut self) -> Result<(), String> {
         for plane in 0..PLANES.len() {
             self.start_plane(plane).await?;
@@ -71,7 +72,7 @@ impl World {
         Ok(())
     }
 
-    /// A client of its own to the controllers.
+    /// Creates a new API client for the controllers.
     pub(super) fn reach(&self) -> Result<Reach, String> {
         Reach::in_directory(&self.dir.join(files::CLIENT)).map_err(|failure| failure.to_string())
     }
@@ -80,7 +81,7 @@ impl World {
         self.dir.join(files::LOGS).join(format!("{name}.log"))
     }
 
-    /// Starts a node on its own data.
+    /// Starts or restarts a controller on its data directory.
     pub(super) fn start_node(&mut self, node: usize) -> Result<(), String> {
         let name = NODES[node];
         let child = Child::start(name, files::node_args(&self.dir, name), &self.log(name))?;
@@ -101,7 +102,8 @@ impl World {
         Ok(())
     }
 
-    /// Breaks a plane, and with it a node if one is named. Returns when, on `now`, the clock of the client's log.
+    /// Injects `fault` into a plane, and kills the controller `node` if one is given. Returns the
+    /// time of the fault, read from `now`, the clock of the client's log.
     pub(super) async fn break_plane(
         &mut self,
         plane: usize,
@@ -131,7 +133,7 @@ impl World {
         Ok(made)
     }
 
-    /// Mends what [`Self::break_plane`] broke.
+    /// Undoes the fault that [`Self::break_plane`] injected into a plane.
     pub(super) async fn mend_plane(&mut self, plane: usize, fault: Fault) -> Result<(), String> {
         if fault == Fault::Kill {
             return self.start_plane(plane).await;
@@ -144,25 +146,26 @@ impl World {
         }
     }
 
-    /// The nodes that run.
+    /// Returns the indices of the running controllers.
     pub(super) fn living(&self) -> impl Iterator<Item = usize> + '_ {
         self.nodes.iter().enumerate().filter_map(|(node, child)| child.as_ref().map(|_| node))
     }
 
-    /// An error if a process that should run has ended.
+    /// Fails if a process that should be running has exited.
     pub(super) fn alive(&mut self) -> Result<(), String> {
         let all = self.nodes.iter_mut().chain(&mut self.planes).chain([&mut self.gateway]);
         all.flatten().try_for_each(Child::alive)
     }
 
-    /// Ends every process. Dropping the world does it too, without waiting for the ends.
+    /// Kills all processes and waits for them. Dropping the world also kills them, but does not
+    /// wait.
     pub(super) async fn end(&mut self) {
         let all = self.nodes.iter_mut().chain(&mut self.planes).chain([&mut self.gateway]);
         for child in all {
             if let Some(mut child) = child.take()
                 && child.kill().is_ok()
             {
-                // It was killed, so an error while waiting for it does not matter.
+                // The child has been killed, so an error while waiting does not matter.
                 let _ = child.buried().await;
             }
         }

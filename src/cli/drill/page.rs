@@ -1,4 +1,4 @@
-//! The report of a drill as a self-contained page, as a record for later.
+//! Renders the report of a drill as a self-contained HTML page that can be archived.
 
 use std::fmt::Write as _;
 use std::time::Duration;
@@ -9,13 +9,13 @@ use crate::kernel::controller::{DrillReport, SwitchoverRecord};
 use crate::kernel::domain::{LedgerTime, Verdict, WallTime};
 use crate::kernel::drill::{Drill, DrillKind};
 
-/// The size of a chart, in its own units.
+/// The size of a chart, in SVG units.
 const WIDE: f64 = 900.0;
 const HIGH: f64 = 160.0;
-/// Number of earlier drills in the chart: a year of weekly drills.
+/// Maximum number of drills in the chart of a drill report: a year of weekly drills.
 const EARLIER: usize = 53;
 
-/// The page. `all`: the stored drills, newest first.
+/// Renders the page. `all` holds the stored drills, newest first.
 pub(super) fn write(report: &DrillReport, all: &[Drill]) -> String {
     let drill = &report.drill;
     let (word, shown) = (style(drill), drill.result());
@@ -35,7 +35,7 @@ pub(super) fn write(report: &DrillReport, all: &[Drill]) -> String {
     whole(&title, &page)
 }
 
-/// The class of a drill in the page's style sheet.
+/// Returns the CSS class for the result of a drill.
 fn style(drill: &Drill) -> &'static str {
     match drill.verdict {
         Some(Verdict::Succeeded) if drill.is_unverified() => "unverified",
@@ -73,7 +73,8 @@ fn facts(report: &DrillReport) -> String {
     list + "</dl>\n"
 }
 
-/// The steps from the start of the drill until the other plane served the users, with their durations.
+/// Returns the steps from the start of the drill until the other plane served users, with their
+/// durations.
 fn parts(drill: &Drill, there: &SwitchoverRecord) -> Vec<(String, Duration)> {
     let end = drill.took_ms.map(|took| LedgerTime(drill.began.at.0 + took));
     let mut from = drill.began.at;
@@ -157,7 +158,7 @@ fn timeline(report: &DrillReport) -> String {
     format!("<h2>Timeline</h2>\n<table>\n{head}\n{rows}</table>\n")
 }
 
-/// The timeline of a drill of the controllers, which has no switchover.
+/// Renders the timeline of a `controllers` drill, which has no switchover.
 fn of_controllers(drill: &Drill) -> String {
     let id = drill.id;
     let at = |after: u64| WallTime(drill.began.wall.0.saturating_add(after));
@@ -177,7 +178,7 @@ fn of_controllers(drill: &Drill) -> String {
     steps.into_iter().filter_map(row).collect()
 }
 
-/// The recovery times of all drills, oldest first.
+/// Renders a chart of the recovery times of this group's drills of the same kind, oldest first.
 fn history(drill: &Drill, all: &[Drill]) -> String {
     let alike = |other: &Drill| other.kind == drill.kind;
     let timed =
@@ -186,7 +187,7 @@ fn history(drill: &Drill, all: &[Drill]) -> String {
     drills.reverse();
     let took = |drill: &Drill| drill.took_ms.unwrap_or_default();
     let slowest = drills.iter().map(|drill| took(drill)).max().unwrap_or_default();
-    // A goal that is far away would leave nothing to see of the rest.
+    // Ignore goals far above the slowest drill, which would flatten the bars.
     let goals = drills.iter().filter_map(|drill| drill.goal_ms);
     let most = goals.filter(|goal| *goal <= 2 * slowest).max().unwrap_or_default().max(slowest);
     if most == 0 {
@@ -269,7 +270,7 @@ mod tests {
     }
 
     #[test]
-    fn the_parts_of_a_recovery_time_are_all_of_it_and_no_more() {
+    fn recovery_parts_add_up_to_the_recovery_time() {
         let report = report();
         let parts = parts(&report.drill, report.there.as_ref().unwrap());
         let whole: Duration = parts.iter().map(|(_, took)| *took).sum();
@@ -279,7 +280,7 @@ mod tests {
     }
 
     #[test]
-    fn a_drill_of_the_controllers_has_a_timeline_though_nobody_was_moved() {
+    fn controller_drill_has_a_timeline_without_a_switchover() {
         let mut drill = drill("d9-0", 700, "succeeded");
         drill.kind = DrillKind::Controllers;
         let page = write(&DrillReport { drill, there: None, ..report() }, &[]);
@@ -287,7 +288,7 @@ mod tests {
     }
 
     #[test]
-    fn the_page_shows_what_was_said_as_text_and_fetches_nothing() {
+    fn page_escapes_user_text_and_loads_no_external_resources() {
         let all = [drill("d9-0", 900, "succeeded"), drill("d5-0", 1_200, "failed")];
         let page = write(&report(), &all);
         assert!(page.contains("&lt;script&gt;alert(1)") && !page.contains("<script"), "{page}");

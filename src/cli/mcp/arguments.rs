@@ -1,6 +1,8 @@
-//! The arguments of a tool: their schema, their checks, and their place in a command line.
+//! Defines the arguments of a tool: their schema, their validation, and their conversion to a
+//! command line.
 //!
-//! A value never selects an option or a path. It is either joined to its own option by `=`, or it is a name behind `--`.
+//! A value can never select an option or a path. It is either joined to its own option by `=`, or
+//! it is a name after `--`.
 
 use serde_json::{Map, Value, json};
 
@@ -17,7 +19,7 @@ pub(super) struct Parameter {
     name: &'static str,
     kind: Kind,
     about: &'static str,
-    /// The option of the command. Without one, the argument is positional.
+    /// The command-line option, or `None` for a positional argument.
     option: Option<&'static str>,
     required: bool,
 }
@@ -34,17 +36,17 @@ pub(super) enum Kind {
 }
 
 impl Parameter {
-    /// An optional, positional argument.
+    /// Creates an optional, positional argument.
     pub(super) const fn new(name: &'static str, kind: Kind, about: &'static str) -> Self {
         Self { name, kind, about, option: None, required: false }
     }
 
-    /// Passes it as this option of the command.
+    /// Passes the argument as this command-line option.
     pub(super) const fn option(self, option: &'static str) -> Self {
         Self { option: Some(option), ..self }
     }
 
-    /// Refuses calls without it.
+    /// Makes the argument required.
     pub(super) const fn required(self) -> Self {
         Self { required: true, ..self }
     }
@@ -60,14 +62,15 @@ impl Parameter {
         }
     }
 
-    /// The word of the command line for this value; none for a flag that is false.
+    /// Validates a value and converts it to a command-line word. Returns `None` for a flag that is
+    /// false.
     fn word(&self, value: &Value) -> Result<Option<String>, String> {
         let text = match (self.kind, value) {
             (Kind::Flag, Value::Bool(on)) => {
                 return Ok(self.option.filter(|_| *on).map(Into::into));
             }
             (Kind::Flag, _) => return Err("must be true or false".to_owned()),
-            // Names and ids of all kinds have the form of a group's name.
+            // All names and ids have the same syntax as a group name.
             (Kind::Name, Value::String(text)) => typed::name::<GroupName>(text)
                 .map_err(|_| {
                     format!(
@@ -91,7 +94,7 @@ impl Parameter {
     }
 }
 
-/// The JSON schema of a tool's arguments.
+/// Returns the JSON schema of a tool's arguments.
 pub(super) fn schema(parameters: &[Parameter]) -> Map<String, Value> {
     let properties = parameters.iter().map(|it| (it.name.to_owned(), it.schema()));
     let required = parameters.iter().filter(|it| it.required).map(|it| it.name);
@@ -103,10 +106,10 @@ pub(super) fn schema(parameters: &[Parameter]) -> Map<String, Value> {
     ])
 }
 
-/// The arguments of a call as words of a command line. `null` counts as absent.
+/// Converts the arguments of a call to command-line words. `null` counts as absent.
 ///
 /// # Errors
-/// Names every argument that is missing or invalid, and the first unknown one.
+/// The error names every argument that is missing or invalid, and the first unknown one.
 pub(super) fn words(
     parameters: &[Parameter],
     given: &Map<String, Value>,
@@ -150,7 +153,7 @@ mod tests {
     }
 
     #[test]
-    fn every_tool_is_a_valid_command_line_with_all_arguments_and_with_the_required_ones() {
+    fn every_tool_parses_with_all_or_only_required_arguments() {
         for (tool, all) in TOOLS.iter().flat_map(|tool| [(tool, true), (tool, false)]) {
             let given = tool.parameters.iter().filter(|it| all || it.required).map(|it| {
                 assert!(it.kind == Kind::Name || it.option.is_some(), "{it:?}");
@@ -163,7 +166,7 @@ mod tests {
     }
 
     #[test]
-    fn text_stays_the_value_of_its_option() {
+    fn free_text_cannot_inject_options() {
         let given = json!({ "group": " Shop", "to": null, "reason": "--forced --dir=/ $(x)" });
         assert_eq!(
             words_of("propose_switch", &given).unwrap(),
@@ -173,7 +176,7 @@ mod tests {
     }
 
     #[test]
-    fn a_name_is_never_an_option_or_a_path() {
+    fn names_that_look_like_options_or_paths_are_rejected() {
         let long = "a".repeat(10_000);
         for bad in ["--help", "-h", "../tokens", "a/b", "a?b=c", "a%2fb", "a b", "", "a\0", &long] {
             let error = words_of("report", &json!({ "switchover": bad })).unwrap_err();
@@ -182,7 +185,7 @@ mod tests {
     }
 
     #[test]
-    fn all_faults_are_named_at_once() {
+    fn all_argument_errors_are_reported_together() {
         let error =
             words_of("propose_switch", &json!({ "forced": true, "to": 1, "reason": "a\nb" }));
         assert_eq!(

@@ -1,4 +1,5 @@
-//! One call of a tool: runs its command for the text and for the JSON, and makes one result of both.
+//! Executes a tool call: runs the command for its text and JSON output, and combines both into one
+//! result.
 
 use std::ffi::OsString;
 
@@ -11,14 +12,16 @@ use crate::cli::capture::{Printed, printed_by};
 use crate::cli::exit::Failure;
 use crate::cli::{Command, Context, Shared, parse, run, switch};
 
-/// The result of a call, clean and within the limits.
+/// The result of a tool call, sanitised and within the size limits.
 #[derive(Debug)]
 pub(super) struct Answer {
-    /// What the command prints for people, after its error and its warnings.
+    /// The command's error and warnings, followed by its text output.
     pub(super) text: String,
-    /// What it prints with `--json`, always as an object. After a failure it has the fields `error` and `next`.
+    /// The command's `--json` output, always as an object. After a failure it has the fields
+    /// `error` and `next`.
     pub(super) json: Value,
-    /// Whether the command failed. Without a quorum it fails, and still shows what one controller knows.
+    /// Whether the command failed. Without a quorum it fails, but still shows one controller's
+    /// local state.
     pub(super) failed: bool,
 }
 
@@ -44,7 +47,7 @@ impl Answer {
     }
 }
 
-/// Runs a tool with the credentials of `shared`. Blocks until the controllers answer or time out.
+/// Runs a tool with the credentials of `shared`. Blocks until the controllers respond or time out.
 pub(super) fn call(tool: &Tool, given: &Map<String, Value>, shared: &Shared) -> Answer {
     let words = match arguments::words(tool.parameters, given) {
         Ok(words) => words,
@@ -52,7 +55,7 @@ pub(super) fn call(tool: &Tool, given: &Map<String, Value>, shared: &Shared) -> 
     };
     let print = |json| {
         let context = Context { shared: Shared { json, ..shared.clone() } };
-        // A dry run with obstacles has an exit code, but it is an answer and no failure.
+        // A dry run with obstacles exits non-zero, but is a valid result rather than a failure.
         printed_by(|| parsed(tool, &words).and_then(|command| run(command, &context)).err())
     };
     if tool.effect == Effect::Proposes {
@@ -62,7 +65,8 @@ pub(super) fn call(tool: &Tool, given: &Map<String, Value>, shared: &Shared) -> 
         let out = ask.map(|ask| switch::awaits_approval(&ask)).unwrap_or_default();
         return Answer::new(&Printed { out, ..printed }, json, failure.as_ref(), Keep::First);
     }
-    // Both at once: they see nearly the same state, and wait only once for a cluster that is away.
+    // Run both concurrently, so that they see nearly the same state and wait only once for an
+    // unreachable cluster.
     let ((failure, text), (json_failure, json)) = std::thread::scope(|scope| {
         let json = scope.spawn(|| print(true));
         (print(false), json.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic)))
@@ -72,7 +76,7 @@ pub(super) fn call(tool: &Tool, given: &Map<String, Value>, shared: &Shared) -> 
     Answer::new(&text, object(tool, &json.out), failure.or(json_failure).as_ref(), keep)
 }
 
-/// The command of a tool with these checked arguments.
+/// Parses the command of a tool with the validated arguments `words`.
 pub(super) fn parsed(tool: &Tool, words: &[String]) -> Result<Command, Failure> {
     let line =
         ["biplane"].iter().chain(tool.command).copied().chain(words.iter().map(String::as_str));
@@ -83,7 +87,8 @@ pub(super) fn parsed(tool: &Tool, words: &[String]) -> Result<Command, Failure> 
     })
 }
 
-/// The JSON that a command printed. Older clients accept only objects, so a list gets the name of the tool.
+/// Parses the JSON that a command printed. Older clients accept only objects, so a list is wrapped
+/// in a field named after the tool.
 fn object(tool: &Tool, printed: &str) -> Map<String, Value> {
     let mut values =
         serde_json::Deserializer::from_str(printed).into_iter::<Value>().map_while(Result::ok);

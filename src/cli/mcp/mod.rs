@@ -1,7 +1,7 @@
 //! `biplane mcp`: a Model Context Protocol server on standard input and output.
 //!
-//! Each tool runs a command of this program in this process, so an assistant reads what a person would. The token decides what
-//! is allowed, not the list of tools.
+//! Each tool runs a `biplane` command in this process, so an assistant sees the same output as an
+//! operator. Permissions come from the token, not from the list of tools.
 
 mod arguments;
 mod call;
@@ -35,7 +35,8 @@ pub(super) fn run(context: &Context) -> Result<Exit, Failure> {
     let shared = context.shared.clone();
     runtime.spawn_blocking(move || warn_of_credential(&shared));
     let served = runtime.block_on(serve(Server::new(context.shared.clone())));
-    // A read of standard input or a request to a silent controller may still wait.
+    // Do not wait for a pending read of standard input, or for a request to an unresponsive
+    // controller.
     runtime.shutdown_background();
     served.map(|()| Exit::Done).map_err(|why| {
         Failure::failed(
@@ -56,7 +57,8 @@ async fn serve(server: Server) -> Result<(), String> {
     }
 }
 
-/// Warns on standard error if the token can do more than an assistant should. Other problems reach the client with its first call.
+/// Warns on standard error if the token has more rights than an assistant should. Other problems
+/// reach the client with its first call.
 fn warn_of_credential(shared: &Shared) {
     let Ok(reach) = Reach::open(shared) else { return };
     if let Ok(Ok(Whoami { name, role, .. })) = block_on(reach.client.get_json("/v1/whoami"))

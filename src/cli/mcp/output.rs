@@ -1,6 +1,7 @@
-//! Makes output safe to hand to a model as data: limited in size, and without characters that a person cannot see.
+//! Makes output safe to pass to a model as data: limited in size, and free of invisible characters.
 //!
-//! Reasons, probe responses and error texts come from other people and programs.
+//! The output is untrusted: reasons, probe responses and error texts come from other people and
+//! programs.
 
 use serde_json::{Map, Value};
 
@@ -9,20 +10,21 @@ use crate::cli::exit::Failure;
 use crate::kernel::domain::SortedMap;
 use crate::kernel::domain::legible::steers;
 
-/// Room for the line that says that a text was cut.
+/// Number of bytes of a tool result reserved for the line that reports a truncation.
 const NOTE_ROOM: usize = 200;
 
-/// The end of a long output that is kept.
+/// The part of an oversized output to keep.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Keep {
-    /// Its start.
+    /// Keep the beginning.
     First,
-    /// Its end: the newest lines of a log.
+    /// Keep the end, which holds the newest lines of a log.
     Last,
 }
 
-/// Control and format characters, and the other code points that Unicode tells renderers to ignore: fillers and variation
-/// selectors. They can carry text that a model reads and a person does not.
+/// Returns whether `c` is a control or format character, or another code point that Unicode tells
+/// renderers to ignore, such as a filler or variation selector. These can carry text that a model
+/// reads but a person cannot see.
 fn is_hidden(c: char) -> bool {
     steers(c)
         || matches!(c,
@@ -30,7 +32,8 @@ fn is_hidden(c: char) -> bool {
             | '\u{fe00}'..='\u{fe0f}' | '\u{ffa0}' | '\u{fff0}'..='\u{fff8}' | '\u{e0000}'..='\u{e0fff}')
 }
 
-/// One line. Line breaks and tabs become spaces, and other hidden characters a visible escape such as `\u202e`.
+/// Converts text to one line. Line breaks and tabs become spaces, and other hidden characters
+/// become escapes such as `\u202e`.
 fn visible(text: &str) -> String {
     let mut shown = String::with_capacity(text.len());
     for c in text.chars() {
@@ -51,7 +54,7 @@ fn visible_lines(text: &str) -> String {
     text.lines().map(|line| visible(line) + "\n").collect()
 }
 
-/// At most `bytes` of a text. An ellipsis marks a cut.
+/// Truncates text to at most `bytes`, marking a cut with an ellipsis.
 fn clipped(mut text: String, bytes: usize) -> String {
     if text.len() > bytes {
         let room = bytes - '…'.len_utf8();
@@ -61,12 +64,12 @@ fn clipped(mut text: String, bytes: usize) -> String {
     text
 }
 
-/// A word of the client, fit to be repeated in an error.
+/// Sanitises and shortens client input for quoting in an error.
 pub(super) fn short(text: &str) -> String {
     clipped(visible(text), QUOTED_BYTES)
 }
 
-/// The text of a result: errors and warnings, then as many whole lines of the output as fit.
+/// Builds the text of a result: errors and warnings, then as many whole lines of the output as fit.
 pub(super) fn text(notes: &str, output: &str, keep: Keep) -> String {
     let mut text = clipped(visible_lines(notes), STRING_BYTES);
     text.extend(text.ends_with('…').then_some('\n'));
@@ -95,8 +98,8 @@ pub(super) fn text(notes: &str, output: &str, keep: Keep) -> String {
     )
 }
 
-/// The structured content of a result. If it is too large, its lists are shortened and its items stay whole. The field
-/// `truncated` then counts what is missing, by the name of the field that lacks it.
+/// Builds the structured content of a result. If it is too large, whole items are dropped from its
+/// lists, and the field `truncated` counts the omissions by field name.
 pub(super) fn json(mut whole: Map<String, Value>, failure: Option<&Failure>, keep: Keep) -> Value {
     if let Some(Failure { what, next, .. }) = failure {
         whole.extend(
@@ -111,10 +114,11 @@ pub(super) fn json(mut whole: Map<String, Value>, failure: Option<&Failure>, kee
     if let Some(all) = with(usize::MAX) {
         return all;
     }
-    // Bisection. An item takes two bytes or more, so `over` items never fit.
+    // Binary search for the most items per list that fit. An item takes at least two bytes, so
+    // `over` items never fit.
     let (mut best, mut fitting, mut over) = (with(0), 0, JSON_BYTES / 2);
     while over - fitting > 1 {
-        // Small tries first: their cost does not depend on the size of the whole.
+        // Try small counts first: their cost does not depend on the size of the whole value.
         let items = usize::midpoint(fitting, over).min(2 * fitting + 1);
         match with(items) {
             Some(value) => (best, fitting) = (Some(value), items),
@@ -124,11 +128,11 @@ pub(super) fn json(mut whole: Map<String, Value>, failure: Option<&Failure>, kee
     best.unwrap_or_else(|| serde_json::json!({ "truncated": { "": whole.len() } }))
 }
 
-/// Copies a value with clean strings, and with at most `items` in each list.
+/// Copies a JSON value with sanitised strings and at most `items` items in each list.
 struct Cut {
     items: usize,
     keep: Keep,
-    /// Items, or bytes of a string, that were left out.
+    /// The number of omitted items, or bytes of a string, by field name.
     missing: SortedMap<String, usize>,
 }
 
@@ -199,7 +203,7 @@ mod tests {
     }
 
     #[test]
-    fn an_empty_result_says_so() {
+    fn empty_result_gets_a_placeholder_text() {
         assert_eq!(text("", "", Keep::Last), "nothing to show\n");
         assert_eq!(text("no quorum", "", Keep::Last), "no quorum\n");
     }
@@ -218,7 +222,7 @@ mod tests {
     }
 
     #[test]
-    fn a_long_text_keeps_its_error_and_whole_lines_and_says_so() {
+    fn truncated_text_keeps_the_error_and_whole_lines() {
         let long: String = (0..10_000).map(|n| format!("line {n} ü\n")).collect();
         for (keep, kept, gone) in
             [(Keep::First, "line 0 ü", "line 9999 ü"), (Keep::Last, "line 9999 ü", "line 0 ü")]
@@ -271,7 +275,7 @@ mod tests {
         #![proptest_config(ProptestConfig { cases: 24, rng_seed: RngSeed::Fixed(1), ..ProptestConfig::default() })]
 
         #[test]
-        fn any_output_is_limited_and_clean(
+        fn any_output_is_bounded_and_free_of_hidden_characters(
             chars in prop::collection::vec(any::<char>(), 0..40),
             length in 1..200_usize,
             count in 0..40_usize,

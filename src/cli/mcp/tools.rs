@@ -1,31 +1,29 @@
-//! The tools: one entry for each command that an assistant can run.
+//! The table of MCP tools, with one entry for each command that an assistant can run.
 
 use super::arguments::{Kind, Parameter};
 
 /// A tool and its command.
 #[derive(Debug)]
 pub(super) struct Tool {
-    /// Its name in the protocol.
+    /// The tool's name in the protocol.
     pub(super) name: &'static str,
-    /// Its name for people.
+    /// The display name.
     pub(super) title: &'static str,
-    /// What it answers and when to use it, for the model.
+    /// The description for the model: what the tool returns and when to use it.
     pub(super) about: &'static str,
     /// The words after `biplane`. The command must accept `--json`.
     pub(super) command: &'static [&'static str],
-    /// Its arguments.
     pub(super) parameters: &'static [Parameter],
-    /// What the command does.
     pub(super) effect: Effect,
 }
 
-/// What the command of a tool does.
+/// The side effects and output format of a tool's command.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Effect {
     /// Changes nothing, and prints one JSON value.
     Reads,
-    /// Changes nothing, and prints one JSON value a line, oldest first. The newest are kept, unless the call has arguments: those
-    /// name the start.
+    /// Changes nothing, and prints one JSON value per line, oldest first. Truncation keeps the
+    /// newest lines, unless the call has arguments, which name a starting point.
     ReadsLog,
     /// Creates an approval request.
     Proposes,
