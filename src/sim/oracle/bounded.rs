@@ -1,6 +1,9 @@
-//! P10, bounded: dwell and budget hold in true time, within the drift of clocks, a group has one switchover at
-//! a time, and nobody is asked about it again and again. Since ruleset 8 a dwell begins with an automatic switchover alone, and a dead plane
-//! is left within it, once.
+//! Oracle for P10 (bounded): the cooldown (`dwell`) and the budget hold in true time, within clock
+//! drift. A group has at most one switchover in flight, and approval requests for it are not
+//! repeated in a loop.
+//!
+//! From ruleset 8 on, only an automatic switchover starts a cooldown, and a group may leave a dead
+//! plane once within it.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -15,24 +18,28 @@ use crate::kernel::ledger::{Cluster, Command, FAILBACK};
 use crate::kernel::switchover::{Event, Kind, Switchover};
 use crate::sim::queue::{MS, Micros, SECOND};
 
-/// What was decided and routed when, in true time.
+/// The true times of decisions, route changes and approval requests.
 #[derive(Debug, Default)]
 pub(super) struct Bounded {
-    /// When a step that moves a route was first logged. One that is refused and comes again errs short.
+    /// When each step of a switchover was first logged. If a step is refused and repeated, this
+    /// time is too early, which makes the check more lenient.
     stepped: SortedMap<(SwitchoverId, Event), Micros>,
     judged: SortedSet<SwitchoverId>,
-    /// The entries that raised the ruleset.
+    /// The new ruleset, by the index of the entry that raised it.
     raised: SortedMap<u64, u32>,
-    /// The index and the time of each automatic one.
+    /// The log index and the time of each automatic switchover.
     decided: SortedMap<GroupName, Vec<(u64, Micros)>>,
-    /// The newest ask, and when each was first shown.
+    /// The newest approval request seen, and when each group's recent requests were first
+    /// published.
     asked: (Option<AskId>, SortedMap<GroupName, VecDeque<Micros>>),
 }
 
-/// Since this ruleset a person's switch makes no automatic one wait, and a dead plane is left at once.
+/// From this ruleset on, a manual switchover starts no cooldown, and a group may leave a dead plane
+/// during the cooldown.
 const OWN_DWELL_SINCE: u32 = 8;
 
-/// Whether a majority of the observers said that every critical service was down on the plane that was left.
+/// Returns whether a majority of the observers voted each critical service down on the source
+/// plane.
 fn was_dead(cluster: &Cluster, s: &Switchover) -> bool {
     let (Some(group), Some(plane)) = (cluster.groups.get(&s.group), cluster.plane_index(&s.from))
     else {
@@ -47,17 +54,19 @@ fn was_dead(cluster: &Cluster, s: &Switchover) -> bool {
     group.services.iter().filter(critical).all(down)
 }
 
-/// A group is asked about no more often in a second. A plane that comes and goes may ask some times.
+/// Maximum number of approval requests per group and second. A flapping plane may cause several.
 const ASKS_A_SECOND: usize = 6;
 
-/// Clocks run too fast: what is demanded is a hundredth less, or as much as the worst of them ran wrong, and a tick.
+/// Returns the true time that a timer of `span` must last at least. Clocks may run fast, so it
+/// allows for 1 % or the worst drift, whichever is larger, plus 2 ms.
 fn demanded(span: Duration, worst_ppm: u64) -> Micros {
     let micros = Micros::try_from(span.as_micros()).unwrap_or(Micros::MAX);
     let wrong = micros / 1_000_000 * worst_ppm + micros % 1_000_000 * worst_ppm / 1_000_000;
     micros.saturating_sub(wrong.max(micros / 100)).saturating_sub(2 * MS)
 }
 
-/// The steps of a switchover that changed the route. One back may be written and refused, since it is verified already.
+/// Returns the steps of a switchover that changed the route. `Undo` counts only if it was applied:
+/// it can be logged and then refused because the switchover is already verified.
 fn steps_of(s: &Switchover) -> impl Iterator<Item = Event> {
     let undone = s.steps.iter().any(|step| step.step == "undoing");
     [Event::Route].into_iter().chain(undone.then_some(Event::Undo))
@@ -93,7 +102,8 @@ impl Bounded {
         };
         let ruleset = self.raised.range(..id.index).next_back().map_or(1, |(_, ruleset)| *ruleset);
         let own = ruleset >= OWN_DWELL_SINCE;
-        // The last change before: the newest step of an earlier switchover that did move the route.
+        // Find the last route change: the newest step of an earlier switchover that moved the
+        // group.
         let began = book.settings.began(group, id.index);
         let of_group = |other: &&Arc<Switchover>| other.group == *group && other.id.index >= began;
         let earlier = view
@@ -103,7 +113,7 @@ impl Bounded {
             .filter(of_group)
             .filter(|other| other.id < *id && other.epoch.is_some());
         let earlier: Vec<&Arc<Switchover>> = earlier.collect();
-        // Whoever moved it last: after a person nobody waits.
+        // The last move other than a failback decides: a manual one starts no cooldown.
         let last = earlier.iter().rev().find(|other| other.by != FAILBACK);
         let waits =
             !own || last.is_some_and(|last| last.kind == Kind::Automatic && last.drill.is_none());

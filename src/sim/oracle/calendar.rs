@@ -1,5 +1,5 @@
-//! What is arranged for a time of the calendar is done at that time, once, whoever leads: each time begins one drill at most, and none
-//! is passed over.
+//! Oracle for schedules: scheduled drills and freeze windows begin on time across leader changes.
+//! Each scheduled time starts at most one drill, and none is missed.
 
 use super::{Book, End, Finding, Oracle};
 use crate::kernel::controller::View;
@@ -7,15 +7,15 @@ use crate::kernel::domain::{DrillId, GroupName, SortedMap, WallTime};
 use crate::kernel::ledger::{self, Cluster, FreezeWindow};
 use crate::sim::queue::{Micros, SECOND};
 
-/// Times of the simulator's calendars are minutes.
+/// One minute in milliseconds. All simulated schedules fire on whole minutes.
 const MINUTE: u64 = 60_000;
-/// By then a leader has done what was due, though others led in between.
+/// Time within which a leader must have handled a due event, even across leader changes.
 const LATE: Micros = 25 * SECOND;
 
-/// An election is over within this when nothing is in its way.
+/// Maximum duration of an election without faults.
 const ELECTED: Micros = 4 * SECOND;
 
-/// What began by itself, by group and time.
+/// The drill that was started for each group and scheduled time.
 #[derive(Debug, Default)]
 pub(super) struct Calendar {
     begun: SortedMap<(GroupName, WallTime), DrillId>,
@@ -54,7 +54,10 @@ impl Oracle for Calendar {
     }
 }
 
-/// What was due, and nobody has done or skipped. `led`: somebody led then. Nobody begins a window that is over.
+/// Fails if a drill or freeze window that was due has been neither started nor skipped.
+///
+/// `led` is true if the cluster had a leader at that time. Otherwise short windows are exempt,
+/// because a window that is already over is not started.
 fn passed_over(view: &View, due: WallTime, led: bool) -> Finding {
     let Some(cluster): Option<&Cluster> = view.cluster.as_deref() else { return Ok(()) };
     let drilled = cluster.groups.iter().filter(|(_, group)| group.drill.is_some());

@@ -1,11 +1,11 @@
-//! Convergence: when a healed quorum has come to rest, its members that have applied the same hold the same state, to
-//! the last byte, and none is far behind.
+//! Convergence oracle: once a healed quorum is at rest, members with the same applied index hold
+//! byte-identical state, and no member lags far behind.
 
 use super::{Book, End, Finding, Oracle};
 use crate::kernel::domain::SortedMap;
 use crate::sim::rest::BEHIND;
 
-/// It looks at the end only.
+/// Checks only the end of the run.
 #[derive(Debug, Default)]
 pub(super) struct Convergence;
 

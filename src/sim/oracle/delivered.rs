@@ -1,5 +1,5 @@
-//! Whoever is to be told of alarms is told of each, or it waits for him: what the log calls told has been handed over, and what it does
-//! not waits in the queue.
+//! Oracle for notifications: no alarm notice is lost. A notice that the log marks as delivered has
+//! reached its receiver, and every other notice is still queued.
 
 use std::sync::Arc;
 
@@ -9,7 +9,7 @@ use crate::kernel::domain::{EventId, NotifyName, SortedSet};
 use crate::kernel::ledger::Alarms;
 use crate::sim::queue::Micros;
 
-/// Notices that somebody is still to be told, and what was handed over.
+/// The notices that are still pending for some receiver, and those that were delivered.
 #[derive(Debug, Default)]
 pub(super) struct Delivered {
     waiting: SortedSet<EventId>,

@@ -1,6 +1,9 @@
-//! Drills: what moves a group for one was wanted by a person, in the log, and not in a freeze; one that succeeded has left the
-//! group at home, and had it stay away for as long as was wanted; one that takes too long turns back; and one that is over has left
-//! nothing behind.
+//! Oracle for drills:
+//!
+//! - A drill moves a group only if the log holds a request for it and the group is not frozen.
+//! - A successful drill kept the group away for the requested time, and brought it home.
+//! - A drill that takes too long turns back.
+//! - A finished drill leaves no state behind.
 
 use super::fold::{Fold, Guarded};
 use super::{Book, Committed, Finding, Oracle};
@@ -11,13 +14,13 @@ use crate::kernel::ledger::{self, Command};
 use crate::kernel::switchover::Switchover;
 use crate::sim::queue::Micros;
 
-/// The oracle's own count of the log.
+/// The oracle's own record of drills, built from the log.
 #[derive(Debug, Default)]
 pub(super) struct Drills {
     fold: Fold,
-    /// The groups with which drills were wanted, by index, each with what was frozen then.
+    /// The drills requested at each log index, with the freezes and drains in force at that point.
     wanted: SortedMap<u64, Vec<(GroupName, DrillKind, Guarded)>>,
-    /// What was frozen after each entry, where it changed.
+    /// The freezes and drains after each entry that changed them.
     after: SortedMap<u64, Guarded>,
     judged: SortedSet<SwitchoverId>,
     ended: SortedSet<DrillId>,
@@ -26,7 +29,7 @@ pub(super) struct Drills {
 }
 
 impl Drills {
-    /// A switchover that says that it belongs to a drill.
+    /// Checks a switchover that claims to belong to `drill`.
     fn judge(&self, s: &Switchover, drill: DrillId) -> Finding {
         let wanted = self.wanted.get(&drill.index).map_or(&[][..], Vec::as_slice);
         let Some((_, kind, then)) = wanted.iter().find(|(group, ..)| *group == s.group) else {
@@ -49,7 +52,7 @@ impl Drills {
         Ok(())
     }
 
-    /// A drill that has a verdict.
+    /// Checks a drill that has ended.
     fn over(view: &View, drill: &Drill) -> Finding {
         let Drill { id, group, home, verdict, .. } = drill;
         if drill.why.is_empty() || verdict.is_none() {
@@ -74,7 +77,8 @@ impl Drills {
     }
 }
 
-/// An interrupted drill leaves its group on the other plane only if home is not healthy. The drill ended after entry `since`.
+/// Checks that an interrupted drill leaves its group on the other plane only if the home plane is
+/// unhealthy. The drill ended after entry `since`.
 fn not_abandoned(book: &Book, view: &View, drill: &Drill, since: u64) -> Finding {
     let Drill { id, group, home, to, .. } = drill;
     let newest = view.ledger.groups().get(group).and_then(|state| state.switchover);
@@ -91,7 +95,8 @@ fn not_abandoned(book: &Book, view: &View, drill: &Drill, since: u64) -> Finding
     Ok(())
 }
 
-/// Whether the group was away for as long as was wanted, as far as the records of its moves are kept.
+/// Returns whether the group stayed away for the requested time, or true if the records of its
+/// moves are gone.
 fn stayed(view: &View, drill: &Drill) -> bool {
     let switchover = |id: Option<SwitchoverId>| view.ledger.switchovers().get(&id?);
     let there = switchover(drill.away).and_then(|it| it.done_step()).map(|it| it.at.0);
@@ -101,7 +106,8 @@ fn stayed(view: &View, drill: &Drill) -> bool {
     there.zip(back).is_none_or(|(there, back)| back >= there.saturating_add(drill.stay_ms))
 }
 
-/// Users are to be served by the other plane within the time that the group's settings name, or the drill turns back.
+/// Checks that the drill turns back if the other plane does not serve users within the group's
+/// `abort.within`.
 fn in_time(view: &View, drill: &Drill) -> Finding {
     let settings = view.cluster.as_ref().and_then(|cluster| cluster.groups.get(&drill.group));
     let within = settings.and_then(|settings| settings.abort.as_ref()?.within);
@@ -126,7 +132,7 @@ impl Oracle for Drills {
         self.fold.take(book, entry, |command, guarded| {
             let what = match command {
                 Command::Drill(drill) => Some((&drill.group, drill.kind)),
-                // What the calendar wants is in the settings.
+                // The kind of a scheduled drill comes from the configuration.
                 Command::Scheduled { group, skip: None, .. } => {
                     let settings =
                         book.settings.at(entry.index).and_then(|it| it.groups.get(group));

@@ -1,5 +1,8 @@
-//! P5, durable: what is shown as applied lies on a majority of disks and on the disk of whoever shows it; what a
-//! client was told is in the log, for good; and the order of the log is one that every client can have seen.
+//! Oracle for P5 (durable):
+//!
+//! - An entry published as applied is on a majority of the disks, and on the publisher's own.
+//! - A request that was acknowledged to a client stays in the log.
+//! - The order of the log agrees with the real-time order that clients saw.
 
 use std::sync::Arc;
 
@@ -14,12 +17,12 @@ use crate::kernel::ledger::{
 use crate::sim::client::{Heard, Op, Wish};
 use crate::sim::queue::Micros;
 
-/// Where each client's command stands in the log.
+/// The position of each client command in the log.
 #[derive(Debug)]
 pub(super) struct Durable {
     members: usize,
-    /// By the reason that the client gave, which names its request: every place, since one that was refused may
-    /// be asked again.
+    /// The log indices of each request, keyed by its reason text, which identifies it. There may be
+    /// several, because a refused request can be retried.
     logged: SortedMap<String, Vec<u64>>,
 }
 
@@ -28,7 +31,8 @@ impl Durable {
         Self { members: cluster.members.len(), logged: SortedMap::new() }
     }
 
-    /// The place of a request in the log's order; nothing for one whose effect no client was told.
+    /// Returns the position of a request in the log order, or `None` if no response confirmed that
+    /// it took effect.
     fn place(&self, op: &Op) -> Result<Option<u64>, String> {
         let logged = self.logged.get(&op.reason()).map_or(&[][..], Vec::as_slice);
         match &op.heard {
@@ -44,7 +48,7 @@ impl Durable {
                 })?;
                 Ok(Some(index))
             }
-            // It carries no reason by which it could be found.
+            // This request has no reason text by which to find it in the log.
             Some(Heard::Done) if op.wish == Wish::FinishUpgrade => Ok(None),
             Some(Heard::Done) => Ok(Some(*logged.first().ok_or_else(|| lost(op))?)),
             Some(Heard::Refused | Heard::Unknown) | None => Ok(None),
@@ -115,8 +119,8 @@ impl Oracle for Durable {
     }
 
     fn ended(&mut self, _book: &Book, end: &End<'_>) -> Finding {
-        // (time, whether it is an answer, place in the log, request): sorted, a question at the same time as an
-        // answer counts as asked before it.
+        // Each event is (time, is a response, log index, request number). At equal times, requests
+        // sort before responses.
         let mut events: Vec<(Micros, bool, u64, usize)> = Vec::new();
         let mut floors: Vec<u64> = vec![0; end.history.len()];
         for (number, op) in end.history.iter().enumerate() {

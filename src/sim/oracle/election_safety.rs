@@ -3,7 +3,7 @@
 use super::{Book, Finding, Oracle};
 use crate::kernel::domain::SortedMap;
 
-/// Who led each term.
+/// The leader of each term.
 #[derive(Debug, Default)]
 pub(super) struct ElectionSafety {
     leaders: SortedMap<u64, usize>,

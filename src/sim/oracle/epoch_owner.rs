@@ -1,9 +1,10 @@
-//! P1, where the far side refuses older epochs: whatever writes there, watched or not, early or late, of each epoch one plane does.
+//! Oracle for P1 at a store that rejects older epochs: each epoch is written by only one plane.
+//! This covers all writes, including late ones and those that no agent supervises.
 
 use super::{Finding, Oracle};
 use crate::kernel::domain::{Epoch, GroupName, SortedMap};
 
-/// The newest epoch at which a store took a write of each group, and from which plane.
+/// For each group, the newest epoch at which the store accepted a write, and the plane that wrote.
 #[derive(Debug, Default)]
 pub(super) struct EpochOwner(SortedMap<GroupName, (Epoch, usize)>);
 
@@ -28,7 +29,7 @@ mod tests {
     use crate::sim::cluster::group;
 
     #[test]
-    fn an_epoch_that_two_planes_write_at_is_found() {
+    fn detects_two_planes_writing_at_one_epoch() {
         let epoch = |counter| Epoch { generation: 1, counter };
         let (mut oracle, shop) = (EpochOwner::default(), group("shop"));
         assert_eq!(oracle.took(&shop, 0, epoch(3)), Ok(()));

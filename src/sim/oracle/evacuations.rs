@@ -1,5 +1,6 @@
-//! The record of an evacuation says where its groups are: one that has left the plane is not there, unless somebody brought it back;
-//! one that it moved is not listed as staying; and none is forgotten.
+//! Oracle for the records of evacuations: a group listed as moved is off the plane unless it was
+//! brought back, a group that was moved is not listed as staying, and no group drops out of the
+//! record.
 
 use std::sync::Arc;
 
@@ -10,24 +11,24 @@ use crate::kernel::ledger::Evacuation;
 use crate::kernel::switchover::{State, Switchover};
 use crate::sim::queue::Micros;
 
-/// What was said of each.
+/// The groups that each evacuation has listed so far.
 #[derive(Debug, Default)]
 pub(super) struct Evacuations {
     listed: SortedMap<EvacuationId, SortedSet<GroupName>>,
-    /// Groups that were looked at when they were first said to have left.
+    /// The groups listed as moved. Each is checked once, when it first appears.
     left: SortedSet<(EvacuationId, GroupName)>,
-    /// The same for groups that were said to stay.
+    /// The groups listed as staying, also checked once.
     stayed: SortedSet<(EvacuationId, GroupName)>,
     shown: u64,
 }
 
-/// Whether anything may have brought a group back since the evacuation began.
+/// Returns whether a switchover may have brought the group back since the evacuation began.
 fn came_back(view: &View, it: &Evacuation, group: &GroupName) -> bool {
     let back = |s: &&Arc<Switchover>| s.group == *group && s.to == it.plane;
     view.ledger.switchovers().values().filter(back).any(|s| s.id.index >= it.id.index)
 }
 
-/// Whether the evacuation's own switchover of a group succeeded without help.
+/// Returns whether the evacuation's own switchover of the group finished without getting stuck.
 fn was_moved(view: &View, it: &Evacuation, group: &GroupName) -> bool {
     view.ledger.switchovers().values().any(|s| {
         (s.evacuation, &s.group, s.state) == (Some(it.id), group, State::Done)

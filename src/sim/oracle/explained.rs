@@ -1,5 +1,6 @@
-//! P8, explained: each decision stands in the records with who made it, why, by which configuration, and what each guard
-//! said; one that ended says how.
+//! Oracle for P8 (explained): the record of each switchover states who decided it, why, under which
+//! configuration, and the result of each condition (guard). A finished switchover also records its
+//! outcome.
 
 use super::{Book, Finding, Oracle};
 use crate::kernel::controller::View;
@@ -8,18 +9,18 @@ use crate::kernel::ledger::Mode;
 use crate::kernel::switchover::{Kind, Switchover};
 use crate::sim::queue::Micros;
 
-/// Since this ruleset the guards stand in the record.
+/// The first ruleset that stores the conditions (guards) in the record.
 const GUARDS_SINCE: u32 = 3;
 
-/// What was looked at.
+/// The switchovers already checked.
 #[derive(Debug, Default)]
 pub(super) struct Explained {
     seen: SortedSet<SwitchoverId>,
-    /// Of them, those that have not ended.
+    /// Those in `seen` that have not ended.
     live: SortedSet<SwitchoverId>,
 }
 
-/// What is missing in the record of a decision, or does not fit the log.
+/// Describes what the record of a decision lacks, or where it contradicts the log.
 fn wrong(book: &Book, s: &Switchover, ruleset: u32) -> Option<String> {
     let by_quorum = matches!(s.kind, Kind::Automatic | Kind::Approved);
     if s.by.is_empty() || s.cause.is_empty() {
@@ -34,7 +35,7 @@ fn wrong(book: &Book, s: &Switchover, ruleset: u32) -> Option<String> {
     let (number, in_force) = book.decided_by(s)?;
     let policy = &in_force.groups.get(&s.group)?.policy;
     let mode = policy.mode.as_str();
-    // Without a licence people are asked.
+    // If the drill requirement (`license`) is not met, the mode falls back to `ask`.
     let asks = policy.license.is_some() && guards.mode == Mode::Ask.as_str();
     if guards.config != number || !(guards.mode == mode || asks) {
         return Some(format!(
@@ -42,7 +43,7 @@ fn wrong(book: &Book, s: &Switchover, ruleset: u32) -> Option<String> {
             guards.config, guards.mode
         ));
     }
-    // A person's yes goes above freezes and drains, and not above what the ballots say of the planes.
+    // An operator's approval overrides freezes and drains, but not the health votes.
     let free = s.kind == Kind::Approved || (guards.frozen.is_none() && guards.drained.is_none());
     if by_quorum && !(guards.source_out && guards.target_good && free) {
         return Some(format!("was made though its own guards spoke against it: {guards:?}"));

@@ -1,6 +1,8 @@
-//! P6, fail static: what leads users changes by what a controller shows and by nothing else. A gateway follows what some node
-//! showed, and stays there when it hears nobody; a DNS server says what its node shows, or a newer route that another one showed. (That nodes without a quorum show
-//! nothing new is for `durable`: what is shown is on the disks of a majority.)
+//! Oracle for P6 (fail static): only a route that a controller has published changes where users
+//! are sent. A gateway follows a published route, and keeps it when it reaches no controller. A DNS
+//! server answers with its node's route, or with a newer one that another node published.
+//!
+//! The `durable` oracle checks that a node without a quorum publishes nothing new.
 
 use std::sync::Arc;
 
@@ -10,7 +12,7 @@ use crate::kernel::domain::{Epoch, GroupName, PlaneName, Route, SortedMap};
 use crate::sim::gateway::Gateway;
 use crate::sim::queue::Micros;
 
-/// What a node showed last.
+/// The routes that a node published last.
 #[derive(Debug)]
 struct Shown {
     routes: Arc<SortedMap<GroupName, Route>>,
@@ -18,10 +20,10 @@ struct Shown {
     planes: Vec<PlaneName>,
 }
 
-/// What was shown.
+/// The routes published so far.
 #[derive(Debug, Default)]
 pub(super) struct FailStatic {
-    /// Where each epoch of a group leads.
+    /// The plane of each epoch of a group.
     leads: SortedMap<(GroupName, Epoch), PlaneName>,
     nodes: SortedMap<usize, Shown>,
 }
@@ -66,7 +68,7 @@ impl Oracle for FailStatic {
         let Some(last) = self.nodes.get(&node) else { return Ok(()) };
         let Some(shown) = last.routes.get(group).map(|route| &route.plane) else { return Ok(()) };
         match plane.and_then(|place| last.planes.get(place)) {
-            // What it follows while its node is out of touch is newer, and somebody has shown it.
+            // While its node is cut off, a DNS server may follow a newer route from another node.
             Some(said) if said != shown && !self.is_newer(last, group, said) => Err(format!(
                 "the DNS server of node {} sends {group} to {said}, and its node shows {shown}",
                 node + 1

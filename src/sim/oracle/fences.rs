@@ -1,5 +1,6 @@
-//! A fence ends what it names, for good, and nothing else: no process of a host asks again for an epoch that its disk knows to be
-//! fenced, and none that may act at a newer epoch stops for the fence of an older one.
+//! Oracle for fences: a fence ends the epoch that it names permanently, and no newer one. An agent
+//! never renews an epoch that its disk records as fenced, and never stops at a newer epoch because
+//! an older one was fenced.
 
 use super::{Finding, Oracle};
 use crate::kernel::domain::{Epoch, GroupName};

@@ -1,4 +1,5 @@
-//! Freezes and drains as the log has them: a fold of the oracles' own, for all who judge by them.
+//! Derives freezes and drains from the log, independently of the kernel, for the oracles that need
+//! them.
 
 use super::{Book, Committed};
 use crate::kernel::domain::{
@@ -6,36 +7,36 @@ use crate::kernel::domain::{
 };
 use crate::kernel::ledger::{Cluster, Command, FreezeWindow, RequestKey};
 
-/// What is frozen, and what is drained.
+/// The frozen groups and the drained planes.
 pub(super) type Guarded = (SortedSet<GroupName>, SortedSet<PlaneName>);
 
 /// A group's freeze.
 #[derive(Clone, Debug)]
 struct Frozen {
-    /// When it ends; absent where somebody has to end it.
+    /// When the freeze ends, or `None` if an operator must end it.
     until: Option<LedgerTime>,
-    /// The window of the calendar that it is for; none where a person wanted it.
+    /// The scheduled window that caused the freeze, or `None` if an operator requested it.
     window: Option<FreezeName>,
 }
 
-/// The fold.
+/// The state of freezes and drains, updated entry by entry.
 #[derive(Debug, Default)]
 pub(super) struct Fold {
-    /// As of the last command.
+    /// The state after the last command.
     pub(super) now: Guarded,
     frozen: SortedMap<GroupName, Frozen>,
-    /// Until when.
+    /// When each drain ends, or `None` if an operator must end it.
     drained: SortedMap<PlaneName, Option<LedgerTime>>,
-    /// The last beginning of each window that is done with.
+    /// For each freeze window, the latest start time that has been handled.
     begun: SortedMap<FreezeName, WallTime>,
     time: LedgerTime,
     wall: WallTime,
-    /// Requests that were carried out: the same one may be logged again, and then does nothing.
+    /// The requests already applied. A request may be logged again, and then has no effect.
     done: SortedSet<RequestKey>,
 }
 
 impl Fold {
-    /// The next entry of the log; `before` is told of what holds before each of its commands.
+    /// Applies the next log entry. Calls `before` with each command and the state just before it.
     pub(super) fn take(
         &mut self,
         book: &Book,
@@ -57,7 +58,8 @@ impl Fold {
                 self.carry_out(command, cluster);
             } else if let Command::Freeze { request, .. } | Command::Drain { request, .. } = command
             {
-                // Before the first configuration it changes nothing, and neither does its repeat.
+                // Before the first configuration the request has no effect, and neither has a later
+                // duplicate.
                 self.done.insert(*request);
             }
         }
@@ -67,7 +69,7 @@ impl Fold {
         self.now = (self.frozen.keys().cloned().collect(), self.drained.keys().cloned().collect());
     }
 
-    /// What has a time is over when that has come.
+    /// Removes the freezes and drains that have expired.
     fn pass_time(&mut self) {
         let lasts = |until: &Option<LedgerTime>| until.is_none_or(|until| until > self.time);
         let before = (self.frozen.len(), self.drained.len());
@@ -78,7 +80,8 @@ impl Fold {
         }
     }
 
-    /// Another configuration is in force, or the same one still. A window that is gone, or is another one now, freezes nobody any more.
+    /// Applies a configuration, which may be unchanged. A window that was removed or changed stops
+    /// freezing its groups.
     fn configure(&mut self, old: Option<&Cluster>, new: Option<&Cluster>) {
         let Some(new) = new else { return };
         self.frozen.retain(|group, _| new.groups.contains_key(group));
@@ -97,7 +100,7 @@ impl Fold {
         self.show();
     }
 
-    /// Groups that are new while a window lasts are frozen like the others.
+    /// Extends an active freeze window to the groups that the new configuration adds.
     fn join(&mut self, old: &Cluster, new: &Cluster, (name, window): (&FreezeName, &FreezeWindow)) {
         let mut theirs = self.frozen.values().filter(|it| it.window.as_ref() == Some(name));
         let Some(theirs) = theirs.next().cloned() else { return };
@@ -115,7 +118,7 @@ impl Fold {
         match command {
             Command::Freeze { request, groups, on, for_ms, .. } => {
                 let there = |group: &GroupName| cluster.groups.contains_key(group);
-                // One that names a group which is not there does nothing at all.
+                // A request that names an unknown group has no effect at all.
                 if !self.done.insert(*request) || !groups.iter().all(there) {
                     return;
                 }
@@ -153,7 +156,7 @@ impl Fold {
         self.show();
     }
 
-    /// Of two freezes the longer one stands.
+    /// Freezes a group. If it is already frozen, the freeze that ends later wins.
     fn freeze(&mut self, group: &GroupName, new: Frozen) {
         let ends = self.frozen.get(group).map(|known| known.until);
         let longer = match (ends, new.until) {

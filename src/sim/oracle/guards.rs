@@ -1,4 +1,5 @@
-//! Freezes and drains are what the log says, at every index: each request done once, in the log's order.
+//! Oracle for freezes and drains: at every index they match the log, with each request applied once
+//! and in log order.
 
 use super::fold::{Fold, Guarded};
 use super::{Book, Committed, Finding, Oracle};
@@ -7,18 +8,21 @@ use crate::kernel::domain::{PlaneName, SortedMap, SortedSet};
 use crate::kernel::ledger::{Command, RequestKey};
 use crate::sim::queue::Micros;
 
-/// What the log says, as of each index.
+/// The freezes and drains that the log implies at each index.
 #[derive(Debug, Default)]
 pub(super) struct Guards {
     fold: Fold,
-    /// An entry that no log shows any more was never seen here: nothing can be said from then on.
+    /// True once the oracle has missed an entry because every log had compacted it. Nothing can be
+    /// checked after that.
     blind: bool,
-    /// As of each index that changed something; and planes that somebody wanted to be left by all, which drains them where that began.
+    /// The state after each entry that changed it, and the planes for which an evacuation was
+    /// requested. An evacuation drains its plane only if it starts, so those planes are not
+    /// compared.
     after: SortedMap<u64, (Guarded, SortedSet<PlaneName>)>,
     left: SortedSet<PlaneName>,
-    /// Drains that were carried out: the same request may be logged again, and then does nothing.
+    /// The drain requests already applied. A request may be logged again, and then has no effect.
     done: SortedSet<RequestKey>,
-    /// Up to which index each node was compared.
+    /// The index up to which each node has been compared.
     compared: SortedMap<usize, u64>,
 }
 

@@ -1,6 +1,10 @@
-//! P4, hold when unsure: nothing automatic for a frozen group or to a drained plane (as of the log); nothing automatic and
-//! nothing that was approved to a plane that has truly been bad for longer than any ballot may be old, nor while all has
-//! truly been well, nor while what both planes use is down. And nobody's plan leads to a drained plane.
+//! Oracle for P4 (hold when unsure):
+//!
+//! - No automatic switchover moves a frozen group or targets a drained plane, according to the log.
+//! - No automatic or approved switchover targets a plane that has been unhealthy for longer than a
+//!   health vote stays valid, or happens after everything has been healthy for that long.
+//! - No automatic switchover happens while a dependency of both planes is down.
+//! - No planned switchover targets a drained plane.
 
 use std::sync::Arc;
 
@@ -12,15 +16,15 @@ use crate::kernel::ledger::{Cluster, Command};
 use crate::kernel::switchover::{Kind, Switchover};
 use crate::sim::queue::{Micros, SECOND};
 
-/// What the log says of freezes and drains, as of each decision.
+/// The freezes and drains that the log implies at each decision.
 #[derive(Debug)]
 pub(super) struct Hold {
-    /// Ballots may be as old as a question stays open; and a second for what was under way.
+    /// Maximum age of a health vote: the `question_window`, plus a second for messages in flight.
     oldest: Micros,
     fold: Fold,
-    /// As of each entry with a decision.
+    /// The freezes and drains at each entry that holds a decision.
     at_decision: SortedMap<u64, Guarded>,
-    /// Planes that were drained before an entry, all through it and after it.
+    /// By log index, the planes that were drained before, during and after that entry.
     drained: SortedMap<u64, SortedSet<PlaneName>>,
     judged: SortedSet<SwitchoverId>,
 }
@@ -39,7 +43,8 @@ impl Hold {
 
     fn judge(&self, book: &Book, s: &Switchover) -> Finding {
         let Switchover { id, group, to, .. } = s;
-        // What a person approved goes above freezes and drains, and above nothing of the rest.
+        // An approved switchover is exempt from the checks of freezes, drains and shared
+        // dependencies, but not from the health checks below.
         let seen = s.kind == Kind::Automatic && !book.settings.blind();
         let guarded = self.at_decision.get(&id.index).filter(|_| seen);
         if let Some((frozen, drained)) = guarded {
@@ -55,7 +60,8 @@ impl Hold {
             return Err(format!("{id} moves {group}, although a shared dependency is down"));
         }
         let Some(decided) = book.committed(id.index).map(|entry| entry.born) else { return Ok(()) };
-        // What a question's window is by a slow clock, and when most machines slept.
+        // Extend the window for slow clocks, and for the time in which most machines were
+        // suspended.
         let oldest = self.oldest + self.oldest * book.worst_ppm / 500_000 + book.slept();
         let long_before = |since: &Micros| since.saturating_add(oldest) < decided;
         if book.well_since.as_ref().is_some_and(long_before) {
@@ -103,7 +109,7 @@ impl Oracle for Hold {
             if *kind == Kind::Planned && drained && !book.settings.blind() {
                 return Err(format!("{id} is to move {group} to {to}, which is drained"));
             }
-            // Of a rehearsal the drills' own oracle sees that somebody wanted it.
+            // The `drills` oracle checks that a drill's switchover was requested.
             let real = switchover.drill.is_none();
             if real && matches!(switchover.kind, Kind::Automatic | Kind::Approved) {
                 self.judge(book, switchover)?;

@@ -1,5 +1,6 @@
-//! Pace, and ways home: no more groups leave a plane at once than whoever wants it says; a group is sent home by nobody only when an outage had moved it, after the time that its policy wants, and only so many go
-//! at once.
+//! Oracle for failbacks and the pace of evacuations. An evacuation moves no more groups at once
+//! than requested. A group fails back only after a failover and after the delay of its policy, and
+//! only a limited number of groups fail back at once.
 
 use std::sync::Arc;
 
@@ -11,7 +12,7 @@ use crate::kernel::ledger::limits::FAILBACK_SHARE;
 use crate::kernel::switchover::Switchover;
 use crate::sim::queue::Micros;
 
-/// Those that were looked at.
+/// The failbacks already checked.
 #[derive(Debug, Default)]
 pub(super) struct Homes(SortedSet<SwitchoverId>);
 
@@ -41,13 +42,14 @@ impl Oracle for Homes {
     }
 }
 
-/// The last one that moved the group before this one was decided by the quorum, and long enough ago.
+/// Checks that the group's previous move was a failover based on health votes, and that the
+/// failback delay has passed since.
 fn follows_an_outage(view: &View, home: &Switchover) -> Finding {
     let before = view.ledger.switchovers().range(..home.id).rev().map(|(_, s)| s);
     let moved =
         |s: &&Arc<Switchover>| s.group == home.group && s.epoch.is_some() && s.by != FAILBACK;
     let mut before = before.filter(moved);
-    // What was forgotten says nothing.
+    // The earlier record may have been pruned.
     let Some(last) = before.next() else { return Ok(()) };
     if !last.kind.by_ballots() || last.drill.is_some() || last.to != home.from {
         return Err(format!(

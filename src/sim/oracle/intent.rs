@@ -1,5 +1,6 @@
-//! No effect without intent: what a controller does to the outside stands in the log before. It asks about a switchover
-//! only while that is being verified, or until those follow who had not by then, and tells people only of what is noted.
+//! Oracle for external effects: the log must justify each effect of a controller before it happens.
+//! For example, a controller checks DNS for a switchover only during verification or while
+//! stragglers remain, and sends only notifications that are in the ledger.
 
 use super::{Book, End, Finding, Oracle};
 use crate::kernel::controller::{Effect, FenceOrder, Size, View};
@@ -8,11 +9,12 @@ use crate::kernel::ledger::Group;
 use crate::kernel::switchover::{Hook, State};
 use crate::sim::queue::Micros;
 
-/// What each node did in its last turn that its view before did not explain: the next one must. Each with the reason.
+/// For each node, the effects of its last turn that its previous view did not justify, each with
+/// the reason. Its next view must justify them.
 #[derive(Debug, Default)]
 pub(super) struct Intent(SortedMap<usize, Vec<(Effect, String)>>);
 
-/// Why a view does not explain an effect; nothing when it does.
+/// Returns why the view does not justify the effect, or `None` if it does.
 fn unexplained(view: Option<&View>, effect: &Effect) -> Option<String> {
     let Some(view) = view else { return Some("by a node that has shown nothing".to_owned()) };
     let Some(cluster) = &view.cluster else { return Some("without a configuration".to_owned()) };
@@ -22,7 +24,7 @@ fn unexplained(view: Option<&View>, effect: &Effect) -> Option<String> {
     };
     match effect {
         Effect::AskDns { name, .. } => {
-            // Whoever had not followed when a switchover was done is asked until it does.
+            // A server that had not followed when the switchover finished is polled until it does.
             let late = |group: &GroupName| {
                 let mut all = view.ledger.switchovers().values();
                 all.any(|s| s.group == *group && !s.converging.is_empty())
@@ -47,7 +49,7 @@ fn unexplained(view: Option<&View>, effect: &Effect) -> Option<String> {
             let Some(id) = order.switchover else { return unasked_lag(view, &order.group) };
             let known = view.ledger.switchovers().get(&id);
             let wanted = known.is_some_and(|s| match order.hook {
-                // What has ended, as the log has it, is not run again.
+                // A hook whose result is in the log must not run again.
                 Hook::Before => {
                     s.state == State::Preparing && !s.handover.hooks.contains_key(&order.hook)
                 }
@@ -69,7 +71,8 @@ fn unexplained(view: Option<&View>, effect: &Effect) -> Option<String> {
             (!known).then(|| "a check is run for which there is no drill".to_owned())
         }
         Effect::CutOff { host, orders, .. } => {
-            // Of a fence that has ended, or a host that is waited for no more, nothing is left to be seen.
+            // If the fence has ended or no longer waits for this host, the ledger has nothing left
+            // to check against.
             let asked = |order: &FenceOrder| {
                 let Some(tenure) = view.ledger.last_tenure(&order.group) else { return true };
                 let stands = tenure.fence_standing().is_some_and(|f| f.index == order.fence);
@@ -79,12 +82,13 @@ fn unexplained(view: Option<&View>, effect: &Effect) -> Option<String> {
             let unasked = orders.iter().find(|order| !asked(order));
             unasked.map(|order| format!("{host} is cut off for {}, unasked", order.group))
         }
-        // A sign of life speaks of no alarm.
+        // A heartbeat refers to no alarm.
         Effect::Notify { id: None, .. } => None,
     }
 }
 
-/// Between switchovers a program is run for groups that have one alone.
+/// Returns an error text if the `replication` hook runs outside a switchover for a group that has
+/// no such hook.
 fn unasked_lag(view: &View, group: &str) -> Option<String> {
     let mut groups = view.cluster.as_ref().into_iter().flat_map(|cluster| &cluster.groups);
     let asked = groups.any(|(name, it)| name.as_str() == group && it.hooks.replication.is_some());
@@ -106,7 +110,7 @@ impl Oracle for Intent {
     }
 
     fn performed(&mut self, node: usize, view: Option<&View>, effect: &Effect) -> Finding {
-        // What it rests on may be shown later in the same turn.
+        // The view that justifies the effect may be published later in the same turn.
         if let Some(why) = unexplained(view, effect) {
             self.0.entry(node).or_default().push((effect.clone(), why));
         }
@@ -130,7 +134,7 @@ impl Oracle for Intent {
             .map_or(Ok(()), |(effect, why)| Err(format!("{effect:?}: {why}")))
     }
 
-    /// Its next turn: the one before showed nothing that explains it.
+    /// Fails if the node's previous turn published no view that justifies its effects.
     fn turned(&mut self, node: usize, _sizes: &[Size]) -> Finding {
         match self.0.remove(&node).into_iter().flatten().next() {
             Some((effect, why)) => Err(format!("node {}: {effect:?}: {why}", node + 1)),

@@ -1,8 +1,9 @@
-//! Raft, leader completeness: a leader's log holds every entry committed in earlier terms (Raft paper, figure 3).
+//! Raft, leader completeness: a leader's log holds every entry committed in earlier terms (Raft
+//! paper, figure 3).
 
 use super::{Book, Finding, Oracle};
 
-/// The newest term whose leader was looked at.
+/// The newest term whose leader has been checked.
 #[derive(Debug, Default)]
 pub(super) struct LeaderCompleteness {
     seen: u64,

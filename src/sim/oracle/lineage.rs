@@ -1,9 +1,11 @@
-//! A controller from before a restore stops once it reaches one of the restored cluster. Resolvers cannot tell the two apart.
+//! Oracle for generations (lineage): a controller from before a restore stops once it reaches a
+//! controller of the restored cluster. Resolvers cannot tell the two apart.
 
 use super::{Finding, Oracle};
 use crate::sim::queue::{Micros, SECOND};
 
-/// Longer than any wait between two attempts to connect.
+/// Time within which the old controller must stop. It exceeds the longest delay between connection
+/// attempts.
 const STOPS_WITHIN: Micros = 5 * SECOND / 2;
 
 #[derive(Debug)]

@@ -1,13 +1,16 @@
-//! A search for an order: do the words that were heard of one group fit a group of which everything is done at one
-//! instant, between the question and the answer? After Wing and Gong ("Testing and verifying concurrent objects",
-//! 1993) and Lowe ("Testing for linearizability", 2017): what is under way is put in order only when an answer
-//! demands it, and no situation is looked at twice.
+//! Linearizability checker for the history of one group. It searches for an order in which each
+//! operation takes effect at one instant between its request and its response.
+//!
+//! It follows Wing and Gong ("Testing and verifying concurrent objects", 1993) and Lowe ("Testing
+//! for linearizability", 2017): pending operations are ordered only when a response forces it, and
+//! no search state is visited twice.
 
 use crate::kernel::domain::Order as _;
 use crate::kernel::domain::{SortedSet, SwitchoverId};
 use crate::sim::queue::Micros;
 
-/// What is known of a group: its epoch's counter (0 before it is there), the place of its plane, whether it is frozen.
+/// The state of a group that clients can read: the counter of its epoch (0 before the group
+/// exists), the index of its plane, and whether it is frozen.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct Shown {
     pub(super) epoch: u64,
@@ -15,34 +18,35 @@ pub(super) struct Shown {
     pub(super) frozen: bool,
 }
 
-/// The model of a group.
+/// The sequential model of a group.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 struct Model {
     shown: Shown,
-    /// The switchover that bars others.
+    /// The switchover in flight, which blocks others.
     moving: Option<SwitchoverId>,
-    /// Whether it is exclusive. Then a plane may be given an epoch to which no route follows, and by force a switchover takes the
-    /// place of one that waits, and a plane that was fenced is opened again.
+    /// In an exclusive group, a plane may get an epoch that no route follows. A forced switchover
+    /// may also replace a waiting one, or reopen a fenced plane.
     exclusive: bool,
 }
 
-/// What is done to it.
+/// An operation on a group.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Deed {
-    /// It is read.
+    /// A read that returned this state.
     Read(Shown),
-    /// It is frozen, or thawed.
+    /// A freeze (`true`) or a thaw (`false`).
     Freeze(bool),
-    /// A switchover begins, at this epoch, to another plane.
+    /// A switchover to plane `to` begins while the group is at epoch `base`.
     Begin { id: SwitchoverId, base: u64, to: usize, forced: bool },
-    /// Its route changes: to this epoch and plane.
+    /// The route changes to this epoch and plane.
     Route { epoch: u64, plane: usize },
-    /// The switchover bars others no more.
+    /// The switchover stops blocking others.
     Free(SwitchoverId),
 }
 
 impl Model {
-    /// The group after a deed; nothing where it cannot be done.
+    /// Returns the state after the operation, or `None` if the operation is not possible in this
+    /// state.
     fn after(mut self, deed: Deed) -> Option<Self> {
         let fits = match deed {
             Deed::Read(shown) => shown == self.shown,
@@ -68,7 +72,7 @@ impl Model {
 }
 
 impl Deed {
-    /// Whether it can never be done any more: a group's epoch only grows.
+    /// Returns whether the operation can never apply again, because the epoch has passed it.
     const fn is_missed(self, model: &Model) -> bool {
         let now = model.shown.epoch;
         match self {
@@ -79,42 +83,44 @@ impl Deed {
     }
 }
 
-/// A deed, and when it may have been done.
+/// An operation, and the interval in which it may have taken effect.
 #[derive(Clone, Debug)]
 pub(super) struct Span {
     pub(super) deed: Deed,
-    /// Not before.
+    /// The earliest time.
     pub(super) from: Micros,
-    /// Not after; without one it may be done at any later time, or never.
+    /// The latest time. With `None`, the operation may take effect at any later time, or never.
     pub(super) until: Option<Micros>,
-    /// Whose, for people.
+    /// The origin of the operation, for error messages.
     pub(super) whose: String,
 }
 
-/// One order so far: the group after it, and which of the deeds under way are done.
+/// A partial order of the history: the resulting model, and the pending operations that it has
+/// already applied.
 type Situation = (Model, SortedSet<usize>);
 
-/// Situations that one search may visit.
+/// Maximum number of states that one search visits.
 const SITUATIONS: usize = 1_000_000;
 
-/// What a search found.
+/// The result of a search.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum Verdict {
-    /// There is an order.
+    /// A valid order exists.
     Fits,
-    /// There is none: the deed that fits nowhere, by its place.
+    /// No valid order exists. Holds the index of the operation that fits nowhere.
     Nowhere(usize),
-    /// More situations than may be visited.
+    /// The search reached its limit of states.
     TooMany,
 }
 
-/// Looks for an order.
+/// Searches for a valid order of `spans`.
 pub(super) fn search(spans: &[Span], exclusive: bool) -> Verdict {
     search_within(spans, exclusive, SITUATIONS)
 }
 
 fn search_within(spans: &[Span], exclusive: bool, most: usize) -> Verdict {
-    // (time, whether it ends, place): what begins when something ends may have been done before that.
+    // Each event is (time, is an end, index). At equal times, starts sort before ends, so the two
+    // operations count as concurrent.
     let mut events: Vec<(Micros, bool, usize)> = Vec::new();
     for (place, span) in spans.iter().enumerate() {
         events.push((span.from, false, place));
@@ -153,8 +159,8 @@ fn search_within(spans: &[Span], exclusive: bool, most: usize) -> Verdict {
     Verdict::Fits
 }
 
-/// Everything under way that fits here and changes nothing for the others is done here: reads, and switchovers that free the group
-/// again at once.
+/// Applies every pending operation that is possible here and leaves the model unchanged: reads, and
+/// switchovers that begin and release the group at once.
 fn with_idle(spans: &[Span], under_way: &SortedSet<usize>, situation: Situation) -> Situation {
     let (model, mut done) = situation;
     for place in under_way {
@@ -182,7 +188,8 @@ fn with_idle(spans: &[Span], under_way: &SortedSet<usize>, situation: Situation)
     (model, done)
 }
 
-/// The situations in which a deed is done, by as few others before it as there may be; none when too many were visited.
+/// Returns the states in which operation `wanted` has been applied, after as few others as
+/// possible. Returns `None` if the search reaches its limit.
 fn with(
     spans: &[Span],
     under_way: &SortedSet<usize>,
@@ -206,7 +213,8 @@ fn with(
         }
         *visited += 1;
         let (model, done) = situation;
-        // Of equal deeds the one that has to be done first is done first: any order in which it is not is as good the other way round.
+        // Among equal operations, try only the one with the earliest deadline. Any other valid
+        // order stays valid when the two are swapped.
         let mut tried: Vec<Deed> = Vec::new();
         let mut rest: Vec<usize> = under_way.difference(&done).copied().collect();
         rest.order_by_key(|place| spans[*place].until.unwrap_or(Micros::MAX));
@@ -217,12 +225,12 @@ fn with(
                 continue;
             }
             let Some(after) = model.after(deed) else { continue };
-            // An end that frees nothing now may free something later: it is put off until an answer demands it. A group that is
-            // free allows whatever one that is not does.
+            // A `Free` that releases nothing here may do so later, so defer it until a response
+            // forces it. A free group allows everything that a blocked one does.
             if matches!(deed, Deed::Free(_)) && after == model && *place != wanted {
                 continue;
             }
-            // What is open need not be done where it changes nothing.
+            // Skip an operation without a deadline if it changes nothing.
             if (until.is_none() && after == model) || tried.contains(&deed) {
                 continue;
             }
@@ -230,7 +238,7 @@ fn with(
             let mut done = done.clone();
             done.insert(*place);
             let (after, done) = with_idle(spans, under_way, (after, done));
-            // What has to be done and cannot be any more: no order goes on from here.
+            // Prune the branch if a required operation has become impossible.
             let missed = |place: &&usize| {
                 let Span { deed, until, .. } = &spans[**place];
                 until.is_some() && deed.is_missed(&after)
@@ -260,7 +268,7 @@ mod tests {
         span(Deed::Read(Shown { epoch, plane, frozen }), from, until)
     }
 
-    /// A group that is there at epoch 1 from time 5 on.
+    /// Returns the history of a group that exists at epoch 1 from time 5 on, followed by `more`.
     fn group(more: &[Span]) -> Vec<Span> {
         let mut spans = vec![span(Deed::Route { epoch: 1, plane: 0 }, 0, 5)];
         spans.extend_from_slice(more);
@@ -268,7 +276,7 @@ mod tests {
     }
 
     #[test]
-    fn a_stale_read_is_found_and_one_side_by_side_is_not() {
+    fn rejects_stale_read_and_accepts_concurrent_read() {
         let freeze = span(Deed::Freeze(true), 10, 20);
         let stale = group(&[freeze.clone(), read(1, 0, false, 21, 30)]);
         assert_eq!(search(&stale, false), Verdict::Nowhere(2));
@@ -277,7 +285,7 @@ mod tests {
     }
 
     #[test]
-    fn a_read_that_goes_back_behind_another_is_found() {
+    fn rejects_read_older_than_an_earlier_read() {
         let freeze = span(Deed::Freeze(true), 10, 100);
         let reads = [read(1, 0, true, 20, 30), read(1, 0, false, 40, 50)];
         assert_eq!(search(&group(&[freeze.clone(), reads[0].clone()]), false), Verdict::Fits);
@@ -286,8 +294,8 @@ mod tests {
     }
 
     #[test]
-    fn a_search_visits_so_many_situations_and_not_one_more() {
-        // So many freezes and so many thaws may be done before the read that fits nowhere.
+    fn search_stops_exactly_at_its_state_limit() {
+        // Any of these freezes and thaws may precede the impossible read, which makes many states.
         let freeze = |number: usize| span(Deed::Freeze(number.is_multiple_of(2)), 10, 100);
         let mut spans = group(&(0..12).map(freeze).collect::<Vec<_>>());
         spans.push(read(9, 0, false, 20, 30));
@@ -300,7 +308,7 @@ mod tests {
     }
 
     #[test]
-    fn a_lost_switch_is_found() {
+    fn detects_lost_switchover() {
         let begin = span(Deed::Begin { id: id(7), base: 1, to: 1, forced: false }, 10, 20);
         let route = span(Deed::Route { epoch: 2, plane: 1 }, 15, 30);
         let lost = group(&[begin.clone(), route.clone(), read(1, 0, false, 40, 50)]);
@@ -310,7 +318,7 @@ mod tests {
     }
 
     #[test]
-    fn two_successes_of_one_compare_and_set_are_found() {
+    fn detects_two_switchovers_in_flight_from_one_epoch() {
         let first = span(Deed::Begin { id: id(7), base: 1, to: 1, forced: false }, 10, 20);
         let second = span(Deed::Begin { id: id(8), base: 1, to: 1, forced: false }, 12, 22);
         assert_eq!(search(&group(&[first.clone(), second.clone()]), false), Verdict::Nowhere(2));
@@ -323,8 +331,8 @@ mod tests {
     }
 
     #[test]
-    fn many_that_take_the_place_of_one_another_are_few_situations() {
-        // Each may have been done at any time since: 2^20 subsets, were they all looked at.
+    fn overlapping_forced_switchovers_need_few_search_states() {
+        // All of them overlap, so a naive search would visit 2^20 subsets.
         let forced = |index| {
             let begin = Deed::Begin { id: id(index), base: 1, to: 1, forced: true };
             [span(begin, 10, 100 + index), span(Deed::Free(id(index)), 10, 101 + index)]
@@ -336,7 +344,7 @@ mod tests {
     }
 
     #[test]
-    fn an_open_write_may_be_done_late_or_never_but_once() {
+    fn unanswered_write_takes_effect_at_most_once() {
         let open = span(Deed::Freeze(true), 10, 0);
         let never = [read(1, 0, false, 20, 30), read(1, 0, false, 900, 910)];
         let late = [read(1, 0, false, 20, 30), read(1, 0, true, 900, 910)];

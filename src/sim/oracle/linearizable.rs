@@ -1,6 +1,6 @@
-//! P5, linearizable: what clients heard of a group fits a group of which everything is done at one instant between the
-//! question and the answer. It rests on what was asked, heard and shown, at which true time, and not on places in the
-//! log. A write without an answer may be done at any later time, or never.
+//! Oracle for P5 (linearizable): the responses that clients received about a group are
+//! linearizable. It relies on the true times of requests, responses and published views, not on log
+//! positions. A write without a response may take effect at any later time, or never.
 
 use std::sync::Arc;
 
@@ -13,35 +13,34 @@ use crate::kernel::switchover::{Event, Intervention, Kind, Switchover};
 use crate::sim::client::{Heard, Op, Wish};
 use crate::sim::queue::Micros;
 
-/// A switchover as it was first shown.
+/// A switchover as it was first published.
 #[derive(Debug)]
 struct Begun {
     group: GroupName,
     base: u64,
     to: usize,
-    /// Whether by force.
     forced: bool,
-    /// The request that it carries out; none where the quorum decided.
+    /// The reason text of the request behind it, or `None` if the quorum decided.
     request: Option<String>,
-    /// The epoch that it made.
+    /// The epoch that the switchover created.
     epoch: Option<u64>,
     shown: Micros,
-    /// When it was first shown not to bar others.
+    /// When it was first published as not blocking other switchovers.
     free: Option<Micros>,
 }
 
-/// What was shown of groups.
+/// The published history of all groups.
 #[derive(Debug)]
 pub(super) struct Linearizable {
     cluster: Arc<Cluster>,
     begun: SortedMap<SwitchoverId, Begun>,
-    /// Those that may still change.
+    /// The switchovers that have not ended.
     live: SortedSet<SwitchoverId>,
-    /// Each epoch of each group: its plane, and when it was first shown.
+    /// For each epoch of each group, its plane and when it was first published.
     routes: SortedMap<(GroupName, u64), (usize, Micros)>,
-    /// Those that only sent more or fewer users to the other plane.
+    /// The epochs that only changed the share of users in a gradual shift.
     shares: SortedSet<(GroupName, u64)>,
-    /// When a step that changes a route was first written.
+    /// When each switchover's route change was first written to the log.
     written: SortedMap<SwitchoverId, Micros>,
     newest: u64,
 }
@@ -83,7 +82,8 @@ impl Linearizable {
         }
     }
 
-    /// What the cluster did to a group by itself, and what it made of requests.
+    /// Adds the operations of the cluster on a group: the start and end of each switchover,
+    /// requested or automatic, and each route change.
     fn of_cluster(&self, book: &Book, group: &GroupName, history: &[Op], spans: &mut Vec<Span>) {
         let asked: SortedMap<String, &Op> = history.iter().map(|op| (op.reason(), op)).collect();
         let mut made: SortedMap<u64, Micros> = SortedMap::new();
@@ -117,8 +117,10 @@ impl Linearizable {
         }
     }
 
-    /// Every epoch of a group, its plane, and when it was first shown. One that was left again before anybody showed it
-    /// led to the other plane than the next: each change of a route leads from one of the two planes to the other.
+    /// Returns every epoch of a group, with its plane and when it was first published.
+    ///
+    /// The plane of an epoch that was superseded before any node published it is inferred from the
+    /// next published one: each route change flips the plane, unless it only changes a share.
     fn routes_of(&self, group: &GroupName) -> Vec<(u64, usize, Micros)> {
         let exclusive =
             self.cluster.groups.get(group).is_some_and(|group| group.exclusive.is_some());
@@ -126,7 +128,8 @@ impl Linearizable {
         let mut all = Vec::new();
         let mut last = 0;
         for ((_, epoch), (plane, shown)) in self.routes.range(of_group) {
-            // An epoch of an exclusive group may have had no route; it had, where something was based on it.
+            // An epoch of an exclusive group may never have had a route. It had one if a switchover
+            // was based on it.
             let had = |epoch: &u64| {
                 let based = |begun: &&Begun| begun.group == *group && begun.base == *epoch;
                 !exclusive || self.begun.values().any(|begun| based(&begun))
@@ -142,10 +145,11 @@ impl Linearizable {
         all
     }
 
-    /// What a client wanted of a group, or heard of it.
+    /// Returns a client's read, freeze or thaw of the group as an operation for the search.
     fn of_client(&self, group: &GroupName, op: &Op) -> Option<Span> {
         let until = op.answered;
-        // The calendar freezes groups, too, and nobody asks for that.
+        // Freeze windows freeze groups without a request, so freezes are ignored if there are any
+        // windows.
         let windows = !self.cluster.freezes.is_empty();
         let whose = format!("request {}", op.serial);
         let span = |deed, until| Some(Span { deed, from: op.asked, until, whose: whose.clone() });
@@ -174,7 +178,8 @@ impl Linearizable {
         }
     }
 
-    /// A switch that was acknowledged is shown by somebody, once the cluster has come to rest.
+    /// Checks that some controller has published each acknowledged switchover, once the cluster is
+    /// at rest.
     fn lost(&self, end: &End<'_>) -> Finding {
         for op in end.history.iter().filter(|_| end.rested) {
             let Some(Heard::Accepted { switchover }) = &op.heard else { continue };
@@ -199,7 +204,7 @@ impl Oracle for Linearizable {
         for command in entry.envelope.iter().flat_map(|envelope| &envelope.commands) {
             let switchover = match command {
                 Command::Advance { switchover, event: Event::Route, .. } => *switchover,
-                // Who skips the wait for the target changes the route.
+                // Skipping the wait for the target also changes the route.
                 Command::Intervene(it) if it.what == Intervention::Skip => it.switchover,
                 _ => continue,
             };

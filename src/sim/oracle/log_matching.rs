@@ -1,10 +1,11 @@
-//! Raft, log matching: two logs that hold an entry of the same index and term are the same up to it (Raft
-//! paper, figure 3). By induction it is enough that such entries are equal and follow entries of equal terms.
+//! Raft, log matching: two logs that hold an entry of the same index and term are the same up to it
+//! (Raft paper, figure 3). By induction it is enough that such entries are equal and follow entries
+//! of equal terms.
 
 use super::{Book, Finding, Oracle};
 use crate::kernel::consensus::PersistBatch;
 
-/// Nothing to remember: the book holds every entry.
+/// Stateless, because the `Book` holds every entry.
 #[derive(Debug)]
 pub(super) struct LogMatching;
 
@@ -25,7 +26,8 @@ impl Oracle for LogMatching {
             }
             let log = &book.nodes[node].ordered;
             let before = log.at(index - 1);
-            // Batches truncate: an entry of this batch may already be overwritten by a later one of it.
+            // A batch can truncate the log, so a later entry of this batch may already have
+            // overwritten this one.
             if log.at(index) == Some(term) && before.is_some_and(|before| before != known.before) {
                 return Err(format!(
                     "at node {node_name} index {index} of term {term} follows term {}, elsewhere term {}",

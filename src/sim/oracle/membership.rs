@@ -1,5 +1,11 @@
-//! Membership: at every index, each member's ledger, Raft and snapshots have the members that the log says. Each entry is on a majority
-//! of their disks. An id is used once, a new member votes only once it has the log, and an old one is let go only when all know.
+//! Oracle for membership:
+//!
+//! - At every index, each member's ledger, Raft and snapshots have the members that the log
+//!   implies.
+//! - Each applied entry is on a majority of those members' disks.
+//! - A member id is used only once.
+//! - A new member votes only once it has the log.
+//! - An old member is released only when all others know that it left.
 
 use super::{Book, Committed, Finding, Oracle, majority};
 use crate::kernel::consensus::{Membership, PersistBatch};
@@ -8,12 +14,12 @@ use crate::kernel::domain::SortedSet;
 use crate::kernel::ledger::{Command, MemberCommand};
 use crate::sim::queue::Micros;
 
-/// What is known of ids.
+/// The state of the membership oracle.
 #[derive(Debug, Default)]
 pub(super) struct Members {
-    /// Those that were admitted.
+    /// The ids that have been admitted as learners.
     admitted: SortedSet<u64>,
-    /// Snapshots at entries that nobody has shown yet: node, index, members.
+    /// Snapshots at indices that no node has published yet, as (node, index, members).
     snapshots: Vec<(usize, u64, Membership)>,
 }
 
@@ -26,7 +32,8 @@ fn is_due(book: &Book, index: u64, members: &Membership, what: impl Fn() -> Stri
     }
 }
 
-/// Whether a majority of each half holds the entry.
+/// Returns whether the entry is on a majority of the voters' disks, in both halves of a joint
+/// membership.
 fn is_durable(book: &Book, entry: &Committed, members: &Membership) -> bool {
     let holds =
         |id: &&u64| book.of(**id).is_some_and(|it| it.durable.reaches(entry.index, entry.term));
@@ -36,7 +43,7 @@ fn is_durable(book: &Book, entry: &Committed, members: &Membership) -> bool {
 }
 
 impl Members {
-    /// The membership changes with this entry.
+    /// Checks a change of membership from `before`, in force from index `since`, to `now`.
     fn changed(
         &mut self,
         book: &Book,
@@ -60,7 +67,7 @@ impl Members {
     }
 }
 
-/// Every member must know for good that the released one has left.
+/// Checks that every remaining member has durably committed the departure of the released member.
 fn released(book: &Book, entry: &Committed, id: u64) -> Finding {
     let gone = book.memberships.back_from(entry.index).take_while(|(_, it)| !it.names(id));
     let Some((left, then)) = gone.last() else {
@@ -92,7 +99,7 @@ impl Oracle for Members {
         if book.settings.blind() {
             return Ok(());
         }
-        // The leader may count an entry before it has applied the change below it.
+        // The leader may commit an entry before it has applied the preceding change of membership.
         let mut counted_by = book.memberships.back_from(entry.index - 1).take(2);
         if !counted_by.any(|(_, members)| is_durable(book, entry, members)) {
             return Err(format!(
@@ -130,7 +137,8 @@ impl Oracle for Members {
         if leads && !members.has_voter(here.id) {
             return Err(format!("node {name} leads, and is not among its own {members}"));
         }
-        // Raft takes the members of a leader's snapshot before that is written and applied.
+        // Raft adopts the members of a leader's snapshot before the snapshot is written and
+        // applied.
         let index = here.applied.max(here.ordered.begins());
         let unknown = index == 0 || index > book.last() || book.settings.blind();
         if unknown || book.memberships.from(index).any(|due| due.same_as(members)) {

@@ -1,4 +1,5 @@
-//! Who takes part in Raft at each index, folded from the committed commands. Nothing of the kernel is asked.
+//! Derives the Raft membership at each index from the committed commands, independently of the
+//! kernel.
 
 use crate::kernel::consensus::Membership;
 use crate::kernel::domain::{SortedMap, SortedSet};
@@ -7,23 +8,25 @@ use crate::kernel::ledger::{Command, MemberCommand, MemberWish, NewFile, Request
 /// The membership at every index.
 #[derive(Debug, Default)]
 pub struct Memberships {
-    /// Each with the index from which it holds; the founders stand first.
+    /// Each membership with the index at which it takes effect. The founding members come first.
     since: Vec<(u64, Membership)>,
-    /// The file of each request to replace a member, by its index. A cancellation removes all of them.
+    /// The cluster file of each request to replace a member, by log index. A cancellation removes
+    /// all of them.
     plans: SortedMap<u64, NewFile>,
-    /// Requests that were carried out: the same one may be logged again.
+    /// The requests already applied. A request may be logged again.
     done: SortedSet<RequestKey>,
-    /// The index of the plan whose member was admitted, and its file.
+    /// The log index and the cluster file of the replacement whose new member was admitted.
     admitted: Option<(u64, NewFile)>,
 }
 
 impl Memberships {
-    /// Of a cluster with these founders.
+    /// Creates the history of a cluster with these founding voters.
     pub fn of(voters: Vec<u64>) -> Self {
         Self { since: vec![(0, Membership { voters, ..Membership::default() })], ..Self::default() }
     }
 
-    /// The next command of the log. Returns the configuration that it activates, if it ends a replacement.
+    /// Applies the next command of the log. If it ends a replacement, returns the configuration
+    /// that it activates.
     pub(super) fn take(&mut self, index: u64, command: &Command) -> Option<NewFile> {
         match command {
             Command::Members(MemberCommand::Request { request, wish, .. }) => {
@@ -72,12 +75,13 @@ impl Memberships {
         activated
     }
 
-    /// Those up to an index, the newest first, each with the index from which it holds.
+    /// Returns the memberships up to `index`, newest first, each with the index at which it took
+    /// effect.
     pub(super) fn back_from(&self, index: u64) -> impl Iterator<Item = &(u64, Membership)> {
         self.since.iter().rev().skip_while(move |(from, _)| *from > index)
     }
 
-    /// The one at an index, and all later ones.
+    /// Returns the membership at `index`, and all later ones.
     pub(super) fn from(&self, index: u64) -> impl Iterator<Item = &Membership> {
         let first = self.since.partition_point(|(from, _)| *from <= index).saturating_sub(1);
         self.since[first..].iter().map(|(_, members)| members)

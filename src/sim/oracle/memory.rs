@@ -1,9 +1,9 @@
-//! P10, bounded: nothing that a controller keeps grows above its limit.
+//! Oracle for P10 (bounded): no collection in a controller grows beyond its limit.
 
 use super::{Finding, Oracle};
 use crate::kernel::controller::Size;
 
-/// What a controller keeps, after each of its turns.
+/// Checks the sizes of a controller's collections after each of its turns.
 #[derive(Debug, Default)]
 pub(super) struct Memory;
 

@@ -1,9 +1,8 @@
-//! P3, never empty: whoever resolves a group's name at a node that answers is told an address.
+//! Oracle for P3 (never empty): every DNS answer for a group's name contains an address.
 
 use super::{Finding, Oracle};
 use crate::kernel::domain::GroupName;
 
-/// It looks at answers one by one.
 #[derive(Debug, Default)]
 pub(super) struct NeverEmpty;
 
@@ -26,7 +25,7 @@ mod tests {
     use crate::sim::cluster::group;
 
     #[test]
-    fn an_answer_without_an_address_is_found() {
+    fn detects_dns_answer_without_address() {
         let mut oracle = NeverEmpty;
         assert_eq!(oracle.answered(1, &group("shop"), Some(0)), Ok(()));
         let what = oracle.answered(1, &group("shop"), None).expect_err("it is empty");

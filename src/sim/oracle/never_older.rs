@@ -1,5 +1,6 @@
-//! P3, never older, never empty: no node and no gateway goes back to an older epoch, restarts included; no
-//! record set is empty; one serial is one content, and serials do not go back.
+//! Oracle for P3 (never older, never empty): no node or gateway returns to an older epoch, even
+//! across restarts. No record set is empty. A zone's serial never decreases, and identifies one
+//! content.
 
 use std::net::IpAddr;
 use std::sync::Arc;
@@ -12,25 +13,25 @@ use crate::kernel::zone::{RecordSet, Zone};
 use crate::sim::gateway::Gateway;
 use crate::sim::queue::Micros;
 
-/// The newest that each actuator showed.
+/// The newest epochs and zones that each node and gateway has published.
 #[derive(Debug, Default)]
 pub(super) struct NeverOlder {
     nodes: SortedMap<(usize, GroupName), Epoch>,
     gateways: SortedMap<(String, GroupName), Epoch>,
-    /// The last zone of each node, so that what did not change is not looked at again.
+    /// The last zone of each node, to skip zones that have not changed.
     zones: SortedMap<(usize, String), Arc<Zone>>,
-    /// Where an epoch leads, wherever it is shown.
+    /// The plane of each epoch, which must be the same on all nodes.
     planes: SortedMap<(GroupName, Epoch), PlaneName>,
     contents: SortedMap<(String, u32), Arc<Zone>>,
-    /// What each node showed last: what it shows again was looked at.
+    /// The last view of each node, to skip views that have not changed.
     shown: SortedMap<usize, Shown>,
 }
 
-/// The parts of a view that are looked at.
+/// The parts of a view that this oracle checks.
 type Shown =
     (Arc<SortedMap<GroupName, Route>>, Arc<SortedMap<String, Arc<Zone>>>, Option<Arc<Cluster>>);
 
-/// Whether it is the very same, by its place in memory.
+/// Compares by pointer identity.
 fn is_the_same(one: &Shown, other: &Shown) -> bool {
     let cluster = match (&one.2, &other.2) {
         (Some(one), Some(other)) => Arc::ptr_eq(one, other),
@@ -60,7 +61,8 @@ impl NeverOlder {
         if !Arc::ptr_eq(first, zone) && first != zone {
             return Err(format!("serial {} of {origin} has two contents", zone.serial));
         }
-        // A name with an epoch record has addresses or an alias: otherwise its route would lead nowhere.
+        // A name with an epoch record must have addresses or an alias, or its route would lead
+        // nowhere.
         for name in zone.names.keys() {
             let Some(host) = name.strip_prefix("_biplane.") else { continue };
             let set = zone.names.get(host);
@@ -75,7 +77,8 @@ impl NeverOlder {
     }
 }
 
-/// Every name of a group that has a route is there, with the addresses of that plane and no other.
+/// Checks that each DNS name of a routed group exists, and has exactly the addresses and alias of
+/// the active plane.
 fn leads_where_the_routes_do(node: usize, view: &View) -> Finding {
     let zones = view.cluster.iter().flat_map(|cluster| &cluster.zones);
     for (origin, settings) in zones {

@@ -1,17 +1,20 @@
-//! DNS never sends users back for long: a server that could have known of a newer route answers with it within a bound, so
-//! after a switch an old answer is seen for that bound and the time that resolvers keep it. And as long as a server lives
-//! that resolvers can ask, one of them answers.
+//! Oracle for stale DNS answers: a server that could have learned of a newer route answers with it
+//! within a bound. After a switchover, users thus see an old answer for at most that bound plus the
+//! resolvers' cache time.
+//!
+//! It also checks that some server answers as long as resolvers can reach a live one.
 
 use super::{Finding, Oracle};
 use crate::kernel::domain::GroupName;
 use crate::sim::queue::{MS, Micros, SECOND};
 
-/// Until a server notices that it is out of touch (the longest election), and hears of the newer route by another way.
+/// Time for a server to notice that it is cut off (the longest election), and to learn the newer
+/// route in another way.
 const BOUND: Micros = 3 * SECOND;
-/// Until a server notices that the one that it defers to is gone, or has looked at the others after its start.
+/// Time for a server to notice that the server it defers to is gone, or to poll the others after it
+/// starts.
 const SETTLES: Micros = 3 * SECOND;
 
-/// It looks at answers one by one.
 #[derive(Debug, Default)]
 pub(super) struct OldAnswers;
 
@@ -48,7 +51,7 @@ mod tests {
     use crate::sim::cluster::group;
 
     #[test]
-    fn an_old_answer_is_found_after_its_time_and_so_is_silence() {
+    fn detects_stale_or_missing_answers_after_the_bound() {
         let mut oracle = OldAnswers;
         assert_eq!(oracle.sent_back(1, &group("shop"), BOUND), Ok(()));
         let what = oracle.sent_back(1, &group("shop"), BOUND + MS).expect_err("it is old");

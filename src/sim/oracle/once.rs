@@ -1,5 +1,5 @@
-//! P5, done once: what an operator asked for is done once, however often the client, or the node that took it, said
-//! it; and a refusal means that nothing was done.
+//! Oracle for P5 (done once): an operator's request takes effect once, however often the client or
+//! the receiving node resends it. A refused request has no effect.
 
 use super::{Book, End, Finding, Oracle};
 use crate::kernel::controller::View;
@@ -9,7 +9,7 @@ use crate::kernel::switchover::Kind;
 use crate::sim::client::{Heard, Wish};
 use crate::sim::queue::Micros;
 
-/// Which switchover each request made. Requests are named by the reasons that clients give.
+/// The switchover that each request started. A request is identified by its reason text.
 #[derive(Debug, Default)]
 pub(super) struct Once {
     made: SortedMap<String, SwitchoverId>,
@@ -26,7 +26,7 @@ impl Oracle for Once {
             if !self.seen.insert(*id) {
                 break;
             }
-            // Drills and shifts move by themselves, and try again where they cannot.
+            // Drills and shifts start their own switchovers, and retry those that fail.
             let asked = matches!(switchover.kind, Kind::Planned | Kind::Forced);
             let by_itself = switchover.drill.is_some()
                 || switchover.shift.is_some()
@@ -45,7 +45,7 @@ impl Oracle for Once {
     }
 
     fn ended(&mut self, _book: &Book, end: &End<'_>) -> Finding {
-        // A request that was asked again, or came again, may be refused one time and stand by the other.
+        // Skip retried and duplicated requests: one copy may be refused while another is accepted.
         let refused = end.history.iter().filter(|op| {
             op.tries == 1
                 && !op.doubled

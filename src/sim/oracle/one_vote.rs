@@ -1,6 +1,8 @@
-//! Raft, one vote a term: a member votes for one candidate in a term, whatever happens to its process (Raft
-//! paper, figure 2: `votedFor` is persistent), and nobody leads without the votes of a majority. Read from the frames
-//! between members, by a reader of its own: what left a process was promised, and nothing of the kernel is asked.
+//! Raft, one vote per term: a member votes for only one candidate in a term, even across crashes
+//! (Raft paper, figure 2: `votedFor` is persistent), and every leader has the votes of a majority.
+//!
+//! The oracle parses the frames between members itself, independently of the kernel. A vote is
+//! binding once it has left the process.
 
 use std::sync::Arc;
 
@@ -8,31 +10,32 @@ use super::{Book, Finding, Oracle, majority};
 use crate::kernel::domain::{SortedMap, SortedSet};
 use crate::kernel::ledger::Cluster;
 
-/// A vote that was told.
+/// A Raft vote that a member has sent.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Vote {
-    /// The raft id of the one who votes.
+    /// The Raft id of the voter.
     pub voter: u64,
-    /// The raft id of the candidate.
+    /// The Raft id of the candidate.
     pub candidate: u64,
-    /// In which term.
     pub term: u64,
 }
 
-/// A frame's first fields: format, kind of frame, length; then raft's format, kind, receiver, sender, term.
+/// The first fields of a frame: format, frame kind and length, then Raft's format, message kind,
+/// receiver, sender and term.
 type Head = (u8, u32, u64, u8, u8, u64, u64, u64);
-/// What follows in an answer: log term, index, entries, commit, its term, no snapshot, requested one, refusal.
+/// The remaining fields of a vote response: log term, index, entries, commit index, commit term,
+/// snapshot (absent), requested snapshot and rejection flag.
 type Answer = (u64, u64, u64, u64, u64, u8, u64, bool);
 
-/// A candidate asks for votes, so it has voted for itself.
+/// The message kind of a vote request, which implies that the candidate voted for itself.
 const REQUEST: u8 = 5;
-/// An answer to that.
+/// The message kind of a vote response.
 const ANSWER: u8 = 6;
 
 impl Vote {
-    /// The vote in a frame that a node sends, if there is one.
+    /// Returns the vote in an outgoing frame, if there is one.
     pub fn read(frame: &[u8]) -> Option<Self> {
-        // Other frames are many and long: the ninth part of one is enough to tell.
+        // Other frames are frequent and long, so parse only the header to rule them out.
         let (head, rest) = postcard::take_from_bytes::<Head>(frame).ok()?;
         let (_, 0, _, _, kind @ (REQUEST | ANSWER), to, sender, term) = head else { return None };
         if kind == REQUEST {
@@ -44,12 +47,12 @@ impl Vote {
     }
 }
 
-/// Who voted for whom, by (term, voter).
+/// The candidate that each (term, voter) voted for.
 #[derive(Debug)]
 pub(super) struct OneVote {
     members: usize,
     votes: SortedMap<(u64, u64), u64>,
-    /// Whose votes were counted, and for which term.
+    /// The (term, leader) pairs whose votes have been counted.
     counted: SortedSet<(u64, usize)>,
 }
 
@@ -81,7 +84,7 @@ impl Oracle for OneVote {
     }
 
     fn led(&mut self, book: &Book, node: usize, term: u64) -> Finding {
-        // Whoever is alone asks nobody.
+        // A single member requests no votes.
         if self.members == 1 || !self.counted.insert((term, node)) {
             return Ok(());
         }

@@ -1,4 +1,5 @@
-//! A switchover that a person has paused takes no step until a person lets it go on, ends it, or wants another one.
+//! Oracle for pauses: a paused switchover takes no step until an operator resumes it, ends it, or
+//! starts another one.
 
 use super::{Book, Committed, Finding, Oracle};
 use crate::kernel::controller::View;
@@ -7,10 +8,10 @@ use crate::kernel::ledger::Command;
 use crate::kernel::switchover::{Intervention, StepTime, Switchover};
 use crate::sim::queue::Micros;
 
-/// What a paused switchover may take as its next step.
+/// The steps that may follow `paused`.
 const ENDS: [&str; 3] = ["resumed", "abandoned", "overtaken"];
 
-/// How often people let each of them go on.
+/// How often operators resumed each switchover.
 #[derive(Debug, Default)]
 pub(super) struct Paused {
     resumed: SortedMap<SwitchoverId, usize>,
@@ -19,7 +20,7 @@ pub(super) struct Paused {
 
 impl Paused {
     fn judge(&self, s: &Switchover) -> Finding {
-        // That another one leads is no step.
+        // A leader change is recorded among the steps, but is no progress.
         let steps = s.steps.iter().filter(|step| step.step != "leader-changed");
         let steps: Vec<&StepTime> = steps.collect();
         for pair in steps.windows(2) {

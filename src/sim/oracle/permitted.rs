@@ -1,6 +1,9 @@
-//! P4, who decides: where a policy asks people, or only watches, the quorum moves nothing by itself; and behind a
-//! switchover that a person approved stands that person's yes, to a question about this very move, in the log before it. Where the quorum
-//! needs a licence, a drill has succeeded as short a time ago as that lasts.
+//! Oracle for P4 (who decides):
+//!
+//! - In the modes `ask` and `observe`, no switchover is automatic.
+//! - An approved switchover follows a logged approval of a request for exactly that move.
+//! - With a drill requirement (`license`), an automatic switchover needs a successful drill within
+//!   that period.
 
 use std::time::Duration;
 
@@ -12,12 +15,12 @@ use crate::kernel::ledger::{Command, Mode};
 use crate::kernel::switchover::{Kind, Switchover};
 use crate::sim::queue::Micros;
 
-/// The oracle's own count of asks and answers.
+/// The oracle's own record of approval requests and approvals.
 #[derive(Debug, Default)]
 pub(super) struct Permitted {
-    /// By the index of the entry that asks.
+    /// The moves for which approval was requested, by the log index of the request.
     asked: SortedMap<u64, Vec<(GroupName, PlaneName)>>,
-    /// Where somebody said yes, and the index of what was asked.
+    /// Each approval as (its log index, the log index of the request).
     approved: Vec<(u64, u64)>,
     judged: SortedSet<SwitchoverId>,
 }
@@ -55,7 +58,8 @@ impl Permitted {
     }
 }
 
-/// Whether a drill that moved the group had succeeded so short a time before a switchover was decided.
+/// Returns whether a drill that moved the group succeeded at most `license` before the switchover
+/// was decided.
 fn drilled(view: &View, s: &Switchover, license: Duration) -> bool {
     let Some(decided) = s.steps.iter().find(|step| step.step == "decided") else { return true };
     let moves = |drill: &Drill| matches!(drill.kind, DrillKind::Switch | DrillKind::Outage);

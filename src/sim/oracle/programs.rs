@@ -1,6 +1,10 @@
-//! What a switchover has to wait for: the program that comes before a planned one has ended well, or a person went on without it; and the
-//! target of an exclusive group is opened when its data is near enough, or when a person accepts the loss. The hook `after` of a
-//! completed switchover has been started, or is still queued.
+//! Oracle for switchover hooks:
+//!
+//! - A planned switchover continues only after its `before` hook has passed, or an operator has
+//!   skipped it.
+//! - The target of an exclusive group opens only if its replication lag is within the limit, or an
+//!   operator has accepted the data loss.
+//! - The `after` hook of a completed switchover has been started, or is still queued.
 
 use super::{Book, Finding, Oracle};
 use crate::kernel::controller::{Effect, View};
@@ -8,7 +12,7 @@ use crate::kernel::domain::{SortedSet, SwitchoverId};
 use crate::kernel::switchover::{Hook, Hooks, Kind, State, Switchover};
 use crate::sim::queue::Micros;
 
-/// Those that have changed something, and were looked at then.
+/// The switchovers already checked, on leaving the source and on opening the target.
 #[derive(Debug, Default)]
 pub(super) struct Programs {
     left: SortedSet<SwitchoverId>,
@@ -63,7 +67,8 @@ impl Oracle for Programs {
         }
         self.shown = view.applied;
         for s in view.ledger.switchovers().values() {
-            // By the settings then and now: a program that came or went in between says nothing.
+            // Check a hook only if it is configured both at the decision and in this view. One that
+            // was added or removed in between proves nothing.
             let of = |cluster: &crate::kernel::ledger::Cluster| {
                 cluster.groups.get(&s.group).map(|group| group.hooks.clone())
             };

@@ -1,6 +1,10 @@
-//! P2, quorum: behind every change of a route stands a decision in the log; behind every automatic one ballots
-//! for its question from a majority of the *configured* observers, none of them isolated, at two sites; and
-//! behind every ballot a probe that truly began after the question was written and truly ended so.
+//! Oracle for P2 (quorum):
+//!
+//! - Every route change has a decision in the log.
+//! - An automatic decision has health votes (ballots) for its confirmation round from a majority of
+//!   the *configured* observers, none of them isolated, at two sites.
+//! - Each vote rests on a probe that really began after the round was logged, and really had that
+//!   result.
 
 use std::sync::Arc;
 
@@ -14,34 +18,37 @@ use crate::kernel::ledger::{Cluster, Command, FAILBACK};
 use crate::kernel::switchover::{Event, Kind, Switchover};
 use crate::sim::queue::Micros;
 
-/// One observer's words to one question.
+/// One observer's health vote in one confirmation round.
 #[derive(Clone, Debug, Default)]
 struct Vote {
     incarnation: Incarnation,
-    /// When the entry was written by which it said last that it reaches other sites; nothing when it said that it does not.
+    /// When the observer's latest ballot was written, if that ballot says that it reaches other
+    /// sites. `None` if it is isolated.
     reaches: Option<Micros>,
-    /// What it said, and when the entry that says so was written.
+    /// The state that it reported for each service, and when that entry was written.
     states: SortedMap<ServiceName, (StatePair, Micros)>,
 }
 
 type Votes = SortedMap<MemberId, Vote>;
 
-/// The oracle's own count of the log.
+/// The oracle's own tally of health votes and route changes.
 #[derive(Debug)]
 pub(super) struct QuorumDecision {
     cluster: Arc<Cluster>,
     services: Vec<ServiceName>,
     words: SortedMap<MemberId, (Incarnation, u64)>,
     votes: SortedMap<QuestionId, Votes>,
-    /// At each step that routes: the index whose configuration was in force, and the votes as they stood.
+    /// For each routing step of a switchover: the index that selects the configuration, the
+    /// confirmation round, and the votes at that point.
     at_route: SortedMap<SwitchoverId, Vec<(u64, QuestionId, Votes)>>,
     shown: SortedMap<GroupName, Epoch>,
-    /// The epoch at which each group began that came with a later configuration.
+    /// The first epoch of each group that a later configuration added.
     began: SortedMap<GroupName, Epoch>,
-    /// The epoch with which each exclusive group was last seen to act: its route may follow much later, or never.
+    /// The epoch at which each exclusive group was last seen active. Its route may follow much
+    /// later, or never.
     opened: SortedMap<GroupName, Epoch>,
     judged: SortedSet<SwitchoverId>,
-    /// What people proposed, by the index of that.
+    /// The moves that operators proposed, by the log index of the proposal.
     proposed: SortedMap<u64, Vec<(GroupName, PlaneName)>>,
 }
 
@@ -61,7 +68,8 @@ impl QuorumDecision {
         }
     }
 
-    /// Notes an observer's word; false when it is older than what it said before.
+    /// Records an observer's (incarnation, sequence number). Returns false unless it is newer than
+    /// the previous one.
     fn is_news(&mut self, observer: MemberId, word: (Incarnation, u64)) -> bool {
         let before = self.words.get(&observer).copied();
         let news = before.is_none_or(|before| word > before);
@@ -71,7 +79,8 @@ impl QuorumDecision {
         news
     }
 
-    /// Judges those that made an epoch, each once, while the probes behind it are remembered.
+    /// Checks each switchover that created an epoch, once. This must happen while the `Book` still
+    /// holds its probes.
     fn judge_all<'a>(
         &mut self,
         book: &Book,
@@ -88,7 +97,7 @@ impl QuorumDecision {
     fn judge(&self, book: &Book, s: &Switchover) -> Finding {
         let asked = book.committed(s.id.index).and_then(|entry| entry.envelope.as_ref());
         let commands = asked.map_or(&[][..], |envelope| &envelope.commands);
-        // The oracles of drills, of shifts and of ways home find what one rests on.
+        // Drills, shifts, evacuations and failbacks have oracles of their own.
         let drilled = s.kind == Kind::Planned
             && (s.drill.is_some()
                 || s.shift.is_some()
@@ -102,7 +111,8 @@ impl QuorumDecision {
                 (Kind::Planned | Kind::Forced, Command::Switch(switch)) => {
                     switch.moved.group == s.group && switch.moved.to == s.to
                 }
-                // What a person proposed, and another one approves of now.
+                // One operator proposed the switchover earlier, and another approves it in this
+                // entry.
                 (Kind::Planned | Kind::Forced, Command::Answer { ask, approve: true, .. }) => {
                     let proposed = self.proposed.get(&ask.index).into_iter().flatten();
                     proposed.clone().any(|(group, to)| *group == s.group && *to == s.to)
@@ -127,7 +137,8 @@ impl QuorumDecision {
         Err(why)
     }
 
-    /// The votes to a question, as of the step that routes, by the configuration of an index.
+    /// Checks the votes that a confirmation round had at the routing step, under the configuration
+    /// at `index`.
     fn count(
         &self,
         book: &Book,
@@ -167,7 +178,7 @@ impl QuorumDecision {
         let mut sites: SortedSet<&SiteName> = SortedSet::new();
         let mut out = false;
         for name in settings.services.iter().filter(critical) {
-            // In a rehearsal the source may be well, and as many have to say so.
+            // In a drill the source may be healthy, and then a majority must vote that it is up.
             let rehearsed = s.drill.map(|_| HealthState::Up);
             for said in rehearsed.into_iter().chain([HealthState::Down]) {
                 let against = voters(votes, name, from, said);
@@ -182,7 +193,8 @@ impl QuorumDecision {
         if !out {
             return Err(format!("no critical service is down on {} by {needed} ballots", s.from));
         }
-        // Who approves may know more than two sites see: a person's yes goes above this rule.
+        // An operator may know more than the observers, so an approval overrides the rule of two
+        // sites.
         if s.kind == Kind::Approved {
             return Ok(());
         }
@@ -199,7 +211,7 @@ impl QuorumDecision {
         member.or_else(|| self.cluster.observers.get(&observer).map(|beside| &beside.site))
     }
 
-    /// Whether there is anything at another site that this observer can reach.
+    /// Returns whether another site has a member or a reference address for this observer to reach.
     fn has_outside(&self, book: &Book, observer: MemberId) -> bool {
         let own = self.site(book, observer);
         let mut members = self.cluster.members.values().map(|member| &member.site);
@@ -207,7 +219,8 @@ impl QuorumDecision {
             || self.cluster.references.keys().any(|site| Some(site) != own)
     }
 
-    /// Behind each of these votes stands a probe begun after the question, with that end.
+    /// Checks that each of these votes rests on a probe that began after the request at `asked`,
+    /// and whose result was `passed`.
     fn probed(
         &self,
         book: &Book,
@@ -257,13 +270,14 @@ fn voters(votes: &Votes, service: &ServiceName, plane: usize, state: HealthState
         .collect()
 }
 
-/// Whether a configuration that took force at this index has the group, and the one before had not.
+/// Returns whether the configuration that took effect at `index` added the group.
 fn added(book: &Book, group: &GroupName, index: u64) -> bool {
     let has = |index| Some(book.settings.at(index)?.groups.contains_key(group));
     has(index) == Some(true) && has(index.saturating_sub(1)) == Some(false)
 }
 
-/// Whether a configuration that took force with this switchover made its group an exclusive one: it is opened where its users are.
+/// Returns whether the switchover's own entry made its group exclusive. Such a switchover opens the
+/// group on the plane that already has its users.
 fn made_exclusive(book: &Book, s: &Switchover) -> bool {
     let exclusive =
         |index| Some(book.settings.at(index)?.groups.get(&s.group)?.exclusive.is_some());
@@ -277,7 +291,8 @@ impl Oracle for QuorumDecision {
 
     fn committed(&mut self, _book: &Book, entry: &Committed) -> Finding {
         let Some(envelope) = &entry.envelope else { return Ok(()) };
-        // Where a configuration comes into force in this entry, what stands before it goes by the one before.
+        // If this entry changes the configuration, the commands before the change use the previous
+        // one.
         let mut settings_at = entry.index.saturating_sub(1);
         for command in &envelope.commands {
             match command {
@@ -303,7 +318,8 @@ impl Oracle for QuorumDecision {
                     let moved = (switch.moved.group.clone(), switch.moved.to.clone());
                     self.proposed.entry(entry.index).or_default().push(moved);
                 }
-                // An exclusive group's prechecks end with its fence, and its route needs no ballots of its own.
+                // An exclusive group's prechecks end with its fence, so its route change needs no
+                // health votes of its own.
                 Command::Advance { event: Event::Route, question: None, .. }
                     if self.cluster.groups.values().any(|group| group.exclusive.is_some()) =>
                 {
@@ -333,12 +349,13 @@ impl Oracle for QuorumDecision {
                 continue;
             }
             self.shown.insert(group.clone(), route.epoch);
-            // A group that came with a later configuration begins at the epoch of that one's index.
+            // The epoch counter of a group added later starts at the index of that configuration.
             if added(book, group, route.epoch.counter) {
                 self.began.insert(group.clone(), route.epoch);
             }
-            // One that became exclusive goes on above the index of the configuration that made it so.
-            // Whoever took its opening over did so at the epoch that was meant for that.
+            // The epochs of a group that became exclusive continue above the index of that
+            // configuration. A switchover that took over its opening used the epoch reserved for
+            // it.
             let opened = view.ledger.switchovers().values().rev().find(|s| {
                 s.group == *group && s.id.index < route.epoch.counter && made_exclusive(book, s)
             });
@@ -356,8 +373,8 @@ impl Oracle for QuorumDecision {
             };
             let since = view.ledger.switchovers().values().filter(|s| s.id.index >= began);
             let of_group: Vec<_> = since.filter(|s| s.group == *group).collect();
-            // The plane of an exclusive group is given its epoch before the route follows; and where that was left to another
-            // switchover, both have brought users there at one epoch.
+            // An exclusive group's plane gets its epoch before the route changes. If another
+            // switchover then changes the route, the two share one epoch and count once.
             let opened = of_group.iter().filter_map(|s| Some((s.epoch?, &s.to)));
             let opened = opened.filter(|(epoch, _)| *epoch <= route.epoch);
             let moved = opened.collect::<SortedSet<_>>().len();

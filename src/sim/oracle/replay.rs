@@ -1,5 +1,5 @@
-//! P9, replayable: the kernel is a pure function of its inputs. The inputs of one process are kept, a fresh
-//! kernel takes them again, and its outputs must be the same, bit for bit.
+//! Oracle for P9 (replayable): the kernel is a pure function of its inputs. The inputs of one
+//! process are recorded and fed to a fresh kernel, whose outputs must be identical, bit for bit.
 
 use super::resumed::Resumed;
 use crate::kernel::consensus::PersistBatch;
@@ -10,28 +10,28 @@ use crate::kernel::ledger::AuditRecord;
 use crate::sim::states::States;
 use crate::sim::trace::Digest;
 
-/// Inputs that are kept; a longer life is checked as far as this.
+/// Maximum number of recorded inputs. Later inputs are not checked.
 const INPUTS_KEPT: usize = 60_000;
-/// They are kept in pieces of so many: one list that grows is copied again and again.
+/// Number of inputs per chunk. A single growing list would be copied repeatedly.
 const PIECE: usize = 256;
 
-/// The inputs of one process and what came of them.
+/// The inputs of one process, and a digest of its outputs.
 #[derive(Debug)]
 pub struct Recorder {
     started: Moment,
     boot: Boot,
-    /// In pieces.
+    /// The inputs, in chunks of `CHUNK_LEN`.
     inputs: Vec<Vec<(Moment, Input)>>,
     kept: usize,
     outputs: Digest,
-    /// Of the last input.
+    /// The digest of the outputs of the latest input.
     turn: Digest,
     states: States,
     full: bool,
 }
 
 impl Recorder {
-    /// A process starts.
+    /// Starts recording a process that has just booted.
     pub fn new(started: Moment, boot: Boot) -> Self {
         Self {
             started,
@@ -45,7 +45,7 @@ impl Recorder {
         }
     }
 
-    /// It takes an input.
+    /// Records an input.
     pub fn took(&mut self, now: Moment, input: &Input) {
         if self.full {
             return;
@@ -66,14 +66,14 @@ impl Recorder {
         }
     }
 
-    /// An output came of the last input.
+    /// Records an output of the latest input.
     pub fn gave(&mut self, output: &Output) {
         if !self.full {
             digest_whole(&mut self.turn, &mut self.states, output);
         }
     }
 
-    /// The outputs of the last input, all of them, in one number.
+    /// Folds the outputs of the latest input into the overall digest.
     fn end_turn(&mut self) {
         let turn = std::mem::take(&mut self.turn);
         if !self.inputs.is_empty() {
@@ -81,10 +81,10 @@ impl Recorder {
         }
     }
 
-    /// Runs it all again.
+    /// Replays all recorded inputs on a fresh kernel.
     ///
     /// # Errors
-    /// In words, when something else comes out.
+    /// Returns a message if the outputs differ.
     pub fn replay(&self) -> Result<(), String> {
         let mut again = Controller::start(self.started, self.boot.clone())?;
         let (mut outputs, mut states) = (Digest::default(), States::default());
@@ -112,7 +112,7 @@ impl Recorder {
     }
 }
 
-/// Takes an output into a digest, to the last field. `states` are those of the same kernel.
+/// Adds an output to a digest in full detail. `states` must belong to the same kernel.
 pub(super) fn digest_whole(into: &mut Digest, states: &mut States, output: &Output) {
     into.word(output.kind() as u64);
     match output {
@@ -124,7 +124,7 @@ pub(super) fn digest_whole(into: &mut Digest, states: &mut States, output: &Outp
         }
         Output::Probe(order) => into.value_of(order),
         Output::Publish(view) => digest_view(into, states, view),
-        // Its view is as large as the state; what was published before it is in the digest.
+        // The view is as large as the whole state, and earlier `Publish` outputs already cover it.
         Output::Reply { id, response: Response::Read(view) } => {
             into.value_of(&(id.0, view.applied, view.term, &view.routes));
         }
@@ -134,7 +134,7 @@ pub(super) fn digest_whole(into: &mut Digest, states: &mut States, output: &Outp
             into.value_of(&(before, head, data));
         }
         Output::WaitUntil(moment, timer) => into.value_of(&(moment, timer)),
-        // Seldom, and not made to be written down.
+        // These outputs are rare and not serialisable, so hash their debug text.
         Output::Perform(_) | Output::Reply { .. } | Output::Event(_) | Output::Measured { .. } => {
             into.text_of(format_args!("{output:?}"));
         }
@@ -185,7 +185,7 @@ fn digest_view(into: &mut Digest, states: &mut States, view: &View) {
     into.value_of(&(gateways, holders, details, seen, apart, applied_by, warnings));
 }
 
-/// Takes an output into a digest: what tells one run from another, and costs little.
+/// Adds an output to a digest cheaply, with just enough detail to tell runs apart.
 pub fn digest_output(into: &mut Digest, output: &Output) {
     match output {
         Output::Persist(batch) => {

@@ -1,4 +1,5 @@
-//! What observers report, as the log has it, and what a majority of them says of each group: the oracles' own count.
+//! Derives the observers' health reports from the log, and the majority's verdict on each group,
+//! independently of the kernel.
 
 use super::{Committed, Settings, majority};
 use crate::kernel::domain::{
@@ -6,7 +7,7 @@ use crate::kernel::domain::{
 };
 use crate::kernel::ledger::{Cluster, Command, MemberCommand};
 
-/// What one observer has said.
+/// The latest report of one observer.
 #[derive(Debug, Default)]
 struct Said {
     word: (Incarnation, u64),
@@ -15,25 +16,25 @@ struct Said {
     states: SortedMap<ServiceName, StatePair>,
 }
 
-/// What a majority says, as of an entry.
+/// The majority's verdicts after a log entry.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Judged {
-    /// Groups all of whose critical services are up, each with the plane.
+    /// The (group, plane) pairs in which all critical services are up.
     pub good: SortedSet<(GroupName, usize)>,
-    /// Groups that need a service which is down on both planes.
+    /// The groups that depend on a shared service which is down on both planes.
     pub in_vain: SortedSet<GroupName>,
 }
 
-/// All of them.
+/// The reports of all observers, and the history of verdicts.
 #[derive(Debug, Default)]
 pub struct Reports {
     observers: SortedMap<MemberId, Said>,
-    /// As of each entry that changed something.
+    /// The verdicts after each entry that changed them.
     judged: SortedMap<u64, Judged>,
 }
 
 impl Reports {
-    /// The next entry of the log.
+    /// Applies the next log entry.
     pub(super) fn take(&mut self, settings: &Settings, entry: &Committed) {
         let mut cluster = settings.at(entry.index.saturating_sub(1));
         let mut news = false;
@@ -58,7 +59,7 @@ impl Reports {
         }
     }
 
-    /// What was said through other checks, or by somebody who observes no more, counts for nothing.
+    /// Drops the reports of removed observers, and of services whose checks have changed.
     fn configure(&mut self, old: Option<&Cluster>, new: Option<&Cluster>) {
         let (Some(old), Some(new)) = (old, new) else { return };
         self.observers.retain(|id, _| new.is_observer(*id) && new.name_of(*id) == old.name_of(*id));
@@ -71,7 +72,7 @@ impl Reports {
         }
     }
 
-    /// Whether it says anything of observers.
+    /// Applies a command. Returns whether it updated an observer.
     fn carry_out(&mut self, command: &Command, cluster: &Cluster) -> bool {
         match command {
             Command::Report { observer, incarnation, seq, isolated, states } => {
@@ -96,7 +97,9 @@ impl Reports {
         }
     }
 
-    /// Somebody speaks; nothing where that is no news. What an earlier process said is not this one's word.
+    /// Advances an observer to a new (incarnation, sequence number) and returns its state, or
+    /// `None` if the message is stale or not from an observer. A new incarnation clears the earlier
+    /// reports.
     fn hear(
         &mut self,
         cluster: &Cluster,
@@ -144,13 +147,13 @@ impl Reports {
         judged
     }
 
-    /// What held after an entry.
+    /// Returns the verdicts after the entry at `index`.
     pub(super) fn at(&self, index: u64) -> &Judged {
         static NOTHING: Judged = Judged { good: SortedSet::new(), in_vain: SortedSet::new() };
         self.judged.range(..=index).next_back().map_or(&NOTHING, |(_, judged)| judged)
     }
 
-    /// Whether a plane was good for a group after one of these entries, or before the first.
+    /// Returns whether a plane was healthy for a group just before `entries`, or after any of them.
     pub(super) fn was_good(
         &self,
         entries: std::ops::RangeInclusive<u64>,

@@ -1,5 +1,6 @@
-//! A restore moves no traffic, freezes every group, and uses no epoch and no member id again. An exclusive group stays closed until
-//! one person has certified that the old controllers are off, and another one has approved.
+//! Oracle for restores: a restore moves no traffic, freezes every group, and reuses no epoch or
+//! member id. An exclusive group stays closed until one operator has certified that the old
+//! controllers are off, and another has approved.
 
 use super::{Book, Committed, Finding, Oracle};
 use crate::kernel::controller::View;
@@ -11,7 +12,7 @@ use crate::sim::queue::Micros;
 pub(super) struct Restores {
     /// The exclusive groups that must stay closed.
     closed: SortedSet<GroupName>,
-    /// Who certified for which group, by log index.
+    /// The group and the operator of each certification, by log index.
     certified: SortedMap<u64, Vec<(GroupName, String)>>,
 }
 

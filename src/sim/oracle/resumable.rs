@@ -1,6 +1,7 @@
-//! P7, resumable: a switchover goes on where it stood, whoever leads. It never goes back a step, never moves a
-//! group twice, and none is left lying when the cluster has come to rest. Its epoch leads where it was to go, and when it
-//! is undone the next one leads back.
+//! Oracle for P7 (resumable): a switchover continues where it stopped, across leader changes. It
+//! never goes back a step or moves a group twice, and none is left unfinished when the cluster is
+//! at rest. Its epoch routes to the target, and after a rollback the next epoch routes to the
+//! source.
 
 use std::sync::Arc;
 
@@ -11,17 +12,17 @@ use crate::kernel::ledger::AlarmKind;
 use crate::kernel::switchover::{State, Switchover};
 use crate::sim::queue::Micros;
 
-/// How far each switchover has come.
+/// The progress of each switchover.
 #[derive(Debug, Default)]
 pub(super) struct Resumable {
     seen: SortedMap<SwitchoverId, (u64, State, Option<Epoch>)>,
-    /// Where each epoch of a group leads, as it was first shown.
+    /// The plane of each epoch of a group, as first published.
     leads: SortedMap<(GroupName, Epoch), PlaneName>,
-    /// The routes that each node showed last.
+    /// The routes that each node published last.
     routes: SortedMap<usize, Arc<SortedMap<GroupName, Route>>>,
 }
 
-/// A switchover's life never goes to a lower number.
+/// Returns the position of a state in the life of a switchover. The rank must not decrease.
 const fn rank(state: State) -> u8 {
     match state {
         State::Planned => 0,
@@ -36,7 +37,7 @@ const fn rank(state: State) -> u8 {
     }
 }
 
-/// Where an operator may send a switchover that was stuck.
+/// Returns whether an operator can move a stuck switchover into this state.
 const fn by_a_person(state: State) -> bool {
     matches!(state, State::Activating | State::Routing | State::Verifying | State::Undoing)
 }
@@ -53,7 +54,8 @@ impl Resumable {
         self.routes.insert(node, Arc::clone(&view.routes));
     }
 
-    /// Where its epochs lead, as far as anybody showed them.
+    /// Checks that the switchover's epochs, as far as they were published, route to the planes in
+    /// its record.
     fn as_said(&self, s: &Switchover) -> Finding {
         let Some(epoch) = s.epoch else { return Ok(()) };
         let wrong = |epoch: Epoch, wanted: &PlaneName| {
@@ -82,7 +84,7 @@ impl Oracle for Resumable {
             let first = !self.seen.contains_key(id);
             let seen = self.seen.entry(*id).or_insert((view.applied, state, epoch));
             if seen.0 > view.applied {
-                // A node that is behind.
+                // This node lags behind.
                 continue;
             }
             let again = seen.1 == State::Stuck && by_a_person(state);
@@ -108,7 +110,8 @@ impl Oracle for Resumable {
             return Ok(());
         }
         for view in &end.healthy {
-            // One that is paused, and one for which nobody acts and an alarm stands, wait for a person.
+            // A switchover may wait for an operator: if it is paused, or if it is fencing and a
+            // `Stuck` alarm is open.
             let told = |s: &Switchover| {
                 let mut open = view.ledger.alarms_kept().open.values().map(|it| &it.condition);
                 open.any(|it| it.kind == AlarmKind::Stuck && it.group.as_ref() == Some(&s.group))

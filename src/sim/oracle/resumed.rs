@@ -1,5 +1,5 @@
-//! P9, replayable, from mid-life: a kernel that was written down and read back must do what the first one does, for
-//! all inputs to come, and later both must be the same to the last field.
+//! Oracle for P9 (replayable) from a checkpoint: a kernel that was serialised and read back must
+//! give the same outputs as the original for the following inputs, and end in an identical state.
 
 use crate::kernel::controller::{Controller, Input};
 use crate::kernel::domain::Moment;
@@ -7,25 +7,25 @@ use crate::kernel::domain::bits::next_splitmix;
 use crate::sim::states::States;
 use crate::sim::trace::Digest;
 
-/// The first copy begins within so many inputs.
+/// The first copy starts within this many inputs.
 const FIRST: u64 = 1_000;
-/// Between the end of one copy and the next, in inputs: up to so many. Writing a kernel down costs what hundreds of
-/// inputs cost.
+/// Maximum number of inputs between two copies. Serialising a kernel costs as much as hundreds of
+/// inputs.
 const PAUSE: u64 = 2_000;
-/// How many inputs a copy takes; one in four lives ten times as long.
+/// Maximum number of inputs that a copy runs for. One copy in four runs ten times as long.
 const LIFE: u64 = 200;
 
-/// How much of an input is told.
+/// Maximum number of bytes of an input that an error message quotes.
 const WORDS: usize = 300;
 
-/// At times, a copy that runs beside the first kernel.
+/// Runs a deserialised copy beside the original kernel from time to time.
 #[derive(Debug)]
 pub(super) struct Resumed {
     draws: u64,
     begins: u64,
     ends: u64,
     copy: Option<Controller>,
-    /// Of the copy.
+    /// The cache of state digests for the copy.
     states: States,
 }
 
@@ -34,7 +34,7 @@ fn written(kernel: &Controller) -> Option<Vec<u8>> {
     Some(copy.to_json().expect("every part of a kernel can be written as JSON"))
 }
 
-/// All of a kernel in one number.
+/// Returns a digest of the kernel's whole state.
 fn whole(kernel: &Controller) -> Option<Digest> {
     let mut all = Digest::default();
     all.value_of(&kernel.copy()?);
@@ -42,7 +42,7 @@ fn whole(kernel: &Controller) -> Option<Digest> {
 }
 
 impl Resumed {
-    /// Begins at places drawn from a seed.
+    /// Creates the checker. `seed` determines when copies start and end.
     pub(super) const fn new(seed: u64) -> Self {
         let mut all = Self { draws: seed, begins: 0, ends: 0, copy: None, states: States::new() };
         all.begins = all.draw(FIRST);
@@ -53,10 +53,11 @@ impl Resumed {
         next_splitmix(&mut self.draws) % below
     }
 
-    /// The first kernel took this input, which gave these outputs.
+    /// Feeds the copy an input that the original kernel has just handled, and compares their
+    /// `outputs`.
     ///
     /// # Errors
-    /// In words, when the copy does something else.
+    /// Returns a message if the copy behaves differently.
     pub(super) fn took(
         &mut self,
         number: u64,
@@ -126,7 +127,8 @@ mod tests {
     use crate::sim::cluster::{Shape, cluster};
     use crate::sim::oracle::replay::digest_whole;
 
-    /// Runs a kernel and a copy of it; from input 1,500 on the copy hears something else.
+    /// Runs a kernel and a copy of it. Unless `honest`, the copy gets a different time from input
+    /// 1,500 on.
     fn run(honest: bool) -> Result<(), String> {
         let boot = Boot {
             me: MemberId(1),
@@ -158,7 +160,7 @@ mod tests {
     }
 
     #[test]
-    fn a_copy_that_does_something_else_is_found_and_an_honest_one_is_not() {
+    fn detects_diverging_copy_and_accepts_identical_one() {
         assert_eq!(run(true), Ok(()));
         let found = run(false).expect_err("it hears another time");
         assert!(found.contains("read back"), "{found}");

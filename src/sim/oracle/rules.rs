@@ -1,5 +1,9 @@
-//! Safety rules: while all has long been well nobody moves a group so that a rule is broken, unless its record names that rule; and in an
-//! outage those stay out that a rule names as giving way, where there is no room for them. What it knows of the other groups are their switchovers; where these do not say for certain where a group is, it says nothing.
+//! Oracle for safety rules: after a long healthy period, no switchover breaks a rule unless its
+//! record lists that rule as skipped. Even in an outage, a group that a rule names in `yields` does
+//! not move to a plane without room.
+//!
+//! The planes of the other groups are inferred from their switchovers. Where that is uncertain, the
+//! oracle reports nothing.
 
 use super::{Book, Finding, Oracle};
 use crate::kernel::controller::View;
@@ -9,10 +13,10 @@ use crate::kernel::policy::{Demand, Rule};
 use crate::kernel::switchover::{State, Switchover};
 use crate::sim::queue::{Micros, SECOND};
 
-/// What observers report follows the truth within this, by far.
+/// A generous bound on the time until observers' reports reflect the true health.
 const LONG: Micros = 10 * SECOND;
 
-/// Those that were looked at.
+/// The switchovers already checked.
 #[derive(Debug, Default)]
 pub(super) struct Rules(SortedSet<SwitchoverId>);
 
@@ -29,7 +33,7 @@ impl Oracle for Rules {
             let Some(cluster) = book.settings.at(id.index) else { continue };
             let decided = book.committed(id.index).map(|entry| entry.born);
             let well = book.well_since.zip(decided);
-            // A drill comes home to the place that was kept for it.
+            // A returning drill uses the place that was reserved for its group.
             let drill = s.drill.and_then(|drill| view.ledger.drills().kept.get(&drill));
             let homeward = drill.is_some_and(|drill| drill.home == s.to);
             let comes_back = homeward || turns_back(view, s);
@@ -43,14 +47,15 @@ impl Oracle for Rules {
     }
 }
 
-/// Whether this one takes back what was under way: until that had ended, the group's place was kept.
+/// Returns whether the switchover reverses one that it overtook. The group's place stays reserved
+/// until the overtaken one has ended.
 fn turns_back(view: &View, s: &Switchover) -> bool {
     let mut before = view.ledger.switchovers().range(..s.id).rev().map(|(_, other)| other);
     let last = before.find(|other| other.group == s.group);
     last.is_some_and(|last| last.state == State::Overtaken && last.from == s.to)
 }
 
-/// Whether a rule binds a group that is out, too.
+/// Returns whether the rule applies to the group even during an outage.
 fn always_binds(rule: &Rule, group: &GroupName) -> bool {
     matches!(&rule.demand, Demand::AtMost { yields, .. } if yields.contains(group))
 }
@@ -93,7 +98,8 @@ fn is_broken(view: &View, cluster: &Cluster, rule: &Rule, s: &Switchover) -> boo
     }
 }
 
-/// On which plane a group certainly was when another one's switchover began.
+/// Returns the plane that `group` was on when switchover `then` began, or `None` if that is
+/// uncertain.
 fn place<'a>(
     view: &'a View,
     cluster: &'a Cluster,

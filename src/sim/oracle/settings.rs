@@ -1,4 +1,5 @@
-//! Which configuration is in force where in the log: one by one, each based on the one before, and nothing else is shown.
+//! Tracks which configuration is in force at each log index. It checks that each configuration is
+//! based on the previous one, and that nodes publish no other.
 
 use std::sync::Arc;
 
@@ -7,36 +8,38 @@ use crate::kernel::controller::View;
 use crate::kernel::domain::{GroupName, SortedMap};
 use crate::kernel::ledger::{Cluster, Command, NewFile};
 
-/// A configuration that stands in the log, and may have been refused.
+/// A configuration in the log, which may have been refused.
 #[derive(Debug)]
 struct Offered {
     index: u64,
-    /// The number that it is based on.
+    /// The version that it is based on.
     base: u64,
     text: String,
     cluster: Arc<Cluster>,
 }
 
-/// Those of the log.
+/// The configurations in the log.
 #[derive(Debug, Default)]
 pub struct Settings {
     offered: Vec<Offered>,
-    /// Number 1 stands first: the index of its entry, and itself.
+    /// The accepted configurations from version 1 on, each with the index of its entry.
     in_force: Vec<(u64, Arc<Cluster>)>,
-    /// What each node showed last, and as which number, so that it is compared once.
+    /// The version and configuration that each node published last, so that they are compared only
+    /// once.
     shown: SortedMap<usize, (u64, Arc<Cluster>)>,
-    /// An entry that no log shows any more was never seen here.
+    /// True once an entry was missed because every log had compacted it.
     blind: bool,
 }
 
 impl Settings {
-    /// Of a log that begins at `index`, with the configuration of this number.
+    /// Creates the history of a restored log, which begins at `index` with configuration version
+    /// `number`.
     pub(super) fn restored(index: u64, number: u64, cluster: &Arc<Cluster>) -> Self {
         let in_force = (0..number).map(|_| (index, Arc::clone(cluster))).collect();
         Self { in_force, ..Self::default() }
     }
 
-    /// The next entry of the log.
+    /// Records the configurations in the next log entry.
     pub fn offer(&mut self, entry: &Committed) {
         self.blind |= entry.term == 0;
         for command in entry.envelope.iter().flat_map(|envelope| &envelope.commands) {
@@ -50,15 +53,15 @@ impl Settings {
         }
     }
 
-    /// The entry at this index ends a replacement, which activates this file.
+    /// Records the cluster file that the entry at `index` activates by ending a replacement.
     pub(super) fn offer_file(&mut self, index: u64, NewFile { base, text, cluster }: NewFile) {
         self.offered.push(Offered { index, base, text, cluster: Arc::from(cluster) });
     }
 
-    /// A node shows a configuration, and which number it has.
+    /// Checks the configuration and the version that a node has published.
     ///
     /// # Errors
-    /// In words, when the log says otherwise.
+    /// Returns a message if they contradict the log.
     pub fn shown(&mut self, node: usize, view: &View) -> Finding {
         let Some(cluster) = &view.cluster else { return Ok(()) };
         let (applied, version) = (view.applied, view.ledger.config_version());
@@ -90,7 +93,7 @@ impl Settings {
         Ok(())
     }
 
-    /// The next number: which entry brought it, its text tells.
+    /// Puts the next version in force. Its text identifies the entry that brought it.
     fn take_force(&mut self, view: &View, shown: &Arc<Cluster>) -> Finding {
         let base = self.in_force.len() as u64;
         let kept = view.ledger.configs().get(&(base + 1));
@@ -108,29 +111,31 @@ impl Settings {
         Ok(())
     }
 
-    /// Whether an entry was applied that no log shows any more: what it brought nobody here knows.
+    /// Returns whether an entry was applied that every log had compacted before the oracles saw it,
+    /// so that its effects are unknown.
     pub const fn blind(&self) -> bool {
         self.blind
     }
 
-    /// What is in force once this entry is applied.
+    /// Returns the configuration in force once the entry at `index` is applied.
     pub fn at(&self, index: u64) -> Option<&Arc<Cluster>> {
         let last = usize::try_from(self.number_at(index).checked_sub(1)?).ok()?;
         self.in_force.get(last).map(|(_, cluster)| cluster)
     }
 
-    /// The newest that anybody has shown, and its number.
+    /// Returns the newest published configuration and its version.
     pub fn newest(&self) -> Option<(u64, &Arc<Cluster>)> {
         let (_, cluster) = self.in_force.last()?;
         Some((self.in_force.len() as u64, cluster))
     }
 
-    /// Its number; 0 where none is in force.
+    /// Returns the version in force at `index`, or 0 if there is none.
     pub fn number_at(&self, index: u64) -> u64 {
         self.in_force.partition_point(|(from, _)| *from <= index) as u64
     }
 
-    /// Since which entry a group has been there, as of another one: one that comes again begins anew.
+    /// Returns the index since which the group has existed without interruption, as of `index`. A
+    /// group that is removed and added again starts afresh.
     pub fn began(&self, group: &GroupName, index: u64) -> u64 {
         let past = self.in_force.iter().rev().skip_while(|(from, _)| *from > index);
         let there = past.take_while(|(_, cluster)| cluster.groups.contains_key(group));

@@ -1,6 +1,11 @@
-//! Shifts: users are on two planes only while a shift that a person wanted goes on; it takes no step that nobody compared, or sooner than
-//! it may, but where a person says so; none goes on to a plane that serves users plainly worse; one that waits for a person has an alarm
-//! that says so; and one that is over has left nobody behind.
+//! Oracle for gradual shifts:
+//!
+//! - Users are split between the planes only during a shift that an operator requested.
+//! - A shift advances only after a passed comparison and the full bake time, unless an operator
+//!   skips the step.
+//! - It never advances to a plane that serves users clearly worse.
+//! - A paused shift raises an alarm.
+//! - A finished shift leaves no share of users behind.
 
 use super::{Book, Committed, Finding, Oracle};
 use crate::kernel::controller::View;
@@ -9,20 +14,21 @@ use crate::kernel::ledger::{AlarmKind, Command, ShiftControl};
 use crate::kernel::shift::{Compared, Found, Rung, Seen, Shift, State};
 use crate::sim::queue::{Micros, SECOND};
 
-/// What persons wanted of shifts, by the log.
+/// The operators' requests about shifts, taken from the log.
 #[derive(Debug, Default)]
 pub(super) struct Shifts {
-    /// Of which groups, by index.
+    /// The groups for which a shift was requested, by log index.
     wanted: SortedMap<u64, Vec<GroupName>>,
-    /// How often a person let one take its next step.
+    /// How often an operator skipped a step of each shift.
     skipped: SortedMap<ShiftId, usize>,
     ended: SortedSet<ShiftId>,
-    /// Since when each that waits for a person has been shown so.
+    /// When each paused shift was first published as paused.
     waits: SortedMap<ShiftId, Micros>,
 }
 
 impl Shifts {
-    /// The steps there: each but the first follows one that was compared and was fit for as long as it had to be.
+    /// Checks that each increase of the share follows a step that passed its comparison and lasted
+    /// its bake time, or that an operator skipped.
     fn climbs(&self, shift: &Shift) -> Finding {
         let mut skips = self.skipped.get(&shift.id).copied().unwrap_or_default();
         for pair in shift.rungs.windows(2) {
@@ -60,7 +66,8 @@ const fn all(seen: &Seen) -> u64 {
     seen.answered + seen.failed
 }
 
-/// Whether anybody would call the other plane worse: it fails most of its users, or lets them wait three times as long.
+/// Returns whether the target is clearly worse: it fails at least half of its users, or its median
+/// latency is three times as high.
 fn plainly_worse(Compared { home, to, .. }: &Compared) -> bool {
     const FEW: u64 = 50;
     const UNFELT_US: u64 = 20_000;
@@ -70,11 +77,12 @@ fn plainly_worse(Compared { home, to, .. }: &Compared) -> bool {
     enough && (fails || waits)
 }
 
-/// An alarm is raised within a look or two of the leader, and a commit.
+/// Time for the leader to raise an alarm: one or two polls, and a commit.
 const TOLD_WITHIN: Micros = 8 * SECOND;
 
 impl Shifts {
-    /// For so long everybody could know that it waits for a person.
+    /// Checks that a paused shift has an alarm. `calm` is how long it has been paused while all
+    /// members were connected.
     fn alarmed(&self, view: &View, id: ShiftId, calm: Micros) -> Finding {
         let kept = view.ledger.shifts().kept.get(&id);
         let subject = kept.map_or_else(String::new, |shift| format!("shift of {}", shift.group));

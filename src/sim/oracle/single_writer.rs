@@ -1,11 +1,12 @@
-//! P1, single writer: of an exclusive group one plane writes. What is watched are writes as they arrive, in true time, and not
-//! anybody's gate: none comes at an older epoch than one that came before, and an epoch is one plane's.
+//! Oracle for P1 (single writer): only one plane writes for an exclusive group. It checks the
+//! writes as they arrive in true time, not the state of any agent. No write has an older epoch than
+//! an earlier write, and each epoch belongs to one plane.
 
 use super::{Finding, Oracle};
 use crate::kernel::domain::{Epoch, GroupName, SortedMap};
 use crate::sim::queue::Micros;
 
-/// The newest write of each group: its epoch, its plane, and when it came.
+/// The epoch, plane and arrival time of each group's newest write.
 #[derive(Debug, Default)]
 pub(super) struct SingleWriter(SortedMap<GroupName, (Epoch, usize, Micros)>);
 

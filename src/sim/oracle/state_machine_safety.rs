@@ -1,5 +1,6 @@
-//! Raft, state machine safety: no two nodes apply different entries at one index (Raft paper, figure 3), and
-//! what they show for an index is the same: routes always, the whole state now and then.
+//! Raft, state machine safety: no two nodes apply different entries at one index (Raft paper,
+//! figure 3), and they publish the same state for that index. Routes are compared at every index,
+//! the whole state at some.
 
 use std::sync::Arc;
 
@@ -10,15 +11,15 @@ use crate::sim::queue::Micros;
 use crate::sim::states::States;
 use crate::sim::trace::Digest;
 
-/// What was shown for each applied index.
+/// The routes and state digests published for each applied index.
 #[derive(Debug)]
 pub(super) struct StateMachineSafety {
-    /// The whole state is compared at every index that this divides.
+    /// The whole state is compared at every index that is a multiple of this.
     compared: u64,
     applied: SortedMap<usize, u64>,
     routes: SortedMap<u64, Arc<SortedMap<GroupName, Route>>>,
     digests: SortedMap<u64, Digest>,
-    /// By node.
+    /// Each node's cache of state digests.
     states: SortedMap<usize, States>,
 }
 

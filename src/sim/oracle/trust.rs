@@ -1,4 +1,5 @@
-//! A rotation locks nobody out: every party trusts the signer of every certificate, whenever either of them reloads or restarts.
+//! Oracle for CA rotation: every party trusts the signer of every certificate, both in its loaded
+//! files and on disk. No reload or restart can then lock a party out.
 
 use super::{Finding, Oracle};
 use crate::sim::certificates::Party;
@@ -32,7 +33,7 @@ mod tests {
     use crate::sim::certificates::{Certificate, Files};
 
     #[test]
-    fn a_signer_that_a_party_lacks_now_or_after_its_restart_is_found() {
+    fn detects_signer_missing_from_loaded_or_stored_bundle() {
         let files = |bundle: &[u32], signer| Files {
             bundle: bundle.iter().copied().collect(),
             certificate: Some(Certificate { signer, until: 0 }),

@@ -1,4 +1,5 @@
-//! Where two persons have to want a switch, nobody moves a group that is well where it is by himself.
+//! Oracle for the two-person rule: where it applies, a single operator cannot move a group off a
+//! healthy plane.
 
 use super::{Book, Committed, Finding, Oracle};
 use crate::kernel::controller::View;
@@ -7,18 +8,18 @@ use crate::kernel::ledger::{Command, FAILBACK};
 use crate::kernel::switchover::{Kind, Switchover};
 use crate::sim::queue::Micros;
 
-/// The oracle's own count of who wanted what.
+/// The oracle's own record of proposals and approvals.
 #[derive(Debug, Default)]
 pub(super) struct TwoPersons {
-    /// Of which group, and who, by the index of that.
+    /// The group and the proposer, by the log index of the proposal.
     proposed: SortedMap<u64, Vec<(GroupName, String)>>,
-    /// The index of what was proposed, and who approved, by the index of that.
+    /// The index of the proposal and the approver, by the log index of the approval.
     approved: SortedMap<u64, Vec<(u64, String)>>,
     judged: SortedSet<SwitchoverId>,
 }
 
 impl TwoPersons {
-    /// Whether one person proposed it, and it began as another one approved.
+    /// Returns whether one operator proposed the switchover and another one's approval started it.
     fn had_two(&self, s: &Switchover) -> bool {
         let approved = self.approved.get(&s.id.index).into_iter().flatten();
         approved.into_iter().any(|(asked, second)| {
@@ -29,13 +30,14 @@ impl TwoPersons {
 
     fn judge(&self, book: &Book, s: &Switchover) -> Finding {
         let by_people = matches!(s.kind, Kind::Planned | Kind::Forced);
-        // One person may practise for a short time; and nobody is asked about the way home.
+        // One operator may run a short drill, and a failback needs no approval.
         if !by_people || s.drill.is_some() || s.by == FAILBACK {
             return Ok(());
         }
         let Some((_, cluster)) = book.decided_by(s) else { return Ok(()) };
         let settings = cluster.groups.get(&s.group);
-        // Users of an exclusive group may be where nobody acts: then one person is enough.
+        // An exclusive group may be routed to a plane where it is not running. One operator is
+        // enough then, so exclusive groups are not checked.
         let wanted = settings.is_some_and(|it| it.two_persons && it.exclusive.is_none());
         let Some(from) = cluster.plane_index(&s.from).filter(|_| wanted) else { return Ok(()) };
         let what = (s.group.clone(), from);

@@ -1,6 +1,9 @@
-//! Done is true outside: when it is decided that a switchover is verified, at least half of the members that serve
-//! DNS have shown its epoch, in their answers and, for a group without names, in their routes; each front door of the group was open since
-//! its route changed; and of the gateways that everybody hears one follows at least.
+//! Oracle for verification. When a switchover is marked as verified:
+//!
+//! - At least half of the members that serve DNS have published its epoch, in their answers or, for
+//!   a group without DNS names, in their routes.
+//! - Each public endpoint (front door) of the group has passed a check since the route changed.
+//! - If the gateways reach all controllers, at least one of them follows the epoch.
 
 use std::sync::Arc;
 
@@ -14,25 +17,26 @@ use crate::kernel::switchover::{Event, Intervention, State, Switchover};
 use crate::sim::gateway::Gateway;
 use crate::sim::queue::{Micros, SECOND};
 
-/// Who showed what, and when first.
+/// When nodes and gateways first followed each epoch.
 #[derive(Debug, Default)]
 pub(super) struct Verified {
-    /// When each node first showed an epoch, or a newer one.
+    /// When each node first published each epoch, in ascending order.
     shown: SortedMap<(GroupName, usize), Vec<(Epoch, Micros)>>,
-    /// The routes that each node showed last.
+    /// The routes that each node published last.
     routes: SortedMap<usize, Arc<SortedMap<GroupName, Route>>>,
-    /// When a leader first wrote that a switchover is verified; those that nobody has shown to be done.
+    /// When a leader first logged each switchover as verified. The entry is removed once a node
+    /// publishes the switchover as done.
     written: SortedMap<SwitchoverId, Micros>,
     seen: SortedSet<SwitchoverId>,
-    /// When its route was to change first.
+    /// When each switchover's route change was first logged.
     routed: SortedMap<SwitchoverId, Micros>,
-    /// When nodes heard that a front door is open.
+    /// The times at which a check of each public endpoint passed.
     opened: SortedMap<Endpoint, Vec<Micros>>,
-    /// When each gateway first followed an epoch, or a newer one.
+    /// When each gateway first followed each epoch, in ascending order.
     followed: SortedMap<(GroupName, GatewayName), Vec<(Epoch, Micros)>>,
 }
 
-/// A gateway whose words reach everybody has been heard by then, and so is what it follows.
+/// Time within which controllers learn of a connected gateway and the epochs that it follows.
 const HEARD: Micros = 5 * SECOND;
 
 impl Verified {
@@ -75,7 +79,8 @@ impl Verified {
         opened.any(|at| (routed..=written).contains(at))
     }
 
-    /// Whether a gateway followed the epoch by then, or none had followed the group for long enough to be heard of.
+    /// Returns whether a gateway followed the epoch by time `by`, or none had followed the group
+    /// long enough for the controllers to know of it.
     fn is_followed(&self, group: &GroupName, epoch: Epoch, by: Micros) -> bool {
         let of_group = self.followed.iter().filter(|((of, _), _)| of == group);
         let known = of_group.filter(|(_, all)| all.first().is_some_and(|(_, at)| at + HEARD < by));
@@ -110,7 +115,7 @@ impl Oracle for Verified {
                 Command::Advance { switchover, event: Event::Route, .. } => {
                     self.routed.entry(*switchover).or_insert(entry.born);
                 }
-                // Who skips the wait for the target changes the route.
+                // Skipping the wait for the target also changes the route.
                 Command::Intervene(it) if it.what == Intervention::Skip => {
                     self.routed.entry(it.switchover).or_insert(entry.born);
                 }

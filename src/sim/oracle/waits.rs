@@ -1,8 +1,8 @@
-//! P1, before anything is written: a leader waits until every granted lease has ended on the slowest permitted clock, and a
-//! fenced epoch never becomes active again.
+//! Oracle for P1 that needs no writes: a leader waits until every granted lease has ended on the
+//! slowest permitted clock, and a fenced epoch never becomes active again.
 //!
-//! `single_writer` sees a short wait only if the holder is unreachable, has a slow clock and stops at the last instant. This
-//! oracle assumes such a holder for every grant.
+//! `single_writer` detects a wait that is too short only if the holder is unreachable, has a slow
+//! clock and stops at the last instant. This oracle assumes such a holder for every grant.
 
 use super::{Book, Committed, Finding, Oracle};
 use crate::kernel::controller::View;
@@ -21,14 +21,15 @@ pub(super) struct Waits {
     drift_ppm: SortedMap<GroupName, u64>,
     /// The true time at which the last lease of an epoch ends on the slowest permitted clock.
     ends: SortedMap<(GroupName, Epoch), Micros>,
-    /// What a switchover waits for, by the index of its fence.
+    /// The group and epoch whose leases a switchover waits for, by switchover and the log index of
+    /// its fence.
     fences: SortedMap<(SwitchoverId, u64), (GroupName, Epoch)>,
     /// The highest fenced epoch of each group.
     fenced: SortedMap<GroupName, Epoch>,
 }
 
 impl Waits {
-    /// A leader says at `at` that it has waited for all leases of this epoch.
+    /// Checks a leader's claim, made at `at`, that all leases of this epoch have ended.
     fn waited(&self, at: Micros, leases: &(GroupName, Epoch)) -> Finding {
         let (group, epoch) = leases;
         match self.ends.get(leases) {
@@ -40,7 +41,8 @@ impl Waits {
         }
     }
 
-    /// A group is open at `at`. After a restore, only time can have ended the leases of earlier generations.
+    /// Checks that the leases of earlier generations have ended when a group is open at `at`. After
+    /// a restore, only time can end them.
     fn outlasted(&self, at: Micros, group: &GroupName, epoch: Epoch) -> Finding {
         let mut earlier = self.ends.keys();
         earlier.try_for_each(|leases| {
@@ -78,7 +80,8 @@ impl Oracle for Waits {
             if let Command::Advance { switchover, proof: Some(proof), .. } = command
                 && let FenceProof { fence, proof: Proof::Waited } = proof
                 && let Some(leases) = self.fences.get(&(*switchover, *fence))
-                // Nothing is promised of clocks that are worse than the configuration permits.
+                // The guarantee does not cover clocks that drift more than the configuration
+                // permits.
                 && self.drift_ppm.get(&leases.0).is_some_and(|drift| book.worst_ppm <= *drift)
             {
                 self.waited(entry.born, leases)?;
@@ -123,7 +126,7 @@ mod tests {
     const EPOCH: Epoch = Epoch { generation: 1, counter: 3 };
 
     #[test]
-    fn a_wait_covers_the_last_grant_on_the_slowest_clock() {
+    fn wait_covers_last_grant_on_slowest_clock() {
         let mut oracle = Waits::default();
         oracle.drift_ppm.insert(group("shop"), 20_000);
         let renewal = Renewal {
@@ -143,7 +146,7 @@ mod tests {
     }
 
     #[test]
-    fn a_fenced_epoch_that_is_active_again_is_found() {
+    fn detects_fenced_epoch_becoming_active_again() {
         let mut oracle = Waits::default();
         oracle.fenced.insert(group("shop"), EPOCH);
         assert!(oracle.active(&group("shop"), EPOCH).is_err());

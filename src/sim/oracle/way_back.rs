@@ -1,4 +1,5 @@
-//! What is rolled back goes to a plane that is up: a majority of the observers said so when the route went back.
+//! Oracle for rollbacks: a switchover is rolled back only to a plane that a majority of the
+//! observers reported as healthy at that time.
 
 use super::{Book, Finding, Oracle};
 use crate::kernel::controller::View;
@@ -6,11 +7,11 @@ use crate::kernel::domain::{SortedSet, SwitchoverId};
 use crate::kernel::switchover::Switchover;
 use crate::sim::queue::Micros;
 
-/// Those that were looked at.
+/// The rollbacks already checked.
 #[derive(Debug, Default)]
 pub(super) struct WayBack {
     judged: SortedSet<SwitchoverId>,
-    /// Up to which entry the cluster's state was shown.
+    /// The highest index that any controller has published.
     shown: u64,
 }
 

@@ -1,5 +1,5 @@
-//! DNS sends users where routes say, and as many of them: each name leads to the plane of its group's route, and a share of those who
-//! ask to the other one while a shift has some there.
+//! Oracle for DNS weights: each name resolves to the active plane of its group. During a gradual
+//! shift, the route's share of the queries resolves to the other plane.
 
 use std::net::IpAddr;
 use std::sync::Arc;
@@ -10,7 +10,7 @@ use crate::kernel::domain::{PlaneName, Route, SortedMap, SortedSet};
 use crate::kernel::zone::{RecordSet, Zone, ZoneName};
 use crate::sim::queue::Micros;
 
-/// The zones that each node showed last.
+/// The zones that each node published last.
 #[derive(Debug, Default)]
 pub(super) struct Weights(SortedMap<usize, Arc<SortedMap<String, Arc<Zone>>>>);
 
@@ -58,7 +58,7 @@ impl Oracle for Weights {
         let Some(cluster) = &view.cluster else { return Ok(()) };
         for (origin, zone) in view.zones.iter() {
             let names = cluster.zones.get(origin).into_iter().flat_map(|zone| &zone.names);
-            // Of aliases and of names that lead nowhere on one plane others tell.
+            // Other oracles cover aliases, and names without addresses on one plane.
             let both = |name: &&ZoneName| {
                 name.aliases.is_empty()
                     && name.addresses.values().filter(|all| !all.is_empty()).count() == 2

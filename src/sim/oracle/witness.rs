@@ -1,14 +1,15 @@
-//! The outside witness: each claim about users agrees with what the simulated users received.
+//! Oracle that acts as an outside witness: each claim about users must agree with what the
+//! simulated users received.
 //!
 //! | claim | what users must have received |
 //! |---|---|
-//! | a switchover is verified | on each path, an answer from the new plane between the change of the route and the claim |
-//! | users were served | the same, at one gateway at least |
-//! | a switchover is broken | an error or the wrong plane, unless a plane was in trouble |
-//! | a drill is verified | no gateway served its stay from the home plane for long |
-//! | the path of a gateway to the standby plane is fine | that path has not been blocked or crossed for long |
+//! | a switchover is verified | on each path, an answer from the new plane between the route change and the claim |
+//! | users were served | the same, through at least one gateway |
+//! | a switchover is broken | an error or the wrong plane, unless a plane had a fault |
+//! | a drill is verified | no gateway served them from the home plane for long during the stay |
+//! | a gateway reaches the standby plane | that path has not been blocked or crossed for long |
 //!
-//! Claims about a gateway count only while every controller hears it.
+//! Claims about a gateway count only while every controller receives its reports.
 
 use super::{Book, Committed, Finding, Oracle};
 use crate::kernel::controller::{ReadinessResult, ReadinessTopic, View};
@@ -22,22 +23,22 @@ use crate::sim::gateway;
 use crate::sim::paths::{PathState, Via, Visit};
 use crate::sim::queue::{Micros, SECOND};
 
-/// Controllers know of a fault on a path after this time: one check, and one regular report.
+/// Time within which controllers learn of a fault on a path: one check and one periodic report.
 const NOTICED: Micros = 7 * SECOND;
-/// A drill ends within this time after its users have begun to get the home plane.
+/// Time within which a drill must end once its users are served by the home plane.
 const DRILL_NOTICES: Micros = 3 * SECOND;
 
-/// What users received, and the claims that are still to be compared with it.
+/// The responses that users received, and the claims that remain to be compared with them.
 #[derive(Debug, Default)]
 pub(super) struct Witness {
     visits: SortedMap<GroupName, Vec<(Micros, Visit)>>,
-    /// Since when a gateway's checks cannot arrive at a plane.
+    /// Since when the path of each (gateway, plane) has been blocked or crossed.
     misled: SortedMap<(usize, usize), Micros>,
     /// When a leader wrote the first entry about each switchover's route.
     routed: SortedMap<SwitchoverId, Micros>,
     /// When a leader wrote that a switchover is done.
     done: SortedMap<SwitchoverId, Micros>,
-    /// Those of them that are not judged yet.
+    /// The switchovers in `done` that have not been checked yet.
     claims: SortedSet<SwitchoverId>,
     drills: SortedSet<DrillId>,
     next_readiness: Micros,
@@ -64,7 +65,7 @@ impl Witness {
         let Some((&routed, &done)) = self.routed.get(id).zip(self.done.get(id)) else {
             return Ok(());
         };
-        // A DNS answer for the old plane is no path to the new one.
+        // A DNS answer for the old plane is not a path to the new one.
         let visits = self.visits(group, routed, done).map(|(_, visit)| visit);
         let visits = visits.filter(|it| it.via != Via::Dns || it.sent_to == to);
         let arrived = |it: &Visit| it.answered_by == Some(to) && (it.ok || it.via == Via::Dns);
@@ -158,12 +159,12 @@ impl Witness {
     }
 }
 
-/// Whether every controller has heard every gateway since well before this time.
+/// Returns whether every controller has received every gateway's reports since well before `at`.
 fn is_heard(book: &Book, at: Micros) -> bool {
     book.heard_since.is_some_and(|since| since + 2 * SECOND <= at)
 }
 
-/// Whether no plane and no path has been in trouble since well before this time.
+/// Returns whether all planes and paths have been free of faults since well before `at`.
 fn was_well(book: &Book, at: Micros) -> bool {
     is_heard(book, at) && book.well_since.is_some_and(|since| since + NOTICED <= at)
 }

@@ -1,4 +1,5 @@
-//! Who leads, which routes are shown, what was asked and decided and why: from what members show and tell.
+//! Records leaders, routes, confirmation rounds and decisions, from the members' published views
+//! and events.
 
 use std::sync::Arc;
 
@@ -11,11 +12,11 @@ use crate::kernel::switchover::Switchover;
 use crate::sim::queue::Micros;
 
 impl Recorder {
-    /// A member told something.
+    /// Records an event that a member emitted.
     pub(super) fn hear(&mut self, at: Micros, node: usize, said: &Said) {
         let Said { level, kind, text, group } = said;
         match *kind {
-            // A leader's reasons belong to the group.
+            // A leader's decisions go into the lane of their group.
             "decision" => {
                 let lane = group.as_ref().map_or(node, |group| self.group(group));
                 let kind = if text.starts_with("hold") { "hold" } else { "decision" };
@@ -23,7 +24,7 @@ impl Recorder {
             }
             "leader" => self.event(at, node, Class::Decision, "leader", text.clone()),
             _ if *level < Level::Info => {}
-            // Groups tell of these once, from the ledger.
+            // The group's lane gets these from the ledger, once, so here they are only details.
             "question" => self.event(at, node, Class::Detail, kind, text.clone()),
             other if other.starts_with("switchover") => {
                 self.event(at, node, Class::Detail, kind, text.clone());
@@ -32,7 +33,7 @@ impl Recorder {
         }
     }
 
-    /// Whether a member leads, after a turn of its kernel.
+    /// Records whether a member is the leader after a turn of its kernel.
     pub fn led(&mut self, at: Micros, node: usize, leads: bool) {
         let word = self.roles[node].word;
         let now = match (leads, word) {
@@ -46,7 +47,7 @@ impl Recorder {
         }
     }
 
-    /// A member published.
+    /// Records a view that a member published.
     pub(super) fn see(&mut self, at: Micros, node: usize, view: &View) {
         let role = &mut self.roles[node];
         role.word = match view.leader {
@@ -67,7 +68,7 @@ impl Recorder {
         }
     }
 
-    /// What a member shows, in its lane and in those of the planes.
+    /// Updates a member's routes in its own lane and in the lanes of the planes.
     pub(super) fn show_routes(&mut self, at: Micros, node: usize) {
         let routes = self.roles[node].routes.clone().unwrap_or_default();
         for group in routes.keys() {
@@ -82,7 +83,7 @@ impl Recorder {
         }
     }
 
-    /// How many members show a group on each plane.
+    /// Records how many members route a group to each plane.
     fn show_planes(&mut self, at: Micros, group: &GroupName) {
         for (number, plane) in self.planes.clone().iter().enumerate() {
             let shown = self.roles.iter().filter_map(|role| role.routes.as_ref()?.get(group));
@@ -96,7 +97,7 @@ impl Recorder {
         }
     }
 
-    /// A gateway sends a group to a plane.
+    /// Records that a gateway sends a group to a plane.
     pub fn followed(&mut self, at: Micros, which: usize, group: &GroupName, plane: &PlaneName) {
         self.group(group);
         let lane = self.gateway(which);
@@ -105,7 +106,7 @@ impl Recorder {
         }
     }
 
-    /// What the cluster agreed, as the first member shows it that has applied so much.
+    /// Records changes of the ledger, from the first member that publishes this applied index.
     fn ledger(&mut self, at: Micros, view: &View) {
         for (group, route) in view.routes.iter() {
             let lane = self.group(group);
@@ -137,7 +138,7 @@ impl Recorder {
             }
             let lane = self.group(&s.group);
             self.event(at, lane, Class::Decision, "switchover", story(view, s));
-            // A newer one for the group is what counts; it stands behind this one.
+            // A newer switchover of the group comes later in this loop, and overwrites the state.
             let state = if s.state.ended() && s.state.to_string() != "stuck" {
                 String::new()
             } else {
@@ -153,7 +154,8 @@ fn name(view: &View, id: MemberId) -> String {
     member.map_or_else(|| format!("member {}", id.0), |member| member.name.to_string())
 }
 
-/// `east: web down/up, pay up/up; west: …`: what each observer says of a service on the two planes.
+/// Formats each observer's health vote (ballot) for both planes:
+/// `east: web down/up, pay up/up; west: …`.
 fn ballots(view: &View, question: &Question) -> String {
     let words = |(id, ballot): (&MemberId, &Arc<Ballot>)| {
         let states =
@@ -176,7 +178,7 @@ fn both(pair: crate::kernel::domain::StatePair) -> String {
     pair.0.map(word).join("/")
 }
 
-/// All that the record says, in one sentence.
+/// Summarises the record of a switchover in one line.
 fn story(view: &View, s: &Switchover) -> String {
     let mut text = format!("{} {}: {} → {}, {}", s.id, s.kind, s.from, s.to, s.state);
     let mut add = |what: String| {

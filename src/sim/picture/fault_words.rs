@@ -1,11 +1,11 @@
-//! Words for what is broken.
+//! Descriptions of faults for the timeline.
 
 use crate::sim::action::{Action, Outsider, Rough};
 use crate::sim::plane::{Planes, ServiceState};
 use crate::sim::queue::{MS, Micros, SECOND};
 use crate::sim::ways::Ways;
 
-/// Which ways from outside to a member are shut, lossy or slow.
+/// Describes the links between outsiders and a member that are cut, lossy or slow.
 pub(super) fn from_outside(ways: &Ways, member: usize) -> Option<String> {
     let mut words = Vec::new();
     for from in Outsider::ALL {
@@ -20,7 +20,7 @@ pub(super) fn from_outside(ways: &Ways, member: usize) -> Option<String> {
     (!words.is_empty()).then(|| words.join(", "))
 }
 
-/// What becomes of a way from outside.
+/// Returns the event kind and the description of an action on a link to outsiders.
 pub(super) fn ways_words(action: &Action) -> (&'static str, String) {
     match action {
         Action::CutApi { from, on, span: length, .. } => {
@@ -49,7 +49,7 @@ pub(super) const fn outsider(from: Outsider) -> &'static str {
     }
 }
 
-/// What of a way's traffic is lost, comes twice, or is late.
+/// Describes the loss, duplication and delay on a link.
 pub(super) fn passing_words(rough: Rough) -> String {
     let Rough { lost, twice, late } = rough;
     let twice = if twice > 0 {
@@ -71,7 +71,7 @@ pub(super) fn for_words(length: Option<Micros>) -> String {
     length.map_or_else(String::new, |length| format!(" for {}", span(length)))
 }
 
-/// What is sick on a plane.
+/// Describes a plane's overload and unhealthy services, if it has any.
 pub(super) fn sick(planes: &Planes, plane: usize) -> Option<String> {
     let overload = planes.overloaded(plane).then_some("has more traffic than it can carry");
     let struck = struck(planes, plane);
@@ -81,7 +81,7 @@ pub(super) fn sick(planes: &Planes, plane: usize) -> Option<String> {
     }
 }
 
-/// What was done to its services.
+/// Describes the faults injected into a plane's services.
 fn struck(planes: &Planes, plane: usize) -> Option<String> {
     let states = planes.states(plane);
     let first = *states.first()?;
@@ -107,7 +107,7 @@ pub(super) fn state_word(state: ServiceState) -> String {
     }
 }
 
-/// `12.5 s` or `300 ms`.
+/// Formats a duration, such as `12.5 s` or `300 ms`.
 pub(super) fn span(length: Micros) -> String {
     if length >= SECOND {
         format!("{}.{} s", length / SECOND, length % SECOND / (100 * MS))

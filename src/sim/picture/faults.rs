@@ -1,4 +1,5 @@
-//! Spans and words for what is broken: from the truth of the world, and from what was done to it.
+//! Records faults in the timeline: bands from the true state of the world, and events from the
+//! injected actions.
 
 use super::fault_words::{
     for_words, from_outside, rough_words, sick, span, state_word, ways_words,
@@ -16,7 +17,7 @@ use crate::sim::queue::Micros;
 use crate::sim::ways::Ways;
 
 impl Recorder {
-    /// What is cut and sick now, after something was done.
+    /// Updates the fault bands from the state of links, planes and gateways after an action.
     pub fn truth(
         &mut self,
         at: Micros,
@@ -95,7 +96,7 @@ impl Recorder {
         format!("{}.{} % of {link} come twice, up to {within} late", twice / 10, twice % 10)
     }
 
-    /// How bad the network is from now on; probes of a thousand that are lost.
+    /// Records a change of the network's quality. `probe_loss` is per thousand probes.
     pub fn weather(&mut self, at: Micros, weather: &Weather, probe_loss: u32) {
         let mut what = Vec::new();
         let mut part = |permille: u32, words: String| {
@@ -146,13 +147,13 @@ impl Recorder {
             (false, true) => words.push("cannot send to any other".to_owned()),
             (false, false) => {}
         }
-        // What is said of all is not said of each.
+        // A direction that is cut to all members is not listed again for each one.
         let left = |other: &usize| {
             let (deaf, mute) = cut(other);
             (deaf && !all_deaf, mute && !all_mute)
         };
         self.some_links(&others, left, &mut words);
-        // Observers have links to members only.
+        // Standalone observers have links only to members.
         if member < self.members {
             let beside: Vec<usize> = (self.members..self.members + self.beside).collect();
             self.some_links(&beside, cut, &mut words);
@@ -160,7 +161,8 @@ impl Recorder {
         (!words.is_empty()).then(|| words.join(", "))
     }
 
-    /// From which of some a member hears nothing, and which hear nothing of it, in words.
+    /// Appends descriptions of a member's cut links to `others`. `cut` returns whether the
+    /// (inbound, outbound) direction is cut.
     fn some_links(
         &self,
         others: &[usize],
@@ -180,7 +182,7 @@ impl Recorder {
         }
     }
 
-    /// Something is done to members (those that it strikes), or to others.
+    /// Records an injected action. `struck` lists the members that it affects, if any.
     pub fn done(&mut self, at: Micros, action: &Action, struck: &[usize], services: &[String]) {
         let at_all = self.words_of(action, services);
         if let Some((lane, kind, text)) = at_all {
@@ -196,7 +198,7 @@ impl Recorder {
             recorder.event(at, member, Class::Fault, kind, text);
         };
         match action {
-            // The process itself tells that it dies or starts.
+            // Crashes and starts are recorded when they happen, and requests are not faults.
             Action::Crash { .. } | Action::Start(_) | Action::Ask { .. } => {}
             Action::CutOff { span: length, .. } => {
                 tell(self, "cut", format!("links are cut{}", for_words(*length)));
@@ -279,7 +281,8 @@ impl Recorder {
         }
     }
 
-    /// What strikes no member.
+    /// Returns the lane, kind and text of an action that targets no member, or `None` for other
+    /// actions.
     fn words_of(
         &self,
         action: &Action,
@@ -324,7 +327,7 @@ impl Recorder {
             Action::Gateway { which, up } => {
                 let name = NAMES.get(*which).copied().unwrap_or_default();
                 let text = format!("gateway {name} {}", if *up { "starts" } else { "stops" });
-                // A world may have fewer.
+                // The world may have fewer gateways.
                 (self.gateway((*which).min(self.gateways - 1)), "gateway", text)
             }
             Action::Path { via, plane, state } => {
@@ -341,7 +344,7 @@ impl Recorder {
         })
     }
 
-    /// Nobody is doomed any more.
+    /// Ends the bands of all pending crashes (`doom`).
     pub fn spared(&mut self, at: Micros) {
         for member in 0..self.members {
             self.mended(at, Broken::Doomed(member));

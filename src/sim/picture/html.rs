@@ -1,5 +1,5 @@
-//! A picture for people: one page that needs nothing else. Its own script and style are files beside this one; the
-//! data lie in it as JSON, in columns, with each text once.
+//! Writes a timeline as one self-contained HTML page. The script and the style come from `page/`.
+//! The data is embedded as JSON in columns, with each string stored once.
 
 use serde::Serialize;
 use sha2::{Digest as _, Sha256};
@@ -12,7 +12,7 @@ use crate::sim::queue::Micros;
 
 const BODY: &str = include_str!("page/body.html");
 const STYLE: &str = include_str!("page/style.css");
-/// In this order they are one script.
+/// The parts of the page's script, in the order in which they are concatenated.
 const SCRIPTS: [&str; 9] = [
     include_str!("page/data.js"),
     include_str!("page/view.js"),
@@ -25,12 +25,12 @@ const SCRIPTS: [&str; 9] = [
     include_str!("page/main.js"),
 ];
 
-/// The page. The same picture gives the same bytes.
+/// Returns the page. The same timeline always gives the same bytes.
 pub fn write(head: &Head, picture: &Picture) -> String {
     let script = format!("\"use strict\";\n(() => {{\n{}}})();\n", SCRIPTS.concat());
     let data = serde_json::to_string(&Data::new(head, picture));
     let data = data.expect("text and numbers are always JSON");
-    // Only what was written by hand may run, and nothing may be fetched.
+    // Allow only the page's own script and style, and no network requests.
     let policy = format!(
         "default-src 'none'; script-src 'sha256-{}'; style-src 'sha256-{}'",
         base64(&Sha256::digest(&script)),
@@ -49,7 +49,8 @@ pub fn write(head: &Head, picture: &Picture) -> String {
     )
 }
 
-/// JSON that cannot end the element it lies in, whatever its texts say. These characters stand only in texts.
+/// Escapes JSON so that no string in it can close the enclosing `<script>` element. The replaced
+/// characters can occur only inside JSON strings.
 pub(super) fn in_script(json: &str) -> String {
     let mut safe = String::with_capacity(json.len());
     for c in json.chars() {
@@ -69,7 +70,7 @@ fn in_html(text: &str) -> String {
     text.replace('&', "&amp;").replace('<', "&lt;").replace('>', "&gt;")
 }
 
-/// What the page reads: `page/data.js` names the same columns.
+/// The data embedded in the page. The columns must match those in `page/data.js`.
 #[derive(Serialize)]
 struct Data<'a> {
     format: u32,
@@ -82,7 +83,7 @@ struct Data<'a> {
     lanes: Vec<LaneData<'a>>,
     events: Columns<4>,
     bands: Columns<4>,
-    /// What messages have in common, each once: from, to, kind, fate, text. There are many messages of few sorts.
+    /// The distinct (from, to, kind, fate, text) tuples. Many messages share each one.
     sorts: Vec<[u64; 5]>,
     messages: Columns<2>,
 }
@@ -91,11 +92,11 @@ struct Data<'a> {
 struct LaneData<'a> {
     name: &'a str,
     kind: &'a str,
-    /// Each with its states: time, text, time, text, …
+    /// Each strip's name and its states, flattened as time, text index, time, text index, …
     strips: Vec<(&'a str, Vec<u64>)>,
 }
 
-/// Times as differences from the one before, and other columns.
+/// A table stored by column, with delta-encoded times.
 #[derive(Serialize)]
 struct Columns<const N: usize> {
     at: Vec<Micros>,
@@ -125,7 +126,7 @@ impl<const N: usize> Columns<N> {
     }
 }
 
-/// Each text once.
+/// A table of interned strings.
 #[derive(Default)]
 struct Texts<'a> {
     places: SortedMap<&'a str, u64>,

@@ -1,16 +1,22 @@
-//! A picture for programs: one JSON object a line, in order of time.
+//! Writes a timeline as JSON lines, in order of time.
 //!
-//! The first line is the run: `{"type":"run","format":1,"title":…,"passed":…,"digest":…,"ended_us":…,"wrong":[…],
-//! "lanes":[{"name":…,"kind":…,"strips":[…]},…]}`. Each other line has `at_us`, the true time since the beginning in
-//! microseconds, and `type`:
+//! The first line describes the run:
 //!
-//! - `state`: `lane`, `strip`, `state`; from now on, until the next one of this strip. Empty text for none.
+//! ```text
+//! {"type":"run","format":1,"title":…,"passed":…,"digest":…,"ended_us":…,"wrong":[…],
+//!  "lanes":[{"name":…,"kind":…,"strips":[…]},…]}
+//! ```
+//!
+//! Every other line has `at_us`, the true time since the start in microseconds, and a `type`:
+//!
+//! - `state`: `lane`, `strip`, `state`. The state lasts until the next one of this strip, and is
+//!   empty for none.
 //! - `fault`: `until_us`, `lane`, `kind`, `text`.
 //! - `event`: `lane`, `class` (`decision`, `fault`, `word`, `detail`), `kind`, `text`.
-//! - `message`: `until_us`, `from`, `to`, `kind`, `fate` (`arrived`, `failed`, `lost`, `cut`, `nobody`, `under-way`),
-//!   and `text` where there is one.
+//! - `message`: `until_us`, `from`, `to`, `kind`, `fate` (`arrived`, `failed`, `lost`, `cut`,
+//!   `nobody`, `under-way`), and `text` if there is one.
 //!
-//! Fields and words may be added under one format; none is taken away or renamed.
+//! Within one format, fields and values may be added, but not removed or renamed.
 
 use serde::Serialize;
 
@@ -18,7 +24,7 @@ use super::model::{Head, Picture};
 use crate::kernel::domain::Order as _;
 use crate::sim::queue::Micros;
 
-/// The format of these lines, and of the data in a page.
+/// The format version of these lines, and of the data in the HTML page.
 pub(super) const FORMAT: u32 = 1;
 
 #[derive(Serialize)]
@@ -72,7 +78,7 @@ struct LaneLine<'a> {
     strips: Vec<&'a str>,
 }
 
-/// The lines, each with its line break.
+/// Returns all lines, each ending in a newline.
 pub fn write(head: &Head, picture: &Picture) -> String {
     let mut text = String::new();
     for line in std::iter::once(first(head, picture)).chain(rest(picture)) {

@@ -1,8 +1,9 @@
-//! Pictures of a run: what happened, kept as values with their places in time, and written as one page for people
-//! (`html`) or as lines for programs (`jsonl`). Kept only when asked for; nothing in a run depends on it.
+//! The timeline ("picture") of a simulated run, written as an HTML page (`html`) or as JSON lines
+//! (`jsonl`). It is recorded only on request, and never affects the run.
 //!
-//! `model` is what a picture holds, `recorder` is told of a run as it goes, `decisions` reads what nodes show,
-//! `processes` follows what lives, `faults` finds spans for what is broken and `fault_words` the words.
+//! `model` defines the data and `recorder` collects it. `decisions` records what nodes publish,
+//! `processes` records starts and crashes, `faults` records when faults begin and end, and
+//! `fault_words` describes them.
 
 mod decisions;
 mod fault_words;

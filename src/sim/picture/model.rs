@@ -1,56 +1,55 @@
-//! What a picture holds.
+//! The data types of a timeline.
 
 use crate::sim::queue::Micros;
 
-/// A finished picture of one run.
+/// The finished timeline of one run.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Picture {
     /// When the run ended.
     pub ended: Micros,
-    /// Every lane; others name it by its place here.
+    /// All lanes. Other types refer to a lane by its index here.
     pub lanes: Vec<Lane>,
-    /// In order of time.
+    /// The events, in order of time.
     pub events: Vec<Event>,
-    /// In order of their beginnings.
+    /// The faults, in order of their start.
     pub bands: Vec<Band>,
-    /// In order of sending.
+    /// The messages, in order of sending.
     pub messages: Vec<Message>,
 }
 
-/// What stands over a picture.
+/// The header of a timeline: the name and the result of the run.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Head {
-    /// Which run.
     pub title: String,
-    /// Whether all was as it must be.
+    /// Whether the run had no violation and met all expectations.
     pub passed: bool,
     /// The digest of the run.
     pub digest: u64,
-    /// What was not as it must be, one sentence each.
+    /// The failures, one sentence each.
     pub wrong: Vec<String>,
 }
 
-/// What a lane belongs to. The page shows lanes in this order.
+/// The subject of a lane. The page shows lanes in this order.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum LaneKind {
-    /// A group: its route, its switchovers and their reasons, as the ledger has them.
+    /// A group: its route, and its switchovers with their reasons, as in the ledger.
     Group,
-    /// A member: who it is to the others, and what it shows.
+    /// A member: its role and its published routes.
     Member,
-    /// An observer beside the members.
+    /// A standalone observer.
     Observer,
-    /// A plane: how many members show a group on it.
+    /// A plane: how many members route each group to it.
     Plane,
     /// A gateway: where it sends users.
     Gateway,
     /// The network between members.
     Network,
-    /// Who asks.
+    /// The API clients.
     Clients,
 }
 
 impl LaneKind {
-    /// A fixed word.
+    /// Returns the stable name used in the output.
     pub const fn word(self) -> &'static str {
         match self {
             Self::Group => "group",
@@ -64,41 +63,41 @@ impl LaneKind {
     }
 }
 
-/// A line through time for one thing.
+/// One row of the timeline, such as a member or a plane.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Lane {
-    /// `member east`, `plane east`: unlike every other lane's.
+    /// A unique name, such as `member east` or `plane east`.
     pub name: String,
-    /// What it belongs to.
     pub kind: LaneKind,
-    /// What changes along it.
+    /// The states that change over time in this lane.
     pub strips: Vec<Strip>,
 }
 
-/// Something that has a state at every time.
+/// A value that changes over time within a lane.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Strip {
-    /// `role`, or a group's name.
+    /// The name, such as `role` or the name of a group.
     pub name: String,
-    /// From when which state; empty text for none. In order of time, neighbours differ.
+    /// Each state with its start time, in order of time. Consecutive states differ, and an empty
+    /// text means no state.
     pub states: Vec<(Micros, String)>,
 }
 
-/// How much an event matters.
+/// The importance of an event.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Class {
-    /// Questions, decisions, switchovers, leaders: with their reasons.
+    /// A confirmation round, decision, switchover or leader change, with its reason.
     Decision,
-    /// Something broke, or was mended.
+    /// A fault began or ended.
     Fault,
-    /// Worth telling.
+    /// Any other notable event.
     Word,
-    /// For who looks closely: writes, what is published, ballots.
+    /// A low-level detail, such as a disk write, a published view or a health vote.
     Detail,
 }
 
 impl Class {
-    /// A fixed word.
+    /// Returns the stable name used in the output.
     pub const fn word(self) -> &'static str {
         match self {
             Self::Decision => "decision",
@@ -109,55 +108,51 @@ impl Class {
     }
 }
 
-/// Something at one instant.
+/// An event at one instant.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Event {
-    /// When.
     pub at: Micros,
-    /// Where.
+    /// The index of the lane.
     pub lane: usize,
-    /// How much it matters.
     pub class: Class,
-    /// A fixed word: `question`, `hold`, `switchover`, `leader`, `crash`, …
+    /// A stable identifier, such as `question`, `hold`, `switchover`, `leader` or `crash`.
     pub kind: &'static str,
-    /// A sentence.
+    /// A description for readers.
     pub text: String,
 }
 
-/// Something that is so for a while: a fault.
+/// A fault that lasts for some time.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Band {
-    /// Since when.
     pub from: Micros,
-    /// Until when; the end of the run when it never ended.
+    /// When the fault ended, or the end of the run if it never did.
     pub until: Micros,
-    /// Where.
+    /// The index of the lane.
     pub lane: usize,
-    /// A fixed word: `dead`, `paused`, `cut`, `blind`, `disk`, `sick`, …
+    /// A stable identifier, such as `dead`, `paused`, `cut`, `blind`, `disk` or `sick`.
     pub kind: &'static str,
-    /// A sentence.
+    /// A description for readers.
     pub text: String,
 }
 
-/// What became of a message.
+/// The outcome of a message.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Fate {
-    /// It arrived.
     Arrived,
-    /// It arrived, and says that something fails.
+    /// The message arrived, and reports a failure.
     Failed,
-    /// The network lost it.
+    /// The network dropped the message.
     Lost,
-    /// It met a cut link.
+    /// The link was cut.
     Cut,
-    /// Nobody was there.
+    /// The receiver was not running.
     Nobody,
-    /// The run ended first.
+    /// The run ended before the message arrived.
     UnderWay,
 }
 
 impl Fate {
-    /// A fixed word.
+    /// Returns the stable name used in the output.
     pub const fn word(self) -> &'static str {
         match self {
             Self::Arrived => "arrived",
@@ -170,21 +165,19 @@ impl Fate {
     }
 }
 
-/// Something that goes from one lane to another.
+/// A message from one lane to another.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Message {
-    /// When it left.
     pub sent: Micros,
-    /// When it arrived, or would have; when it left, if it was lost at once.
+    /// When the message arrived or would have arrived. Equals `sent` if it was dropped at once.
     pub ended: Micros,
-    /// From which lane.
+    /// The index of the sender's lane.
     pub from: usize,
-    /// To which.
+    /// The index of the receiver's lane.
     pub to: usize,
-    /// A fixed word: `append`, `vote`, `heartbeat`, `probe`, …
+    /// A stable identifier, such as `append`, `vote`, `heartbeat` or `probe`.
     pub kind: &'static str,
-    /// What became of it.
     pub fate: Fate,
-    /// What else is known; mostly nothing.
+    /// Further details, usually empty.
     pub text: String,
 }

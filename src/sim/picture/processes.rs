@@ -1,15 +1,15 @@
-//! What happens to members' processes, and what traces note of them.
+//! Records the life of the members' processes, and the notes of the trace.
 
 use super::model::Class;
 use super::recorder::{Broken, Recorder, Role};
 use crate::sim::queue::Micros;
 use crate::sim::trace::{self, Note};
 
-/// The first strip of a member.
+/// The index of the `role` strip in a member's lane.
 const ROLE: usize = 0;
 
 impl Recorder {
-    /// What a trace notes anyway. What comes in a richer form is left out here.
+    /// Records a note of the trace. Notes that other methods record in more detail are skipped.
     pub fn note(&mut self, at: Micros, note: &Note) {
         match note {
             Note::Ordered(node, number, entries) => {
@@ -75,7 +75,7 @@ impl Recorder {
         self.show_routes(at, node);
     }
 
-    /// A process stops for a while.
+    /// Records that a process is paused.
     pub fn paused(&mut self, at: Micros, node: usize) {
         self.roles[node].paused = true;
         self.broke(at, Broken::Paused(node), node, "paused", "the process is paused".to_owned());

@@ -1,4 +1,4 @@
-//! Told of a run as it goes; gives the picture at its end.
+//! Collects the events of a run, and builds its timeline at the end.
 
 use std::sync::Arc;
 
@@ -9,55 +9,55 @@ use crate::kernel::ledger::Cluster;
 use crate::kernel::switchover::State;
 use crate::sim::queue::Micros;
 
-/// The strips of a group.
+/// The indices of the strips in a group's lane.
 pub(super) const ROUTE: usize = 0;
 pub(super) const SWITCHOVER: usize = 1;
 
-/// What is broken, as long as it is: one band at a time for each of these.
+/// Identifies an ongoing fault. Each has at most one open band.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Broken {
     /// A member's or an observer's process is dead.
     Dead(usize),
-    /// It is paused.
+    /// A member's process is paused.
     Paused(usize),
-    /// Links of a member.
+    /// A member's links to other members and observers are cut.
     Links(usize),
-    /// Ways from outside to a member.
+    /// A member's links to outsiders are cut or degraded.
     Ways(usize),
-    /// A member's ways to planes.
+    /// A member's paths to the planes are cut or degraded.
     Blind(usize),
-    /// A member's disk.
+    /// A member's disk fails or is full.
     Disk(usize),
-    /// A member is doomed.
+    /// A member is set to crash at a later step (`doom`).
     Doomed(usize),
-    /// A member's clock runs wrong.
+    /// A member's clock drifts.
     Clock(usize),
-    /// Services of a plane.
+    /// A plane has unhealthy services, or is overloaded.
     Sick(usize),
-    /// A gateway's process.
+    /// A gateway is down.
     Gateway(usize),
-    /// The network.
+    /// The whole network loses, duplicates or delays messages.
     Weather,
-    /// Some kinds of frame travel slowly, or are lost.
+    /// Some kinds of frame are delayed, lost or duplicated.
     Kinds,
 }
 
-/// What a member is to the others.
+/// The state of a member's process, and its Raft role.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Role {
     pub(super) dead: bool,
     pub(super) paused: bool,
     pub(super) disk_failed: bool,
-    /// As it believes itself.
+    /// The role that the member believes it has, such as `leads`.
     pub(super) word: &'static str,
     pub(super) routes: Option<Arc<SortedMap<GroupName, Route>>>,
 }
 
-/// Keeps what is told.
+/// Builds the timeline of a run.
 #[derive(Debug)]
 pub struct Recorder {
     pub(super) members: usize,
-    /// Observers beside them: their lanes follow.
+    /// The number of standalone observers. Their lanes follow those of the members.
     pub(super) beside: usize,
     pub(super) gateways: usize,
     pub(super) planes: Vec<PlaneName>,
@@ -67,7 +67,7 @@ pub struct Recorder {
     bands: Vec<Band>,
     broken: SortedMap<Broken, (Micros, usize, &'static str, String)>,
     messages: Vec<Message>,
-    /// Messages under way, by link and time of arrival.
+    /// The messages in flight, by sender, receiver and arrival time.
     under_way: SortedMap<(usize, usize, Micros), Vec<usize>>,
     pub(super) roles: Vec<Role>,
     pub(super) applied: u64,
@@ -76,7 +76,7 @@ pub struct Recorder {
 }
 
 impl Recorder {
-    /// Nothing happened yet: every process is dead.
+    /// Creates an empty timeline, in which every process is dead.
     pub fn new(cluster: &Cluster, gateways: &[&str]) -> Self {
         let lane = |kind: LaneKind, name: &str| Lane {
             name: if name.is_empty() {
@@ -120,32 +120,32 @@ impl Recorder {
         recorder
     }
 
-    /// A lane's name.
     pub fn lane_name(&self, lane: usize) -> &str {
         &self.lanes[lane].name
     }
 
-    /// The lane of a plane.
+    /// Returns the lane of a plane.
     pub const fn plane(&self, plane: usize) -> usize {
         self.members + self.beside + plane
     }
 
-    /// The lane of a gateway.
+    /// Returns the lane of a gateway.
     pub fn gateway(&self, which: usize) -> usize {
         self.members + self.beside + self.planes.len() + which
     }
 
-    /// The lane of the network.
+    /// Returns the lane of the network.
     pub fn network(&self) -> usize {
         self.gateway(self.gateways)
     }
 
-    /// The lane of those who ask.
+    /// Returns the lane of the API clients.
     pub fn clients(&self) -> usize {
         self.network() + 1
     }
 
-    /// The lane of a group, with a strip for it wherever it is shown. Configurations add groups.
+    /// Returns the lane of a group. On first use it creates the lane, and a strip in each member,
+    /// plane and gateway lane, since a later configuration can add groups.
     pub(super) fn group(&mut self, name: &GroupName) -> usize {
         if let Some(lane) = self.groups.get(name) {
             return *lane;
@@ -161,7 +161,7 @@ impl Recorder {
         lane
     }
 
-    /// From now on a strip has this state.
+    /// Sets the state of a strip from `at` on.
     pub(super) fn state(&mut self, at: Micros, lane: usize, strip: usize, state: &str) {
         let states = &mut self.lanes[lane].strips[strip].states;
         if states.last().is_some_and(|(last, _)| *last == at) {
@@ -172,12 +172,12 @@ impl Recorder {
         }
     }
 
-    /// The strip of a group in the lane of a member, a plane or the gateway, by its name.
+    /// Returns the index of a group's strip in the lane of a member, plane or gateway.
     pub(super) fn strip_of(&self, lane: usize, group: &GroupName) -> Option<usize> {
         self.lanes[lane].strips.iter().position(|strip| strip.name == group.as_str())
     }
 
-    /// Something happened.
+    /// Records an event.
     pub fn event(
         &mut self,
         at: Micros,
@@ -189,7 +189,7 @@ impl Recorder {
         self.events.push(Event { at, lane, class, kind, text: text.into() });
     }
 
-    /// Something broke, or is broken in another way than before.
+    /// Opens a band for a fault. If one is open with another text, it is closed first.
     pub(super) fn broke(
         &mut self,
         at: Micros,
@@ -205,7 +205,7 @@ impl Recorder {
         self.broken.insert(what, (at, lane, kind, text));
     }
 
-    /// It is whole again.
+    /// Closes the band of a fault, if one is open.
     pub(super) fn mended(&mut self, at: Micros, what: Broken) {
         if let Some((from, lane, kind, text)) = self.broken.remove(&what)
             && from < at
@@ -214,7 +214,7 @@ impl Recorder {
         }
     }
 
-    /// A fault whose end is known.
+    /// Records a fault whose end is known in advance.
     pub(super) fn band(
         &mut self,
         from: Micros,
@@ -225,7 +225,7 @@ impl Recorder {
         self.bands.push(Band { from, until, lane, kind: text.0, text: text.1 });
     }
 
-    /// Something went from a lane to another: when it left and ended, from where to where, what became of it.
+    /// Records a message between two lanes whose outcome is already known.
     pub fn message(
         &mut self,
         (sent, ended): (Micros, Micros),
@@ -237,7 +237,8 @@ impl Recorder {
         self.messages.push(Message { sent, ended, from, to, kind, fate, text: text.into() });
     }
 
-    /// A frame leaves a member for another one; it arrives at a time, or is lost.
+    /// Records a frame between members. `arrives` is `None` if it is lost, and `again` marks a
+    /// duplicate.
     pub fn sent(
         &mut self,
         at: Micros,
@@ -254,7 +255,7 @@ impl Recorder {
         self.message((at, arrives.unwrap_or(at)), (from, to), kind, fate, text);
     }
 
-    /// The frame that left first of those that arrive now on a link met its fate.
+    /// Sets the outcome of the earliest frame that arrives on this link at `at`.
     pub fn delivered(&mut self, at: Micros, from: usize, to: usize, fate: Fate) {
         let Some(waiting) = self.under_way.get_mut(&(from, to, at)) else { return };
         if !waiting.is_empty() {
@@ -266,23 +267,23 @@ impl Recorder {
         }
     }
 
-    /// An oracle found something.
+    /// Records a violation that an oracle found.
     pub fn violated(&mut self, at: Micros, oracle: &str, what: &str) {
         let text = format!("a promise is broken: {oracle}: {what}");
         self.event(at, self.network(), Class::Decision, "violation", text);
     }
 
-    /// A member told something.
+    /// Records an event that a member emitted.
     pub fn said(&mut self, at: Micros, node: usize, said: &Said) {
         self.hear(at, node, said);
     }
 
-    /// A member published.
+    /// Records a view that a member published.
     pub fn published(&mut self, at: Micros, node: usize, view: &View) {
         self.see(at, node, view);
     }
 
-    /// The picture.
+    /// Closes all open bands, and returns the timeline.
     pub fn finish(mut self, ended: Micros) -> Picture {
         for what in self.broken.keys().copied().collect::<Vec<_>>() {
             self.mended(ended, what);
@@ -290,7 +291,7 @@ impl Recorder {
         for band in &mut self.bands {
             band.until = band.until.min(ended);
         }
-        // Those whose end is known were put in when they began, the others when they ended.
+        // Bands with a known end were added when they began, the others when they ended.
         self.bands.sort_by_key(|band| (band.from, band.lane, band.until));
         self.messages.sort_by_key(|message| message.sent);
         let Self { lanes, events, bands, messages, .. } = self;

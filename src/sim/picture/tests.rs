@@ -1,4 +1,4 @@
-//! What a picture keeps, and how it is written.
+//! Tests for recording timelines and writing them out.
 
 use super::*;
 use crate::sim::campaign::{Options, run_seed};
@@ -30,7 +30,7 @@ fn bands<'a>(picture: &'a Picture, name: &str, kind: &str) -> Vec<(Micros, Micro
 }
 
 #[test]
-fn a_run_is_the_same_with_a_picture_and_has_none_unless_asked_for() {
+fn timeline_is_opt_in_and_does_not_change_the_run() {
     for seed in 7..=9 {
         let plain = run_seed(seed, &Options::default());
         let drawn = run_seed(seed, &Options { picture: true, ..Options::default() });
@@ -45,7 +45,7 @@ fn a_run_is_the_same_with_a_picture_and_has_none_unless_asked_for() {
 }
 
 #[test]
-fn who_is_active_who_leads_and_who_is_dead_has_its_times() {
+fn records_active_plane_leader_and_crashes_over_time() {
     let picture = drawn(
         "seed 4\nat 5s plane east dead\nat 15s crash third for 2s\nat 15s pause west for 3s\nrun 22s\n\
          must hold shop on west\n",
@@ -83,7 +83,7 @@ fn who_is_active_who_leads_and_who_is_dead_has_its_times() {
 }
 
 #[test]
-fn observers_beside_the_members_and_ways_from_outside_have_bands() {
+fn faults_of_observers_and_outside_links_get_bands() {
     let picture = drawn(
         "cluster observers 2\nat 5s cut east from far\nat 6s cut off far\nat 8s heal\nat 9s shut west to clients\n\
          at 10s roughen west to gateway by 250 lost within 80ms\nat 11s open west to clients\n\
@@ -118,7 +118,7 @@ fn observers_beside_the_members_and_ways_from_outside_have_bands() {
 }
 
 #[test]
-fn faults_have_their_beginnings_and_ends_in_words() {
+fn fault_bands_have_start_end_and_description() {
     let picture = drawn(
         "at 5s cut off west\nat 8s heal\nat 9s cut east from third\nat 10s blind third to west\nat 11s heal\n\
          at 12s service web on west slow 120ms\nat 13s service pay on west dead\nat 14s plane west up\n\
@@ -163,7 +163,7 @@ fn faults_have_their_beginnings_and_ends_in_words() {
 }
 
 #[test]
-fn decisions_have_their_reasons() {
+fn decisions_are_recorded_with_their_reasons() {
     let picture = drawn(
         "seed 6\nat 8s plane east dead\nat 25s plane east up\nat 30s plane east error\nat 32s plane west dead\nrun 45s\n\
          must see held decision\n",
@@ -186,7 +186,7 @@ fn decisions_have_their_reasons() {
 }
 
 #[test]
-fn messages_have_their_fates() {
+fn messages_are_recorded_with_their_outcomes() {
     let picture = drawn(
         "at 5s cut east from west\nat 8s heal\nat 9s crash third for 2s\nat 12s plane west dead\nrun 15s\n\
          must hold a leader\n",
@@ -212,7 +212,7 @@ fn messages_have_their_fates() {
 }
 
 #[test]
-fn lines_are_objects_in_order_of_time_with_their_fields() {
+fn json_lines_are_ordered_by_time_and_have_their_fields() {
     let picture = drawn("at 3s plane east dead\nat 5s crash third\nrun 8s\nmust see question\n");
     let head = Head { title: "a \"run\"\n".to_owned(), passed: true, ..Head::default() };
     let text = jsonl(&head, &picture);
@@ -242,12 +242,12 @@ fn lines_are_objects_in_order_of_time_with_their_fields() {
     );
 }
 
-/// What would break out of a page, if it could.
+/// Text that would inject markup into the page if it were not escaped.
 const HOSTILE: &str =
     "</script><!--<script>\u{2028}]]>\u{2029}&lt;\"'\\<img src=x onerror=alert(1)>";
 
 #[test]
-fn no_text_breaks_out_of_a_page() {
+fn html_page_escapes_hostile_text() {
     let mut recorder = Recorder::new(&cluster(&Shape::default()), &[HOSTILE]);
     recorder.event(1, 0, Class::Decision, HOSTILE, HOSTILE);
     let head =
@@ -266,7 +266,7 @@ fn no_text_breaks_out_of_a_page() {
 }
 
 #[test]
-fn a_page_fetches_nothing_and_runs_only_its_own_script() {
+fn html_page_fetches_nothing_and_runs_only_its_own_script() {
     let recorder = Recorder::new(&cluster(&Shape::default()), &["front"]);
     let page = html(&Head::default(), &recorder.finish(SECOND));
     for word in ["http://", "https://", "src=", "@import", "url(", "fetch(", "XMLHttp", "innerHTML"]

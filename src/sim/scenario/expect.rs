@@ -1,4 +1,5 @@
-//! What a scenario demands: seen at some time, true in the end, or never.
+//! The expectations of a scenario: facts that must occur at some time, hold at the end, or never
+//! occur.
 
 use std::fmt;
 
@@ -13,35 +14,35 @@ use crate::sim::cluster::PLANES;
 use crate::sim::queue::{MS, Micros, SECOND};
 use crate::sim::world::{Mark, World};
 
-/// How a fact is demanded.
+/// The way in which a fact is expected.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Claim {
-    /// `must see`: at some time.
+    /// `must see`: the fact occurs at some time.
     See,
-    /// `never`: at no time.
+    /// `never`: the fact does not occur.
     Never,
-    /// `must hold`: in the end.
+    /// `must hold`: the fact is true at the end.
     Hold,
-    /// `must hold not`: in the end of nobody, and somebody is there.
+    /// `must hold not`: at the end the fact is true for no process, and at least one process runs.
     HoldNot,
 }
 
-/// Something that can be seen, or be so.
+/// An event or a state that an expectation refers to.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Fact {
-    /// A route was changed by a switchover of this kind (any, when absent), of this group, to this plane.
+    /// A switchover of this kind changed this group's route to this plane. `None` matches any.
     Switchover(Option<Kind>, Option<GroupName>, Option<PlaneName>),
-    /// A switchover ended so.
+    /// A switchover ended in this state.
     Ended(State),
     /// A verification had this result.
     Verification(VerificationResult),
-    /// A leader held a decision.
+    /// A leader held back a switchover.
     Held,
-    /// A leader asked.
+    /// A leader started a confirmation round.
     Question,
-    /// A node that did not lead before leads (the first one does not count).
+    /// Another node became the leader. The first leader does not count.
     LeaderChange,
-    /// A switchover went on under another leader.
+    /// A switchover continued under another leader.
     Resumed,
     /// A process died.
     Crash,
@@ -51,42 +52,41 @@ pub enum Fact {
     Upgrade,
     /// A step of `rotate-ca` was done.
     Rotation(Step),
-    /// A controller from before a restore was told to stop.
+    /// A controller from before a restore learned of the restore, and stopped.
     OldControllerStopped,
-    /// People are asked.
+    /// An approval request was made.
     Asked,
-    /// A store refused a write of an older epoch than the newest that it had taken.
+    /// A store refused a write whose epoch was older than the newest one it had accepted.
     OldWrite,
-    /// A drill ended so.
+    /// A drill ended with this result.
     Drill(Verdict),
-    /// A shift ended so.
+    /// A gradual shift ended with this result.
     Shift(Verdict),
-    /// A node shows the group on the plane; in the end: every living one does.
+    /// A node publishes this plane as the group's route. At the end, every running node must.
     Shown(GroupName, PlaneName),
-    /// A node shows that the quorum reports the service down on the plane; in the end: every living one does.
+    /// A node publishes the verdict that the service is down on the plane. At the end, every
+    /// running node must.
     Down(ServiceName, usize),
-    /// A gateway sends the group to the plane; in the end: every one does.
+    /// A gateway sends the group to the plane. At the end, every gateway must.
     Gateway(GroupName, PlaneName),
-    /// A resolver sends users of the group to the plane; in the end: every one does.
+    /// A resolver sends users of the group to the plane. At the end, every resolver must.
     Users(GroupName, PlaneName),
-    /// Something acts for an exclusive group on a plane (or nothing does).
+    /// An exclusive group's service writes on the plane (`true`), or does not (`false`).
     Acts(GroupName, PlaneName, bool),
-    /// Every living node shows that the group could fail over. In the end only.
+    /// Every running node reports that the group could fail over. Checked only at the end.
     Ready(GroupName),
-    /// Somebody leads. In the end only.
+    /// There is a leader. Checked only at the end.
     Leader,
 }
 
-/// One demand.
+/// One `must see`, `must hold` or `never` line.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Expectation {
-    /// How.
     pub claim: Claim,
-    /// What.
     pub fact: Fact,
-    /// Seen after this time only.
+    /// Occurrences before this time do not count.
     pub after: Micros,
-    /// Seen before this time only.
+    /// Occurrences from this time on do not count.
     pub before: Micros,
     text: String,
 }
@@ -162,7 +162,7 @@ impl Expectation {
         Ok(Self { claim, fact, after, before, text })
     }
 
-    /// The opposite demand.
+    /// Returns the opposite expectation.
     pub fn negated(&self) -> Self {
         let claim = match self.claim {
             Claim::See => Claim::Never,
@@ -173,7 +173,7 @@ impl Expectation {
         Self { claim, ..self.clone() }
     }
 
-    /// Whether a finished run is as demanded.
+    /// Returns whether a finished run meets the expectation.
     pub fn met(&self, world: &World) -> bool {
         match self.claim {
             Claim::See => self.seen(world),
@@ -187,7 +187,7 @@ impl Expectation {
         self.times(world).any(|at| (self.after..self.before).contains(&at))
     }
 
-    /// When the fact was seen, within the demanded time or not.
+    /// Returns all times at which the fact occurred, ignoring `after` and `before`.
     fn times(&self, world: &World) -> impl Iterator<Item = Micros> {
         let marks = &world.watch().marks;
         let first_leader = marks.iter().position(|(_, mark)| matches!(mark, Mark::Leader(_)));
@@ -198,7 +198,7 @@ impl Expectation {
         marks.filter(move |(number, (_, mark))| seen(*number, mark)).map(|(_, (at, _))| *at)
     }
 
-    /// What was the case instead, where the demand was not met.
+    /// Describes what happened instead, for an expectation that was not met.
     pub fn instead(&self, world: &World) -> String {
         let seconds = |at: Micros| format!("{}.{:03} s", at / SECOND, at % SECOND / MS);
         match self.claim {
@@ -219,7 +219,8 @@ impl Expectation {
         }
     }
 
-    /// Whether it is so for nobody any more: "not for all" would be true while the last one still sends users there.
+    /// Returns whether the fact is true for no process. Negating `holds` is too weak: it would pass
+    /// while one last process still sends users to the plane.
     fn is_past(&self, world: &World) -> bool {
         match &self.fact {
             Fact::Leader | Fact::Acts(..) => !self.holds(world),
@@ -274,7 +275,7 @@ fn is_ready(view: &View, group: &GroupName) -> bool {
     view.group_readiness(view.made, group).is_some_and(|it| it.ready)
 }
 
-/// Whether somebody lives, and all who do show it.
+/// Returns whether at least one node runs, and the view of every running node satisfies `shows`.
 fn all_show(world: &World, shows: impl Fn(&View) -> bool) -> bool {
     let mut living =
         (0..world.cluster().members.len()).filter(|node| world.lives(*node)).peekable();

@@ -1,14 +1,15 @@
-//! One file, many runs: `each who leader | follower | third` puts each of the three in turn wherever `$who` stands.
+//! Expands one file into many runs: `each who leader | follower | third` replaces `$who` with each
+//! of the three values in turn.
 
 use super::Scenario;
 use super::parse::{ScenarioError, parse};
 
-/// Runs of one file.
+/// Maximum number of runs of one file.
 const RUNS: usize = 1_000;
-/// Bytes of a file, and of one run's text.
+/// Maximum size in bytes of a file, and of its expanded text for one run.
 const BYTES: usize = 1 << 20;
 
-/// `each NAME A | B | C`.
+/// One `each NAME A | B | C` line.
 struct Axis<'a> {
     line: usize,
     name: &'a str,
@@ -30,7 +31,7 @@ pub(super) fn parse_all(text: &str) -> Result<Vec<(String, Scenario)>, Vec<Scena
     (0..runs).map(|run| one(text, &axes, run)).collect()
 }
 
-/// The text with one combination of words in it. Lines keep their numbers.
+/// Substitutes and parses the combination numbered `run`. Line numbers are preserved.
 fn one(
     text: &str,
     axes: &[Axis<'_>],
@@ -60,7 +61,8 @@ fn is_axis(line: &str) -> bool {
     line.split_whitespace().next() == Some("each")
 }
 
-/// Whether a name stands in some line, or in an axis before its own, and not only in a remark.
+/// Returns whether `name` is used outside comments, in an ordinary line or in an `each` line before
+/// line `own`.
 fn uses(text: &str, own: usize, name: &str) -> bool {
     let said = |line: &str| line.split('#').next().unwrap_or_default().contains(name);
     let lines = text.lines().enumerate();
@@ -100,7 +102,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn every_combination_is_a_run_with_its_name() {
+    fn each_combination_becomes_a_labelled_run() {
         let text = "each who leader | third\neach what crash | pause\nat 3s $what $who for 2s\nmust hold a leader\n";
         let all = parse_all(text).expect("four runs");
         let names: Vec<&str> = all.iter().map(|(name, _)| name.as_str()).collect();
@@ -118,7 +120,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_wrong_is_told_with_its_line() {
+    fn matrix_errors_report_their_line() {
         for (text, line, what) in [
             ("\neach who\nat 1s crash $who\n", 2, "write each NAME"),
             ("each who a | | b\nat 1s crash $who\n", 1, "write each NAME"),
@@ -133,7 +135,7 @@ mod tests {
     }
 
     #[test]
-    fn a_file_has_so_many_runs_and_not_one_more() {
+    fn rejects_file_with_too_many_runs() {
         let words = |count: usize| vec!["leader"; count].join(" | ");
         let file = |count: usize| {
             format!("each who {}\nat 1s crash $who\nmust hold a leader\n", words(count))

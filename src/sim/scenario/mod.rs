@@ -1,5 +1,6 @@
-//! Scenarios: a run as text. `simulations/*.txt` hold those that must always pass; a drawn seed is one too, and can be
-//! written down. The grammar is in `docs/development/scenarios.md`.
+//! Scenarios: text files that describe one simulated run. Those in `simulations/*.txt` must always
+//! pass. A run generated from a seed is a scenario too, and can be written out as text. The grammar
+//! is in `docs/development/scenarios.md`.
 
 mod expect;
 mod matrix;
@@ -28,22 +29,23 @@ use crate::kernel::domain::Order as _;
 use crate::kernel::domain::SortedMap;
 use crate::kernel::ledger::ReplacementStep;
 
-/// A scenario.
+/// One simulated run: its settings, its actions and the expected result.
 #[derive(Clone, Debug)]
 pub struct Scenario {
-    /// What the world is made of.
+    /// The settings of the cluster and the simulated world.
     pub params: Params,
-    /// How long it is.
+    /// The length of the run.
     pub length: Micros,
-    /// What is done when.
+    /// The actions, each with its time.
     pub actions: Vec<(Micros, Action)>,
-    /// What is done the first time that something is seen.
+    /// The actions that run the first time their trigger occurs.
     pub triggers: Vec<(Trigger, Action)>,
-    /// What it demands, each with its line number.
+    /// The expectations, each with its line number.
     pub expectations: Vec<(usize, Expectation)>,
-    /// It demands that no oracle finds anything. They watch always; this lets a file demand nothing else.
+    /// Whether the file says `must keep every promise`. The oracles always run, so this only allows
+    /// a file without other expectations.
     pub promises: bool,
-    /// These members must come to rest after its length: liveness.
+    /// The members that must come to rest after the run (a liveness check).
     pub rest: Option<Vec<usize>>,
 }
 
@@ -61,18 +63,18 @@ impl Default for Scenario {
     }
 }
 
-/// What sets off an action, the first time that it is seen.
+/// An occurrence that starts an action, the first time it happens.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Trigger {
-    /// A leader asked.
+    /// A leader started a confirmation round.
     Question,
-    /// A switchover was begun.
+    /// A switchover began.
     Decided,
     /// A route changed.
     Routed,
     /// A process died.
     Crash,
-    /// A node takes over a snapshot.
+    /// A node installs a snapshot.
     Snapshot,
     /// A new controller became a learner.
     Learner,
@@ -83,7 +85,7 @@ pub enum Trigger {
 }
 
 impl Trigger {
-    /// Whether this is it.
+    /// Returns whether `mark` is an occurrence of this trigger.
     pub const fn matches(self, mark: &Mark) -> bool {
         matches!(
             (self, mark),
@@ -112,41 +114,41 @@ impl Trigger {
     }
 }
 
-/// What came of a scenario.
+/// The result of running a scenario.
 #[derive(Clone, Debug)]
 pub struct Report {
-    /// Of everything that happened.
+    /// A digest of everything that happened.
     pub digest: u64,
-    /// What was found first.
+    /// The first violation found.
     pub violation: Option<Violation>,
-    /// What other oracles found in the same run, each once.
+    /// The violations that other oracles found in the same run, one per oracle.
     pub also: Vec<Violation>,
     /// Expectations that were not met.
     pub unmet: Vec<Unmet>,
-    /// What was to be done when something is seen, and that was never seen.
+    /// The `on` lines whose trigger never occurred.
     pub waited: Vec<String>,
-    /// What was done and struck nobody, each with the reason.
+    /// The actions that had no effect, each with the reason.
     pub in_vain: Vec<String>,
-    /// The last events, or all.
+    /// The last events of a failed run, or all events if tracing is on.
     pub events: Vec<String>,
-    /// What happened, in a few words and in order.
+    /// A short chronological account of the run.
     pub story: Vec<String>,
-    /// What was seen.
+    /// Counters of the situations that occurred.
     pub counts: Counts,
     /// Simulated time.
     pub simulated: Micros,
-    /// When it was asked for.
+    /// The timeline, if it was requested.
     pub picture: Option<Picture>,
 }
 
-/// A demand that was not met.
+/// An expectation that was not met.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Unmet {
-    /// Where it stands in the file.
+    /// The line number in the file.
     pub line: usize,
-    /// What is demanded.
+    /// The text of the expectation.
     pub demand: String,
-    /// What was the case instead.
+    /// A description of what happened instead.
     pub instead: String,
 }
 
@@ -157,40 +159,44 @@ impl fmt::Display for Unmet {
 }
 
 impl Report {
-    /// Whether all is as demanded.
+    /// Returns whether the run had no violation and met all expectations.
     pub const fn passed(&self) -> bool {
         self.violation.is_none() && self.unmet.is_empty()
     }
 }
 
 impl Scenario {
-    /// Reads a scenario.
+    /// Parses a scenario.
     ///
     /// # Errors
-    /// All faults at once, each with its line.
+    /// Returns all errors at once, each with its line.
     pub fn parse(text: &str) -> Result<Self, Vec<ScenarioError>> {
         parse::parse(text)
     }
 
-    /// Reads a file that may hold a matrix: `each NAME A | B` lines, whose words stand wherever `$NAME` does. One
-    /// scenario for each combination, with the words that make it; a file without such a line is one.
+    /// Parses a file that may hold a matrix: each `each NAME A | B` line lists the values that
+    /// replace `$NAME`. Returns one scenario per combination, labelled with its values. A file
+    /// without such lines gives one scenario.
     ///
     /// # Errors
-    /// All faults at once, each with its line.
+    /// Returns all errors at once, each with its line.
     pub fn parse_all(text: &str) -> Result<Vec<(String, Self)>, Vec<ScenarioError>> {
         matrix::parse_all(text)
     }
 
-    /// The text of it, after remarks. Read again it gives the same run, event for event.
+    /// Returns the scenario as text, with `remarks` as leading comments. Parsing that text gives
+    /// the same run, event for event.
     pub fn text(&self, remarks: &[String]) -> String {
         write::write(self, remarks)
     }
 
-    /// Runs it. `trace` keeps every event; `params.picture` draws it too. A fault of the simulator itself is a finding, too: a
-    /// campaign must not lose its seed.
+    /// Runs the scenario. `trace` keeps every event, and `params.picture` records a timeline. A
+    /// panic of the simulator is reported as a violation, so that a campaign does not lose the
+    /// seed.
     pub fn run(&self, trace: bool) -> Report {
         let run = |first_only| catch_unwind(AssertUnwindSafe(|| self.run_world(trace, first_only)));
-        // What is broken may lead where no world goes: then what was found first is found again, and the run ends there.
+        // After a violation, the run may reach a state in which the simulator panics. In that case
+        // run it again, and stop at the first violation.
         run(self.params.first_only).or_else(|_| run(true)).unwrap_or_else(|panic| {
             let what = format!("the simulator itself: {}", panic_words(panic.as_ref()));
             Report {
@@ -226,7 +232,7 @@ impl Scenario {
             }
         };
         world.run_until(self.length, &mut after);
-        // A run that a finding has ended comes to no rest.
+        // A run that a violation has ended cannot come to rest.
         let core = self.rest.as_ref().filter(|_| !world.is_over());
         let unrest = core.and_then(|core| rest::wait(&mut world, core, &mut after));
         world.end(self.rest.as_deref().filter(|_| unrest.is_none()));
@@ -235,7 +241,7 @@ impl Scenario {
         self.report(&mut world, findings, &fired, trace)
     }
 
-    /// Those who must come to rest have not.
+    /// Builds the liveness violation for members that did not come to rest.
     fn restless(&self, world: &World, what: &str) -> Violation {
         let waited = (world.now() - self.length) / SECOND;
         let what =
@@ -287,7 +293,7 @@ impl Scenario {
         }
     }
 
-    /// What was done, and what came of it, in order.
+    /// Returns the actions and their consequences, in order of time.
     fn story<'a>(
         &'a self,
         world: &World,

@@ -1,4 +1,4 @@
-//! Text → scenario. One verb a line.
+//! Parses the text of a scenario, one statement per line.
 
 use std::fmt;
 
@@ -10,12 +10,12 @@ use crate::kernel::domain::SortedSet;
 use crate::sim::action::Action;
 use crate::sim::queue::Micros;
 
-/// A line that is not understood.
+/// An error in one line of a scenario.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ScenarioError {
-    /// Its number, from 1.
+    /// The line number, starting at 1.
     pub line: usize,
-    /// What is wrong, and what to write instead.
+    /// The problem, and what to write instead.
     pub what: String,
 }
 
@@ -25,7 +25,7 @@ impl fmt::Display for ScenarioError {
     }
 }
 
-/// Lines in a scenario.
+/// Maximum number of lines in a scenario.
 pub(super) const LINES: usize = 10_000;
 
 pub(super) fn parse(text: &str) -> Result<Scenario, Vec<ScenarioError>> {
@@ -34,7 +34,7 @@ pub(super) fn parse(text: &str) -> Result<Scenario, Vec<ScenarioError>> {
     let mut said: SortedSet<&str> = SortedSet::new();
     let mut times: Vec<(usize, Micros)> = Vec::new();
     let (mut lines, mut on) = (Vec::new(), Vec::new());
-    // Some editors put a mark of the order of bytes first.
+    // Some editors add a byte order mark.
     for (number, line) in text.trim_start_matches('\u{feff}').lines().enumerate() {
         let number = number + 1;
         if number > LINES {
@@ -78,7 +78,8 @@ pub(super) fn parse(text: &str) -> Result<Scenario, Vec<ScenarioError>> {
     if errors.is_empty() { Ok(scenario) } else { Err(errors) }
 }
 
-/// Takes a line; the time that it speaks of, if it does, which the run must reach.
+/// Parses one line into `scenario`. Returns the time that the run must reach for this line, if
+/// there is one.
 fn read_line(
     scenario: &mut Scenario,
     line: usize,
@@ -116,7 +117,8 @@ fn read_line(
             let expectation = Expectation::parse(words)?;
             let after = expectation.after;
             scenario.expectations.push((line, expectation));
-            // At its very end nothing begins any more.
+            // Nothing begins at the last instant of a run, so the run must last longer than
+            // `after`.
             return Ok(Some(if after > 0 { after + 1 } else { 0 }));
         }
         [verb, ..] => {

@@ -1,4 +1,5 @@
-//! What a scenario speaks of must be there in its run: a fault that strikes nothing, and a demand about nothing, prove nothing.
+//! Checks that a scenario refers only to parts that its run has. A fault or an expectation about a
+//! missing part would prove nothing.
 
 use super::expect::{Expectation, Fact};
 use super::parse::ScenarioError;
@@ -14,9 +15,9 @@ use crate::sim::paths::Via;
 use crate::sim::queue::Micros;
 use crate::sim::world::Params;
 
-/// The second group, and the place of its service.
+/// The name of the second group, and the index of its service.
 const SECOND: (&str, usize) = ("mail", SERVICES.len() - 1);
-/// A clock that runs more wrong than this is no clock.
+/// Maximum clock drift that an action may set, in parts per million.
 const PPM_MOST: i64 = 500_000;
 
 const NO_HOOKS: &str = "no switchover runs a program: write `cluster hooks on` above";
@@ -28,7 +29,8 @@ const GATEWAYS: &str = "there is one gateway: write `world gateways 2` above";
 const GROUPS: &str = "there is one group: write `cluster groups 2` above";
 const NO_EXTRA: &str = "there is no group `extra` without `configure 3`";
 
-/// What is spoken of and is not there, each with its line. `lines` are those of the actions, then those of the triggers.
+/// Returns an error for each line that refers to a missing part. `lines` holds the line numbers of
+/// the timed actions, and `on` those of the triggers.
 pub(super) fn missing(scenario: &Scenario, lines: &[usize], on: &[usize]) -> Vec<ScenarioError> {
     let params = &scenario.params;
     let extra = brings_extra(scenario);
@@ -42,7 +44,7 @@ pub(super) fn missing(scenario: &Scenario, lines: &[usize], on: &[usize]) -> Vec
     said.map(|(line, what)| ScenarioError { line, what: what.to_owned() }).collect()
 }
 
-/// Leaves out what its world has no part for.
+/// Removes the actions and triggers that refer to parts which the run does not have.
 pub fn keep_what_makes_sense(scenario: &mut Scenario) {
     let (params, extra) = (scenario.params.clone(), brings_extra(scenario));
     let there = |action: &Action| lacks(&params, extra, action).is_none();
@@ -50,7 +52,7 @@ pub fn keep_what_makes_sense(scenario: &mut Scenario) {
     scenario.triggers.retain(|(_, action): &(Trigger, Action)| there(action));
 }
 
-/// Whether somebody asks for the configuration that has the group `extra`.
+/// Returns whether an action applies a configuration that has the group `extra`.
 fn brings_extra(scenario: &Scenario) -> bool {
     let at = scenario.actions.iter().map(|(_, action)| action);
     let mut acts = at.chain(scenario.triggers.iter().map(|(_, action)| action));
@@ -60,10 +62,10 @@ fn brings_extra(scenario: &Scenario) -> bool {
     })
 }
 
-/// What an action needs and the run does not have.
+/// Returns an error message if the action is invalid or needs a part that the run does not have.
 fn lacks(params: &Params, extra: bool, action: &Action) -> Option<&'static str> {
     if params.cluster.is_some() {
-        // Of somebody's own cluster no scenario speaks.
+        // These checks apply only to the built-in cluster, not to a user's cluster file.
         return None;
     }
     if lasts(action) == Some(0) {
@@ -135,7 +137,8 @@ fn lacks(params: &Params, extra: bool, action: &Action) -> Option<&'static str> 
     (!there).then_some(what)
 }
 
-/// Whether there is what a person asks for; else what to write.
+/// Returns whether the subject of an operator's request exists, and the error message to use if
+/// not.
 fn wished(params: &Params, extra: bool, wish: &Wish) -> (bool, &'static str) {
     let group = |group: &GroupName| params.shape.two_groups || group.as_str() != SECOND.0;
     match wish {
@@ -163,7 +166,7 @@ fn wished(params: &Params, extra: bool, wish: &Wish) -> (bool, &'static str) {
     }
 }
 
-/// How long an action is said to last, if it is.
+/// Returns the duration of an action, if it has one.
 const fn lasts(action: &Action) -> Option<Micros> {
     match action {
         Action::CutOff { span, .. }
@@ -180,7 +183,8 @@ const fn lasts(action: &Action) -> Option<Micros> {
     }
 }
 
-/// What a demand is about and the run does not have.
+/// Returns an error message if the expectation has an empty time window, or refers to a part that
+/// the run does not have.
 fn asks_for_nothing(params: &Params, extra: bool, demand: &Expectation) -> Option<&'static str> {
     if demand.after >= demand.before {
         return Some("`after` is not before `before`: there is no such time");
@@ -197,7 +201,7 @@ fn asks_for_nothing(params: &Params, extra: bool, demand: &Expectation) -> Optio
     if matches!(demand.fact, Fact::Acts(..) | Fact::OldWrite) && params.shape.exclusive.is_none() {
         return Some("both planes act for a shared group: write `cluster exclusive TIME` above");
     }
-    // Nobody could ever see it: whoever forbids it has forgotten something.
+    // A fact about a missing group can never occur, so even `never` is a mistake.
     match group {
         EXTRA if !extra => Some(NO_EXTRA),
         name if name == SECOND.0 && !params.shape.two_groups => Some(GROUPS),

@@ -1,4 +1,5 @@
-//! `cluster …` and `world …`: what a run is made of. Each setting has one line, left out where it is the usual one.
+//! Parses and writes the `cluster …` and `world …` lines. Each setting has one line, which is
+//! omitted for the default value.
 
 use super::words::{duration, micros, number, span, thousandths, time};
 use crate::kernel::domain::{GroupName, SiteName, SortedSet};
@@ -64,7 +65,7 @@ pub(super) fn cluster(shape: &mut Shape, words: &[&str]) -> Result<(), String> {
     Ok(())
 }
 
-/// A safety rule over `mail` and `shop`.
+/// Parses a safety rule over `mail` and `shop`.
 fn read_rule(words: &[&str]) -> Result<Rule, String> {
     let known = |name: &str| match name {
         "mail" | "shop" => Ok(SortedSet::from([group(name)])),
@@ -110,7 +111,8 @@ fn write_rule(rule: &Rule) -> String {
     }
 }
 
-/// Clocks that drift more than this are broken: `clock of WHO runs PPM`.
+/// Maximum for `world drift`, in parts per million. A larger drift is a fault, set with
+/// `clock of WHO runs PPM`.
 const DRIFT_MOST: i64 = 100_000;
 
 fn some(text: &str) -> Result<u32, String> {
@@ -187,7 +189,7 @@ pub(super) fn world(params: &mut Params, words: &[&str]) -> Result<(), String> {
     Ok(())
 }
 
-/// The lines that set everything that is not as usual.
+/// Returns a line for each setting that differs from its default.
 pub(super) fn write(params: &Params) -> Vec<String> {
     let usual = Params::fair(params.seed);
     let mut lines = write_shape(&params.shape, &usual.shape);

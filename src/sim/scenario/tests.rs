@@ -1,4 +1,5 @@
-//! Every scenario under `simulations/` passes, and each of its demands can fail.
+//! Tests of the scenario language. They also check that every scenario in `simulations/` passes,
+//! and that each of its expectations can fail.
 
 use std::path::PathBuf;
 
@@ -26,7 +27,8 @@ fn scenarios() -> Vec<(String, Scenario)> {
     paths.into_iter().flat_map(read).collect()
 }
 
-/// Of each file some runs, spread over its matrix: a debug build takes minutes for all. `tests/run --all` runs all of them.
+/// Returns a sample of each file's runs, spread over its matrix, because all runs take minutes in a
+/// debug build. `tests/run --all` runs all of them.
 fn some_of_each() -> Vec<(String, Scenario)> {
     let mut files: SortedMap<String, Vec<(String, Scenario)>> = SortedMap::new();
     for (name, scenario) in scenarios() {
@@ -40,13 +42,13 @@ fn some_of_each() -> Vec<(String, Scenario)> {
     files.into_values().flat_map(spread).collect()
 }
 
-/// So many runs of one file at most.
+/// Maximum number of sampled runs per file.
 const OF_EACH: usize = 1;
-/// One run in so many is on the store of production too.
+/// One in this many runs is repeated on the production store.
 const SHARE: usize = 8;
-/// If this variable is set, one file in [`SHARE`] runs.
+/// If this environment variable is set, only one file in [`SHARE`] runs.
 const FEWER: &str = "BIPLANE_FEWER_SCENARIOS";
-/// Fewest runs of all files together, and fewest files.
+/// Minimum total number of runs, and minimum number of files.
 const RUNS: usize = 150;
 const FILES: usize = 45;
 
@@ -62,7 +64,7 @@ fn runs(report: &Report, name: &str) {
 }
 
 #[test]
-fn every_scenario_passes_and_each_of_its_demands_can_fail() {
+fn every_scenario_passes_and_each_expectation_can_fail() {
     let all = scenarios();
     assert!(all.len() >= RUNS, "{} runs", all.len());
     let troubles: SortedSet<&str> =
@@ -89,7 +91,8 @@ fn every_scenario_passes_and_each_of_its_demands_can_fail() {
     });
 }
 
-/// In one run: one of the two is met, and it must be the demand.
+/// Runs the scenario with the negation of each expectation added, and checks that exactly the
+/// negations fail.
 fn each_demand_and_its_opposite(name: &str, mut scenario: Scenario) {
     let opposites: Vec<(usize, Expectation)> =
         scenario.expectations.iter().map(|(line, demand)| (*line, demand.negated())).collect();
@@ -102,7 +105,7 @@ fn each_demand_and_its_opposite(name: &str, mut scenario: Scenario) {
 }
 
 #[test]
-fn a_share_of_the_scenarios_passes_on_the_store_of_production_too() {
+fn sample_of_scenarios_passes_on_production_store() {
     for (name, scenario) in some_of_each().into_iter().step_by(SHARE) {
         let report = on(&scenario, true).run(false);
         runs(&report, &name);
@@ -111,7 +114,7 @@ fn a_share_of_the_scenarios_passes_on_the_store_of_production_too() {
 }
 
 #[test]
-fn one_scenario_is_one_run_on_both_stores() {
+fn scenario_is_deterministic_on_each_store() {
     let (_, scenario) = scenarios().remove(0);
     let digest = |trace, redb| on(&scenario, redb).run(trace).digest;
     assert_eq!(digest(false, false), digest(true, false));
@@ -119,7 +122,7 @@ fn one_scenario_is_one_run_on_both_stores() {
 }
 
 #[test]
-fn what_is_not_understood_is_told_all_at_once_with_its_line() {
+fn reports_all_parse_errors_with_their_lines() {
     let text =
         "seed x\nat 3 plane east dead\nat 3s plane north dead\nat 1s dance\nmust hold crash\n";
     let errors = Scenario::parse(text).expect_err("five faults");
@@ -130,7 +133,7 @@ fn what_is_not_understood_is_told_all_at_once_with_its_line() {
 }
 
 #[test]
-fn what_would_prove_nothing_is_refused() {
+fn rejects_lines_that_would_prove_nothing() {
     let refused = |text: &str, why: &str| {
         let errors = Scenario::parse_all(text).expect_err(text);
         assert!(errors.iter().any(|error| error.to_string().contains(why)), "{errors:?}");
@@ -148,7 +151,7 @@ fn what_would_prove_nothing_is_refused() {
 }
 
 #[test]
-fn a_scenario_has_so_many_lines_and_not_one_more() {
+fn rejects_scenario_with_too_many_lines() {
     let file = |lines: usize| "at 1s read east\n".repeat(lines - 1) + "must keep every promise\n";
     let fits = Scenario::parse(&file(parse::LINES)).expect("it fits");
     assert_eq!((fits.actions.len(), fits.promises), (parse::LINES - 1, true));
@@ -158,16 +161,16 @@ fn a_scenario_has_so_many_lines_and_not_one_more() {
 }
 
 #[test]
-fn the_manual_explains_every_verb() {
+fn manual_documents_every_verb() {
     let path =
         PathBuf::from(env!("CARGO_MANIFEST_DIR")).join("../../docs/development/scenarios.md");
     let page = std::fs::read_to_string(path).expect("the page about scenarios");
-    // A table's cell writes a bar as `\\|`, and the lines are broken anywhere.
+    // Table cells escape a bar with a backslash, and lines may wrap anywhere.
     let plain =
         |text: &str| text.split_whitespace().collect::<Vec<_>>().join(" ").replace("\\|", "|");
     let page = plain(&page).replace('`', "");
     for verb in &verb::VERBS {
-        // Forms of one verb may have a row each.
+        // Each form of a verb may have its own row.
         for form in verb.usage.split(" · ") {
             assert!(page.contains(&plain(form)), "the page lacks: {form}");
         }
@@ -175,7 +178,7 @@ fn the_manual_explains_every_verb() {
 }
 
 #[test]
-fn a_drawn_run_is_written_and_read_as_the_same_run() {
+fn generated_run_round_trips_through_text() {
     for seed in 1..=600 {
         let (mut scenario, _) = drawn(seed, &Options::default());
         scenario.promises = seed % 2 == 0;
@@ -190,7 +193,7 @@ fn a_drawn_run_is_written_and_read_as_the_same_run() {
 }
 
 #[test]
-fn demands_and_triggers_are_written_as_they_were_read() {
+fn expectations_and_triggers_round_trip_through_text() {
     for (name, scenario) in scenarios() {
         let text = scenario.text(&[]);
         let again = Scenario::parse(&text).unwrap_or_else(|errors| panic!("{errors:?}\n{text}"));
@@ -203,7 +206,8 @@ fn demands_and_triggers_are_written_as_they_were_read() {
     }
 }
 
-/// Scenarios whose course is kept under `simulations/traces/`: a change of it is seen, and explained in its commit.
+/// The scenarios whose story is stored in `simulations/traces/`, so that a change of behaviour
+/// shows in the diff and is explained in its commit.
 const TRACED: [&str; 12] = [
     "plane-dies",
     "plane-and-leader-die-together",
@@ -219,9 +223,9 @@ const TRACED: [&str; 12] = [
     "an-ask-is-approved",
 ];
 
-/// `REWRITE=1 cargo test -p biplane-sim recorded_traces` writes them anew.
+/// `REWRITE=1 cargo test -p biplane-sim recorded_traces` regenerates the files.
 #[test]
-fn recorded_traces_are_what_happens() {
+fn recorded_traces_match_current_behaviour() {
     let dir = PathBuf::from(env!("CARGO_MANIFEST_DIR")).join("../../simulations/traces");
     let all = scenarios();
     for traced in TRACED {
@@ -238,7 +242,7 @@ fn recorded_traces_are_what_happens() {
 }
 
 #[test]
-fn a_demand_that_is_not_met_says_what_was_instead_and_what_never_came_is_told() {
+fn report_explains_unmet_expectations_and_lists_unfired_triggers() {
     let text = "at 10s plane east dead\non crash configure 1\non decided configure 1\nrun 20s\n\
                 must see shop on west before 5s\nmust see crash\nnever question\nmust hold shop on east";
     let report = Scenario::parse(text).expect("it is one").run(false);
@@ -263,7 +267,7 @@ fn a_demand_that_is_not_met_says_what_was_instead_and_what_never_came_is_told() 
 }
 
 #[test]
-fn what_struck_nobody_is_told_with_the_reason() {
+fn actions_without_effect_are_reported_with_reason() {
     let text = "at 3s crash third\nat 4s crash third for 1s\nat 4s pause third for 1s\nat 4s retire third for 1s\n\
                 at 5s start east\nat 5s gateway up\nat 6s doom west after vote for 1s\nat 7s lose snapshots 900\nat 7s hold heartbeats 1ms\nat 8s lose snapshots 0\n\
                 at 7500ms heal\nat 7500ms open west to door\nat 7500ms see west to east\nat 7500ms smooth west to east\n\
@@ -292,7 +296,7 @@ fn what_struck_nobody_is_told_with_the_reason() {
 }
 
 #[test]
-fn what_the_run_does_not_have_is_refused_with_its_line() {
+fn rejects_missing_parts_and_bad_values_with_their_line() {
     let refused = |text: &str, line: usize, why: &str| {
         let errors = Scenario::parse_all(&format!("{text}\nmust hold a leader")).expect_err(text);
         let found = errors.iter().any(|e| e.line == line && e.to_string().contains(why));
@@ -344,8 +348,9 @@ fn what_the_run_does_not_have_is_refused_with_its_line() {
 }
 
 #[test]
-fn a_fault_of_the_simulator_itself_is_a_finding_and_no_silence() {
-    // No file can say this; whoever adds a way to say it must not lose a campaign.
+fn simulator_panic_is_reported_as_violation() {
+    // The parser rejects this action. If one like it ever gets through, it must not abort a
+    // campaign.
     let mut scenario = Scenario { promises: true, ..Scenario::default() };
     scenario.actions.push((SECOND, Action::Cut { from: 0, to: 9, one_way: true, span: None }));
     let violation = scenario.run(false).violation.expect("it panics");
@@ -357,7 +362,7 @@ fn a_fault_of_the_simulator_itself_is_a_finding_and_no_silence() {
 }
 
 #[test]
-fn clocks_that_run_more_wrong_than_their_bound_let_two_planes_write_and_that_is_seen() {
+fn oracle_detects_two_writers_when_drift_exceeds_its_bound() {
     let text = |ppm: u32| {
         format!(
             "world drift 19900\ncluster mode ask\ncluster exclusive 10s\nat 5s clock of all runs {ppm}\n\
@@ -374,9 +379,10 @@ fn clocks_that_run_more_wrong_than_their_bound_let_two_planes_write_and_that_is_
     assert_eq!(violation(200_000), Some("single_writer"));
 }
 
-/// What fencing rests on is that no device lies: no controller can see it, and the oracle does.
+/// Fencing assumes that no device falsely reports success. Controllers cannot detect that, but the
+/// oracle does.
 #[test]
-fn a_device_that_lies_lets_two_planes_write_and_that_is_seen() {
+fn oracle_detects_two_writers_when_fencing_device_lies() {
     let text = |device: &str| {
         format!(
             "cluster mode ask\ncluster exclusive 10s\ncluster devices\nat 9s agent 1 is-cut-off for 20s\n\
@@ -394,7 +400,7 @@ fn a_device_that_lies_lets_two_planes_write_and_that_is_seen() {
 }
 
 #[test]
-fn what_must_hold_not_holds_for_nobody_and_not_for_some() {
+fn must_hold_not_requires_fact_false_on_every_running_node() {
     let held = |text: &str| {
         let scenario = Scenario::parse(&format!("{text}\nmust hold not shop on east\n"));
         scenario.expect("it is understood").run(false).unmet.is_empty()

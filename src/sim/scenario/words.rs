@@ -1,4 +1,4 @@
-//! Words of scenarios, read and written: names, times, whom a fault strikes.
+//! Parses and formats the tokens of scenarios: names, times and the targets of faults.
 
 use std::time::Duration;
 
@@ -7,14 +7,14 @@ use crate::sim::action::Who;
 use crate::sim::cluster::{EXTRA, OBSERVERS, PLANES};
 use crate::sim::queue::{MS, Micros, SECOND};
 
-/// Names of the services, in their order: those of `shop`, then that of `mail`.
+/// The names of the services by index: those of `shop`, then that of `mail`.
 pub(super) const SERVICES: [&str; 4] = ["log", "pay", "web", "web-mail"];
-/// Names of the members, in order.
+/// The names of the members by index.
 pub(super) const MEMBERS: [&str; 3] = ["east", "west", "third"];
-/// No time in a scenario is longer.
+/// Maximum value of any time in a scenario.
 const LONGEST: Micros = 3600 * SECOND;
 
-/// What ends with `for TIME`: the words before it, and the time.
+/// Splits off a trailing `for TIME`. Returns the preceding words and the time, if present.
 pub(super) fn until<'a, 'b>(
     words: &'a [&'b str],
 ) -> (&'a [&'b str], Result<Option<Micros>, String>) {
@@ -24,12 +24,12 @@ pub(super) fn until<'a, 'b>(
     }
 }
 
-/// ` for TIME`, or nothing.
+/// Formats ` for TIME`, or an empty string for `None`.
 pub(super) fn for_word(span: Option<Micros>) -> String {
     span.map_or_else(String::new, |span| format!(" for {}", time(span)))
 }
 
-/// `200ms`, `3s` or `1500us`.
+/// Parses a time such as `200ms`, `3s` or `1500us`.
 pub(super) fn micros(text: &str) -> Result<Micros, String> {
     let wrong = || format!("`{text}` is not a time: write 300ms or 2s");
     let units = [("us", 1), ("ms", MS), ("s", SECOND)];
@@ -41,7 +41,7 @@ pub(super) fn micros(text: &str) -> Result<Micros, String> {
     number.checked_mul(unit).filter(|at| *at <= LONGEST).ok_or_else(wrong)
 }
 
-/// The shortest word for a time.
+/// Formats a time in the largest unit that is exact.
 pub(super) fn time(span: Micros) -> String {
     if span.is_multiple_of(SECOND) {
         format!("{}s", span / SECOND)
@@ -64,7 +64,7 @@ pub(super) fn number<N: std::str::FromStr>(text: &str) -> Result<N, String> {
     text.parse().map_err(|_| format!("`{text}` is not a number"))
 }
 
-/// An agent, by its number.
+/// Parses an agent's number, which starts at 1, into its index.
 pub(super) fn agent(which: &str) -> Result<usize, String> {
     let which = number::<usize>(which)?;
     which.checked_sub(1).ok_or_else(|| "agents are counted from 1".to_owned())
@@ -105,12 +105,12 @@ pub(super) fn service_name(name: &str) -> Result<ServiceName, String> {
     ServiceName::new(name).map_err(|error| error.to_string())
 }
 
-/// The service at this place.
+/// Returns the name of the service at this index.
 pub(super) fn service_word(place: usize) -> &'static str {
     SERVICES.get(place).copied().unwrap_or("web")
 }
 
-/// The place of a member, or of an observer beside them.
+/// Parses the name of a member or standalone observer into its index. Observers follow the members.
 pub(super) fn place(name: &str) -> Result<usize, String> {
     let mut names = MEMBERS.into_iter().chain(OBSERVERS.map(|(name, _)| name));
     let at = names.position(|known| known == name);
@@ -121,19 +121,19 @@ pub(super) fn place(name: &str) -> Result<usize, String> {
     })
 }
 
-/// The place of a member.
+/// Parses the name of a member into its index.
 pub(super) fn member(name: &str) -> Result<usize, String> {
     let at = place(name)?;
     if at < MEMBERS.len() { Ok(at) } else { Err(format!("`{name}` is an observer, not a member")) }
 }
 
-/// Who is at this place.
+/// Returns the name of the member or standalone observer at this index.
 pub(super) fn place_word(place: usize) -> &'static str {
     let beside = place.checked_sub(MEMBERS.len());
     beside.map_or_else(|| member_word(place), observer_word)
 }
 
-/// The member at this place.
+/// Returns the name of the member at this index.
 pub(super) fn member_word(place: usize) -> &'static str {
     MEMBERS.get(place).copied().unwrap_or("third")
 }
@@ -142,7 +142,7 @@ fn observer_word(nth: usize) -> &'static str {
     OBSERVERS.get(nth).map_or("near", |(name, _)| *name)
 }
 
-/// A member: who has an API, a log and a disk.
+/// Like `who`, but rejects standalone observers, which have no API, log or disk.
 pub(super) fn node(name: &str) -> Result<Who, String> {
     match who(name)? {
         Who::Observer(_) => Err(format!(
@@ -152,7 +152,7 @@ pub(super) fn node(name: &str) -> Result<Who, String> {
     }
 }
 
-/// A member, an observer, or a role.
+/// Parses a member, a standalone observer or a role.
 pub(super) fn who(name: &str) -> Result<Who, String> {
     Ok(match name {
         "leader" => Who::Leader,
@@ -175,7 +175,7 @@ pub(super) fn who_word(who: Who) -> &'static str {
     }
 }
 
-/// A number of a thousand.
+/// Parses a rate per thousand.
 pub(super) fn thousandths(text: &str) -> Result<u32, String> {
     let count = number(text)?;
     if count > 1000 { Err(format!("`{text}` of a thousand are too many")) } else { Ok(count) }

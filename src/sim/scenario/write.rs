@@ -1,9 +1,9 @@
-//! Scenario → text: read again, it is the same run.
+//! Writes a scenario as text that parses back to the same run.
 
 use super::words::{member_word, time};
 use super::{Scenario, settings, verb};
 
-/// The whole file, remarks first.
+/// Returns the whole file, with `remarks` as leading comments.
 pub(super) fn write(scenario: &Scenario, remarks: &[String]) -> String {
     let mut lines: Vec<String> = remarks.iter().map(|remark| remark_line(remark)).collect();
     lines.push(format!("seed {}", scenario.params.seed));
@@ -26,7 +26,7 @@ pub(super) fn write(scenario: &Scenario, remarks: &[String]) -> String {
     lines.join("\n") + "\n"
 }
 
-/// What is quoted may hold anything: a remark is one line.
+/// Formats a remark as a single comment line, even if it contains control characters.
 fn remark_line(remark: &str) -> String {
     let plain: String = remark.chars().map(|c| if c.is_control() { ' ' } else { c }).collect();
     format!("# {plain}")

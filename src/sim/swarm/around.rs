@@ -1,4 +1,5 @@
-//! Faults of what is around the members: planes that mislead, outsiders, kinds of frame, observers, sites, settings.
+//! Generates faults in the members' surroundings: misleading planes, outsiders, kinds of frame,
+//! standalone observers, sites and configuration changes.
 
 use std::sync::Arc;
 
@@ -12,13 +13,15 @@ use crate::sim::queue::{MS, Micros, SECOND};
 use crate::sim::rng::Rng;
 use crate::sim::scenario::Trigger;
 
-/// Longer than any run.
+/// A duration longer than any run.
 const FOR_GOOD: Micros = 3_600 * SECOND;
 
-/// Whoever is slower than this for good and leads is heard in time to stay the leader, and hears too late to decide anything.
+/// Maximum permanent delay of frames. A slower leader would still keep its leadership, but would
+/// receive responses too late to decide anything.
 const SLOW_FOR_GOOD: Micros = 400 * MS;
 
-/// What befalls some frames from now on, and what ends it.
+/// Draws a fault for `frames`, and returns it with the action that ends it. `least` is the minimum
+/// rate per thousand, and `latest` the maximum delay of held frames.
 fn blow(rng: &mut Rng, frames: Frames, least: u64, latest: Micros) -> (Action, Action) {
     let some = |rng: &mut Rng| u32::try_from(rng.between(least, 1000)).unwrap_or(1000);
     match rng.below(5) {
@@ -36,7 +39,7 @@ fn blow(rng: &mut Rng, frames: Frames, least: u64, latest: Micros) -> (Action, A
 }
 
 impl Plan {
-    /// Planes that mislead, and who talks to nodes from outside.
+    /// Injects a fault of a plane that misleads its checks, or of the outsiders that talk to nodes.
     pub(super) fn strike_outside(
         &mut self,
         rng: &mut Rng,
@@ -82,7 +85,8 @@ impl Plan {
         }
     }
 
-    /// A plane's site is cut off: nobody outside of it sees the plane or hears its members, and they see no other plane.
+    /// Partitions a plane's site: observers outside it reach neither the plane nor its members, and
+    /// those inside cannot reach the other plane.
     pub(super) fn strike_site(&mut self, rng: &mut Rng, (at, end): (Micros, Micros)) {
         let cluster = Arc::clone(&self.cluster);
         let plane = rng.place(2);
@@ -101,13 +105,13 @@ impl Plan {
         }
     }
 
-    /// How many members and observers there are.
+    /// Returns the number of members and standalone observers.
     pub(super) fn places(&self) -> usize {
         self.nodes() + self.cluster.observers.len()
     }
 
-    /// One kind of frame is lost, held up or doubled, everywhere or on some links, and all others travel well; or everything on
-    /// the links of one.
+    /// Drops, delays or duplicates either one kind of frame, on all or some links, or all frames to
+    /// or from one process.
     pub(super) fn strike_kinds(&mut self, rng: &mut Rng, (at, end): (Micros, Micros)) {
         let kind = *rng.pick(&Kind::ALL);
         let places = self.places();
@@ -122,7 +126,7 @@ impl Plan {
         self.put(end, spare);
     }
 
-    /// Somebody outside the healed quorum is there, and slow, lossy or late, for good.
+    /// Leaves a node outside the healed quorum running, but permanently stalled, slow or lossy.
     pub(super) fn leave_slow(&mut self, rng: &mut Rng, at: Micros, node: usize) {
         let who = Who::Node(node);
         match rng.below(4) {
@@ -143,7 +147,7 @@ impl Plan {
         }
     }
 
-    /// An observer beside the members, where there is one.
+    /// Injects a fault into a standalone observer, if there is one.
     pub(super) fn strike_observers(&mut self, rng: &mut Rng, (at, end): (Micros, Micros)) {
         if self.cluster.observers.is_empty() {
             return;
@@ -167,7 +171,8 @@ impl Plan {
         }
     }
 
-    /// A plane dies, and another configuration is applied while it is asked about, decided or moved.
+    /// Fails a plane, and changes the configuration during the confirmation round, the decision or
+    /// the switchover.
     pub(super) fn strike_settings(&mut self, rng: &mut Rng, (at, end): (Micros, Micros)) {
         self.strike_planes(rng, Fault::Plane, at, end, Who::Leader);
         let ask = |rng: &mut Rng, nodes| {

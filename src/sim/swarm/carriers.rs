@@ -1,4 +1,4 @@
-//! What befalls gateways that hold the leases of an exclusive group.
+//! Generates faults of gateways that hold the leases of an exclusive group ("carriers").
 
 use super::{FAULTS_FROM, HEALED_AT, Plan};
 use crate::sim::action::{Action, AgentTrouble};
@@ -8,13 +8,13 @@ use crate::sim::queue::{MS, Micros, SECOND};
 use crate::sim::rng::Rng;
 
 impl Plan {
-    /// Whether gateways hold leases.
+    /// Draws whether gateways hold leases.
     pub(super) fn with_carriers(shape: &mut Shape, rng: &mut Rng) {
         shape.carriers = shape.exclusive.is_some() && rng.chance(400);
     }
 
-    /// Each has the troubles that agents have; and now and then a plane is fenced when a gateway hears nothing, and lets its users
-    /// through to the last.
+    /// Gives gateways the same faults as agents. Sometimes it also fences a plane while a gateway
+    /// receives nothing, and forwards users until the last moment of its lease.
     pub(super) fn draw_carriers(&mut self, rng: &mut Rng) {
         let exclusive =
             self.cluster.groups.iter().find_map(|(name, group)| {

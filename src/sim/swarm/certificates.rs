@@ -1,5 +1,5 @@
-//! An impatient person replaces the authority again and again, and copies files to single hosts at random. In some of these runs,
-//! certificates expire meanwhile.
+//! Generates CA rotations: an impatient operator runs `rotate-ca` repeatedly, and copies the files
+//! to random hosts. In some of these runs, certificates expire during the rotation.
 
 use super::{END, FAULTS_FROM, HEALED_AT, Plan};
 use crate::sim::action::Action;
@@ -19,7 +19,7 @@ impl Plan {
         while at < END {
             self.certificates(at, CertificateAction::Rotate);
             let pause = rng.between(SECOND, 3 * SECOND);
-            // Whoever is left out is the straggler of the next attempt.
+            // A host that is skipped here lags behind at the next attempt.
             for copy in &copies {
                 if rng.chance(700) {
                     self.certificates(at + rng.below(pause / 2), *copy);

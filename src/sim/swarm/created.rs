@@ -1,5 +1,6 @@
-//! An exclusive group that a configuration brings, takes out or makes a shared one while who acts for it hears nothing, and brings
-//! again: it is wanted in the middle of its fence, and given when nobody acts any more.
+//! Generates configuration changes that add an exclusive group, remove it or make it shared while
+//! its agents receive nothing, and then add it again. The last change is requested during the
+//! group's fence, and must be accepted only once no agent runs the service.
 
 use super::{FAULTS_FROM, HEALED_AT, Plan};
 use crate::sim::action::{Action, AgentTrouble, Who};
@@ -18,12 +19,13 @@ impl Plan {
         }
     }
 
-    /// When it is over.
+    /// Injects one such sequence, and returns the time at which it ends.
     fn strike_created(&mut self, rng: &mut Rng, at: Micros, lease: Micros) -> Micros {
         let first = self.cluster.planes[0].name.clone();
         let mut ask = |at: Micros, wish| self.put(at, Action::Ask { who: Who::Leader, wish });
         ask(at, Wish::Configure(WITH_EXTRA));
-        // Its home is the second plane: there it begins again, and here somebody may act still.
+        // The group's home is the second plane. Move it to the first, so that it restarts at home
+        // while an agent here may still be active.
         let (to, forced) = (Some(first), true);
         let moved = Wish::Switch { group: group(EXTRA), to, forced, loss: None };
         ask(at + rng.between(SECOND, 2 * SECOND), moved);

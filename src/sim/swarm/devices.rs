@@ -1,5 +1,6 @@
-//! What becomes of the fencing device of the agents' hosts: it fails, hangs, is late, stops halfway; and now and then a plane is
-//! fenced when that is at its worst. It never lies: that it does not is what fencing rests on.
+//! Generates faults of the fencing device of the agents' hosts: it fails, hangs, responds late or
+//! stops halfway, sometimes just when a plane is fenced. The device never falsely reports success,
+//! because fencing relies on that.
 
 use super::{FAULTS_FROM, HEALED_AT, Plan};
 use crate::kernel::domain::GroupName;
@@ -11,7 +12,8 @@ use crate::sim::queue::{MS, Micros, SECOND};
 use crate::sim::rng::Rng;
 
 impl Plan {
-    /// Whether there is one, and whether nothing else ends a fence of who is silent.
+    /// Draws whether there is a fencing device, and whether only the device can fence a silent
+    /// agent (`on_loss keep`).
     pub(super) fn with_devices(shape: &mut crate::sim::cluster::Shape, rng: &mut Rng) {
         if shape.exclusive.is_some() && rng.chance(400) {
             shape.devices = true;
@@ -25,7 +27,7 @@ impl Plan {
         }
         let shop = group("shop");
         let lease = self.params.shape.exclusive.unwrap_or_default() / 5;
-        // What holders have to stop, and what the device's settings add to it.
+        // The time that holders have to stop, plus the margin from the device's settings.
         let grace = Micros::try_from(lease.as_micros()).unwrap_or(SECOND) + 200 * MS;
         let mut at = FAULTS_FROM + SECOND + rng.below(4 * SECOND);
         while at < HEALED_AT - 4 * SECOND {
@@ -43,7 +45,7 @@ impl Plan {
         }
     }
 
-    /// All who act hear nothing; their hosts are to be cut off, and of one nobody knows whether it was.
+    /// Partitions all agents and fences their plane, while the device of one host fails or hangs.
     fn strike_one_of_two(&mut self, rng: &mut Rng, at: Micros, group: &GroupName) {
         let span = rng.between(2 * SECOND, 6 * SECOND);
         let unsure = rng.place(AGENTS);
@@ -56,7 +58,8 @@ impl Plan {
         self.fence(at + 400 * MS, group);
     }
 
-    /// A host is cut off, and the device says so only when the group has gone there and back, and its plane is fenced once more.
+    /// Delays the device's report of a cut-off until the group has moved away and back, and its
+    /// plane is being fenced again.
     fn strike_late(&mut self, rng: &mut Rng, at: Micros, group: &GroupName, grace: Micros) {
         let late = 3 * grace + rng.between(7 * SECOND, 11 * SECOND);
         let again = at + late - grace - rng.between(300 * MS, 900 * MS);
@@ -66,7 +69,7 @@ impl Plan {
             self.put(again - 100 * MS, Action::Agent { which, trouble, span: grace + 3 * SECOND });
             let trouble = DeviceTrouble::Late;
             self.put(at, Action::Device { which, trouble, span: late });
-            // What is asked from now on is not answered.
+            // Later requests to the device get no response.
             let (trouble, span) = (DeviceTrouble::Hangs, grace + 4 * SECOND);
             self.put(again - 200 * MS, Action::Device { which, trouble, span });
         }
@@ -75,13 +78,13 @@ impl Plan {
         self.fence(again, group);
     }
 
-    /// An operator moves a group by force.
+    /// Schedules a forced switchover, which fences the group's active plane.
     pub(super) fn fence(&mut self, at: Micros, group: &GroupName) {
         self.put(at, forced_switch(group));
     }
 }
 
-/// A request to the leader to move a group to the other plane by force.
+/// Returns a request to the leader for a forced switchover to the other plane.
 pub(super) fn forced_switch(group: &GroupName) -> Action {
     let wish = Wish::Switch { group: group.clone(), to: None, forced: true, loss: None };
     Action::Ask { who: Who::Leader, wish }

@@ -1,98 +1,100 @@
-//! The kinds of fault, and which of them a seed has.
+//! The kinds of fault, and the choice of kinds for a seed.
 
 use crate::kernel::domain::{SortedSet, listed};
 use crate::sim::rng::Rng;
 
-/// Fewest kinds of fault in a seed.
+/// Minimum number of kinds of fault in a seed.
 pub const FEWEST: usize = 3;
 
 listed! {
-    /// The kinds of fault.
+    /// A kind of fault.
     #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
     pub enum Fault {
-        /// A plane dies, hangs or answers errors.
+        /// A plane dies, hangs, slows down or returns errors.
         Plane,
-        /// One service on one plane is sick.
+        /// One service on one plane is unhealthy.
         Service,
-        /// Both planes are sick at once.
+        /// Both planes are unhealthy at once.
         BothPlanes,
-        /// A plane dies and is back, again and again.
+        /// A plane fails and recovers repeatedly.
         Flap,
-        /// An observer cannot see a plane.
+        /// An observer cannot reach a plane.
         Blind,
         /// Processes are killed.
         Crash,
-        /// All of them at once.
+        /// All controllers are killed at once.
         PowerFailure,
-        /// A process is killed right after it told a vote, while others run for the same term.
+        /// A process is killed right after it sent a Raft vote, while several candidates compete in
+        /// that term.
         CrashAfterVote,
         /// A process is killed between two outputs.
         CrashBetweenOutputs,
-        /// A process is killed while a write is under way.
+        /// A process is killed during a disk write.
         CrashInWrite,
         /// The leader dies together with a plane.
         LeaderAndPlane,
         /// A node is cut off.
         CutOff,
-        /// The leader is.
+        /// The leader is cut off.
         LeaderCutOff,
         /// One link is cut.
         Cut,
-        /// One direction of one link is.
+        /// One direction of one link is cut.
         OneWay,
         /// Messages are lost.
         Loss,
-        /// Messages come twice, old ones late.
+        /// Messages are duplicated, and the copies arrive late.
         Duplicates,
-        /// Messages are held up.
+        /// Messages are delayed.
         Clog,
         /// A process is paused.
         Pause,
-        /// A machine sleeps, its clock with it.
+        /// A machine is suspended, and its monotonic clock stops.
         Suspend,
-        /// A process is asked to stop.
+        /// A process is stopped cleanly.
         CleanStop,
         /// A process is paused between reading the clock and using it.
         PauseAfterRead,
-        /// Clocks run wrong.
+        /// Clocks drift.
         ClockRate,
         /// Wall clocks jump.
         WallStep,
-        /// A disk stands still.
+        /// A disk stalls.
         DiskStall,
         /// A disk fails.
         DiskFail,
-        /// A disk lies about a sync.
+        /// A disk reports a sync that it did not do.
         DiskLie,
-        /// Answers to reads travel slowly, and disks stand still meanwhile.
+        /// Responses to reads are delayed, while disks stall.
         SlowAnswers,
         /// Probes are lost.
         ProbeLoss,
         /// The gateway's process dies.
         Gateway,
-        /// A plane says that all is well, and it is not.
+        /// A broken plane reports that it is healthy.
         Lie,
         /// A plane cannot carry all traffic.
         Overload,
-        /// A gateway, clients or resolvers cannot reach a node.
+        /// Outsiders, such as gateways, clients or resolvers, cannot reach a node.
         ShutOut,
         /// A disk is full.
         DiskFull,
-        /// Frames of one kind are held up or lost.
+        /// Frames of one kind are delayed, lost or duplicated.
         Kinds,
-        /// What passes between a node and gateways, clients or resolvers is lost or late.
+        /// Traffic between a node and outsiders is lost, delayed or duplicated.
         Rough,
-        /// An observer beside the members dies, is cut off or blind.
+        /// A standalone observer crashes, is cut off, cannot reach a plane, or has a drifting
+        /// clock.
         Observer,
-        /// A plane's site is cut off, members and all.
+        /// A plane's site is partitioned, together with its members.
         Site,
-        /// Another configuration is applied in the middle of something.
+        /// The configuration changes during a failover.
         Reconfigure,
     }
 }
 
 impl Fault {
-    /// What the plain profile has.
+    /// The faults of the plain profile.
     const PLAIN: [Self; 6] =
         [Self::Plane, Self::Service, Self::Crash, Self::CutOff, Self::Cut, Self::LeaderAndPlane];
     const NETWORK: [Self; 12] = [
@@ -141,23 +143,23 @@ impl Fault {
     ];
 }
 
-/// Which faults a campaign's seeds may have.
+/// The kinds of fault that a campaign's seeds may use.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Profile {
-    /// Each seed draws which exist at all; a fifth of them has the plain ones.
+    /// Each seed draws its own subset of faults. One seed in five uses the plain profile.
     #[default]
     Swarm,
-    /// Planes that die, processes that die, links that are cut.
+    /// Plane failures, crashes and cut links.
     Plain,
-    /// Planes that die, and every trouble of the network between members.
+    /// Plane failures and all network faults.
     Network,
-    /// Planes that die, and every trouble of disks, crashes among them.
+    /// Plane failures, crashes and all disk faults.
     Disks,
-    /// Planes that die, pauses, and clocks that run wrong.
+    /// Plane failures, pauses and clock faults.
     Clocks,
-    /// Every trouble of planes and of the way to them.
+    /// All faults of planes and of the paths to them.
     Planes,
-    /// As in a swarm, and in every run a group is exclusive.
+    /// Like `Swarm`, with an exclusive group in every run.
     Leases,
 }
 
@@ -167,7 +169,7 @@ impl Fault {
     }
 }
 
-/// Which faults a seed has.
+/// Draws the kinds of fault for a seed.
 pub(super) fn draw(rng: &mut Rng, profile: Profile) -> SortedSet<Fault> {
     match profile {
         Profile::Swarm if rng.chance(200) => return Fault::PLAIN.into_iter().collect(),
@@ -181,7 +183,7 @@ pub(super) fn draw(rng: &mut Rng, profile: Profile) -> SortedSet<Fault> {
     let keep = u32::try_from(rng.between(120, 700)).unwrap_or(300);
     let mut faults: SortedSet<Fault> =
         Fault::ALL.into_iter().filter(|_| rng.chance(keep)).collect();
-    // The product is there for planes that die: most runs have one.
+    // Plane failures are the main use case, so most runs have them.
     if rng.chance(900) {
         faults.insert(Fault::Plane);
     }

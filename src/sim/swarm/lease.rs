@@ -1,4 +1,4 @@
-//! What befalls the agents of an exclusive group, their hosts and their leases.
+//! Generates faults of an exclusive group's agents, their hosts and their leases.
 
 use super::{AT_BOUND, FAULTS_FROM, HEALED_AT, Plan};
 use crate::kernel::domain::GroupName;
@@ -10,7 +10,8 @@ use crate::sim::queue::{MS, Micros, SECOND};
 use crate::sim::rng::Rng;
 
 impl Plan {
-    /// Agents have troubles of their own; and now and then a plane is fenced at the worst moment for its leases.
+    /// Draws independent faults of agents, and sometimes fences a plane at the worst moment for its
+    /// leases.
     pub(super) fn draw_agents(&mut self, rng: &mut Rng) {
         let exclusive =
             self.cluster.groups.iter().find_map(|(name, group)| {
@@ -55,8 +56,9 @@ impl Plan {
         }
     }
 
-    /// Whoever acts hears nothing of the fence, or late; perhaps its clock is slow, its hooks take all the time that they have,
-    /// its seat was taken away, or what it said for an earlier fence comes once more. Then its plane is fenced.
+    /// Fences a plane while one agent learns of the fence late or never. That agent has a slow
+    /// clock. Its stop hooks may also use all their time, its registration may be removed, and its
+    /// messages about an earlier fence may be replayed.
     fn strike_lease(&mut self, rng: &mut Rng, at: Micros, group: &GroupName, lease: Micros) {
         let which = rng.place(AGENTS);
         let span = lease + rng.between(SECOND, 4 * SECOND);
@@ -81,7 +83,7 @@ impl Plan {
         let mut ask = |at: Micros, wish| self.put(at, Action::Ask { who: Who::Leader, wish });
         let switch = || Wish::Switch { group: group.clone(), to: None, forced: true, loss: None };
         if echoed {
-            // There, and back again, so that whoever is echoed acts once more.
+            // Switch away and back, so that the agent whose messages are replayed is active again.
             ask(at + rng.between(MS, 300 * MS), switch());
             ask(at + early / 2, switch());
         }
@@ -93,14 +95,15 @@ impl Plan {
             ask(fenced - rng.below(fenced - at - early + 1), Wish::Remove(which));
         }
         if rng.chance(250) {
-            // Whose seat was taken away before is waited for by itself.
+            // The leader must wait separately for an agent that was removed earlier.
             ask(fenced - rng.below(lease.min(fenced)), Wish::Remove(rng.place(AGENTS)));
         }
         ask(fenced, switch());
     }
 
-    /// Clocks are as wrong as they may be: who acts has the slowest, and is cut off just after its newest renewal, just before its
-    /// plane is fenced; who waits for the end of its lease has the fastest. It stops at the last instant.
+    /// Fences a plane with clocks at their drift limit. The agents have the slowest clock, and are
+    /// cut off between their last renewal and the fence. The leader, which waits for the lease to
+    /// end, has the fastest. The agents stop at the last instant.
     fn strike_at_bound(&mut self, rng: &mut Rng, at: Micros, group: &GroupName, lease: Micros) {
         let plane = rng.place(2);
         let span = 2 * lease + 2 * SECOND;

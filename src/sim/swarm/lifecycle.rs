@@ -1,4 +1,4 @@
-//! In a share of the runs, the cluster is restored, upgraded or given new certificates, beside whatever else the run is about.
+//! Adds a restore, an upgrade or a CA rotation to some runs, on top of their other faults.
 
 use super::{END, FAULTS_FROM, HEALED_AT, Plan};
 use crate::sim::action::{Action, Outsider, Who};
@@ -6,17 +6,19 @@ use crate::sim::lifecycle::{LifecycleAction, Return};
 use crate::sim::queue::{MS, Micros, SECOND};
 use crate::sim::rng::Rng;
 
-/// Of a thousand runs that replace no controller.
+/// Upgrades per thousand runs that replace no controller.
 const UPGRADES: u32 = 60;
-/// Of a thousand others without standalone observers: without exclusive groups, and with them.
+/// Restores per thousand remaining runs without standalone observers: without an exclusive group,
+/// and with one.
 const RESTORES: [u32; 2] = [60, 160];
-/// Of a thousand of the rest.
+/// CA rotations per thousand remaining runs.
 const ROTATIONS: u32 = 120;
 
 impl Plan {
     pub(super) fn draw_lifecycle(&mut self, rng: &mut Rng) {
         let shape = &self.params.shape;
-        // A holder that keeps its role without a lease does not stop because people say that it has.
+        // With `on_loss keep`, a holder keeps running without a lease, whatever the operators
+        // certify.
         let restorable = shape.observers == 0 && !shape.keep;
         let restores = RESTORES[usize::from(shape.exclusive.is_some())];
         if self.params.cluster.is_some() {
@@ -55,7 +57,8 @@ impl Plan {
         }
     }
 
-    /// Never from copies: those give out epochs twice, and an agent whose disk is new cannot know.
+    /// Brings back the controllers from before the restore, but never from backup copies. Those
+    /// would issue epochs twice, which an agent with a new disk cannot detect.
     fn draw_old_controllers(&mut self, rng: &mut Rng, restore: Micros) {
         let at = restore + 1 + rng.small(8 * SECOND);
         let how = if rng.chance(500) { Return::Apart } else { Return::Near };

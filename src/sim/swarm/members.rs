@@ -1,4 +1,4 @@
-//! In a share of the runs, disks are lost and controllers are replaced, beside whatever else the run is about.
+//! Adds lost disks and controller replacements to some runs, on top of their other faults.
 
 use super::{END, FAULTS_FROM, HEALED_AT, Plan};
 use crate::sim::action::{Action, Frames, MemberAction, Ways, Who};
@@ -6,11 +6,11 @@ use crate::sim::frame::Kind;
 use crate::sim::queue::{MS, Micros, SECOND};
 use crate::sim::rng::Rng;
 
-/// Of a thousand runs without standalone observers.
+/// Runs with replacements, per thousand runs without standalone observers.
 const SHARE: u32 = 200;
 
 impl Plan {
-    /// Whether this is one of them.
+    /// Draws the replacements. Returns whether this run has any.
     pub(super) fn draw_members(&mut self, rng: &mut Rng) -> bool {
         if self.params.cluster.is_some() || !self.cluster.observers.is_empty() || !rng.chance(SHARE)
         {
@@ -31,14 +31,15 @@ impl Plan {
         self.trouble(at, Action::Member(action));
     }
 
-    /// What would outlast the healing is left out.
+    /// Schedules an action, unless it would start after the faults are healed. `Mend` is always
+    /// scheduled.
     fn trouble(&mut self, at: Micros, action: Action) {
         if at < HEALED_AT || action == Action::Member(MemberAction::Mend) {
             self.put(at, action);
         }
     }
 
-    /// Returns how long it takes.
+    /// Injects one replacement, and returns its duration.
     fn strike_replacement(&mut self, rng: &mut Rng, at: Micros) -> Micros {
         let seat = rng.place(self.nodes());
         let who = if rng.chance(300) { Who::Leader } else { Who::Node(seat) };
@@ -59,7 +60,7 @@ impl Plan {
         promoted - at + rng.between(2 * SECOND, 6 * SECOND)
     }
 
-    /// Trouble around the steps that follow a promotion.
+    /// Injects a fault around the steps that follow a promotion.
     fn strike_step(&mut self, rng: &mut Rng, (begun, promoted): (Micros, Micros), seat: usize) {
         let other = (seat + 1 + rng.place(2)) % self.nodes();
         let (soon, span) = (promoted + rng.below(40 * MS), rng.between(100 * MS, 4 * SECOND));
@@ -70,19 +71,19 @@ impl Plan {
                 begun + rng.below(soon - begun),
                 Action::Crash { who: Who::Node(seat), down },
             ),
-            // One member misses the change, and then the leader dies.
+            // One member misses the change of membership, and then the leader dies.
             2 => {
                 let (who, ways) = (Who::Node(other), Ways::In);
                 self.trouble(promoted - 100 * MS, Action::CutOff { who, ways, span: down });
                 self.trouble(promoted + span, Action::Crash { who: Who::Leader, down });
             }
-            // The change waits for a disk, and a snapshot overtakes it.
+            // A stalled disk delays the change of membership, and a snapshot overtakes it.
             3 => {
                 let who = Who::Node(other);
                 self.trouble(promoted - 100 * MS, Action::DiskStall { who, span });
                 self.trouble(soon, Action::CutOff { who, ways: Ways::In, span: Some(span / 2) });
             }
-            // A leader that leaves cannot hand over.
+            // A departing leader cannot transfer its leadership.
             4 => {
                 let frames = Frames::all(Kind::Others);
                 self.trouble(begun, Action::Lose { frames, lost: 1_000 });

@@ -1,4 +1,4 @@
-//! Wrong wiring and blocked paths, around the moves that depend on them.
+//! Generates miswired and blocked paths, around the switchovers that depend on them.
 
 use super::{FAULTS_FROM, HEALED_AT, Plan, Profile};
 use crate::kernel::drill::DrillKind;
@@ -9,7 +9,8 @@ use crate::sim::queue::{MS, SECOND};
 use crate::sim::rng::Rng;
 
 impl Plan {
-    /// In one run of five, paths fail for a while. An operator moves a group shortly before or after each fault begins.
+    /// In one run of five, paths fail for a while. An operator moves a group shortly before or
+    /// after each fault begins.
     pub(super) fn draw_paths(&mut self, profile: Profile, rng: &mut Rng) {
         if !matches!(profile, Profile::Swarm | Profile::Planes)
             || self.params.cluster.is_some()
@@ -24,7 +25,8 @@ impl Plan {
             } else {
                 Via::Gateway(rng.place(self.params.gateways))
             };
-            // A controller cannot see that an address refuses only users.
+            // Leave out `Saturated` for DNS: a controller cannot detect that an address refuses
+            // only users.
             let faults = [PathState::Blocked, PathState::Crossed, PathState::Saturated];
             let state = *rng.pick(if via == Via::Dns { &faults[..2] } else { &faults });
             let (plane, end) =

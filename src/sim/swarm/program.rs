@@ -1,4 +1,4 @@
-//! What befalls the programs that switchovers run.
+//! Generates faults of switchover hooks.
 
 use super::{FAULTS_FROM, HEALED_AT, Plan};
 use crate::kernel::switchover::Hook;
@@ -7,7 +7,8 @@ use crate::sim::programs::Does;
 use crate::sim::rng::Rng;
 
 impl Plan {
-    /// Now and then a program fails, hangs, or says that much is missing. In the end all are well.
+    /// Makes hooks fail, hang or report replication lag at random times. All hooks pass again after
+    /// the healing.
     pub(super) fn draw_programs(&mut self, rng: &mut Rng) {
         if !self.params.shape.hooks {
             return;

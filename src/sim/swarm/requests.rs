@@ -1,5 +1,5 @@
-//! What people ask in a drawn run, and where. Drawn beforehand, so that each request is a line of the schedule and can
-//! be left out of it.
+//! Generates the client requests of a run. They are drawn in advance, so that each is a line of the
+//! scenario and can be removed from it.
 
 use std::time::Duration;
 
@@ -14,11 +14,12 @@ use crate::sim::cluster::{EXTRA, OTHERS, group};
 use crate::sim::queue::{MS, Micros, SECOND};
 use crate::sim::rng::Rng;
 
-/// The first request.
+/// Time of the first request.
 const FROM: u64 = SECOND;
 
 impl Plan {
-    /// Draws requests until a quorum is healed. `operator`: they also switch, freeze, drain and configure.
+    /// Draws requests until the quorum is healed. Without `operator` they are all reads, and with
+    /// it they include switchovers, freezes, drains and configuration changes.
     pub(super) fn draw_requests(&mut self, rng: &mut Rng, operator: bool) {
         let every = rng.between(100 * MS, 800 * MS);
         let cluster = std::sync::Arc::clone(&self.cluster);
@@ -33,14 +34,14 @@ impl Plan {
         }
     }
 
-    /// A group that there always is.
+    /// Returns a group that exists in every configuration.
     fn one_group(&self) -> GroupName {
         let last = self.cluster.groups.keys().next_back();
         last.expect("a cluster file without a group is refused").clone()
     }
 
-    /// A few switches that are on their way when their answers will be lost: whoever asked asks again elsewhere, and they
-    /// must not be done twice.
+    /// Sends switchover requests just before the clients are cut off, so that the responses are
+    /// lost. The clients retry at another node, and the switchovers must not run twice.
     pub(super) fn ask_before_silence(&mut self, rng: &mut Rng, until: Micros, who: Who) {
         for _ in 0..2 {
             let wish = Wish::Switch {
@@ -53,8 +54,9 @@ impl Plan {
         }
     }
 
-    /// Asks a leader that was just cut off: it must not answer, nor move anything. Then, when others may have elected
-    /// another one and the old one does not know yet, asks all: what the new one was told, the old one must not deny.
+    /// Sends a request to a leader that was just cut off, which must neither respond nor move a
+    /// group. Then writes to and reads from all nodes while there may be a new leader that the old
+    /// one does not know of. The old leader must not serve a stale read.
     pub(super) fn ask_the_cut_off(&mut self, rng: &mut Rng, from: Micros, end: Micros) {
         let group = self.one_group();
         let wish = *rng.pick(&[None, Some(false), Some(true)]);
@@ -85,11 +87,11 @@ fn wish(
     asks: bool,
 ) -> Wish {
     let draw = if operator { rng.below(100) } else { 0 };
-    // Where people decide, somebody also answers.
+    // In mode `ask`, operators also respond to approval requests.
     if asks && (50..70).contains(&draw) {
         return Wish::Answer { approve: rng.chance(700), own: rng.chance(300) };
     }
-    // One that there is with a certain configuration only.
+    // The group `extra` exists only in some configurations.
     let extra = operator && rng.chance(60);
     let group = if extra { group(EXTRA) } else { groups[rng.place(groups.len())].clone() };
     let plane = cluster.planes[rng.place(2)].name.clone();

@@ -1,4 +1,4 @@
-//! Each kind of fault, as actions of a plan: when it begins, and when it ends.
+//! Turns each kind of fault into the actions that start and end it.
 
 use super::{Fault, HEALED_AT, Plan};
 use crate::sim::action::{Action, Doom, Frames, Ways, Who};
@@ -10,7 +10,7 @@ use crate::sim::rng::Rng;
 use crate::sim::scenario::Trigger;
 
 impl Plan {
-    /// Puts one fault of this kind into the plan, and its end.
+    /// Adds one fault of this kind to the plan, with its end.
     pub(super) fn strike(&mut self, rng: &mut Rng, kind: Fault, at: Micros) {
         let span = 200 * MS + rng.small(12 * SECOND);
         let end = (at + span).min(HEALED_AT - MS);
@@ -75,12 +75,13 @@ impl Plan {
                 self.strike_outside(rng, kind, (at, end), who);
             }
             Fault::SlowAnswers => self.strike_readers(rng, at),
-            // These are the weather, not events.
+            // These are lasting network conditions (`Weather`), not single actions.
             Fault::Loss | Fault::Duplicates | Fault::Clog | Fault::ProbeLoss => {}
         }
     }
 
-    /// Somebody dies at a moment that matters, the first time that it is seen.
+    /// Sometimes adds a trigger that crashes a node at a critical moment, such as the first
+    /// decision.
     fn aim(&mut self, rng: &mut Rng, down: Micros) {
         if self.triggers.len() > 1 || rng.chance(500) {
             return;
@@ -92,7 +93,8 @@ impl Plan {
         self.triggers.push((*rng.pick(&moments), rng.pick(&dies).clone()));
     }
 
-    /// How long a cut lasts: until its own end, whatever else is cut; or until somebody puts everything right at once.
+    /// Returns the duration of a cut. Sometimes it returns `None` and schedules a `Heal` instead,
+    /// which ends all cuts at once.
     pub(super) fn until(&mut self, rng: &mut Rng, (at, end): (Micros, Micros)) -> Option<Micros> {
         if rng.chance(150) {
             self.put(end, Action::Heal);
@@ -101,13 +103,14 @@ impl Plan {
         Some((end - at).max(MS))
     }
 
-    /// A process or its machine stands still, or a clock is wrong.
+    /// Injects a pause, a suspension or a clock fault.
     fn strike_time(&mut self, rng: &mut Rng, kind: Fault, (at, span): (Micros, Micros), who: Who) {
         let within = |rng: &mut Rng, most: i64| {
             let most = most.unsigned_abs();
             i64::try_from(rng.between(0, 2 * most)).unwrap_or(0).saturating_sub_unsigned(most)
         };
-        // All at once, as when their hosts are moved: longer than any disk is waited for, and nobody elects another leader.
+        // Sometimes stall all nodes, as in a host migration. That can exceed every disk timeout,
+        // and no new leader is elected meanwhile.
         let all = rng.chance(150);
         let who = if all { Who::All } else { who };
         let most = |one: Micros| if all { span } else { span.min(one) };
@@ -148,8 +151,9 @@ impl Plan {
         }
     }
 
-    /// A few times all start at once and votes travel slowly, so that more than one of them runs for the same
-    /// term. Who votes dies right after it said so, and is back before the other candidate's request is there.
+    /// Restarts all nodes together a few times while Raft votes are delayed, so that several
+    /// candidates compete in one term. A voter crashes right after sending its vote, and restarts
+    /// before the other candidate's request arrives.
     pub(super) fn strike_voters(&mut self, rng: &mut Rng, from: Micros) {
         let rounds = rng.between(2, 5);
         let longest = self.cluster.timing.election_max;
@@ -179,8 +183,9 @@ impl Plan {
         }
     }
 
-    /// A read round is tried again before it is answered, by a node whose disk stands still, so that it falls behind: the
-    /// late answer must not do for the reads that came meanwhile, after others had been told more.
+    /// Delays responses to read rounds, so that a follower retries a round while its stalled disk
+    /// makes it fall behind. The late response must not satisfy reads that arrived in the meantime,
+    /// after a newer write was acknowledged.
     pub(super) fn strike_readers(&mut self, rng: &mut Rng, from: Micros) {
         let rounds = rng.between(3, 8);
         let each = 1_800 * MS;
@@ -206,7 +211,7 @@ impl Plan {
         }
     }
 
-    /// A plane or one service on it comes and goes, faster or slower than it is judged.
+    /// Makes a plane or one of its services flap, faster or slower than the health checks react.
     fn strike_again_and_again(&mut self, rng: &mut Rng, at: Micros, end: Micros) {
         let plane = rng.place(2);
         let service = rng.chance(500).then(|| rng.place(self.cluster.services.len()));
@@ -220,7 +225,7 @@ impl Plan {
         }
     }
 
-    /// An observer's way to a plane is cut, or lossy and slow.
+    /// Cuts an observer's path to a plane, or makes it lossy and slow.
     pub(super) fn strike_sight(
         &mut self,
         rng: &mut Rng,
@@ -231,7 +236,7 @@ impl Plan {
             let lost = u32::try_from(rng.between(0, 900)).unwrap_or(0);
             let late = rng.small(3 * SECOND);
             self.put(at, Action::RoughSight { who, plane, lost, late });
-            // A leader may be another one then.
+            // The leader may have changed by then, so reset all nodes.
             for who in [Who::All, who] {
                 self.put(end, Action::RoughSight { who, plane, lost: 0, late: 0 });
             }
@@ -259,7 +264,7 @@ impl Plan {
             ServiceState::Slow(late),
         ]);
         let services = self.cluster.services.len();
-        // What both planes need may be sick alone: a shared dependency.
+        // A single service may fail on both planes, like a shared dependency.
         let alone = kind == Fault::Service || (kind == Fault::BothPlanes && rng.chance(400));
         let service = alone.then(|| rng.place(services));
         if kind == Fault::Blind {
@@ -268,7 +273,7 @@ impl Plan {
         let planes: &[usize] = if kind == Fault::BothPlanes { &[0, 1] } else { &[plane] };
         for plane in planes {
             self.put(at, Action::Plane { plane: *plane, service, state: sick });
-            // Some stay sick until the end of the faults.
+            // Some planes stay unhealthy until all faults are healed.
             let end = if rng.chance(700) { end } else { HEALED_AT };
             self.put(end, Action::Plane { plane: *plane, service: None, state: ServiceState::Up });
         }

@@ -1,5 +1,6 @@
-//! What a drawn run is about. Where everything may happen, what has to happen together seldom does. So most runs have one subject: a
-//! cluster in which it can go wrong, few other troubles, and the situation itself, again and again.
+//! Themes of generated runs. With purely random faults, rare combinations hardly ever occur. Most
+//! runs therefore focus on one situation: they use a cluster in which it can go wrong, add few
+//! other faults, and repeat the situation several times.
 
 mod leases;
 mod moves;
@@ -20,58 +21,59 @@ use crate::sim::queue::{MS, Micros, SECOND};
 use crate::sim::rng::Rng;
 use crate::sim::world::Params;
 
-/// The cluster has a leader and its settings.
+/// Time by which the cluster has a leader and its configuration.
 const FROM: Micros = 4 * SECOND;
 
-/// The subject of a run.
+/// The situation that a run focuses on.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Theme {
-    /// Everything, as it comes.
+    /// No focus: any fault may occur.
     Mixed,
-    /// Leases, with every trouble of whoever holds them.
+    /// An exclusive group, with all faults of its holders.
     Leases,
-    /// A holder's seat is taken away, it hears nothing of that, and long afterwards its plane is fenced.
+    /// A holder is removed without learning of it, and its plane is fenced much later.
     Removed,
-    /// All start anew while a fence stands that their snapshots know of.
+    /// All controllers restart during a fence that is already in their snapshots.
     Restarted,
-    /// Two processes have one holder's name.
+    /// Two agents share one holder name.
     Twins,
-    /// A fence is slow to commit while leases are still granted, or the plane that it should open fails meanwhile.
+    /// A fence commits slowly while leases are still granted, or the target plane fails during the
+    /// fence.
     SlowFence,
-    /// People freeze, drain and configure while something is decided.
+    /// Operators freeze, drain and reconfigure during a decision.
     Around,
-    /// What was refused comes again when nothing speaks against it any more.
+    /// A duplicate of a refused request arrives after the reason for the refusal is gone.
     Repeated,
-    /// Drills that get far.
+    /// Drills that mostly run to completion.
     Drills,
     /// Drills that take too long.
     Late,
-    /// Shifts that get far.
+    /// Gradual shifts that advance through several steps.
     Shifts,
-    /// Two persons have to want a switch.
+    /// Switchovers that need a second operator's approval.
     Persons,
-    /// The quorum needs a licence.
+    /// Automatic failover under a drill requirement (`license`).
     Licensed,
-    /// What is due by the calendar.
+    /// Scheduled drills and freeze windows.
     Calendar,
-    /// People pause a switchover, and do more to it.
+    /// Operators pause a switchover, and then intervene again.
     Steps,
-    /// The front door, gateways and the way back.
+    /// Verification fails at the public endpoint or the gateways, which may cause a rollback.
     Doors,
-    /// A plane is left by all.
+    /// Evacuations of a plane.
     Evacuated,
-    /// A safety rule in an outage.
+    /// A safety rule during an outage.
     Ruled,
-    /// What both planes use is down.
+    /// A dependency of both planes is down.
     Shared,
-    /// An observer that reaches nobody outside of its site.
+    /// An observer that reaches nothing outside its site.
     Isolated,
-    /// Programs that come after a switchover, and alarms, when leaders die.
+    /// The leader crashes while `after` hooks or notifications are pending.
     Told,
 }
 
 impl Theme {
-    /// As often as they stand here.
+    /// The pool to draw from. A theme's weight is the number of its entries.
     const DRAWN: [Self; 35] = [
         Self::Mixed,
         Self::Mixed,
@@ -114,12 +116,12 @@ impl Theme {
         *rng.pick(&Self::DRAWN)
     }
 
-    /// Whether the run is drawn as if there were no subjects, or nearly so.
+    /// Returns whether the run uses the general mix of faults, with little or no focus.
     pub(super) const fn is_wide(self) -> bool {
         matches!(self, Self::Mixed | Self::Leases)
     }
 
-    /// A cluster and a world in which nothing else is in the way.
+    /// Adjusts the cluster and the world so that nothing else interferes with the theme.
     pub(super) fn settle(self, params: &mut Params, rng: &mut Rng) {
         if self.is_wide() {
             return;
@@ -182,7 +184,8 @@ struct Script<'a> {
 }
 
 impl Script<'_> {
-    /// The situation, again and again.
+    /// Repeats the theme's situation until the faults are healed. Each `strike_*` method returns
+    /// the delay until the next repetition.
     fn draw(&mut self, theme: Theme, rng: &mut Rng) {
         let mut at = FROM + rng.below(2 * SECOND);
         while !theme.is_wide() && at + 4 * SECOND < HEALED_AT {
@@ -220,7 +223,7 @@ impl Script<'_> {
         self.put(at, forced_switch(group));
     }
 
-    /// A request, as long as there are any.
+    /// Schedules a request, unless the phase of faults and requests is over by then.
     fn ask(&mut self, at: Micros, who: Who, wish: Wish) {
         if at < HEALED_AT {
             self.put(at, Action::Ask { who, wish });
@@ -231,7 +234,7 @@ impl Script<'_> {
         self.ask(at, Who::Leader, wish);
     }
 
-    /// A planned switch of the first group to the other plane.
+    /// Schedules a planned switchover of `shop` to the other plane.
     fn switch(&mut self, at: Micros) {
         let (group, to) = (group("shop"), None);
         self.ask_leader(at, Wish::Switch { group, to, forced: false, loss: None });
@@ -241,7 +244,7 @@ impl Script<'_> {
         self.cluster.planes[plane].name.clone()
     }
 
-    /// A process dies, and is back soon.
+    /// Crashes a process, and restarts it soon after.
     fn kill(&mut self, rng: &mut Rng, at: Micros, who: Who) {
         let down = rng.between(5 * MS, 600 * MS);
         self.put(at, Action::Crash { who, down: Some(down) });

@@ -1,4 +1,4 @@
-//! What can go wrong with a cluster's settings, though no promise is broken.
+//! Problems that a cluster's settings can cause without breaking a guarantee.
 
 use std::fmt;
 
@@ -6,38 +6,39 @@ use super::setting::Setting;
 use super::weather::{ANSWER, CHASE, MOVES, SECOND_OUTAGE, WAIT, told};
 use crate::kernel::domain::{GroupName, ServiceName};
 
-/// One thing that went wrong.
+/// A problem that a trial found.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Complaint {
-    /// A leader was elected though the one before was well.
+    /// A new leader was elected although the previous one was healthy.
     Election,
-    /// A service that was well was reported down.
+    /// A healthy service was reported down.
     FalseDown(ServiceName),
-    /// A group was moved, or a person asked, for a hiccup of a service.
+    /// A brief pause of a service caused a failover or an approval request.
     Left(GroupName, ServiceName),
-    /// A group was moved there and back without end.
+    /// A group moved back and forth too often.
     Flapped(GroupName),
     /// A plane died, and its users waited too long.
     Late(GroupName),
-    /// The same at a second outage.
+    /// Users waited too long in a second outage.
     LateAgain(GroupName),
-    /// A plane died and the route was moved, and resolvers sent users there all the same.
+    /// The group failed over, but resolvers kept sending users to the dead plane.
     Remembered(GroupName),
-    /// A switchover that was well was not verified.
+    /// A switchover to a healthy plane was not verified.
     Unverified(GroupName),
-    /// A person said yes when the ask was over, or nothing came of it.
+    /// An operator's approval came after the request had expired, or had no effect.
     Unheard(GroupName),
-    /// A promise was broken: the oracle that says so. No setting may do that.
+    /// The named oracle found a violated guarantee. No setting may cause that.
     Broken(&'static str),
 }
 
 impl Complaint {
-    /// Whether it stands as soon as it is seen; others are that something did not happen until the end.
+    /// Returns whether the complaint is final as soon as it appears. The others mean that something
+    /// has not happened yet, and are final only at the end of the run.
     pub(super) const fn stays(&self) -> bool {
         !matches!(self, Self::Late(_) | Self::LateAgain(_) | Self::Remembered(_) | Self::Unheard(_))
     }
 
-    /// Settings that may help, the best first.
+    /// Returns the settings that may help, best first.
     pub fn remedies(&self) -> Vec<Setting> {
         match self {
             Self::Election => vec![Setting::ElectionMin],

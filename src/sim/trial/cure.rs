@@ -1,4 +1,5 @@
-//! The smallest value of a setting with which the same seeds have no such complaint: found by running them.
+//! Finds the smallest change of a setting that removes a complaint, by running the same seeds
+//! again.
 
 use std::ops::RangeInclusive;
 use std::sync::Arc;
@@ -9,18 +10,18 @@ use super::setting::Setting;
 use crate::kernel::ledger::Cluster;
 use crate::sim::campaign::spread;
 
-/// What was found.
+/// A change of one setting that removes a complaint.
 #[derive(Clone, Debug)]
 pub(super) struct Cure {
-    /// Which setting.
     pub(super) setting: Setting,
-    /// The cluster with it.
+    /// The cluster with the new value.
     pub(super) cluster: Arc<Cluster>,
 }
 
-/// Looks for a cure of a complaint that these seeds had. The setting that helps best is tried first, in doubling steps
-/// through round values and then between the last that failed and the first that passed. None, when no setting alone
-/// does it.
+/// Searches for a cure of a complaint that occurred in the seeds `had`.
+///
+/// It tries the best remedy first, with an exponential and then a binary search over round values.
+/// Returns `None` if no single setting helps.
 pub(super) fn cure(
     trial: Trial,
     complaint: &Complaint,
@@ -30,14 +31,14 @@ pub(super) fn cure(
 ) -> Option<Cure> {
     let passes = |cluster: &Arc<Cluster>| {
         let bad = |seed| trial.has(complaint, cluster, seed);
-        // Who had the complaint is likely to have it still.
+        // Try a seed that had the complaint first, since it is the most likely to fail.
         let first = had.first().is_some_and(|seed| bad(*seed));
         !first && !spread(seeds.clone(), jobs, || true, bad).contains(&true)
     };
     complaint.remedies().into_iter().find_map(|setting| {
         let values = setting.values(cluster);
         let with = |place: usize| Arc::new(setting.with(cluster, values[place]));
-        // One run may spare many.
+        // If even the extreme value of a policy does not help, skip the search.
         if setting.is_policy() && !passes(&with(values.len().checked_sub(1)?)) {
             return None;
         }
@@ -46,7 +47,7 @@ pub(super) fn cure(
     })
 }
 
-/// The first of so many places that passes, when all that come after it do too.
+/// Returns the first index below `count` that passes, assuming that all later ones pass too.
 fn smallest(count: usize, passes: impl Fn(usize) -> bool) -> Option<usize> {
     let (mut failed, mut step) = (None, 2);
     let mut passed = loop {
@@ -77,7 +78,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_first_value_that_passes_is_found_or_none() {
+    fn search_finds_first_passing_value_or_none() {
         for count in 0..40 {
             for first in 0..=count {
                 let found = smallest(count, |place| place >= first);

@@ -1,4 +1,5 @@
-//! All trials of a cluster: what was found, what would cure it, and the same seeds once more with that.
+//! Runs all trials on a cluster, searches for cures, and runs the same seeds again with the advised
+//! settings.
 
 use std::ops::RangeInclusive;
 use std::sync::Arc;
@@ -9,66 +10,61 @@ use crate::kernel::domain::SortedMap;
 use crate::kernel::ledger::Cluster;
 use crate::sim::campaign::spread;
 
-/// What came of a cluster.
+/// The results of all trials of a cluster.
 #[derive(Clone, Debug)]
 pub struct Exam {
-    /// Each trial, with why it was left out or with the number of its complaints.
+    /// Each trial, with its number of complaints or the reason why it was skipped.
     pub tried: Vec<(Trial, Result<usize, &'static str>)>,
-    /// What can go wrong.
     pub findings: Vec<Finding>,
-    /// The same seeds with everything that was advised. None, when nothing was.
+    /// The result of the same seeds with all advice applied, or `None` if no change was advised.
     pub rerun: Option<Rerun>,
 }
 
-/// One thing that can go wrong.
+/// A complaint, and the advice for it.
 #[derive(Clone, Debug)]
 pub struct Finding {
-    /// In which trial.
     pub trial: Trial,
-    /// What.
     pub complaint: Complaint,
-    /// In which seeds.
+    /// The seeds in which the complaint occurred.
     pub had: Vec<u64>,
-    /// What helps.
     pub advice: Advice,
 }
 
-/// What helps against a finding.
+/// The advice for a finding.
 #[derive(Clone, Debug)]
 pub enum Advice {
-    /// This setting, first, and what has to move along. Whether it is to be lowered.
+    /// Make these changes: the setting itself first, then those that must follow it. The flag is
+    /// true if the setting is lowered.
     Set(Vec<Change>, bool),
-    /// What was advised against an earlier finding.
+    /// The advice for an earlier finding also cures this one.
     Earlier,
-    /// No value of one of these keys alone.
+    /// No single setting helps. Lists the keys that were tried, each with its most extreme value.
     Nothing(Vec<String>),
 }
 
-/// The same seeds with other settings.
+/// The result of running the same seeds with the advised settings.
 #[derive(Clone, Debug)]
 pub struct Rerun {
-    /// All that is to be written otherwise.
+    /// All advised changes to the cluster file.
     pub changes: Vec<Change>,
-    /// What was still found: nothing, as it should be.
+    /// The complaints that remain, ideally none.
     pub found: Vec<Complaint>,
 }
 
-/// How an exam is made.
+/// The options for examining a cluster.
 #[derive(Clone, Debug)]
 pub struct Examiner<'a> {
-    /// Which trials.
     pub trials: &'a [Trial],
-    /// Which seeds.
     pub seeds: RangeInclusive<u64>,
-    /// On so many threads.
+    /// The number of threads.
     pub jobs: usize,
 }
 
-/// Which complaints there were, and in which seeds.
+/// The seeds in which each complaint occurred.
 type Found = SortedMap<Complaint, Vec<u64>>;
 
 impl Examiner<'_> {
-    /// Tries a cluster; `tell` hears what is being done.
+    /// Runs the trials on a cluster. `tell` receives progress messages.
     pub fn examine(&self, cluster: &Arc<Cluster>, tell: impl Fn(String)) -> Exam {
         let mut tried = Vec::new();
         let mut findings = Vec::new();
@@ -108,7 +104,7 @@ impl Examiner<'_> {
         found
     }
 
-    /// Looks for a cure on top of what was advised so far.
+    /// Searches for a cure on top of the earlier advice in `best`, and adds it there.
     fn advise(
         &self,
         trial: Trial,

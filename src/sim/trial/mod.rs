@@ -1,6 +1,8 @@
-//! Trials of somebody's own cluster: what can go wrong with its timers and policies in ordinary weather, though every
-//! promise is kept. A trial is a short run with one everyday trouble; a complaint says what its users would; a cure is
-//! a setting with which the same seeds have nothing to complain of.
+//! Validates the timers and policies of a user's cluster file under ordinary conditions. It looks
+//! for problems that break no guarantee, but still hurt users.
+//!
+//! A *trial* is a short run with one everyday fault, and a *complaint* is a problem that it
+//! reveals. A *cure* is a value of a setting that removes the complaint for the same seeds.
 
 mod complaint;
 mod cure;
@@ -25,41 +27,39 @@ use crate::kernel::domain::SortedSet;
 use crate::kernel::ledger::{Cluster, Mode};
 use run::{Run, struck};
 
-/// The everyday troubles.
+/// An everyday fault to test a cluster with.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Trial {
-    /// Nothing but the weather.
+    /// No fault beyond ordinary delays and losses.
     Calm,
-    /// A service says nothing for a moment, now and then.
+    /// A service pauses briefly from time to time.
     Hiccup,
     /// A fault follows the traffic from plane to plane.
     Flapping,
-    /// A plane dies, is well again, and later the other one dies.
+    /// A plane dies and recovers, and later the other one dies.
     Outage,
-    /// A plane dies, and a person who is asked takes some time.
+    /// A plane dies, and the operator takes some time to approve the failover.
     Approval,
 }
 
-/// What came of one run.
+/// The result of one run of a trial.
 #[derive(Clone, Debug)]
 pub struct Ran {
-    /// What went wrong, each once.
     pub complaints: SortedSet<Complaint>,
-    /// What an oracle found, if one did.
+    /// The first violation that an oracle found.
     pub violation: Option<Violation>,
-    /// What happened, in a few words and in order.
+    /// A short chronological account of the run.
     pub story: Vec<String>,
 }
 
-/// Who needs no more than to see a complaint looks this often.
+/// Simulated time between two checks of whether a run can end early.
 const LOOK: Micros = 5 * SECOND;
 
 impl Trial {
-    /// Every trial.
     pub const ALL: [Self; 5] =
         [Self::Calm, Self::Hiccup, Self::Flapping, Self::Outage, Self::Approval];
 
-    /// Its name on the command line.
+    /// Returns the trial's name on the command line.
     pub const fn name(self) -> &'static str {
         match self {
             Self::Calm => "calm",
@@ -70,7 +70,7 @@ impl Trial {
         }
     }
 
-    /// Why it cannot say anything of a cluster, if that is so.
+    /// Returns the reason why the trial does not apply to this cluster, or `None` if it does.
     pub fn pointless(self, cluster: &Cluster) -> Option<&'static str> {
         let any = |mode| cluster.groups.values().any(|group| group.policy.mode == mode);
         let moves = matches!(self, Self::Flapping | Self::Outage);
@@ -91,12 +91,12 @@ impl Trial {
         None
     }
 
-    /// Runs it: the same cluster and seed, the same run.
+    /// Runs the trial. The same cluster and seed always give the same run.
     pub fn run(self, cluster: &Arc<Cluster>, seed: u64) -> Ran {
         self.run_until(cluster, seed, |_| false)
     }
 
-    /// Whether a run has this complaint. It ends as soon as that is certain.
+    /// Returns whether the run has this complaint, stopping as soon as that is certain.
     fn has(self, complaint: &Complaint, cluster: &Arc<Cluster>, seed: u64) -> bool {
         let certain = |now: &SortedSet<Complaint>| complaint.stays() && now.contains(complaint);
         self.run_until(cluster, seed, certain).complaints.contains(complaint)
@@ -133,7 +133,8 @@ impl Trial {
     }
 }
 
-/// The cluster with its drill requirements met. A trial begins with a new cluster, which would ask for approval of every failover.
+/// Returns the cluster without its drill requirements. A trial starts a new cluster, which would
+/// otherwise request approval for every failover.
 fn after_a_drill(cluster: &Cluster) -> Arc<Cluster> {
     let mut cluster = cluster.clone();
     cluster.groups.values_mut().for_each(|group| group.policy.license = None);

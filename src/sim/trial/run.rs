@@ -1,4 +1,4 @@
-//! One run of a trial: what is done when, and what is looked at then.
+//! Builds the actions of one trial run, and derives its complaints.
 
 use std::sync::Arc;
 
@@ -13,27 +13,27 @@ use crate::sim::queue::{MS, Micros, SECOND};
 use crate::sim::rng::{Rng, Stream};
 use crate::sim::world::{Mark, World};
 
-/// Watched this long without any trouble.
+/// Duration of the trial without faults.
 const CALM: Micros = 120 * SECOND;
-/// Hiccups of one run.
+/// Number of service pauses in one run.
 const HICCUPS: u64 = 6;
-/// How often the delay of a paused service is brought up to date.
+/// Interval at which the remaining delay of a paused service is updated.
 const PAUSE_STEP: Micros = 50 * MS;
-/// A plane is well again this long before the other one dies.
+/// Time between the recovery of one plane and the failure of the other.
 const REPAIR: Micros = 60 * SECOND;
 
-/// One run: what is done when, and what is looked at then.
+/// The plan of one trial run.
 #[derive(Debug)]
 pub(super) struct Run<'a> {
     trial: Trial,
     cluster: &'a Cluster,
-    /// The cluster has a leader and knows both planes.
+    /// The time by which the cluster has a leader and knows the health of both planes.
     from: Micros,
     pub(super) end: Micros,
     pub(super) actions: Vec<(Micros, Action)>,
-    /// Which service has the hiccups.
+    /// The service that pauses, and its group.
     struck: Option<(GroupName, ServiceName)>,
-    /// Which plane dies first.
+    /// The plane that dies first.
     dies: usize,
 }
 
@@ -63,7 +63,7 @@ impl<'a> Run<'a> {
         self.actions.push((at, action));
     }
 
-    /// Members stand still for a moment, in turn with whoever leads.
+    /// Adds brief pauses of members. Half of them target the leader.
     fn pauses(&mut self, rng: &mut Rng) {
         let mut at = self.from;
         while at < self.end {
@@ -84,7 +84,8 @@ impl<'a> Run<'a> {
         for _ in 0..HICCUPS {
             let span = rng.between(weather::HICCUP_MIN, weather::HICCUP_MAX);
             let at = self.end + rng.below(2 * SECOND);
-            // A paused process answers its waiting requests when it resumes, so a probe fails only if that takes too long.
+            // A paused process answers its waiting requests when it resumes, so a probe fails only
+            // if that takes too long.
             for step in 0..span.div_ceil(PAUSE_STEP) {
                 let state = ServiceState::Slow(span - step * PAUSE_STEP);
                 self.put(at + step * PAUSE_STEP, Action::Plane { plane, service: place, state });
@@ -129,7 +130,7 @@ impl<'a> Run<'a> {
         home.and_then(|home| self.cluster.plane_index(home)).unwrap_or(0)
     }
 
-    /// Whether the file asks that this group stay on a failed plane when the other one is full.
+    /// Returns whether a safety rule keeps this group on a failed plane when the other one is full.
     fn yields(&self, group: &GroupName) -> bool {
         let Cluster { rules, planes, .. } = self.cluster;
         rules.values().any(|rule| planes.iter().any(|plane| rule.gives_way(group, &plane.name)))
@@ -174,7 +175,7 @@ impl<'a> Run<'a> {
             }
             Trial::Outage => self.judge_outages(world, &mut complaints),
             Trial::Approval => {
-                // The plane stays dead: only its time can have ended an ask before it was answered.
+                // The plane stays dead, so an unanswered request can only have ended by expiring.
                 let unheard = |group: &&GroupName| {
                     self.home(group) == self.dies
                         && !self.yields(group)
@@ -213,7 +214,7 @@ impl<'a> Run<'a> {
         }
     }
 
-    /// Whether a resolver that sent users to the plane that died went on with that for all of this time.
+    /// Returns whether a resolver kept sending users to the dead plane throughout this interval.
     fn remembered(&self, world: &World, group: &GroupName, (from, to): (Micros, Micros)) -> bool {
         let sent = |plane: usize, (from, to): (Micros, Micros)| {
             let is = |(at, mark): &&(Micros, Mark)| match mark {
@@ -229,13 +230,13 @@ impl<'a> Run<'a> {
         sent(self.dies, (0, from)) > sent(1 - self.dies, (from, to))
     }
 
-    /// How often the quorum moved a group by itself.
+    /// Returns the number of automatic switchovers of a group.
     fn decided(&self, world: &World, group: &GroupName) -> usize {
         let is = |mark: &Mark| matches!(mark, Mark::Decided(of, Kind::Automatic, _) if of == group);
         world.watch().marks.iter().filter(|(_, mark)| is(mark)).count()
     }
 
-    /// Whether the gateway led a group away from a plane in this time.
+    /// Returns whether the gateway moved the group off plane `dead` within this interval.
     fn followed(
         &self,
         world: &World,
@@ -251,7 +252,7 @@ impl<'a> Run<'a> {
     }
 }
 
-/// What people were asked about a group, as the nodes know.
+/// Returns the group's approval requests from the views of all nodes.
 fn asks<'a>(
     world: &'a World,
     group: &'a GroupName,
@@ -265,7 +266,8 @@ fn nth<T>(all: &[T], seed: u64) -> Option<&T> {
     all.get(usize::try_from(seed % count).ok()?)
 }
 
-/// By then the cluster has a leader and knows both planes, whatever its timers are.
+/// Returns a time by which the cluster has a leader and knows the health of both planes, given its
+/// timers.
 fn settled(cluster: &Cluster) -> Micros {
     let checks = cluster.services.values().flat_map(|service| service.checks.values());
     let slowest = checks
@@ -278,7 +280,7 @@ fn settled(cluster: &Cluster) -> Micros {
     Micros::try_from(span.as_micros()).unwrap_or(0).div_ceil(MS) * MS + 5 * SECOND
 }
 
-/// The critical services of groups that are moved, or that a person is asked about.
+/// Returns the critical services of the groups that are not in mode `observe`.
 pub(super) fn struck(cluster: &Cluster) -> Vec<(&GroupName, &ServiceName)> {
     let mut struck = Vec::new();
     for (group, settings) in &cluster.groups {

@@ -1,4 +1,5 @@
-//! Settings that a trial may advise: each with its key, its range, and how a cluster looks with another value.
+//! The settings that a trial may advise to change: their keys, their ranges, and how to apply a new
+//! value.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -9,50 +10,50 @@ use crate::kernel::health::Check;
 use crate::kernel::ledger::{Cluster, Policy};
 use crate::kernel::zone::ZoneSettings;
 
-/// A setting of a cluster file. Those of a service are those of all its checks; those of a group's checks, of all its
-/// services'.
+/// A setting of the cluster file, and the direction in which to change it. A check's setting
+/// applies to all checks of the named service, or of all services of the named group.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Setting {
-    /// `timing.election_min`, raised; `election_max` goes along.
+    /// Raise `timing.election_min`, and `election_max` with it.
     ElectionMin,
-    /// `timing.verify_timeout`, raised.
+    /// Raise `timing.verify_timeout`.
     VerifyTimeout,
-    /// `fall`, raised.
+    /// Raise `fall`.
     Fall(ServiceName),
-    /// `timeout`, raised.
+    /// Raise `timeout`.
     Timeout(ServiceName),
-    /// `interval`, shortened.
+    /// Shorten `interval`.
     Interval(GroupName),
-    /// `fall`, lowered.
+    /// Lower `fall`.
     FewerFalls(GroupName),
-    /// `dwell`, raised.
+    /// Lengthen the cooldown (`dwell`).
     Dwell(GroupName),
-    /// `dwell`, shortened.
+    /// Shorten the cooldown (`dwell`).
     ShorterDwell(GroupName),
-    /// `budget.switches`, raised.
+    /// Raise `budget.switches`.
     Switches(GroupName),
-    /// `budget.window`, raised.
+    /// Raise `budget.window`.
     BudgetWindow(GroupName),
-    /// `flap_limit.downs`, raised.
+    /// Raise `flap_limit.downs`.
     Downs(GroupName),
-    /// `ask_expires`, raised.
+    /// Raise `ask_expires`.
     AskExpires(GroupName),
-    /// `ttl` of the zones that have a name of the group, lowered.
+    /// Lower the `ttl` of the zones that hold a name of the group.
     Ttl(GroupName),
 }
 
-/// What a cluster file says, and what it is to say.
+/// A change of one key in the cluster file.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Change {
     /// The key with its tables, such as `timing.election_min`.
     pub key: String,
-    /// As written in the file now.
+    /// The current value, in the syntax of the file.
     pub before: String,
-    /// As it is to be written.
+    /// The advised value, in the syntax of the file.
     pub after: String,
 }
 
-/// Values that people write, in milliseconds.
+/// Round durations to try, in milliseconds.
 const TIMES: [u64; 43] = [
     0,
     10,
@@ -98,11 +99,12 @@ const TIMES: [u64; 43] = [
     86_400_000,
     604_800_000,
 ];
-/// Counts that people write.
+/// Round counts to try.
 const COUNTS: [u64; 16] = [1, 2, 3, 4, 5, 6, 8, 10, 15, 20, 30, 50, 100, 200, 500, 1_000];
 
 impl Setting {
-    /// Round values to try, from the one next to what is set to the end of the setting's range.
+    /// Returns the round values to try, from the nearest to the current value to the end of the
+    /// setting's range.
     pub fn values(&self, cluster: &Cluster) -> Vec<u64> {
         let now = self.now(cluster);
         let time = |limit: &TimeLimit| (&TIMES[..], whole_ms(limit.min), whole_ms(limit.max));
@@ -113,7 +115,7 @@ impl Setting {
             Self::Fall(_) | Self::FewerFalls(_) => count(&limits::FALL),
             Self::Timeout(_) => time(&limits::TIMEOUT),
             Self::Interval(_) => time(&limits::INTERVAL),
-            // Nobody means less than a second.
+            // A cooldown under a second is never useful advice.
             Self::Dwell(_) | Self::ShorterDwell(_) => {
                 (&TIMES[..], 1_000, whole_ms(limits::DWELL.max))
             }
@@ -133,7 +135,8 @@ impl Setting {
         }
     }
 
-    /// Whether it is a guard of a group: when the end of its range does not help, nothing on the way there does.
+    /// Returns whether this is a policy setting of a group. If the end of its range does not help,
+    /// no value before that does.
     pub(super) const fn is_policy(&self) -> bool {
         matches!(
             self,
@@ -146,7 +149,7 @@ impl Setting {
         )
     }
 
-    /// Whether it helps to have less of it.
+    /// Returns whether the remedy lowers the value.
     pub const fn lowers(&self) -> bool {
         matches!(
             self,
@@ -154,7 +157,7 @@ impl Setting {
         )
     }
 
-    /// The value in force; of several checks the one that is worst.
+    /// Returns the current value. Among several checks, it returns the worst.
     fn now(&self, cluster: &Cluster) -> u64 {
         let policy = |group: &GroupName, of: fn(&Policy) -> u64| {
             cluster.groups.get(group).map_or(u64::MAX, |group| of(&group.policy))
@@ -196,8 +199,8 @@ impl Setting {
         }
     }
 
-    /// The cluster with another value. What must stand in a relation to it moves as far as it has to, so that the file
-    /// with all [`changes`] is sound.
+    /// Returns the cluster with a new value. Dependent settings move as far as necessary, so that
+    /// the file with all [`changes`] is valid.
     pub fn with(&self, cluster: &Cluster, value: u64) -> Cluster {
         let mut with = cluster.clone();
         let time = Duration::from_millis(value);
@@ -284,7 +287,7 @@ fn timeout_of(check: &Check) -> u64 {
     check.targets.values().map(|target| whole_ms(target.timeout)).max().unwrap_or(0)
 }
 
-/// The rules of the cluster file between its times.
+/// Adjusts dependent timers to satisfy the constraints of the cluster file.
 fn keep_relations(cluster: &mut Cluster) {
     let timing = &mut cluster.timing;
     if timing.election_max < timing.election_min + 2 * timing.tick {
@@ -300,7 +303,7 @@ fn keep_relations(cluster: &mut Cluster) {
     timing.question_window = spans.fold(timing.question_window, Duration::max);
 }
 
-/// What one cluster's file says otherwise than another's.
+/// Returns the keys whose values differ between two clusters.
 pub fn changes(before: &Cluster, after: &Cluster) -> Vec<Change> {
     let (old, new) = (written(before), written(after));
     let differs = |((key, before), (_, after)): ((String, String), (String, String))| {
@@ -309,7 +312,7 @@ pub fn changes(before: &Cluster, after: &Cluster) -> Vec<Change> {
     old.into_iter().zip(new).filter_map(differs).collect()
 }
 
-/// Every key that a [`Setting`] may touch, with its value as a file says it.
+/// Returns every key that a [`Setting`] may change, with its value in the syntax of the file.
 fn written(cluster: &Cluster) -> Vec<(String, String)> {
     let time = |time: Duration| format!("\"{}\"", words(time));
     let timing = &cluster.timing;

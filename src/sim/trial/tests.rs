@@ -1,4 +1,4 @@
-//! Trials of the example, and of clusters with one setting that is bad.
+//! Tests of trials on the example cluster, and on variants of it.
 
 use super::*;
 use crate::config::parse_cluster;
@@ -23,7 +23,7 @@ fn complaints(trial: Trial, cluster: &Arc<Cluster>) -> SortedSet<Complaint> {
 }
 
 #[test]
-fn the_example_gives_no_reason_to_complain_whoever_decides() {
+fn example_cluster_has_no_complaints_in_ask_or_auto_mode() {
     for mode in ["ask", "auto"] {
         let cluster = example(&[("mode = \"auto\"", &format!("mode = \"{mode}\""))]);
         for trial in Trial::ALL.into_iter().filter(|trial| trial.pointless(&cluster).is_none()) {
@@ -33,7 +33,7 @@ fn the_example_gives_no_reason_to_complain_whoever_decides() {
 }
 
 #[test]
-fn a_group_without_a_dns_name_breaks_no_guarantee() {
+fn group_without_dns_name_breaks_no_guarantee() {
     let api = "[services.api]\nendpoints = { east = '192.0.2.40:80', west = '198.51.100.40:80' }\n\
                checks.port.kind = 'tcp'\n[groups.api]\nservices = ['api']\n[references]";
     let cluster = example(&[("[references]", api)]);
@@ -41,16 +41,17 @@ fn a_group_without_a_dns_name_breaks_no_guarantee() {
 }
 
 #[test]
-fn a_pause_just_under_a_second_moves_no_group_with_default_checks() {
+fn subsecond_pause_causes_no_failover_with_default_checks() {
     let text = "[services.web]\nendpoints = { east = '192.0.2.20:80', west = '198.51.100.20:80' }\n\
                 checks.page.kind = 'http'\n[groups.web]\nservices = ['web']\nmode = 'auto'\n";
     let cluster = example(&[(&EXAMPLE[EXAMPLE.find("# A service:").expect("a service")..], text)]);
-    // If the requests during its pauses were lost instead of answered late, this seed would fail over.
+    // If the requests during its pauses were lost instead of answered late, this seed would fail
+    // over.
     assert_eq!(Trial::Hiccup.run(&cluster, 12).complaints, SortedSet::new());
 }
 
 #[test]
-fn a_drill_requirement_and_a_group_that_yields_are_no_problems_in_an_outage() {
+fn outage_trial_tolerates_drill_requirement_and_yielding_group() {
     let batch = "[services.batch]\nendpoints = { east = '192.0.2.40:80', west = '198.51.100.40:80' }\n\
                  checks.port.kind = 'tcp'\n[groups.batch]\nservices = ['batch']\nmode = 'auto'\n\
                  [rules.small]\nat_most = 1\nof = ['batch', 'shop']\non = 'west'\nyields = ['batch']\n[references]";
@@ -58,7 +59,8 @@ fn a_drill_requirement_and_a_group_that_yields_are_no_problems_in_an_outage() {
     assert_eq!(Trial::Outage.run(&cluster, 1).complaints, SortedSet::new());
 }
 
-/// The example with so many members, the first of them its own.
+/// Returns the example cluster with its members replaced by `count` generated ones, each at its own
+/// site.
 fn of_size(count: u64) -> Arc<Cluster> {
     let members = EXAMPLE.find("[members.a]").expect("it has members");
     let services = EXAMPLE.find("# A service:").expect("it has services");
@@ -72,7 +74,7 @@ fn of_size(count: u64) -> Arc<Cluster> {
 }
 
 #[test]
-fn clusters_of_other_sizes_are_searched_and_tried() {
+fn clusters_of_one_and_five_members_pass_seeds_and_calm_trial() {
     for size in [1, 5] {
         let cluster = of_size(size);
         let options = Options { cluster: Some(Arc::clone(&cluster)), ..Options::default() };
@@ -85,7 +87,7 @@ fn clusters_of_other_sizes_are_searched_and_tried() {
 }
 
 #[test]
-fn what_is_advised_is_a_sound_file_with_just_these_changes() {
+fn advice_changes_only_dependent_keys_and_stays_valid() {
     let cluster = example(&[]);
     let raised = Setting::ElectionMin.with(&cluster, 5_000);
     let keys: Vec<String> =
@@ -98,7 +100,7 @@ fn what_is_advised_is_a_sound_file_with_just_these_changes() {
     ];
     assert_eq!(keys, wanted);
     assert_eq!(changes(&cluster, &cluster), []);
-    // And the parser takes it.
+    // The parser must accept the advised values.
     example(&[
         ("election_min = \"500ms\"", "election_min = \"5s\""),
         ("election_max = \"1s\"", "election_max = \"10s\""),
@@ -111,7 +113,7 @@ fn what_is_advised_is_a_sound_file_with_just_these_changes() {
 }
 
 #[test]
-fn names_that_resolvers_keep_for_minutes_are_found_and_a_shorter_time_to_live_is_advised() {
+fn long_dns_ttl_is_reported_and_shorter_ttl_cures_it() {
     let cluster = example(&[("\nttl = 5 ", "\nttl = 300 ")]);
     let shop = GroupName::new("shop").unwrap();
     let remembered = Complaint::Remembered(shop.clone());

@@ -1,12 +1,12 @@
-//! What is ordinary: the weather that every trial assumes, and how long people wait. One place; it is printed with
-//! every result.
+//! The ordinary conditions that every trial assumes, and how long users and operators wait. They
+//! are printed with every result.
 
 use crate::config::limits::words;
 use crate::sim::disk::Pace;
 use crate::sim::network::Weather;
 use crate::sim::queue::{MS, Micros, SECOND};
 
-/// Between members: sites of one country, and now and then a packet that is sent a second time.
+/// The network between members: sites within one country, with an occasional retransmission.
 pub(super) const NETWORK: Weather = Weather {
     delay_min: 500,
     delay_spread: 30 * MS,
@@ -17,46 +17,47 @@ pub(super) const NETWORK: Weather = Weather {
     held_for: 200 * MS,
 };
 
-/// Disks that others write to as well.
+/// Disks that are shared with other writers.
 pub(super) const DISK: Pace = Pace { min: 300, spread: 5 * MS, stalls: 3, stall: 200 * MS };
 
-/// Round trips to planes take mostly less than this.
+/// Most round trips to a plane take less than this.
 pub(super) const PROBE_SPREAD: Micros = 60 * MS;
-/// Probes in a thousand that are lost on the way.
+/// Lost probes per thousand.
 pub(super) const PROBE_LOSS: u32 = 5;
 
-/// A member stands still this often: a host that is moved, a disk cache that is written out.
+/// Average interval between pauses of a member, as from a host migration or a flush of the disk
+/// cache.
 pub(super) const PAUSE_EVERY: Micros = 5 * SECOND;
-/// For up to this long.
+/// Maximum duration of a member's pause.
 pub(super) const PAUSE: Micros = 200 * MS;
 
-/// A service pauses for at least this long, as for a garbage collection.
+/// Minimum duration of a service's pause, as from a garbage collection.
 pub(super) const HICCUP_MIN: Micros = 300 * MS;
-/// And for this long at most.
+/// Maximum duration of a service's pause.
 pub(super) const HICCUP_MAX: Micros = SECOND;
-/// Between two hiccups.
+/// Interval between two pauses of a service.
 pub(super) const HICCUP_EVERY: Micros = 15 * SECOND;
 
-/// A group that a fault follows is watched for this long.
+/// Duration of the trial in which a fault follows the traffic.
 pub(super) const CHASE: Micros = 120 * SECOND;
-/// More moves in that time help nobody.
+/// Maximum acceptable number of switchovers in that trial.
 pub(super) const MOVES: usize = 3;
 
-/// Users of a dead plane wait no longer than this.
+/// Maximum acceptable wait for the users of a dead plane.
 pub(super) const WAIT: Micros = 60 * SECOND;
-/// A second outage may come this long after the first.
+/// Time from the first outage to the second.
 pub(super) const SECOND_OUTAGE: Micros = 150 * SECOND;
 
-/// A person who is asked needs this long to answer.
+/// Time that an operator takes to answer an approval request.
 pub(super) const ANSWER: Micros = 300 * SECOND;
 
-/// A time of the simulator as people write it.
+/// Formats a simulated duration for readers.
 pub(super) fn told(time: Micros) -> String {
     let micros = !time.is_multiple_of(MS);
     if micros { format!("{time} us") } else { words(std::time::Duration::from_millis(time / MS)) }
 }
 
-/// The table: what, and what is assumed of it.
+/// Returns the table of assumptions, as (subject, assumption) rows.
 pub fn ordinary() -> Vec<(&'static str, String)> {
     let most = |min: Micros, spread: Micros| format!("{} to {}", told(min), told(min + spread));
     vec![

@@ -1,8 +1,8 @@
-//! The world: the controllers with their clocks and disks, the network between them, the planes they watch, a
-//! gateway that follows, clients that ask; one thread, one queue, virtual time.
+//! The simulated world: controllers with their clocks and disks, the network, the planes, gateways
+//! and clients. It runs on one thread, with one event queue and virtual time.
 //!
-//! Each part owns its state and is called with the environment (`env`) and the other parts that it needs. `World` hands events,
-//! actions and the outputs of controllers to the parts.
+//! Each part owns its state, and is called with the environment (`env`) and the other parts that it
+//! needs. `World` dispatches events, actions and the controllers' outputs to the parts.
 
 mod acting;
 mod agent_requests;
@@ -87,7 +87,7 @@ pub use params::Params;
 pub use scripted::{ProbeReply, Scripted};
 pub use watching::{Mark, Watch};
 
-/// The world.
+/// The whole state of one simulated run.
 #[derive(Debug)]
 pub struct World {
     env: Env,
@@ -99,7 +99,7 @@ pub struct World {
     dns: DnsServers,
     resolvers: Resolvers,
     clients: Clients,
-    /// What comes of the programs that switchovers run.
+    /// The configured results of switchover hooks.
     programs: Programs,
     cutter: Cutter,
     goals: Goals,
@@ -109,7 +109,7 @@ pub struct World {
     old: OldControllers,
     certificates: Certificates,
     turns: u64,
-    /// Room for the outputs of a turn.
+    /// A reusable buffer for the outputs of a turn.
     outputs: VecDeque<Output>,
 }
 
@@ -150,13 +150,13 @@ impl World {
         world
     }
 
-    /// The picture of the run so far, if one was asked for. There is none after that.
+    /// Takes the timeline recorded so far, if one was requested. Later calls return `None`.
     pub fn take_picture(&mut self) -> Option<Picture> {
         let now = self.env.now;
         self.env.picture.take().map(|recorder| recorder.finish(now))
     }
 
-    /// What was done in vain, each with the reason.
+    /// Returns the actions that had no effect, each with the reason.
     pub fn in_vain(&self) -> &[(Action, &'static str)] {
         &self.idle.in_vain
     }
@@ -190,72 +190,70 @@ impl World {
         note_hearing(&mut self.env, &self.processes, &self.gateways);
     }
 
-    /// True time.
+    /// Returns the true time.
     pub const fn now(&self) -> Micros {
         self.env.now
     }
 
-    /// What it was made of.
     pub const fn params(&self) -> &Params {
         &self.env.params
     }
 
-    /// The cluster under test.
+    /// Returns the cluster under test.
     pub const fn cluster(&self) -> &Arc<Cluster> {
         &self.env.cluster
     }
 
-    /// The planes.
     pub const fn planes(&self) -> &Planes {
         &self.planes
     }
 
-    /// Whether something acts for an exclusive group on a plane.
+    /// Returns whether an exclusive group's service is writing on a plane.
     pub fn acts(&self, group: &GroupName, plane: usize) -> bool {
         self.holders.written.writers.acts(group, plane)
     }
 
-    /// The gateways.
     pub fn gateways(&self) -> &[Gateway] {
         &self.gateways.all
     }
 
-    /// What was seen.
+    /// Returns the counters of the situations that occurred.
     pub const fn counts(&self) -> &Counts {
         &self.env.counts
     }
 
-    /// What happened, in a few marks.
+    /// Returns the notable occurrences (marks) of the run.
     pub const fn watch(&self) -> &Watch {
         &self.env.watch
     }
 
-    /// The digest and the last events.
+    /// Returns the run's digest and its last events.
     pub const fn trace(&self) -> &Trace {
         &self.env.trace
     }
 
-    /// What went wrong first, if anything did.
+    /// Returns the first violation, if there is one.
     pub fn violation(&self) -> Option<&Violation> {
         self.env.checker.findings().first()
     }
 
-    /// Everything that went wrong: of each oracle the first that it found.
+    /// Returns the first violation of each oracle.
     pub fn findings(&self) -> &[Violation] {
         self.env.checker.findings()
     }
 
-    /// Whether nothing more happens.
+    /// Returns whether a violation has ended the run.
     pub const fn is_over(&self) -> bool {
         self.env.checker.is_over()
     }
 
-    /// Does something at a true time.
+    /// Schedules an action at a true time, or immediately if that time has passed.
     pub fn act_at(&mut self, at: Micros, action: Action) {
         self.env.queue.put(at.max(self.env.now), Event::Act(action));
     }
 
-    /// Runs until a true time, or until nothing more can be said; `after` is called after each event.
+    /// Runs until the true time `until`, or until a violation ends the run. Calls `after` after
+    /// each event.
     pub fn run_until(&mut self, until: Micros, mut after: impl FnMut(&mut Self)) {
         while !self.env.checker.is_over() {
             let Some((at, event)) = self.env.queue.take(until) else {
@@ -268,8 +266,8 @@ impl World {
         }
     }
 
-    /// Ends the run: the last questions of the oracles, and the replay. `rested`: the members that have come to rest; whoever is
-    /// outside of them may be left behind.
+    /// Ends the run with the replay check and the oracles' final checks. `rested` lists the members
+    /// that have come to rest, and the others may lag behind.
     pub fn end(&mut self, rested: Option<&[usize]>) {
         self.idle.finish(&mut self.processes);
         for node in 0..self.processes.nodes.len() {
@@ -290,37 +288,39 @@ impl World {
         self.env.ask_oracles(|oracle, book| oracle.ended(book, &end));
     }
 
-    /// What a node shows, if it lives.
+    /// Returns the view that a node published last, if it is running.
     pub fn view(&self, node: usize) -> Option<&Arc<View>> {
         self.processes.nodes[node].view.as_ref()
     }
 
-    /// Whether a node's process lives.
+    /// Returns whether a node's process is running.
     pub fn lives(&self, node: usize) -> bool {
         self.processes.nodes[node].lives()
     }
 
-    /// Who leads, by the highest term.
+    /// Returns the leader with the highest term.
     pub fn leader(&self) -> Option<usize> {
         self.processes.leader()
     }
 
-    /// Whom an action strikes now.
+    /// Resolves `who` to the nodes that it currently refers to.
     pub fn who(&self, who: Who) -> Vec<usize> {
         self.processes.who(who)
     }
 
-    /// Where every resolver that asks one of these nodes sends users of a group, be its answer old, if it ever had one.
+    /// Returns the plane in the last answer, even an expired one, of each resolver that queries one
+    /// of `servers`.
     pub fn sent(&self, group: &GroupName, servers: &[usize]) -> Vec<usize> {
         self.resolvers.sent(&self.env, group, servers)
     }
 
-    /// Where every resolver that asks one of these nodes sends users of a group, if it keeps an answer.
+    /// Returns the plane in the cached answer of each resolver that queries one of `servers` and
+    /// holds one.
     pub fn users(&self, group: &GroupName, servers: &[usize]) -> Vec<usize> {
         self.resolvers.users(&self.env, group, servers)
     }
 
-    /// Whether each of them follows one of these nodes.
+    /// Returns whether every agent follows one of these nodes.
     pub(in crate::sim) fn agents_follow(&self, nodes: &[usize]) -> bool {
         self.holders.agents_follow(nodes)
     }

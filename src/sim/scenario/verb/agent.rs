@@ -1,4 +1,4 @@
-//! `agent`: what befalls the agents of an exclusive group and their hosts.
+//! The verb `agent`: faults of an exclusive group's agents and their hosts.
 
 use super::Verb;
 use crate::sim::action::{Action, AgentTrouble};
@@ -28,7 +28,7 @@ fn read(words: &[&str]) -> Option<Result<Action, String>> {
     Some(read.map(|(which, span)| Action::Agent { which, trouble, span }))
 }
 
-/// Of a gateway too, which holds leases as agents do.
+/// Also formats these faults for gateways that hold leases.
 fn write(action: &Action) -> Option<String> {
     let who = |which: usize| {
         gateway_of(which).map_or_else(

@@ -1,4 +1,5 @@
-//! `shut`, `open`, `roughen`, `smooth`: the way between a node and those outside: its API, its DNS server, the front door.
+//! The verbs `shut`, `open`, `roughen` and `smooth`: faults on the links between a node and
+//! outsiders, through its API, its DNS server or the public endpoint.
 
 use super::Verb;
 use crate::sim::action::{Action, Outsider, Rough};

@@ -1,4 +1,5 @@
-//! `ask`: an operator asks a node; without `ask WHO` it is a follower.
+//! The verb `ask`: an operator's request to a node. Without `ask WHO`, the request goes to a
+//! follower.
 
 use super::Verb;
 use crate::kernel::drill::DrillKind;
@@ -11,7 +12,7 @@ use crate::sim::scenario::words::{
     agent, both, group, micros, node, number, plane_name, time, who_word,
 };
 
-/// How long a group stays on the other plane when the scenario does not say.
+/// Default time that a drill keeps its group on the other plane.
 const STAY: Micros = 5 * SECOND;
 
 pub(super) const VERB: Verb = Verb {
@@ -97,7 +98,7 @@ fn read_wish(words: &[&str]) -> Option<Result<Wish, String>> {
     })
 }
 
-/// `own` where whoever answers is the person who asked.
+/// Parses the rest of `approve` or `deny`. With `own`, the requester answers their own request.
 fn answer(approve: bool, words: &[&str]) -> Result<Wish, String> {
     match words {
         [] => Ok(Wish::Answer { approve, own: false }),
@@ -106,7 +107,7 @@ fn answer(approve: bool, words: &[&str]) -> Result<Wish, String> {
     }
 }
 
-/// `GROUP [KIND] [for TIME]`.
+/// Parses `GROUP [KIND] [for TIME]`.
 fn drill(words: &[&str]) -> Result<Wish, String> {
     let (words, stay) = match words {
         [rest @ .., "for", span] => (rest, micros(span)?),
@@ -125,7 +126,7 @@ fn drill(words: &[&str]) -> Result<Wish, String> {
 fn write(action: &Action) -> Option<String> {
     let Action::Ask { who, wish } = action else { return None };
     let wish = match wish {
-        // A verb of its own leads to it.
+        // These requests come from verbs of their own.
         Wish::Members(_) | Wish::Certify { .. } | Wish::FinishUpgrade => return None,
         Wish::Read => "read".to_owned(),
         Wish::Intervene { what, loss } => format!("{what}{}", losing(*loss)),

@@ -1,4 +1,4 @@
-//! `calm`: the weather is fair again, disks are honest, nobody is doomed.
+//! The verb `calm`: ends network faults and lying disks, and cancels pending crashes (`doom`).
 
 use super::Verb;
 use crate::sim::action::Action;

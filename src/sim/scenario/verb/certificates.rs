@@ -1,4 +1,4 @@
-//! `rotate-ca`, `renew certificates` and `copy`.
+//! The verbs `rotate-ca`, `renew certificates` and `copy`.
 
 use super::Verb;
 use crate::sim::action::Action;

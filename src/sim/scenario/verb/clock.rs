@@ -1,4 +1,4 @@
-//! `clock`, `wall clock`: a monotonic clock runs wrong, a wall clock jumps.
+//! The verbs `clock` and `wall clock`: a monotonic clock drifts, or a wall clock jumps.
 
 use super::Verb;
 use crate::sim::action::Action;

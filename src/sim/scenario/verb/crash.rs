@@ -1,4 +1,4 @@
-//! `crash`, `retire`, `start`: a process dies, is asked to stop, begins.
+//! The verbs `crash`, `retire` and `start`: kill a process, stop it cleanly, or start it.
 
 use super::Verb;
 use crate::sim::action::Action;

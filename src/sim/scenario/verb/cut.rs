@@ -1,4 +1,4 @@
-//! `cut`, `heal`: links between members.
+//! The verbs `cut` and `heal`: cut and restore links between members.
 
 use super::Verb;
 use crate::sim::action::{Action, Ways};

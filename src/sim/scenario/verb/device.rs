@@ -1,4 +1,4 @@
-//! `device`: what is wrong with the fencing device of the hosts with agents.
+//! The verb `device`: faults of the fencing device of an agent's host.
 
 use super::Verb;
 use crate::sim::action::{Action, DeviceTrouble};

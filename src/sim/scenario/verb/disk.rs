@@ -1,4 +1,5 @@
-//! `disk`: it fails, stands still, or lies about a sync.
+//! The verb `disk`: a disk fails, fills up, stalls, corrupts data, or reports a sync that it did
+//! not do.
 
 use super::Verb;
 use crate::sim::action::Action;

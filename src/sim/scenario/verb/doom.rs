@@ -1,4 +1,5 @@
-//! `doom`: a process dies at a moment, not at a time.
+//! The verb `doom`: crashes a process at a given step of its work, such as its next vote, instead
+//! of at a time.
 
 use super::Verb;
 use crate::sim::action::{Action, Doom};

@@ -1,4 +1,5 @@
-//! `hold`, `lose`, `double`: frames of one kind, or all, travel slowly, do not arrive, or come twice.
+//! The verbs `hold`, `lose` and `double`: delay, drop or duplicate frames of one kind or of all
+//! kinds.
 
 use super::Verb;
 use crate::sim::action::{Action, Frames};
@@ -12,7 +13,7 @@ pub(super) const VERB: Verb = Verb {
     write,
 };
 
-/// Frames of every kind.
+/// The keyword that selects frames of every kind.
 const ALL: &str = "all";
 
 fn read(words: &[&str]) -> Option<Result<Action, String>> {

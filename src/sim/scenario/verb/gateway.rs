@@ -1,4 +1,5 @@
-//! `gateway`: its process, and what befalls it where it holds leases.
+//! The verb `gateway`: stops or starts a gateway, or injects an agent's fault into one that holds
+//! leases.
 
 use super::Verb;
 use crate::sim::action::{Action, AgentTrouble};

@@ -1,4 +1,4 @@
-//! `back up`, `restore`, `upgrade` and their kin.
+//! The verbs for backups, restores and upgrades.
 
 use super::Verb;
 use crate::sim::action::Action;

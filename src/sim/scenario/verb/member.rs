@@ -1,4 +1,4 @@
-//! `lose disk`, `replace` and their kin: controllers come and go.
+//! The verbs for losing a disk and replacing a controller.
 
 use super::Verb;
 use crate::sim::action::{Action, MemberAction, Who};

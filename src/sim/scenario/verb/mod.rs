@@ -1,5 +1,5 @@
-//! What can be done in a scenario: one file for each verb or pair of verbs, with how it is read, how it is written, and the line of
-//! `docs/development/scenarios.md` that explains it.
+//! The actions of the scenario language. Each file holds one verb or a few related ones: the
+//! parser, the writer, and the usage line that `docs/development/scenarios.md` explains.
 
 mod agent;
 mod api;
@@ -25,17 +25,17 @@ mod sight;
 
 use crate::sim::action::Action;
 
-/// One verb.
+/// The parser and the writer of one family of actions.
 pub(super) struct Verb {
-    /// As the README shows it.
+    /// The syntax, as `docs/development/scenarios.md` shows it.
     pub(super) usage: &'static str,
-    /// What these words do; nothing when they begin with another verb.
+    /// Parses an action. Returns `None` if the words belong to another verb.
     read: fn(&[&str]) -> Option<Result<Action, String>>,
-    /// The words for an action; nothing when it is another verb's.
+    /// Formats an action. Returns `None` if it belongs to another verb.
     write: fn(&Action) -> Option<String>,
 }
 
-/// All of them.
+/// All verbs, in the order in which they are tried.
 pub(super) const VERBS: [Verb; 21] = [
     plane::VERB,
     room::VERB,
@@ -44,7 +44,7 @@ pub(super) const VERBS: [Verb; 21] = [
     doom::VERB,
     pause::VERB,
     cut::VERB,
-    // Before `lose KIND`.
+    // Must precede `frames`, whose `lose KIND` would match `lose disk`.
     member::VERB,
     lifecycle::VERB,
     certificates::VERB,
@@ -61,7 +61,7 @@ pub(super) const VERBS: [Verb; 21] = [
     calm::VERB,
 ];
 
-/// What these words do.
+/// Parses an action.
 pub(super) fn read(words: &[&str]) -> Result<Action, String> {
     VERBS.iter().find_map(|verb| (verb.read)(words)).unwrap_or_else(|| {
         let known = || VERBS.iter().map(|verb| verb.usage).flat_map(|usage| usage.split(" · "));
@@ -73,7 +73,7 @@ pub(super) fn read(words: &[&str]) -> Result<Action, String> {
     })
 }
 
-/// The words for an action: read again, they do the same.
+/// Formats an action so that it parses back to the same value.
 pub(super) fn write(action: &Action) -> String {
     let words = VERBS.iter().find_map(|verb| (verb.write)(action));
     words.expect("a test writes an action of every kind")

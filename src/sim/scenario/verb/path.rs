@@ -1,4 +1,4 @@
-//! `path`: wrong wiring and blocked paths between users and a plane.
+//! The verb `path`: miswired and blocked paths between users and a plane.
 
 use super::Verb;
 use super::gateway::gateway;

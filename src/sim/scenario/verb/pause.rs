@@ -1,4 +1,5 @@
-//! `pause`, `stop`, `suspend`: a process stands still, after it read its clock, between two turns, or with its machine's clock.
+//! The verbs `pause`, `stop` and `suspend`. The process hangs right after reading its clock,
+//! between two turns, or together with its machine's clock, respectively.
 
 use super::Verb;
 use crate::sim::action::Action;

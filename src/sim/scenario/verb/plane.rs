@@ -1,4 +1,4 @@
-//! `plane`, `service`: how a plane, or one service on it, answers.
+//! The verbs `plane` and `service`: set how a plane, or one service on it, responds.
 
 use super::Verb;
 use crate::sim::action::Action;

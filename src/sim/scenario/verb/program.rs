@@ -1,4 +1,4 @@
-//! `program`: what comes of the programs that switchovers run.
+//! The verb `program`: sets the results of switchover hooks.
 
 use super::Verb;
 use crate::kernel::switchover::{Hook, lag_in_words, parse_lag};

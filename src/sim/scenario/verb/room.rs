@@ -1,4 +1,4 @@
-//! `room`: how much traffic a plane can carry.
+//! The verb `room`: sets how much traffic a plane can carry.
 
 use super::Verb;
 use crate::sim::action::Action;

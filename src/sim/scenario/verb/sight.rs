@@ -1,4 +1,5 @@
-//! `blind`, `see`, and `roughen` and `smooth` where they name a plane: an observer's way to it.
+//! The verbs `blind` and `see`, and `roughen` and `smooth` with a plane: faults on an observer's
+//! path to that plane.
 
 use super::Verb;
 use crate::sim::action::Action;

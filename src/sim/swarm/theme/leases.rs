@@ -1,4 +1,5 @@
-//! Leases whose end is not seen: of holders that were removed, of fences that all have forgotten, and of two that are called alike.
+//! Themes about leases whose end the leader cannot observe: removed holders, fences that span a
+//! restart of all controllers, and two agents with one name.
 
 use std::time::Duration;
 
@@ -14,7 +15,7 @@ use crate::sim::rng::Rng;
 use crate::sim::swarm::{AT_BOUND, HEALED_AT};
 use crate::sim::world::Params;
 
-/// After so long without a word of one that acts another one may take its name.
+/// Time without a message from an active holder, after which another process may take its name.
 const SILENT: Micros = 16 * SECOND;
 
 impl Theme {
@@ -49,8 +50,8 @@ impl Script<'_> {
         self.put(at, Action::Agent { which, trouble, span });
     }
 
-    /// Its seat is taken away just as it is cut off: it goes on, and does not know. Its plane is fenced when all leases of that time
-    /// have ended.
+    /// Removes an agent just as it is cut off, so that it keeps running unaware. Its plane is
+    /// fenced after all leases from that time have ended.
     pub(super) fn strike_removed(&mut self, rng: &mut Rng, at: Micros) -> Micros {
         let waited = self.lease() * 11 / 10 + SECOND;
         let fenced = at + waited + rng.between(200 * MS, 2 * SECOND);
@@ -66,8 +67,8 @@ impl Script<'_> {
         span + rng.between(SECOND, 2 * SECOND)
     }
 
-    /// Whoever acts on a plane hears nothing of the fence; the log is cut short behind that; and everybody who knew since when it stands
-    /// starts anew.
+    /// Fences a plane whose agents are cut off, compacts the log past the fence, and restarts all
+    /// controllers. None of them then remembers when the fence began.
     pub(super) fn strike_restarted(&mut self, rng: &mut Rng, at: Micros) -> Micros {
         let lease = self.lease();
         for which in (rng.place(PLANES.len())..AGENTS).step_by(PLANES.len()) {
@@ -86,7 +87,8 @@ impl Script<'_> {
         2 * lease + rng.between(2 * SECOND, 4 * SECOND)
     }
 
-    /// One holder on each plane is cut off, so the leader has to wait. The others renew until the fence is committed.
+    /// One holder on each plane is cut off, so the leader has to wait. The others renew until the
+    /// fence is committed.
     pub(super) fn strike_slow_fence(&mut self, rng: &mut Rng, at: Micros) -> Micros {
         let span = self.lease() + 3 * SECOND;
         if self.params.drift_ppm == AT_BOUND {
@@ -109,7 +111,8 @@ impl Script<'_> {
         span + rng.between(2 * SECOND, 4 * SECOND)
     }
 
-    /// One of two that are called alike is cut off, and goes on. The other one takes the name, and stops when its plane is fenced.
+    /// Cuts off one of two agents with the same name, which keeps running. The other takes over the
+    /// name, and stops when its plane is fenced.
     pub(super) fn strike_twins(&mut self, rng: &mut Rng, at: Micros) -> Micros {
         let which = *rng.pick(&[0, 2]);
         let fenced = SILENT + self.lease() + rng.between(SECOND, 3 * SECOND);

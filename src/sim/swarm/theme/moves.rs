@@ -1,4 +1,5 @@
-//! Moves, and what comes in between: people's changes, requests that come again, closed doors, rules, and what both planes need.
+//! Themes about switchovers and what interferes with them: operators' changes, duplicate requests,
+//! unreachable public endpoints, safety rules and shared dependencies.
 
 use std::time::Duration;
 
@@ -16,11 +17,11 @@ use crate::sim::queue::{MS, Micros, SECOND};
 use crate::sim::rng::Rng;
 use crate::sim::world::Params;
 
-/// Places of services: what both planes use, one of the first group, and that of the second.
+/// Indices of services: the shared dependency, a service of `shop`, and the service of `mail`.
 const LOG: usize = 0;
 const WEB: usize = 2;
 const MAIL: usize = 3;
-/// The place of the observer at the site of the second plane.
+/// Index of the standalone observer at the second plane's site.
 const NEAR: usize = 4;
 
 impl Theme {
@@ -28,7 +29,7 @@ impl Theme {
         let shape = &mut params.shape;
         match self {
             Self::Around => {
-                // Between a decision and its entry there is time for others.
+                // Slow writes leave time for other requests between a decision and its log entry.
                 params.pace = Pace { min: 5 * MS, spread: 60 * MS, ..Pace::FAIR };
                 shape.dwell = Duration::ZERO;
             }
@@ -54,13 +55,13 @@ impl Theme {
 }
 
 impl Script<'_> {
-    /// Some services of a plane are dead for so long.
+    /// Kills one service of a plane, or all of them, for `span`.
     fn dies(&mut self, at: Micros, (plane, service): (usize, Option<usize>), span: Micros) {
         self.put(at, Action::Plane { plane, service, state: ServiceState::Dead });
         self.put(at + span, Action::Plane { plane, service, state: ServiceState::Up });
     }
 
-    /// A plane dies, and until it is left people change their minds all the time about what would keep the group there.
+    /// Fails a plane while operators keep toggling a setting that would block the failover.
     pub(super) fn strike_around(&mut self, rng: &mut Rng, at: Micros) -> Micros {
         let plane = rng.place(2);
         self.dies(at, (plane, None), 4 * SECOND);
@@ -70,7 +71,7 @@ impl Script<'_> {
             let wish = match what {
                 0 => Wish::Freeze { groups: shop(), on },
                 1 => Wish::Drain { plane: other.clone(), on },
-                // People decide; a longer dwell.
+                // Configuration 4 selects mode `ask`, and 5 a longer cooldown.
                 2 => Wish::Configure(if on { 4 } else { 0 }),
                 _ => Wish::Configure(if on { 5 } else { 0 }),
             };
@@ -90,7 +91,8 @@ impl Script<'_> {
         rng.between(6 * SECOND, 8 * SECOND)
     }
 
-    /// A switch is refused because its target is drained. The drain is over, and the same request comes once more.
+    /// Has a switchover refused because its target is drained, and delivers a duplicate of the
+    /// request after the drain has ended.
     pub(super) fn strike_repeated(&mut self, rng: &mut Rng, at: Micros) -> Micros {
         let frames = Frames::all(Kind::Commands);
         let within = rng.between(SECOND, 3 * SECOND);
@@ -106,7 +108,8 @@ impl Script<'_> {
         rng.between(4_200 * MS, 6 * SECOND)
     }
 
-    /// Nobody sees users arrive, because the door is shut or gateways hear nothing; and the plane that was left may die meanwhile.
+    /// Starts a switchover that may be impossible to verify, because the public endpoint or the
+    /// gateways are unreachable. The source plane may also fail meanwhile.
     pub(super) fn strike_doors(&mut self, rng: &mut Rng, at: Micros) -> Micros {
         let lasts = rng.between(500 * MS, 6 * SECOND);
         let shut = |from| Action::CutApi { who: Who::All, from, on: true, span: Some(lasts) };
@@ -128,7 +131,7 @@ impl Script<'_> {
         rng.between(6 * SECOND, 9 * SECOND)
     }
 
-    /// Some of the groups cannot go, or come back.
+    /// Evacuates a plane while some groups may be unable to leave it, or are rolled back.
     pub(super) fn strike_evacuated(&mut self, rng: &mut Rng, at: Micros) -> Micros {
         let plane = rng.place(2);
         if rng.chance(500) {
@@ -146,7 +149,7 @@ impl Script<'_> {
         over - at + rng.between(300 * MS, 2 * SECOND)
     }
 
-    /// One group is out, and goes; then the other one is, and there may be no room for it.
+    /// Fails one group, which moves, and then the other, for which the target may have no room.
     pub(super) fn strike_ruled(&mut self, rng: &mut Rng, at: Micros) -> Micros {
         let plane = rng.place(2);
         let first = *rng.pick(&[WEB, MAIL]);
@@ -157,7 +160,7 @@ impl Script<'_> {
         rng.between(9 * SECOND, 11 * SECOND)
     }
 
-    /// What both planes use is down, and something of one plane, too.
+    /// Fails the shared dependency on both planes, and then a service on one plane.
     pub(super) fn strike_shared(&mut self, rng: &mut Rng, at: Micros) -> Micros {
         for plane in 0..2 {
             self.dies(at + rng.small(200 * MS), (plane, Some(LOG)), 8 * SECOND);
@@ -168,7 +171,8 @@ impl Script<'_> {
         rng.between(9 * SECOND, 11 * SECOND)
     }
 
-    /// The observer at the second plane's site hears its own member alone, and a plane dies.
+    /// Cuts the observer at the second plane's site off from all but that site's member, and then
+    /// fails a plane.
     pub(super) fn strike_isolated(&mut self, rng: &mut Rng, at: Micros) -> Micros {
         self.put(at, Action::Retire { who: Who::Leader, down: 200 * MS });
         let cut = at + 2 * SECOND;
@@ -181,25 +185,27 @@ impl Script<'_> {
         rng.between(8 * SECOND, 10 * SECOND)
     }
 
-    /// A leader dies when a switchover is done and its last program runs, or when there is something to tell.
+    /// Crashes the leader while a finished switchover's `after` hook runs, or while notifications
+    /// are pending.
     pub(super) fn strike_told(&mut self, rng: &mut Rng, at: Micros) -> Micros {
         let hook = Hook::After;
         self.put(at - 10 * MS, Action::Program { hook, does: Does::Hangs });
         self.put(at + 2 * SECOND, Action::Program { hook, does: Does::Passes });
         if rng.chance(400) {
-            // Much comes together until somebody hears of it.
+            // Notifications pile up while their receivers are unreachable.
             let (who, from, span) = (Who::All, Outsider::Clients, Some(3 * SECOND));
             self.put(at, Action::CutApi { who, from, on: true, span });
             self.dies(at + 20 * MS, (rng.place(2), None), 3 * SECOND);
         } else {
             self.switch(at);
-            // What is written after it brings it into the snapshots.
+            // These extra entries push the switchover into the snapshots.
             for (after, on) in [(250 * MS, true), (350 * MS, false)] {
                 self.ask_leader(at + after, Wish::Freeze { groups: Vec::new(), on });
             }
         }
         let dies = at + rng.between(150 * MS, 2 * SECOND);
-        // Whoever saw it done knows that something is left to do; when all start anew, their snapshots have to say so.
+        // A surviving node remembers the pending hook. If all nodes restart, their snapshots must
+        // record it.
         let who = *rng.pick(&[Who::Leader, Who::All]);
         self.kill(rng, dies, who);
         rng.between(5 * SECOND, 7 * SECOND)

@@ -1,4 +1,5 @@
-//! What people arrange and do: drills, shifts, two who have to agree, the calendar, and what they do to a switchover.
+//! Themes about operators: drills, gradual shifts, the two-person rule, schedules, and
+//! interventions in a switchover.
 
 use std::time::Duration;
 
@@ -15,7 +16,7 @@ use crate::sim::queue::{MS, Micros, SECOND};
 use crate::sim::rng::Rng;
 use crate::sim::world::Params;
 
-/// So long after the usual beginning of a run a minute begins.
+/// Time from the default start of a run to the next full minute on the wall clock.
 const MINUTE_AT: Micros = 40 * SECOND;
 
 impl Theme {
@@ -44,7 +45,7 @@ impl Theme {
 }
 
 impl Script<'_> {
-    /// One that succeeds, unless something comes in between.
+    /// Starts a drill, which is sometimes disturbed by a crash, an abort or an unhealthy plane.
     pub(super) fn strike_drill(&mut self, rng: &mut Rng, at: Micros) -> Micros {
         let kind = *rng.pick(&[DrillKind::Switch, DrillKind::Switch, DrillKind::Outage]);
         let stay_ms = rng.between(0, 3_000);
@@ -59,7 +60,7 @@ impl Script<'_> {
         (stay_ms + 3_000) * MS + rng.below(3 * SECOND)
     }
 
-    /// A plane is sick for some time.
+    /// Makes a plane unhealthy for a few seconds.
     fn sicken(&mut self, rng: &mut Rng, at: Micros) {
         let plane = rng.place(2);
         let state = *rng.pick(&[ServiceState::Dead, ServiceState::Slow(80 * MS)]);
@@ -68,7 +69,7 @@ impl Script<'_> {
         self.put(well, Action::Plane { plane, service: None, state: ServiceState::Up });
     }
 
-    /// The way there takes longer than the group's settings allow.
+    /// Starts a drill whose switchover takes longer than the group's settings allow.
     pub(super) fn strike_too_late(&mut self, rng: &mut Rng, at: Micros) -> Micros {
         let kind = DrillKind::Switch;
         let lasts = rng.between(2 * SECOND, 3 * SECOND);
@@ -84,7 +85,8 @@ impl Script<'_> {
         rng.between(6 * SECOND, 9 * SECOND)
     }
 
-    /// One that lasts long enough for gateways to have counted what it wants, unless they are away or a plane answers worse.
+    /// Starts a gradual shift whose steps are long enough for the gateways to count the required
+    /// connections. Sometimes the gateways are down, or a plane is slow.
     pub(super) fn strike_shift(&mut self, rng: &mut Rng, at: Micros) -> Micros {
         let bake_ms = rng.between(1_400, 2_200);
         if rng.chance(700) {
@@ -114,7 +116,8 @@ impl Script<'_> {
         rng.between(9 * SECOND, 13 * SECOND)
     }
 
-    /// One proposes, and somebody approves; or one tries it alone.
+    /// Proposes a switchover and answers the proposal, or lets one operator try to move the group
+    /// alone.
     pub(super) fn strike_persons(&mut self, rng: &mut Rng, at: Micros) -> Micros {
         let shop = group("shop");
         match rng.below(10) {
@@ -140,7 +143,8 @@ impl Script<'_> {
         rng.between(1_500 * MS, 4 * SECOND)
     }
 
-    /// A drill succeeds; a plane dies while that counts, or when it does no more.
+    /// Runs a successful drill, and fails a plane shortly before or after the drill requirement
+    /// expires.
     pub(super) fn strike_licensed(&mut self, rng: &mut Rng, at: Micros) -> Micros {
         let license = self.params.shape.arranged.license.unwrap_or_default();
         let license = Micros::try_from(license.as_micros()).unwrap_or(SECOND);
@@ -151,7 +155,7 @@ impl Script<'_> {
         let lasts = rng.between(2 * SECOND, 4 * SECOND);
         self.put(dies, Action::Plane { plane: 0, service: None, state: ServiceState::Dead });
         self.put(dies + lasts, Action::Plane { plane: 0, service: None, state: ServiceState::Up });
-        // Whoever moved it away brings it back.
+        // Bring the group home in case it failed over.
         let (home, group) = (Some(self.plane_name(0)), group("shop"));
         let back = Wish::Switch { group, to: home, forced: false, loss: None };
         self.ask_leader(dies + lasts + 3 * SECOND, back);
@@ -159,7 +163,7 @@ impl Script<'_> {
         dies + lasts + 4 * SECOND - at
     }
 
-    /// Just before the minute and after it people and leaders come in between.
+    /// Adds manual freezes, leader crashes and plane faults around the scheduled minute.
     pub(super) fn strike_calendar(&mut self, rng: &mut Rng, at: Micros) -> Micros {
         let groups = if rng.chance(500) { Vec::new() } else { vec![group("shop")] };
         match rng.below(6) {
@@ -174,7 +178,7 @@ impl Script<'_> {
         rng.between(2 * SECOND, 6 * SECOND)
     }
 
-    /// A switchover is paused while its first program runs, and then one of the things that people do is done to it.
+    /// Pauses a switchover during its `before` hook, and then applies a random intervention.
     pub(super) fn strike_steps(&mut self, rng: &mut Rng, at: Micros) -> Micros {
         let intervene = |what| Wish::Intervene { what, loss: None };
         let hook = Hook::Before;
