@@ -1,4 +1,4 @@
-//! The edge (F5): senses and hands — sockets, disks, processes. It makes no choices.
+//! The I/O layer (F5): sockets, disks and processes. It makes no decisions.
 
 #![allow(
     clippy::disallowed_types,

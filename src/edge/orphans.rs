@@ -1,8 +1,8 @@
-//! Orphans. Process 1 of a container inherits each process whose parent has ended, and must wait for its end: else it stays in the process
-//! table for ever.
+//! Reaps orphaned processes. PID 1 of a container inherits every process whose parent has exited,
+//! and must reap it, or it stays in the process table for ever.
 //!
-//! Programs that this process starts itself are left to who waits for them. They are known by their process group: each leads its own,
-//! in the session of this process.
+//! Programs that this process starts are left to the code that waits for them. They are recognised
+//! by their process group: each leads its own, in the session of this process.
 
 use std::fs;
 use std::time::Duration;
@@ -11,12 +11,13 @@ use rustix::process::{Pid, WaitId, WaitIdOptions, WaitOptions, getpid, waitid, w
 
 use crate::kernel::domain::SortedMap;
 
-/// After a look; while there is no child at all, too.
+/// Pause after each scan for orphaned processes, and between checks while there is no child.
 const PAUSE: Duration = Duration::from_millis(50);
-/// What looks like a program of this process and was not waited for at so many looks is an orphan, too: a minute, at least.
+/// Number of scans after which an exited child is reaped as an orphan even though it looks like one
+/// of this process's own programs. They take at least a minute.
 const LOOKS: u32 = 1_200;
 
-/// Waits for orphans from now on, if this is process 1.
+/// Starts a thread that reaps orphans, if this process is PID 1.
 pub fn wait_for_them() {
     if !getpid().is_init() {
         return;
@@ -24,7 +25,7 @@ pub fn wait_for_them() {
     let looks = || {
         let mut seen = SortedMap::new();
         loop {
-            // Until a child has ended; it is left as it is.
+            // Blocks until a child has exited, without reaping it.
             let ended = waitid(WaitId::All, WaitIdOptions::EXITED | WaitIdOptions::NOWAIT);
             if ended.is_ok() {
                 look(&mut seen);
@@ -39,7 +40,7 @@ pub fn wait_for_them() {
     }
 }
 
-/// A process as `/proc/PID/stat` tells it (proc(5)).
+/// The fields that are needed from `/proc/PID/stat` (proc(5)).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 struct Process {
     pid: i32,
@@ -50,7 +51,7 @@ struct Process {
 }
 
 impl Process {
-    /// The name in parentheses may have any sign in it.
+    /// Parses a `stat` line. The name in parentheses may contain any character.
     fn read(stat: &str) -> Option<Self> {
         let (pid, rest) = stat.split_once(' ')?;
         let mut fields = rest.rsplit_once(") ")?.1.split(' ');
@@ -60,7 +61,7 @@ impl Process {
         Some(Self { pid: pid.parse().ok()?, ended, parent, group, session })
     }
 
-    /// Whether somebody here started it, and so waits for it.
+    /// Returns whether the process looks like a program started by `me`, which then waits for it.
     const fn is_own(&self, me: &Self) -> bool {
         self.group == self.pid && self.session == me.session
     }
@@ -81,7 +82,7 @@ fn look(seen: &mut SortedMap<i32, u32>) {
         if child.is_own(&me) && looks < LOOKS {
             still.insert(child.pid, looks);
         } else if let Some(pid) = Pid::from_raw(child.pid) {
-            // One that is gone already is no concern of anybody's.
+            // The process may have been reaped already.
             let _ = waitpid(Some(pid), WaitOptions::NOHANG);
         }
     }
@@ -93,7 +94,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_this_process_started_is_told_from_orphans() {
+    fn own_children_are_distinguished_from_orphans() {
         let read = |stat: &str| Process::read(stat).expect("it is whole");
         let me = read("1 (biplane) S 0 0 0 0 -1 4194560");
         assert_eq!(me, Process { pid: 1, ended: false, parent: 0, group: 0, session: 0 });

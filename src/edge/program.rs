@@ -1,4 +1,5 @@
-//! What all child programs share: a clean environment, a process group that is killed as a whole, and bounded output.
+//! Common handling of child programs: a clean environment, a process group that is killed as a
+//! whole, and bounded output.
 
 use std::ffi::OsStr;
 use std::io;
@@ -16,7 +17,8 @@ use tokio::task::JoinHandle;
 
 use crate::edge::task;
 
-/// A command that leads its own process group and inherits no environment. It has a standard `PATH`, no input and piped output.
+/// Builds a command that leads its own process group and inherits no environment. It has a standard
+/// `PATH`, no input and piped output.
 pub(crate) fn command(program: impl AsRef<OsStr>) -> Command {
     let mut command = Command::new(program);
     command
@@ -29,7 +31,7 @@ pub(crate) fn command(program: impl AsRef<OsStr>) -> Command {
     command
 }
 
-/// How a program ended, for messages.
+/// Describes an exit status for messages.
 pub(crate) fn describe(status: ExitStatus) -> String {
     match (status.code(), status.signal()) {
         (Some(code), _) => format!("exit status {code}"),
@@ -38,7 +40,8 @@ pub(crate) fn describe(status: ExitStatus) -> String {
     }
 }
 
-/// A running program and its process group. Dropping it kills the group, unless the program has been waited for.
+/// A running program and its process group. Dropping it kills the group, unless the program has
+/// been waited for.
 pub(crate) struct Group {
     /// The leader of the group.
     pub(crate) child: Child,
@@ -50,7 +53,8 @@ impl Group {
         Ok(Self { child: command.kill_on_drop(true).spawn()? })
     }
 
-    /// `None` once the program has been waited for: the system may then give its number to another process.
+    /// Returns `None` once the program has been waited for, because the system may then reuse its
+    /// PID.
     fn pid(&self) -> Option<Pid> {
         Pid::from_raw(i32::try_from(self.child.id()?).ok()?)
     }
@@ -63,7 +67,8 @@ impl Group {
         }
     }
 
-    /// Becomes readable when the program exits. Unlike waiting, this leaves the group for [`Self::kill`].
+    /// Returns a descriptor that becomes readable when the program exits. Unlike waiting, this does
+    /// not reap the program, so [`Self::kill`] still reaches the group.
     #[allow(
         deprecated,
         reason = "its successor is unsafe, for descriptors that others may close; nobody closes this one"
@@ -80,8 +85,8 @@ impl Drop for Group {
     }
 }
 
-/// The last bytes of a program's standard output and error. The pipes are read until they close, so that a daemon that inherits
-/// them neither blocks nor dies.
+/// The last bytes of a program's standard output and error. The pipes are read until they close, so
+/// that a daemon that inherits them neither blocks nor dies.
 #[derive(Debug)]
 pub(crate) struct Tail {
     kept: Arc<Mutex<Vec<u8>>>,
@@ -89,7 +94,7 @@ pub(crate) struct Tail {
 }
 
 impl Tail {
-    /// Takes the pipes of `child`, and keeps at most `bytes`.
+    /// Takes the output pipes of `child`, and retains the last `bytes` bytes read from them.
     pub(crate) fn of(child: &mut Child, bytes: usize) -> Self {
         let kept = Arc::default();
         let readers = [
@@ -99,7 +104,7 @@ impl Tail {
         Self { kept, readers }
     }
 
-    /// The trimmed text, once both pipes are closed or `grace` is over.
+    /// Returns the trimmed output, once both pipes are closed or `grace` has passed.
     pub(crate) async fn text(self, grace: Duration) -> String {
         let closed = async {
             for reader in self.readers.into_iter().flatten() {

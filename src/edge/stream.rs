@@ -5,7 +5,7 @@ use tokio::io::{AsyncRead, AsyncWrite};
 /// A connection of any kind.
 pub(crate) type Stream = Box<dyn Duplex>;
 
-/// What a protocol needs of a connection.
+/// The traits that a protocol needs from a connection.
 pub(crate) trait Duplex: AsyncRead + AsyncWrite + Send + Unpin {}
 
 impl<T: AsyncRead + AsyncWrite + Send + Unpin> Duplex for T {}

@@ -17,7 +17,7 @@ pub struct Addresses {
 }
 
 impl Addresses {
-    /// The addresses of a plane: at least one.
+    /// Returns the addresses of a plane. Fails if it has none.
     pub(super) fn of(
         &self,
         wanted: &Wanted,
@@ -40,13 +40,13 @@ impl Addresses {
         wanted.weights.keys().try_for_each(|plane| self.of(wanted, plane).map(drop))
     }
 
-    /// The name of the TXT record with the stamp.
+    /// Returns the name of the TXT record that holds the stamp.
     pub(super) fn stamp_name(&self) -> String {
         format!("_biplane.{}", self.name)
     }
 }
 
-/// The DNS type for an address.
+/// Returns the DNS record type for an address.
 pub(super) const fn record_type(address: &IpAddr) -> &'static str {
     if address.is_ipv4() { "A" } else { "AAAA" }
 }
@@ -57,7 +57,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_plane_without_an_address_is_refused_before_it_is_needed() {
+    fn check_rejects_standby_plane_without_ip_address() {
         let mut wanted = wanted(1, "east", 0);
         let mut addresses = Addresses::default();
         assert_eq!(addresses.check(&wanted), Ok(()));

@@ -1,6 +1,7 @@
-//! Credentials of AWS, and its Signature Version 4.
+//! AWS credentials and Signature Version 4.
 //!
-//! Credentials come from a file or from the environment. The driver never asks an instance metadata service.
+//! Credentials come from a file or from the environment. The driver never queries an instance
+//! metadata service.
 
 use std::path::Path;
 
@@ -19,18 +20,18 @@ pub(super) struct Credentials {
     token: Option<String>,
 }
 
-/// What is signed of a request.
+/// The parts of a request that the signature covers.
 pub(super) struct Unsigned<'a> {
     pub(super) method: &'a str,
     pub(super) host: &'a str,
     pub(super) path: &'a str,
-    /// Sorted by name and percent-encoded.
+    /// The query string, sorted by name and percent-encoded.
     pub(super) query: &'a str,
     pub(super) body: &'a str,
 }
 
 impl Credentials {
-    /// From a profile of a credentials file, or without a file from the environment.
+    /// Reads a profile from a credentials file, or reads the environment if `file` is `None`.
     pub(super) fn read(file: Option<&Path>, profile: &str) -> Result<Self, Failure> {
         let Some(file) = file else {
             let none = "Route 53 needs credentials: set `credentials` in driver.toml, \
@@ -53,7 +54,7 @@ impl Credentials {
         Some(Self { id, secret, token: value("aws_session_token") })
     }
 
-    /// The headers that authorize a request to Route 53.
+    /// Returns the headers that authorize a request to Route 53.
     pub(super) fn sign(
         &self,
         request: &Unsigned<'_>,
@@ -91,7 +92,7 @@ fn mac(key: Vec<u8>, text: &str) -> Vec<u8> {
     mac.chain_update(text).finalize().into_bytes().to_vec()
 }
 
-/// The value of a key in a section of an INI file.
+/// Returns the value of `key` in the section `profile` of an INI file.
 fn value_in(text: &str, profile: &str, key: &str) -> Option<String> {
     let header = format!("[{profile}]");
     let section = text.lines().map(str::trim).skip_while(|line| *line != header).skip(1);
@@ -107,7 +108,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_profile_has_only_its_own_keys() {
+    fn profile_lookup_ignores_other_sections_and_comments() {
         let text = "[default]\n# aws_session_token = old\nAWS_ACCESS_KEY_ID=a\n\n\
                     [dns]\naws_access_key_id = b\naws_session_token = c==\n";
         assert_eq!(value_in(text, "default", "aws_access_key_id").unwrap(), "a");

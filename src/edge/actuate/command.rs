@@ -9,7 +9,7 @@ use super::interface::{Failure, detail};
 use super::limits;
 use crate::edge::program::{Group, Tail, command, describe};
 
-/// A program that has ended.
+/// The exit status and output of a program.
 #[derive(Debug)]
 pub(super) struct Ended {
     program: String,
@@ -20,7 +20,7 @@ pub(super) struct Ended {
 }
 
 impl Ended {
-    /// How it ended and what it said, for messages.
+    /// Describes the exit status and the output, for messages.
     pub(super) fn summary(&self) -> String {
         let said = detail(if self.errors.is_empty() { &self.output } else { &self.errors });
         let colon = if said.is_empty() { "" } else { ": " };
@@ -28,7 +28,8 @@ impl Ended {
     }
 }
 
-/// Runs `words` without a shell, with `input` on standard input. Dropping the future kills the program and its children.
+/// Runs the command line `words` without a shell, with `input` on standard input. Dropping the
+/// future kills the program and its children.
 pub(super) async fn run(words: &[String], input: &[u8]) -> Result<Ended, Failure> {
     let (program, arguments) = words.split_first().expect("a command has a program");
     let cannot = |error: io::Error| match Failure::of_io(format_args!("run `{program}`"), &error) {
@@ -37,7 +38,7 @@ pub(super) async fn run(words: &[String], input: &[u8]) -> Result<Ended, Failure
     };
     let mut group =
         Group::spawn(command(program).args(arguments).stdin(Stdio::piped())).map_err(cannot)?;
-    // Each tail takes the pipes that the child still has.
+    // `Tail::of` takes every pipe that the child still has, so hide stderr from the first call.
     let stderr = group.child.stderr.take();
     let output = Tail::of(&mut group.child, limits::ANSWER_BYTES);
     group.child.stderr = stderr;

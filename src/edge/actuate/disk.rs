@@ -1,6 +1,8 @@
-//! Files of a driver, and the epoch on disk for targets that cannot reject a late write.
+//! File access for drivers, and an epoch stored on disk for targets that cannot reject a late
+//! write.
 //!
-//! File operations block their task instead of moving to another thread: a write that outlived its cancelled call could land late.
+//! File operations block their task instead of moving to another thread: a write that outlived its
+//! cancelled call could land late.
 
 use std::fs::{self, File, Permissions, TryLockError};
 use std::io::{self, Read as _, Write as _};
@@ -12,10 +14,11 @@ use tokio::task::block_in_place;
 use super::interface::{Failure, Observed, Reply, Stamp, Target, Wanted};
 use super::limits;
 
-/// Creates `dir`, and locks it until the result is dropped. So only one process writes to the targets that keep their epoch there.
+/// Creates `dir` and locks it until the result is dropped, so that only one process writes to the
+/// targets whose epoch is stored there.
 ///
 /// # Errors
-/// If the directory cannot be written, or another process holds the lock.
+/// Fails if the directory cannot be written, or another process holds the lock.
 pub fn lock_data_dir(dir: &Path) -> Result<File, String> {
     let cannot = |error| format!("cannot use `data_dir` {}: {error}", dir.display());
     fs::create_dir_all(dir).map_err(cannot)?;
@@ -30,7 +33,7 @@ pub fn lock_data_dir(dir: &Path) -> Result<File, String> {
     }
 }
 
-/// The first `limit` + 1 bytes of a file; `None` if it does not exist.
+/// Reads at most `limit` + 1 bytes of a file. Returns `None` if it does not exist.
 pub(super) fn read(path: &Path, limit: usize) -> Result<Option<Vec<u8>>, Failure> {
     let mut bytes = Vec::new();
     match block_in_place(|| File::open(path)?.take(limit as u64 + 1).read_to_end(&mut bytes)) {
@@ -40,7 +43,8 @@ pub(super) fn read(path: &Path, limit: usize) -> Result<Option<Vec<u8>>, Failure
     }
 }
 
-/// The text of a file that the setting `key` names, without a byte order mark and with Unix line ends.
+/// Reads the text file named by the setting `key`. Strips a byte order mark and converts line
+/// endings to LF.
 pub(super) fn read_setting(path: &Path, key: &str) -> Result<String, Failure> {
     let invalid = |why| Failure::Invalid(format!("{} (`{key}`) {why}", path.display()));
     let bytes = read(path, limits::FILE_BYTES)?.ok_or_else(|| invalid("does not exist"))?;
@@ -66,7 +70,7 @@ impl Candidate {
         let candidate = Self { path, file: file.to_owned() };
         let write = || {
             let mode = fs::metadata(file).map_or(0o644, |old| old.permissions().mode() & 0o777);
-            // Never through a link that somebody has left there.
+            // Never write through a symbolic link that was left at this path.
             match fs::remove_file(&candidate.path) {
                 Err(error) if error.kind() != io::ErrorKind::NotFound => return Err(error),
                 _ => {}
@@ -80,12 +84,13 @@ impl Candidate {
         Ok(candidate)
     }
 
-    /// The same for a permission check. Its name is this process's own, because `biplane driver --check` can run beside a driver.
+    /// Like `write`, for a permission check. The file name contains the PID, because
+    /// `biplane driver --check` can run beside a driver.
     pub(super) fn trial(file: &Path, bytes: &[u8]) -> Result<Self, Failure> {
         Self::write(file, &format!("check-{}", std::process::id()), bytes)
     }
 
-    /// Replaces the file in one step.
+    /// Replaces the destination file atomically.
     pub(super) fn install(self) -> Result<(), Failure> {
         block_in_place(|| fs::rename(&self.path, &self.file)).map_err(|error| self.failure(&error))
     }
@@ -100,12 +105,13 @@ impl Candidate {
 
 impl Drop for Candidate {
     fn drop(&mut self) {
-        // It is gone if it was installed.
+        // The file no longer exists if it was installed.
         let _ = fs::remove_file(&self.path);
     }
 }
 
-/// Gives a target a precondition: the stamp is kept in a file, and reaches the disk before the target is touched.
+/// Adds a write precondition to a target that has none. The stamp is stored in a file, and reaches
+/// the disk before the target is changed.
 #[derive(Debug)]
 pub(super) struct EpochOnDisk {
     file: PathBuf,
@@ -158,7 +164,8 @@ impl Target for EpochOnDisk {
 
     fn check<'a>(&'a self, wanted: &'a Wanted) -> Reply<'a, ()> {
         Box::pin(async {
-            // `biplane driver --check` runs before the directory exists, and must not create it for the wrong user.
+            // `biplane driver --check` runs before the directory exists, and must not create it for
+            // the wrong user.
             if self.dir().exists() {
                 Candidate::trial(&self.file, b"\n")?;
             }

@@ -1,4 +1,4 @@
-//! Runs the state machine of one target on real time, with its logs and metrics.
+//! Runs the reconciler of one target in real time, and emits its logs and metrics.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -13,8 +13,8 @@ use super::reconcile::{
 };
 use crate::kernel::domain::{Moment, span_words};
 
-/// Keeps the target called `name` on the routes from `routes`, and publishes its `status`. Runs until the sender of the routes is
-/// dropped. Needs a multi-threaded runtime, because targets write files.
+/// Keeps the target called `name` in sync with `routes`, and publishes its `status`. Runs until the
+/// sender of the routes is dropped. Needs a multi-threaded runtime, because targets write files.
 pub async fn drive(
     name: &str,
     target: &dyn Target,
@@ -109,21 +109,21 @@ fn log(target: &str, wanted: &Wanted, news: &News) {
     }
 }
 
-/// What a driver would do with a target.
+/// The state of a target, and so the action that a driver would take.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Inspection {
-    /// Nothing: it serves the route.
+    /// The target serves the route. A driver would do nothing.
     InSync,
-    /// Write the route.
+    /// A driver would write the route.
     Differs,
-    /// Wait: it has a newer epoch.
+    /// The target has a newer epoch. A driver would wait.
     Ahead,
 }
 
 /// Reads a target and checks the permissions once, each within `limit`. Changes nothing.
 ///
 /// # Errors
-/// Why a write would fail.
+/// Returns the reason why a write would fail.
 pub async fn inspect(
     target: &dyn Target,
     wanted: &Wanted,

@@ -1,4 +1,5 @@
-//! A program or a webhook. Both get the same JSON; exit codes and HTTP statuses name the same results.
+//! Targets implemented by a user's program or webhook. Both receive the same JSON, and exit codes
+//! and HTTP statuses map to the same results.
 
 use std::time::{Duration, SystemTime};
 
@@ -12,21 +13,21 @@ use super::{command, disk};
 use crate::edge::notify::signature;
 use crate::kernel::domain::{Epoch, SortedMap, whole_ms};
 
-/// The shortest secret of a webhook.
+/// Minimum length of a webhook's secret.
 const SECRET_BYTES: usize = 16;
 
-/// The driver.
+/// A target behind a program or a webhook.
 #[derive(Debug)]
 pub(super) struct External {
     pub(super) name: String,
     pub(super) transport: Transport,
-    /// Whether the other side stores no epoch.
+    /// Whether the driver stores the epoch, because the program or webhook does not.
     pub(super) epoch_on_disk: bool,
     pub(super) http: Http,
     pub(super) timeout: Duration,
 }
 
-/// The answer to `observe`.
+/// The response to `observe`.
 #[derive(Debug, Decode)]
 struct Shown {
     epoch: Option<Epoch>,
@@ -100,7 +101,8 @@ impl External {
     }
 }
 
-/// Reads the answer to `observe`. `stores_epoch`: whether the other side is responsible for the stamp.
+/// Parses the response to `observe`. `stores_epoch` is true if the program or webhook is
+/// responsible for the stamp.
 fn observed(answer: &str, wanted: &Wanted, stores_epoch: bool) -> Result<Observed, Failure> {
     let object: Result<serde_json::Map<_, _>, _> =
         serde_json::from_str(answer.trim_start_matches('\u{feff}'));
@@ -151,7 +153,7 @@ mod tests {
     use crate::edge::names::Names;
 
     #[test]
-    fn values_are_compared_by_weights_or_by_plane() {
+    fn observe_compares_weights_if_present_or_else_plane() {
         for (answer, share, matches) in [
             (r#"{"plane": "east"}"#, 25, true),
             (r#"{"plane": "west"}"#, 0, false),
@@ -170,7 +172,7 @@ mod tests {
     }
 
     #[tokio::test(flavor = "multi_thread")]
-    async fn exit_codes_name_the_results() {
+    async fn exit_codes_map_to_failure_kinds() {
         let results = ["newer", "foreign", "denied", "busy", "invalid", "unknown"];
         for (code, result) in (10..).zip(results) {
             let script = format!("echo $0 is wrong >&2; exit {code}");

@@ -1,4 +1,5 @@
-//! A file that a program on this host reads: render, check, rename, reload, read back.
+//! A target that is a file read by a program on this host. A write renders and checks the file,
+//! renames it into place, reloads the program and verifies the result.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -17,12 +18,12 @@ use super::settings::FileSettings;
 use super::template::{Scope, Template};
 use crate::edge::names::Names;
 
-/// The driver. It has no precondition of its own.
+/// A file target. It has no write precondition of its own.
 #[derive(Debug)]
 pub(super) struct FileTarget {
     pub(super) settings: FileSettings,
-    /// This file exists from the start of a write until the program has loaded it. So a failed reload is repeated, also by the next
-    /// process.
+    /// A marker file that exists from the start of a write until the program has loaded the new
+    /// file. It causes a failed reload to be retried, even after the driver restarts.
     pub(super) pending: PathBuf,
     pub(super) names: Names,
     pub(super) timeout: Duration,
@@ -55,7 +56,7 @@ impl FileTarget {
         })
     }
 
-    /// Whether `check` reads the new file under its temporary name.
+    /// Returns whether the `check` command reads the new file under its temporary name.
     fn checks_candidate(&self) -> bool {
         self.settings.check.iter().any(|word| word.uses("candidate"))
     }
@@ -71,7 +72,7 @@ impl FileTarget {
         }
     }
 
-    /// Why `verify` does not show the route, if it does not.
+    /// Runs the `verify` command. Returns the reason if it does not confirm the route.
     async fn objection(&self, wanted: &Wanted) -> Result<Option<String>, Failure> {
         let scope = self.scope(wanted);
         let Some(ended) = run(&self.settings.verify, &scope).await? else { return Ok(None) };
@@ -100,7 +101,7 @@ impl FileTarget {
     }
 
     async fn write(&self, wanted: &Wanted) -> Result<(), Failure> {
-        // Before the time limit of the call, so that the message has the reason.
+        // Give up before the call times out, so that the error includes the reason.
         let give_up = Instant::now() + self.timeout * 3 / 4;
         let text = self.render(wanted)?;
         let noted =
@@ -130,7 +131,8 @@ impl Target for FileTarget {
             let text = self.render(wanted)?;
             let found = disk::read(&self.settings.file, limits::RENDERED_BYTES)?;
             let mut matches = found.as_deref() == Some(text.as_bytes()) && !self.pending.exists();
-            // A file that differs is written even while HAProxy is away, so that it starts with the route.
+            // Query HAProxy only if the file matches. A file that differs must be written even
+            // while HAProxy is down, so that it starts with the route.
             if let Some(map) = self.map().filter(|_| matches) {
                 matches = map.holds(&text).await?;
             }
@@ -174,10 +176,11 @@ impl Target for FileTarget {
     }
 }
 
-/// Puts the previous file back when the check of a new one fails or is cancelled. The program has not loaded the new one.
+/// Restores the previous file when the check of a new one fails or is cancelled. The program has
+/// not loaded the new one at that point.
 struct Undo<'a> {
     file: &'a Path,
-    /// The previous content, or `Some(None)` if there was no file.
+    /// The previous content. `Some(None)` if there was no file, `None` if there is nothing to undo.
     old: Option<Option<Vec<u8>>>,
 }
 
@@ -205,7 +208,8 @@ async fn run(words: &[Template], scope: &Scope<'_>) -> Result<Option<Ended>, Fai
     command::run(&words?, b"").await.map(Some)
 }
 
-/// Whether `text` contains `words`, and not only as part of a longer word: epoch 1.10 is not 1.1.
+/// Returns whether `text` contains `words` at word boundaries, so that epoch 1.1 does not match
+/// 1.10.
 fn has_words(text: &str, words: &str) -> bool {
     text.match_indices(words).any(|(at, _)| {
         !text[..at].ends_with(char::is_alphanumeric)
@@ -236,7 +240,7 @@ mod tests {
     }
 
     #[tokio::test(flavor = "multi_thread")]
-    async fn a_rejected_file_does_not_stay() {
+    async fn file_rejected_by_check_leaves_previous_file_in_place() {
         for checked in ["{{candidate}}", "{{file}}"] {
             let dir = tempfile::tempdir().unwrap();
             let target =
@@ -251,7 +255,7 @@ mod tests {
     }
 
     #[tokio::test(flavor = "multi_thread")]
-    async fn a_file_whose_reload_failed_does_not_count() {
+    async fn file_does_not_match_after_failed_reload() {
         let (dir, route) = (tempfile::tempdir().unwrap(), wanted(1, "east", 0));
         for (reload, loaded) in [("/bin/false", false), ("/bin/true", true)] {
             let target = target(dir.path(), "{{plane}}", &[], &[reload]);
@@ -261,7 +265,7 @@ mod tests {
     }
 
     #[tokio::test(flavor = "multi_thread")]
-    async fn an_empty_file_is_never_written() {
+    async fn empty_file_is_never_written() {
         let dir = tempfile::tempdir().unwrap();
         let target = target(dir.path(), "{{#exclusive}}x{{/exclusive}}\n", &[], &[]);
         assert!(matches!(target.write(&wanted(1, "east", 0)).await, Err(Failure::Invalid(_))));
@@ -269,7 +273,7 @@ mod tests {
     }
 
     #[test]
-    fn an_epoch_is_not_found_inside_a_longer_one() {
+    fn epoch_does_not_match_inside_longer_epoch() {
         assert!(has_words("0000 east 1.1\n", "east 1.1"));
         assert!(!has_words("east 1.10", "east 1.1") && !has_words("northeast 1.1", "east 1.1"));
     }

@@ -1,6 +1,6 @@
-//! A map of a running HAProxy, changed in one step through its runtime socket.
+//! Atomic updates of a map in a running HAProxy, through its runtime socket.
 //!
-//! The socket has no status codes: a command that works prints nothing, or what was asked for.
+//! The socket has no status codes: a successful command prints nothing, or the requested data.
 
 use std::path::Path;
 use std::time::Duration;
@@ -24,7 +24,7 @@ pub(super) struct Map<'a> {
 }
 
 impl Map<'_> {
-    /// Whether it has exactly the entries of this text.
+    /// Returns whether the map has exactly the entries in `text`.
     pub(super) async fn holds(&self, text: &str) -> Result<bool, Failure> {
         let shown = self.show().await?;
         // Each line begins with the entry's address in memory.
@@ -32,7 +32,7 @@ impl Map<'_> {
         Ok(found.eq(text.lines().filter_map(entry)))
     }
 
-    /// Replaces all entries by those of this text.
+    /// Replaces all entries with those in `text`.
     pub(super) async fn load(&self, text: &str) -> Result<(), Failure> {
         let file = self.file.display();
         let mut chunks: Vec<String> = Vec::new();
@@ -63,8 +63,9 @@ impl Map<'_> {
         Ok(())
     }
 
-    /// Checks the level of the socket, that HAProxy uses the map, and that it has the backends which these texts name. It accepts
-    /// any value, and sends the requests for an unknown one to its default backend.
+    /// Checks that the socket has level `admin`, that HAProxy uses the map, and that all backends
+    /// named in `texts` exist. HAProxy accepts any value, and sends the requests for an unknown
+    /// backend to its default backend.
     pub(super) async fn check(&self, texts: &[String]) -> Result<(), Failure> {
         self.check_level().await?;
         self.show().await?;
@@ -132,16 +133,17 @@ async fn exchange(
 ) -> std::io::Result<String> {
     stream.write_all(format!("{command}\n").as_bytes()).await?;
     let mut answer = Vec::new();
-    // An entry is shown with an address before it, so the answer is longer than the file.
+    // HAProxy prints an address before each entry, so the response is longer than the file.
     stream.take(8 * limits::RENDERED_BYTES as u64).read_to_end(&mut answer).await?;
-    // Every answer ends with an empty line. Without it, HAProxy ended before it answered.
+    // Every response ends with an empty line. If that is missing, HAProxy exited before it
+    // responded.
     if answer.last() != Some(&b'\n') {
         return Err(std::io::ErrorKind::UnexpectedEof.into());
     }
     Ok(String::from_utf8_lossy(&answer).trim().to_owned())
 }
 
-/// The key and the value of a line of a map file.
+/// Splits a line of a map file into key and value. Returns `None` for a comment.
 fn entry(line: &str) -> Option<(&str, &str)> {
     let (key, value) = line.trim().split_once([' ', '\t'])?;
     (!key.starts_with('#')).then(|| (key, value.trim_start()))

@@ -1,4 +1,4 @@
-//! One HTTP request to a target, over a connection of its own. Redirects are not followed.
+//! HTTP client for targets. Each request has its own connection, and redirects are not followed.
 
 use std::path::PathBuf;
 use std::sync::{Arc, OnceLock};
@@ -27,12 +27,12 @@ use crate::kernel::domain::Endpoint;
 #[derive(Debug)]
 pub(super) struct Http {
     names: Names,
-    /// Read for each request, so that it can be replaced.
+    /// The CA file. It is read for each request, so that it can be replaced.
     ca: Option<PathBuf>,
     timeout: Duration,
 }
 
-/// An answer with any status.
+/// A response with any status.
 #[derive(Debug)]
 pub(super) struct Response {
     pub(super) status: StatusCode,
@@ -41,7 +41,8 @@ pub(super) struct Response {
 }
 
 impl Response {
-    /// What a status other than success usually means. `who` names the server, and `said` is its explanation.
+    /// Maps an unsuccessful status to its usual failure. `who` names the server, and `said` is the
+    /// server's explanation.
     pub(super) fn failure(&self, who: &str, said: &str) -> Failure {
         let colon = if said.trim().is_empty() { "" } else { ": " };
         let text = format!("{who} answered {}{colon}{}", self.status, detail(said));
@@ -56,7 +57,7 @@ impl Response {
     }
 }
 
-/// The value of the `Host` header.
+/// Returns the value of the `Host` header.
 pub(super) fn host_of(url: &Url) -> String {
     Endpoint { host: url.host.clone(), port: url.port }.authority(url.tls)
 }
@@ -88,7 +89,7 @@ impl Http {
         let endpoint = Endpoint { host: url.host.clone(), port: url.port };
         let stream = self.names.connect(&endpoint, Instant::now() + self.timeout).await;
         let stream = stream.map_err(|error| away(error.to_string()))?;
-        // Without it, a request only waits a little longer.
+        // If this fails, the request only takes a little longer.
         let _ = stream.set_nodelay(true);
         if !url.tls {
             return exchange(Box::new(stream), request).await.map_err(away);
@@ -131,7 +132,7 @@ async fn exchange(stream: Stream, request: Request<Full<Bytes>>) -> Result<Respo
         let body = String::from_utf8_lossy(&body).into_owned();
         Ok(Response { status: head.status, retry_after: seconds.map(Duration::from_secs), body })
     };
-    // An error of the connection also reaches the request.
+    // A connection error also fails the request, so it can be ignored here.
     let driven = async {
         let _ = connection.await;
         std::future::pending().await

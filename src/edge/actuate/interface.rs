@@ -11,16 +11,15 @@ use crate::kernel::domain::{
     Endpoint, Epoch, GroupName, PlaneName, ServiceName, SortedMap, legible,
 };
 
-/// What a target should serve.
+/// The route that a target should serve.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Wanted {
-    /// The writer: the same name in all drivers of one cluster.
+    /// The name of the writer. It is the same in all drivers of one cluster.
     pub owner: String,
-    /// The route in the cluster file.
+    /// The name of the route in the cluster file.
     pub route: ServiceName,
     /// The group that the route follows.
     pub group: GroupName,
-    /// The epoch of the route.
     pub epoch: Epoch,
     /// The active plane. A target without weights sends all traffic there.
     pub plane: PlaneName,
@@ -33,7 +32,8 @@ pub struct Wanted {
 }
 
 impl Wanted {
-    /// From an entry of the route table. `None` if the active plane has no upstream: such a route points nowhere.
+    /// Converts an entry of the route table. Returns `None` if the active plane has no upstream,
+    /// because such a route points nowhere.
     pub fn of(owner: &str, route: &ServiceName, entry: &RouteEntry) -> Option<Self> {
         entry.upstream.get(&entry.plane)?;
         let other = entry.upstream.keys().find(|plane| **plane != entry.plane);
@@ -55,12 +55,12 @@ impl Wanted {
         })
     }
 
-    /// The stamp that is written with this route.
+    /// Returns the stamp that is written with this route.
     pub fn stamp(&self) -> Stamp {
         Stamp { owner: self.owner.clone(), group: self.group.to_string(), epoch: self.epoch }
     }
 
-    /// The planes that get traffic, with their percentages.
+    /// Returns the planes that get traffic, with their percentages.
     pub fn serving(&self) -> impl Iterator<Item = (&PlaneName, u8)> {
         self.weights
             .iter()
@@ -69,19 +69,19 @@ impl Wanted {
     }
 }
 
-/// Who wrote a route to a target, and at which epoch. As text: `owner=prod group=shop epoch=1.7`.
+/// A marker that records which cluster wrote a route to a target, and at which epoch. As text:
+/// `owner=prod group=shop epoch=1.7`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Stamp {
-    /// The writer.
+    /// The name of the writer.
     pub owner: String,
     /// The group. Epochs of different groups cannot be compared.
     pub group: String,
-    /// The epoch.
     pub epoch: Epoch,
 }
 
 impl Stamp {
-    /// Reads the text that a target stores in `place`.
+    /// Parses the text that a target stores in `place`.
     ///
     /// # Errors
     /// [`Failure::Foreign`] if the text is not a stamp.
@@ -104,21 +104,21 @@ impl fmt::Display for Stamp {
     }
 }
 
-/// What a target holds.
+/// The state read from a target.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Observed {
-    /// `None` if no driver has written to it.
+    /// `None` if no driver has written to the target.
     pub stamp: Option<Stamp>,
-    /// Whether its values are those of the wanted route.
+    /// Whether the target's values equal those of the wanted route.
     pub matches: bool,
-    /// What the precondition of a write needs, in the target's own format.
+    /// The version used in the precondition of a write, in the target's own format.
     pub version: String,
 }
 
-/// Why a call did not succeed. Each text says what happened and what to look at.
+/// The reason why a call failed. Each text says what happened and what to check.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum Failure {
-    /// The precondition failed. The next observation shows who wrote, and what.
+    /// The precondition failed. The next observation shows the other writer's stamp.
     #[error("another writer has changed the target since it was read")]
     Newer,
     /// The target belongs to another cluster, group or tool.
@@ -130,7 +130,7 @@ pub enum Failure {
     /// The request or the settings are wrong.
     #[error("{0}")]
     Invalid(String),
-    /// The target wants to be asked again later: after this time, if it names one.
+    /// The target requests a later retry, after the given delay if there is one.
     #[error("{0}")]
     Busy(String, Option<Duration>),
     /// The write may or may not have happened.
@@ -139,19 +139,19 @@ pub enum Failure {
 }
 
 impl Failure {
-    /// The DNS name of a stamp has more than one TXT record.
+    /// Returns the failure for a stamp's DNS name that has more than one TXT record.
     pub(super) fn of_several_stamps(name: &str) -> Self {
         Self::Foreign(format!("{name} has several TXT records: remove them"))
     }
 
-    /// The DNS name of a route is an alias.
+    /// Returns the failure for a route's DNS name that is a CNAME.
     pub(super) fn of_cname(name: &str) -> Self {
         Self::Invalid(format!(
             "{name} is a CNAME, so it can have no other records: remove it from the zone"
         ))
     }
 
-    /// One word, for metrics and logs.
+    /// Returns a one-word label for metrics and logs.
     pub const fn word(&self) -> &'static str {
         match self {
             Self::Newer => "newer",
@@ -163,12 +163,12 @@ impl Failure {
         }
     }
 
-    /// Whether it lasts until a person changes something.
+    /// Returns whether the failure persists until an operator changes something.
     pub const fn is_lasting(&self) -> bool {
         matches!(self, Self::Foreign(_) | Self::Denied(_) | Self::Invalid(_))
     }
 
-    /// Of a file, a socket or a program of this host. `doing` completes "cannot …".
+    /// Converts an I/O error of a local file, socket or program. `doing` completes "cannot …".
     pub(super) fn of_io(doing: impl fmt::Display, error: &std::io::Error) -> Self {
         use std::io::ErrorKind::{PermissionDenied, ReadOnlyFilesystem};
         let text = format!("cannot {doing}: {error}");
@@ -182,20 +182,22 @@ impl Failure {
 /// The result of a call. Dropping the future cancels the call, and ends the programs that it runs.
 pub type Reply<'a, T> = BoxFuture<'a, Result<T, Failure>>;
 
-/// One place that serves one route: a DNS name, a file, a Kubernetes object. The caller limits the time of each call.
+/// One place that serves one route: a DNS name, a file, a Kubernetes object. The caller limits the
+/// time of each call.
 pub trait Target: fmt::Debug + Send + Sync {
     /// Reads the stamp, and compares the values with `wanted`. Changes nothing.
     fn observe<'a>(&'a self, wanted: &'a Wanted) -> Reply<'a, Observed>;
 
-    /// Writes `wanted` if the target still has the stamp of `expected`, and fails with [`Failure::Newer`] otherwise. The new stamp
-    /// is stored together with the values or before them, never after them.
+    /// Writes `wanted` if the target still has the stamp of `expected`, and fails with
+    /// [`Failure::Newer`] otherwise. The new stamp is stored together with the values or before
+    /// them, never after them.
     fn apply<'a>(&'a self, wanted: &'a Wanted, expected: &'a Observed) -> Reply<'a, ()>;
 
     /// Checks that a write for either plane would be allowed. Changes nothing.
     fn check<'a>(&'a self, wanted: &'a Wanted) -> Reply<'a, ()>;
 }
 
-/// A target's own text, as one short line without control characters.
+/// Turns text from a target into one short line without control characters.
 pub(super) fn detail(text: &str) -> String {
     let short: String = text.trim().chars().take(limits::DETAIL_CHARS).collect();
     legible::one_line(&short.replace('\n', "; "))
@@ -228,13 +230,13 @@ pub(super) mod tests {
         Wanted::of("prod", &ServiceName::new("web").unwrap(), entry)
     }
 
-    /// The route `web` of the group `shop`, at epoch 1.`counter`.
+    /// Returns the route `web` of the group `shop`, at epoch 1.`counter`.
     pub(in super::super) fn wanted(counter: u64, plane: &str, share: u8) -> Wanted {
         of(&entry(counter, plane, share)).unwrap()
     }
 
     #[test]
-    fn a_share_becomes_weights_unless_the_group_is_exclusive() {
+    fn share_becomes_weights_unless_group_is_exclusive() {
         let weights = |entry| of(&entry).unwrap().weights.into_values().collect::<Vec<_>>();
         assert_eq!(weights(entry(1, "east", 0)), [100, 0]);
         assert_eq!(weights(entry(1, "west", 25)), [25, 75]);
@@ -243,13 +245,13 @@ pub(super) mod tests {
     }
 
     #[test]
-    fn a_route_that_points_nowhere_is_never_wanted() {
+    fn route_without_upstream_for_active_plane_is_rejected() {
         assert_eq!(of(&entry(1, "north", 0)), None);
         assert_eq!(of(&RouteEntry { upstream: SortedMap::new(), ..entry(1, "east", 0) }), None);
     }
 
     #[test]
-    fn a_stamp_reads_back_and_other_text_is_foreign() {
+    fn stamp_round_trips_and_other_text_is_foreign() {
         let stamp = wanted(7, "east", 0).stamp();
         assert_eq!(Stamp::parse(&format!("{stamp} later=field\n"), "x"), Ok(stamp));
         for text in ["", "v=spf1 -all", "owner=a group=b epoch=7", "owner=a epoch=1.7"] {

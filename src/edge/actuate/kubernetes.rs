@@ -1,7 +1,8 @@
-//! An HTTPRoute, an EndpointSlice or a DNSEndpoint, changed by a JSON patch (RFC 6902).
+//! Kubernetes targets: an HTTPRoute, an EndpointSlice or a DNSEndpoint, changed by a JSON patch
+//! (RFC 6902).
 //!
-//! The stamp is an annotation of the object. A `test` operation on it is the precondition, so changes of the object's status do not
-//! delay a switchover.
+//! The stamp is an annotation of the object. The write precondition is a `test` operation on that
+//! annotation, so changes to the object's status do not delay a switchover.
 
 use std::net::IpAddr;
 
@@ -17,17 +18,17 @@ use crate::kernel::domain::{PlaneName, SortedMap};
 const ANNOTATION: &str = "biplane/epoch";
 const POINTER: &str = "/metadata/annotations/biplane~1epoch";
 
-/// The driver.
+/// A Kubernetes target.
 #[derive(Debug)]
 pub(super) struct Kubernetes {
     pub(super) settings: KubernetesSettings,
     pub(super) http: Http,
 }
 
-/// What a route changes in an object.
+/// The changes that a route makes to an object.
 #[derive(Debug, Default)]
 struct Edit {
-    /// Fields that must be as they were read, by JSON pointer.
+    /// Fields that must still have the value that was read, by JSON pointer.
     guards: Vec<(String, Value)>,
     /// Fields to set.
     values: Vec<(String, Value)>,
@@ -108,7 +109,7 @@ impl Target for Kubernetes {
         Box::pin(async { self.patch(&parse(&expected.version)?, wanted, "").await })
     }
 
-    /// A dry run, which passes authorization and admission.
+    /// Sends the patch as a dry run, which goes through authorization and admission.
     fn check<'a>(&'a self, wanted: &'a Wanted) -> Reply<'a, ()> {
         Box::pin(async {
             let object = parse(&self.request("GET", "", String::new()).await?)?;
@@ -131,7 +132,7 @@ fn items(list: &Value) -> impl Iterator<Item = (usize, &Value)> {
     list.as_array().into_iter().flatten().enumerate()
 }
 
-/// The weights of the planes' backends, in every rule that has them.
+/// Returns the edit that sets the weights of the planes' backends, in every rule that has them.
 fn weights(
     object: &Value,
     wanted: &Wanted,
@@ -166,7 +167,7 @@ fn weights(
     Ok(edit)
 }
 
-/// All endpoints of a slice. Its ports stay.
+/// Returns the edit that replaces all endpoints of a slice. Its ports are unchanged.
 fn endpoints(
     object: &Value,
     addresses: &Addresses,
@@ -186,7 +187,8 @@ fn endpoints(
     Ok(Edit { guards: Vec::new(), values: vec![("/endpoints".to_owned(), endpoints.into())] })
 }
 
-/// The address records of one name. The other records of the object stay.
+/// Returns the edit that replaces the address records of one name. Other records of the object are
+/// unchanged.
 fn dns_records(
     object: &Value,
     records: &Addresses,
@@ -229,7 +231,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn no_rule_and_no_slice_is_left_without_a_backend() {
+    fn edit_never_leaves_rule_or_slice_without_backend() {
         let route = wanted(1, "west", 0);
         let backends = route.weights.keys().map(|plane| (plane.clone(), format!("shop-{plane}")));
         let backends = backends.collect();
@@ -250,7 +252,7 @@ mod tests {
     }
 
     #[test]
-    fn other_records_of_a_dnsendpoint_keep_their_place() {
+    fn dnsendpoint_edit_preserves_other_records_and_their_order() {
         let record = |name, kind| json!({ "dnsName": name, "recordType": kind, "targets": ["x"] });
         let old = [record("WWW.example.", "A"), record("www.example", "AAAA"), record("b", "A")];
         let records = Addresses { name: "www.example".to_owned(), ttl: 5, ..Addresses::default() };

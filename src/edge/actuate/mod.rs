@@ -1,7 +1,8 @@
-//! Drivers: they write the routes of the controllers to other people's DNS servers, proxies and routers.
+//! Drivers, which write the controllers' routes to third-party DNS servers, proxies and routers.
 //!
-//! Each kind of target implements [`Target`]. A [`Reconciler`] decides what to ask of one target, and when. It is pure: [`drive`]
-//! runs it on real time, and the simulator on a seed.
+//! Each kind of target implements [`Target`]. A [`Reconciler`] decides which call to make to one
+//! target, and when. It is pure: [`drive`] runs it in real time, and the simulator runs it from a
+//! seed.
 
 mod addresses;
 mod aws;

@@ -2,8 +2,8 @@
 //!
 //!     observe ──differs──▶ apply ──▶ observe (read back) ──matches──▶ check permissions, wait
 //!
-//! A write always names the last observation as its precondition, and each observation allows one write. So a write is never
-//! repeated blindly: after any failure, the next call is an observation.
+//! A write always names the last observation as its precondition, and each observation allows one
+//! write. So a write is never repeated blindly: after any failure, the next call is an observation.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -15,47 +15,46 @@ use crate::kernel::domain::{Epoch, Moment, span_words};
 /// The timers of one target.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Timing {
-    /// The time limit of one call.
+    /// The timeout of one call.
     pub timeout: Duration,
-    /// The interval of observations, which find changes by others.
+    /// The interval between observations, which detect changes by other writers.
     pub interval: Duration,
     /// The interval of permission checks.
     pub permission_interval: Duration,
 }
 
-/// Identifies a call, so that late and repeated answers are ignored.
+/// Identifies a call, so that late and duplicate results are ignored.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct CallId(u64);
 
 /// One method of [`Target`](super::Target).
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Request {
-    /// Read.
+    /// Reads the target.
     Observe,
-    /// Write, with this precondition.
+    /// Writes the route, with this observation as the precondition.
     Apply(Observed),
-    /// Check permissions.
+    /// Checks permissions.
     Check,
 }
 
 /// A call to make. It replaces the previous call: cancel that one if it still runs.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Call {
-    /// To pass back with the answer.
+    /// The ID to pass back with the result.
     pub id: CallId,
-    /// The method.
     pub request: Request,
-    /// Its route.
+    /// The route to pass to the method.
     pub wanted: Arc<Wanted>,
 }
 
 /// The result of a call: an observation for [`Request::Observe`], and `None` for the others.
 pub type Answer = Result<Option<Observed>, Failure>;
 
-/// Where a target stands.
+/// The synchronisation state of a target.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub enum State {
-    /// No controller has named its route.
+    /// No route has been received from a controller.
     #[default]
     NoRoute,
     /// The route is being written or read back.
@@ -68,23 +67,24 @@ pub enum State {
     Failed(Failure),
 }
 
-/// What a target shows to operators and controllers.
+/// The status of a target, as reported to operators and controllers.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Status {
     /// The newest route from the controllers.
     pub wanted: Option<Arc<Wanted>>,
-    /// Where the target stands, or why its permission check failed.
+    /// The target's state, or the failure of its permission check.
     pub state: State,
-    /// The epoch that the target was last seen to serve. `None` after a failure, also of the permission check.
+    /// The epoch that the target was last seen to serve. `None` after a failure, including a failed
+    /// permission check.
     pub confirmed: Option<Epoch>,
 }
 
-/// What is worth a line in the log. A failure that lasts is told once.
+/// A state change to log. A persistent failure is reported once.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum News {
     /// The target serves the route.
     InSync,
-    /// Somebody else changed the target, and it is being repaired.
+    /// Another writer changed the target, and it is being repaired.
     Drift,
     /// The target has a newer epoch.
     Ahead(Epoch),
@@ -96,7 +96,8 @@ pub enum News {
     CheckPassed,
 }
 
-/// The state machine. After each input, call [`Self::poll`]; without an input, call it at [`Self::wake_at`].
+/// The state machine. After each input, call [`Self::poll`]; without an input, call it at
+/// [`Self::wake_at`].
 #[derive(Debug)]
 pub struct Reconciler {
     timing: Timing,
@@ -107,7 +108,7 @@ pub struct Reconciler {
     highest: Option<Epoch>,
     /// The precondition of the next write.
     seen: Option<Observed>,
-    /// The call under way, and its deadline.
+    /// The call in flight, and its deadline.
     running: Option<(Call, Moment)>,
     calls: u64,
     /// Whether the next call is a write.
@@ -115,18 +116,18 @@ pub struct Reconciler {
     /// The route of the write that the next observation reads back.
     written: Option<Arc<Wanted>>,
     due: Moment,
-    /// A busy target is not called before this, even for a new route.
+    /// The earliest time to call a busy target again, even for a new route.
     busy_until: Moment,
     /// Failures since the target was last in sync, or since the route changed.
     failures: u32,
     check_due: Moment,
-    /// Why the last permission check failed.
+    /// The failure of the last permission check.
     refusal: Option<Failure>,
     news: Vec<News>,
 }
 
 impl Reconciler {
-    /// Of a process that starts: it knows nothing.
+    /// Creates a reconciler with no route and no knowledge of the target.
     pub const fn new(timing: Timing) -> Self {
         Self {
             timing,
@@ -148,7 +149,8 @@ impl Reconciler {
         }
     }
 
-    /// Takes a route from a controller. Ignores an older epoch, and other weights at the same epoch.
+    /// Sets the route received from a controller. Ignores an older epoch, and a different plane or
+    /// weights at the same epoch.
     pub fn want(&mut self, now: Moment, new: Arc<Wanted>) {
         match &self.wanted {
             Some(old) if old.group == new.group => {
@@ -160,7 +162,8 @@ impl Reconciler {
             }
             _ => (self.highest, self.seen, self.confirmed) = (None, None, None),
         }
-        // A read gives way to the new route. A write is waited for, because its result decides the next precondition.
+        // A new route cancels a read. A write must finish, because its result decides the next
+        // precondition.
         self.running.take_if(|(call, _)| !matches!(call.request, Request::Apply(_)));
         // The precondition makes a fresh read unnecessary, so a switchover takes one call.
         self.differs = self.seen.is_some() && self.highest < Some(new.epoch);
@@ -168,7 +171,7 @@ impl Reconciler {
         (self.failures, self.due) = (0, now.max(self.busy_until));
     }
 
-    /// The next call, if one is due.
+    /// Returns the next call, if one is due.
     pub fn poll(&mut self, now: Moment) -> Option<Call> {
         if let Some((call, deadline)) = &self.running {
             if now < *deadline {
@@ -192,7 +195,7 @@ impl Reconciler {
         Some(call)
     }
 
-    /// Takes the result of a call.
+    /// Handles the result of a call.
     pub fn answer(&mut self, now: Moment, id: CallId, answer: Answer) {
         let Some((call, _)) = self.running.take_if(|(call, _)| call.id == id) else { return };
         match (call.request, answer) {
@@ -210,7 +213,7 @@ impl Reconciler {
         }
     }
 
-    /// When [`Self::poll`] has something to do.
+    /// Returns the time at which [`Self::poll`] next has work.
     pub fn wake_at(&self) -> Moment {
         match &self.running {
             Some((_, deadline)) => *deadline,
@@ -219,12 +222,11 @@ impl Reconciler {
         }
     }
 
-    /// The call whose answer counts. Any other one should be cancelled.
+    /// Returns the call whose result is awaited. Any other call should be cancelled.
     pub fn running(&self) -> Option<CallId> {
         self.running.as_ref().map(|(call, _)| call.id)
     }
 
-    /// Where the target stands.
     pub fn status(&self) -> Status {
         let state = match (&self.state, &self.refusal) {
             (State::InSync, Some(refusal)) => State::Failed(refusal.clone()),
@@ -234,7 +236,7 @@ impl Reconciler {
         Status { wanted: self.wanted.clone(), state, confirmed }
     }
 
-    /// Takes what has happened since the last time.
+    /// Returns and clears the events recorded since the last call.
     pub fn news(&mut self) -> Vec<News> {
         std::mem::take(&mut self.news)
     }
@@ -281,7 +283,7 @@ impl Reconciler {
         };
         (self.seen, self.written, self.differs) = (None, None, false);
         (self.failures, self.due) = (self.failures.saturating_add(1), now + pause);
-        // Copies of a driver race for each write, so one lost race is no failure.
+        // Replicas of a driver race for each write, so one lost race is not reported as a failure.
         if failure != Failure::Newer || self.failures > 1 {
             self.confirmed = None;
             self.enter(State::Failed(failure.clone()), News::Failed(failure));
@@ -292,7 +294,8 @@ impl Reconciler {
         let Timing { interval, permission_interval, .. } = self.timing;
         let pause = if failure.is_some() { interval } else { permission_interval };
         self.check_due = now + pause.min(permission_interval);
-        // A timeout says nothing about permissions, and the next observation finds a target that is away.
+        // A timeout says nothing about permissions, and the next observation detects an unreachable
+        // target.
         if failure == self.refusal || failure.as_ref().is_some_and(|it| !it.is_lasting()) {
             return;
         }
@@ -308,7 +311,7 @@ impl Reconciler {
     }
 }
 
-/// The failure for a target whose stamp is that of another cluster or group.
+/// Returns a failure if the target's stamp belongs to another cluster or group.
 pub(super) fn foreign(wanted: &Wanted, seen: &Observed) -> Option<Failure> {
     let stamp = seen.stamp.as_ref()?;
     (stamp.owner != wanted.owner || stamp.group != wanted.group.as_str()).then(|| {

@@ -1,6 +1,7 @@
 //! Dynamic updates (RFC 2136) over TCP, signed with TSIG (RFC 8945).
 //!
-//! The stamp is the TXT record `_biplane.NAME`. Each update has it as a prerequisite, and replaces it together with the addresses.
+//! The stamp is the TXT record `_biplane.NAME`. Each update has it as a prerequisite, and replaces
+//! it together with the addresses.
 
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 use std::sync::Arc;
@@ -21,7 +22,7 @@ use crate::edge::identity::TsigKey;
 use crate::edge::names::{Names, Octets};
 use crate::kernel::domain::SortedSet;
 
-/// The driver.
+/// A DNS name that is changed by dynamic updates.
 #[derive(Debug)]
 pub(super) struct Rfc2136 {
     pub(super) settings: Rfc2136Settings,
@@ -29,7 +30,7 @@ pub(super) struct Rfc2136 {
     pub(super) timeout: Duration,
 }
 
-/// A record of an update: its name, class, TTL, type and data. The class says what to do with it.
+/// A record in an update: name, class, TTL, type and data. The class selects the operation.
 type Record<'a> = (&'a str, Class, u32, Rtype, Vec<u8>);
 
 /// One connection to the server.
@@ -46,7 +47,7 @@ impl Rfc2136 {
         let stream = self.names.reach(server, Instant::now() + self.timeout).await;
         let stream = stream
             .map_err(|error| Failure::Unknown(format!("cannot connect to {server}: {error}")))?;
-        // Without it, a request only waits a little longer.
+        // If this fails, a request only takes a little longer.
         let _ = stream.set_nodelay(true);
         Ok(Session { settings, key, stream })
     }
@@ -55,7 +56,8 @@ impl Rfc2136 {
         let records = &self.settings.records;
         let addresses = records.of(wanted, &wanted.plane)?;
         let mut session = self.connect().await?;
-        // The stamp first: if a write comes between the queries, the old stamp fails as a prerequisite.
+        // Read the stamp first: if another write lands between the queries, the old stamp fails as
+        // a prerequisite.
         let place = records.stamp_name();
         let stamp = match &session.query(&place, Rtype::TXT).await?[..] {
             [] => Ok(None),
@@ -104,7 +106,8 @@ impl Target for Rfc2136 {
         Box::pin(self.write(wanted, expected))
     }
 
-    /// Deletes one record of each type that does not exist. The server applies its policy, and the zone and its serial stay.
+    /// Deletes one non-existent record of each type. The server applies its update policy, but the
+    /// zone and its serial do not change.
     fn check<'a>(&'a self, wanted: &'a Wanted) -> Reply<'a, ()> {
         Box::pin(async {
             let records = &self.settings.records;
@@ -120,7 +123,7 @@ impl Target for Rfc2136 {
 }
 
 impl Session<'_> {
-    /// The TTL and the data of each record.
+    /// Returns the TTL and the data of each record.
     async fn query(&mut self, name: &str, rtype: Rtype) -> Result<Vec<(u32, Vec<u8>)>, Failure> {
         let Rfc2136Settings { server, zone, .. } = self.settings;
         let asked = dns_name(name)?;
@@ -146,7 +149,8 @@ impl Session<'_> {
         Ok(found)
     }
 
-    /// Whether the zone has no record of this name, so that an answer for it came from a wildcard. A prerequisite ignores wildcards.
+    /// Returns whether the zone has no record with this name, so that an answer for it came from a
+    /// wildcard. Uses an update prerequisite, which ignores wildcards.
     async fn is_unused(&mut self, name: &str) -> Result<bool, Failure> {
         match self.update(&[(name, Class::NONE, 0, Rtype::ANY, Vec::new())], &[]).await {
             Err(Failure::Newer) => Ok(false),
@@ -177,13 +181,13 @@ impl Session<'_> {
         self.exchange(section.additional()).await.map(drop)
     }
 
-    /// Signs and sends a request, and returns its answer if that is a signed success.
+    /// Signs and sends a request. Returns the response if it is signed and successful.
     async fn exchange(
         &mut self,
         mut request: AdditionalBuilder<Vec<u8>>,
     ) -> Result<Octets, Failure> {
         let server = &self.settings.server;
-        // The signature binds the answer to the request, so the ID need not be random.
+        // The signature binds the response to the request, so the ID need not be random.
         request.header_mut().set_id(1);
         let is_query = request.header().opcode() == Opcode::QUERY;
         let signed = ClientTransaction::request(&self.key, &mut request, Time48::now());
@@ -217,7 +221,8 @@ impl Session<'_> {
                     "the clocks of {server} and this host differ by more than TSIG allows: set them"
                 ))
             }
-            // Knot answers BADKEY also when its ACL forbids the update, and PowerDNS an unsigned REFUSED for a wrong key.
+            // Knot also returns BADKEY when its ACL forbids the update, and PowerDNS returns an
+            // unsigned REFUSED for a wrong key.
             (Rcode::NOTAUTH | Rcode::REFUSED, _) => Failure::Denied(format!(
                 "{server} answered {rcode} for key {key}: compare the key with the server's, check \
                  that it is the primary of {zone} and has not frozen it, and allow the key to update A and AAAA of {name} \
@@ -251,7 +256,7 @@ fn data_of(address: IpAddr) -> (Rtype, Vec<u8>) {
     }
 }
 
-/// The data of a TXT record with one string. A stamp has fewer than 255 bytes.
+/// Encodes the data of a TXT record with one string. A stamp has fewer than 255 bytes.
 fn txt(text: &str) -> Vec<u8> {
     let length = u8::try_from(text.len()).unwrap_or(u8::MAX);
     std::iter::once(length).chain(text.bytes().take(length.into())).collect()

@@ -1,7 +1,8 @@
-//! A name in Amazon Route 53.
+//! A target that is a DNS name in Amazon Route 53.
 //!
-//! The stamp is the TXT record `_biplane.NAME`. A batch of changes is atomic, and deleting a record set fails unless it is named
-//! exactly. So each batch deletes the stamp as it was read: that is the precondition.
+//! The stamp is the TXT record `_biplane.NAME`. A change batch is atomic, and deleting a record set
+//! fails unless its values match exactly. Each batch deletes the stamp as it was read, which serves
+//! as the write precondition.
 
 use std::net::IpAddr;
 use std::time::SystemTime;
@@ -14,7 +15,7 @@ use super::settings::Route53Settings;
 use super::{limits, xml};
 use crate::kernel::domain::{SortedSet, WallTime};
 
-/// The driver.
+/// A Route 53 target.
 #[derive(Debug)]
 pub(super) struct Route53 {
     pub(super) settings: Route53Settings,
@@ -44,7 +45,7 @@ impl RecordSet {
         }
     }
 
-    /// The content of its element. Names, addresses and stamps need no escaping.
+    /// Returns the content of the set's XML element. Names, addresses and stamps need no escaping.
     fn to_xml(&self, name: &str) -> String {
         let Self { kind, identifier, weight, ttl, values } = self;
         let weighted = match identifier.is_empty() {
@@ -77,7 +78,7 @@ impl Route53 {
         self.http.send(url, (method, &path), &headers, body).await
     }
 
-    /// The record sets of a name that have one of these types, as XML.
+    /// Returns the record sets of `name` that have one of `types`, as XML.
     async fn list(&self, name: &str, types: &[&str]) -> Result<Vec<String>, Failure> {
         let query = format!("maxitems={}&name={name}.", limits::RECORD_SETS);
         let answer = self.request("GET", &query, String::new()).await?;
@@ -111,8 +112,9 @@ impl Route53 {
         RecordSet { kind: kind.to_owned(), ttl, values, ..RecordSet::default() }
     }
 
-    /// The address records of a route: weighted only during a shift. A plane without traffic has none, because Route 53 answers with a
-    /// set of weight 0 if it is the only one of its type.
+    /// Returns the address records for a route. They are weighted only during a shift. A plane
+    /// without traffic gets none, because Route 53 answers with a set of weight 0 if it is the only
+    /// one of its type.
     fn record_sets(&self, wanted: &Wanted) -> Result<SortedSet<RecordSet>, Failure> {
         let (weighted, mut sets) = (wanted.serving().count() > 1, SortedSet::new());
         for (plane, weight) in wanted.serving() {
@@ -168,7 +170,8 @@ impl Target for Route53 {
         Box::pin(self.write(wanted, expected))
     }
 
-    /// Deletes record sets that do not exist. Route 53 checks the permissions first, and then refuses the batch.
+    /// Deletes record sets that do not exist. Route 53 checks the permissions first, and then
+    /// refuses the batch.
     fn check<'a>(&'a self, wanted: &'a Wanted) -> Reply<'a, ()> {
         Box::pin(async {
             let records = &self.settings.records;
@@ -192,7 +195,7 @@ fn failure(answer: &Response) -> Failure {
     let conflict =
         ["not found", "do not match", "already exists"].iter().any(|it| message.contains(it));
     match &*code {
-        // Their status is 400.
+        // These errors have status 400, so the status does not identify them.
         "Throttling" | "PriorRequestNotComplete" => {
             Failure::Busy(failure.to_string(), answer.retry_after)
         }
@@ -206,7 +209,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn errors_with_status_400_are_told_apart() {
+    fn errors_with_status_400_are_classified_by_body() {
         for (code, message, result) in [
             ("Throttling", "Rate exceeded", "busy"),
             ("PriorRequestNotComplete", "", "busy"),

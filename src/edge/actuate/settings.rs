@@ -1,4 +1,4 @@
-//! The settings of targets, and the driver for each kind.
+//! The settings of targets, and the construction of a target from them.
 
 use std::path::{Path, PathBuf};
 
@@ -22,15 +22,13 @@ use crate::kernel::domain::{Address, GatewayName, PlaneName, ServiceName, Sorted
 /// One table `[targets.NAME]`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct TargetSettings {
-    /// Its name in driver.toml, in logs and in metrics.
+    /// The target's name in driver.toml, in logs and in metrics.
     pub name: String,
-    /// Its name at the controllers: `DRIVER-TARGET`.
+    /// The name under which the controllers know the target: `DRIVER-TARGET`.
     pub gateway: GatewayName,
-    /// The route that it follows.
+    /// The route that the target follows.
     pub route: ServiceName,
-    /// Its timers.
     pub timing: Timing,
-    /// What it is.
     pub kind: Kind,
 }
 
@@ -43,9 +41,8 @@ pub enum Kind {
     File(FileSettings),
     /// A program or a webhook that speaks the driver's JSON.
     External {
-        /// How it is called.
         transport: Transport,
-        /// Whether the driver keeps the epoch, because the other side cannot.
+        /// Whether the driver stores the epoch, because the program or webhook cannot.
         epoch_on_disk: bool,
     },
     /// An object in a Kubernetes cluster.
@@ -54,7 +51,7 @@ pub enum Kind {
     Route53(Route53Settings),
 }
 
-/// `kind = "rfc2136"`.
+/// The settings for `kind = "rfc2136"`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Rfc2136Settings {
     /// The primary server.
@@ -63,11 +60,10 @@ pub struct Rfc2136Settings {
     pub zone: String,
     /// The file with the TSIG key.
     pub key: PathBuf,
-    /// The records.
     pub records: Addresses,
 }
 
-/// `kind = "file"`.
+/// The settings for `kind = "file"`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct FileSettings {
     /// The template, which is read at each use.
@@ -80,7 +76,7 @@ pub struct FileSettings {
     pub check: Vec<Template>,
     /// The command that makes the program read the file; empty for none.
     pub reload: Vec<Template>,
-    /// The command that asks the program what it serves; empty for none.
+    /// The command that queries the program for the route it serves; empty for none.
     pub verify: Vec<Template>,
     /// The text that `verify` must print.
     pub expect: Option<Template>,
@@ -91,9 +87,7 @@ pub struct FileSettings {
 /// A `stats socket` of HAProxy.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum HaproxySocket {
-    /// A Unix socket.
     Unix(PathBuf),
-    /// A TCP port.
     Tcp(Address),
 }
 
@@ -104,21 +98,20 @@ pub enum Transport {
     Program(Vec<String>),
     /// A signed POST.
     Webhook {
-        /// Where to.
         url: Url,
-        /// The file with the secret that signs.
+        /// The file with the signing secret.
         secret: PathBuf,
-        /// The authority of the server's certificate; the system's if absent.
+        /// The CA of the server's certificate. `None` uses the system's CAs.
         ca: Option<PathBuf>,
     },
 }
 
-/// `kind = "httproute"`, `"endpointslice"` and `"dnsendpoint"`.
+/// The settings for `kind = "httproute"`, `"endpointslice"` and `"dnsendpoint"`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct KubernetesSettings {
     /// The API server.
     pub url: Url,
-    /// The authority of its certificate; the system's if absent.
+    /// The CA of the server's certificate. `None` uses the system's CAs.
     pub ca: Option<PathBuf>,
     /// The file with the bearer token.
     pub token: PathBuf,
@@ -126,7 +119,7 @@ pub struct KubernetesSettings {
     pub namespace: String,
     /// The name of the object.
     pub name: String,
-    /// Its kind, and what is written to it.
+    /// The kind of the object, and the values to write to it.
     pub object: KubernetesObject,
 }
 
@@ -141,25 +134,24 @@ pub enum KubernetesObject {
     DnsEndpoint(Addresses),
 }
 
-/// `kind = "route53"`.
+/// The settings for `kind = "route53"`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Route53Settings {
-    /// The API.
+    /// The API endpoint.
     pub url: Url,
     /// The region that requests are signed for.
     pub region: String,
     /// The ID of the hosted zone.
     pub zone_id: String,
-    /// A credentials file in the format of the AWS CLI; the environment if absent.
+    /// A credentials file in the format of the AWS CLI. `None` uses the environment.
     pub credentials: Option<PathBuf>,
-    /// The profile in that file.
+    /// The profile in the credentials file.
     pub profile: String,
-    /// The records.
     pub records: Addresses,
 }
 
 impl TargetSettings {
-    /// The driver of this target. Reads no file and opens no connection yet.
+    /// Builds the target. Reads no file and opens no connection yet.
     pub fn open(&self, data_dir: &Path, names: &Names) -> Box<dyn Target> {
         let timeout = self.timing.timeout;
         let state = |ending: &str| data_dir.join(format!("{}.{ending}", self.name));
@@ -190,10 +182,10 @@ impl TargetSettings {
         }
     }
 
-    /// Reads the template, key or credentials file that it names.
+    /// Checks that the template, key or credentials file named in the settings can be read.
     ///
     /// # Errors
-    /// If the file is missing or wrong.
+    /// Fails if the file is missing or invalid.
     pub fn check_files(&self) -> Result<(), Failure> {
         match &self.kind {
             Kind::Rfc2136(it) => TsigKey::read(&it.key).map(drop).map_err(Failure::Denied),

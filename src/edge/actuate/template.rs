@@ -1,6 +1,8 @@
-//! Templates: text with `{{variable}}`, `{{#section}}…{{/section}}` and `{{^section}}…{{/section}}`.
+//! Templates: text with `{{variable}}`, `{{#section}}…{{/section}}` and
+//! `{{^section}}…{{/section}}`.
 //!
-//! Values are names, numbers and addresses, so they need no escaping. A line that holds only a section's tag is left out.
+//! Values are names, numbers and addresses, so they need no escaping. A line that holds only a
+//! section's tag is left out.
 
 use std::path::Path;
 
@@ -26,11 +28,11 @@ const VARIABLES: [&str; 12] = [
 const SECTIONS: [&str; 9] =
     ["active", "backup", "exclusive", "idle", "last", "off", "planes", "serving", "slots"];
 
-/// Why a text is not a template.
+/// A syntax error in a template.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("{what}")]
 pub struct TemplateError {
-    /// The line, from 1.
+    /// The line number, starting at 1.
     pub line: usize,
     what: String,
 }
@@ -55,7 +57,7 @@ pub(super) struct Scope<'a> {
     file: &'a Path,
     /// The new file, before it replaces `file`.
     pub(super) candidate: &'a Path,
-    /// The active plane, or the plane of a list's item.
+    /// The active plane, or inside a list section, the plane of the current item.
     plane: &'a PlaneName,
     slot: usize,
     last: bool,
@@ -104,7 +106,7 @@ impl<'a> Scope<'a> {
         })
     }
 
-    /// One scope for each time that a section is rendered.
+    /// Returns one scope for each time that a section is rendered.
     fn items(&self, section: &str) -> Result<Vec<Self>, Failure> {
         let once = |holds: bool| Ok(if holds { vec![*self] } else { Vec::new() });
         let wanted = self.wanted;
@@ -114,7 +116,7 @@ impl<'a> Scope<'a> {
             "serving" => wanted.serving().map(|(plane, _)| plane).collect(),
             "idle" => all.filter(|plane| wanted.weights[*plane] == 0).collect(),
             "slots" => {
-                // The other plane takes the slots from below, so a growing share moves nobody back.
+                // The standby plane takes the lowest slots, so a growing share moves no user back.
                 let mut serving: Vec<_> = wanted.serving().collect();
                 serving.order_by_key(|(plane, _)| **plane == wanted.plane);
                 let slots = |(plane, weight): (_, u8)| std::iter::repeat_n(plane, weight.into());
@@ -131,14 +133,15 @@ impl<'a> Scope<'a> {
 }
 
 impl Template {
-    /// Reads a template.
+    /// Parses a template.
     ///
     /// # Errors
-    /// An unknown name, or a tag or section that is not closed.
+    /// Fails on an unknown name, or on a tag or section that is not closed.
     pub fn parse(text: &str) -> Result<Self, TemplateError> {
         let error =
             |at: usize, what| TemplateError { line: 1 + text[..at].matches('\n').count(), what };
-        // Each open section: its name, whether it is inverted, where it begins, and the parts before it.
+        // Each open section: its name, whether it is inverted, where it begins, and the parts
+        // before it.
         let mut open: Vec<(&'static str, bool, usize, Vec<Part>)> = Vec::new();
         let (mut parts, mut from) = (Vec::new(), 0);
         while let Some(found) = text[from..].find("{{") {
@@ -192,7 +195,7 @@ impl Template {
         })
     }
 
-    /// Whether it has this variable outside of sections.
+    /// Returns whether the template uses `variable` outside of sections.
     pub(super) fn uses(&self, variable: &'static str) -> bool {
         self.0.contains(&Part::Variable(variable))
     }
@@ -226,7 +229,8 @@ impl Template {
     }
 }
 
-/// The start and the end of the line, if the tag at `start..end` is alone on it. The previous tag ended at `from`.
+/// Returns the start and the end of the line, if the tag at `start..end` is alone on it. The
+/// previous tag ended at `from`.
 fn own_line(text: &str, from: usize, start: usize, end: usize) -> Option<(usize, usize)> {
     let before = from + text[from..start].trim_end_matches([' ', '\t']).len();
     let rest = text[end..].trim_start_matches([' ', '\t']);
@@ -261,7 +265,7 @@ mod tests {
     }
 
     #[test]
-    fn variables_and_lists_are_filled_and_lines_of_tags_vanish() {
+    fn renders_variables_and_lists_and_drops_tag_only_lines() {
         let text = "{{route}} {{ group }} {{epoch}} {{{plane}}}\n  {{#planes}}\n\
                     {{host}} {{port}} {{address}} {{weight}}{{^last}},{{/last}}\n{{/planes}}";
         assert_eq!(
@@ -274,14 +278,14 @@ mod tests {
     }
 
     #[test]
-    fn the_other_plane_takes_the_lowest_slots() {
+    fn standby_plane_takes_lowest_slots() {
         let slots = render("{{#slots}}{{slot}}={{plane}} {{/slots}}", &wanted(1, "east", 2), "");
         let slots = slots.unwrap();
         assert!(slots.starts_with("0=west 1=west 2=east ") && slots.ends_with(" 99=east "));
     }
 
     #[test]
-    fn the_idle_plane_of_an_exclusive_group_is_off() {
+    fn idle_plane_of_exclusive_group_has_role_off() {
         let text = "{{role}}{{#off}}!{{/off}}";
         let mut route = wanted(1, "east", 0);
         assert_eq!(render(text, &route, "east").unwrap(), "active");
@@ -294,7 +298,7 @@ mod tests {
     }
 
     #[test]
-    fn errors_name_their_line() {
+    fn parse_errors_report_line_number() {
         for (text, line, what) in [
             ("a\n{{plan}}", 2, "did you mean `plane`?"),
             ("{{#planes}}\n\n", 1, "is not closed"),
@@ -308,13 +312,13 @@ mod tests {
     }
 
     #[test]
-    fn the_output_is_bounded() {
+    fn oversized_rendered_output_is_rejected() {
         let text = "{{#slots}}{{#slots}}{{#slots}}xx{{/slots}}{{/slots}}{{/slots}}";
         assert!(matches!(render(text, &wanted(1, "east", 0), ""), Err(Failure::Invalid(_))));
     }
 
     #[test]
-    fn the_template_for_envoy_is_json_with_the_serving_planes() {
+    fn envoy_template_renders_json_with_serving_planes() {
         let text = include_str!("../../../config/drivers/envoy.json.tmpl");
         for (share, weights) in [(0, vec![100]), (25, vec![75, 25])] {
             let json = render(text, &wanted(7, "east", share), "").unwrap();
@@ -330,7 +334,7 @@ mod tests {
             rng_seed: proptest::test_runner::RngSeed::Fixed(1), ..ProptestConfig::default()
         })]
         #[test]
-        fn no_text_panics(text in "(\\{\\{|\\}\\}|\\{\\{[#^/]idle\\}\\}|[#/{} \n]|plane|ü){0,16}") {
+        fn arbitrary_template_text_does_not_panic(text in "(\\{\\{|\\}\\}|\\{\\{[#^/]idle\\}\\}|[#/{} \n]|plane|ü){0,16}") {
             if Template::parse(&text).is_ok() {
                 prop_assert!(render(&text, &wanted(1, "east", 0), "east").is_ok());
             }

@@ -1,13 +1,13 @@
-//! Finds elements in the answers of Route 53. They have no attributes below the root, no CDATA, and no element inside one of the
-//! same name.
+//! A minimal XML reader for Route 53 responses. They have no attributes below the root, no CDATA,
+//! and no element inside one of the same name.
 
-/// The content of each element `name`, as it is written.
+/// Returns the raw content of each element called `name`.
 pub(super) fn elements<'a>(xml: &'a str, name: &str) -> Vec<&'a str> {
     let (open, close) = (format!("<{name}>"), format!("</{name}>"));
     xml.split(&open).skip(1).filter_map(|rest| Some(rest.split_once(&close)?.0)).collect()
 }
 
-/// The text of each element `name`.
+/// Returns the trimmed, unescaped text of each element called `name`.
 pub(super) fn texts(xml: &str, name: &str) -> Vec<String> {
     let entities = [
         ("&quot;", "\""),
@@ -23,7 +23,7 @@ pub(super) fn texts(xml: &str, name: &str) -> Vec<String> {
     elements(xml, name).into_iter().map(text).collect()
 }
 
-/// The text of the first element `name`; empty if there is none.
+/// Returns the text of the first element called `name`, or an empty string.
 pub(super) fn text(xml: &str, name: &str) -> String {
     texts(xml, name).into_iter().next().unwrap_or_default()
 }

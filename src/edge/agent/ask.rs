@@ -1,5 +1,6 @@
-//! Where an application asks: may I act, at which epoch, and for how long? It is answered by a clock that is read for this answer;
-//! who asks begins nothing after what it was told has passed.
+//! The agent's HTTP endpoint, where an application asks whether it may be active, at which epoch
+//! and for how long. Each response is based on a fresh reading of the clock. The application must
+//! start no work after the returned time has passed.
 
 use std::convert::Infallible;
 use std::path::PathBuf;
@@ -25,104 +26,102 @@ use crate::kernel::domain::{Epoch, GroupName, HolderName, PlaneName};
 
 const PLAIN: &str = "text/plain; charset=utf-8";
 
-/// The answer to `GET /may-act/GROUP`.
+/// The response to `GET /may-act/GROUP`.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 pub struct MayAct {
-    /// The group.
     pub group: GroupName,
     /// The plane of this agent.
     pub plane: PlaneName,
-    /// Whether it may act now.
+    /// Whether the service may be active on this host at this moment.
     pub may_act: bool,
-    /// At which epoch.
+    /// The epoch at which the service may be active.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub epoch: Option<Epoch>,
-    /// For so many milliseconds from when this was answered nothing speaks against it; afterwards, ask again.
+    /// Milliseconds from this response for which the permission holds. The application must ask
+    /// again afterwards.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub for_ms: Option<u64>,
-    /// Where the agent stands: `stopped`, `starting`, `acting`, `stopping`.
+    /// The agent's phase: `stopped`, `starting`, `acting` or `stopping`.
     pub phase: String,
 }
 
-/// The answer to `GET /ready/GROUP`.
+/// The response to `GET /ready/GROUP`.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 pub struct Ready {
-    /// The group.
     pub group: GroupName,
     /// The plane of this agent.
     pub plane: PlaneName,
-    /// Whether the service acts here and is well, or would be started here.
+    /// Whether the service is active and healthy on this host, or could be started here.
     pub ready: bool,
-    /// Why not.
+    /// The reason why the service is not ready.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub why: Option<String>,
 }
 
-/// The answer to `GET /status`.
+/// The response to `GET /status`.
 #[derive(Clone, Debug, PartialEq, Eq, Encode)]
 pub struct AgentStatus {
-    /// The agent's name.
     pub name: HolderName,
-    /// Its plane.
     pub plane: PlaneName,
-    /// Why no controller takes what it says, and what to do; absent while one does.
+    /// The reason why no controller accepts the agent's requests, with a remedy. Absent while one
+    /// does.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub problem: Option<String>,
-    /// What is killed of a hook at its deadline: `cgroup` or `process-group`.
+    /// The unit that is killed when a hook reaches its deadline: `cgroup` or `process-group`.
     pub kill_hooks_by: &'static str,
-    /// Its watchdog device.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub watchdog: Option<WatchdogStatus>,
-    /// Its groups.
     pub groups: Vec<GroupStatus>,
 }
 
-/// A watchdog device.
+/// The status of a watchdog device.
 #[derive(Clone, Debug, PartialEq, Eq, Encode)]
 pub struct WatchdogStatus {
-    /// Its path.
     pub device: PathBuf,
-    /// What the agent's file says of its time.
+    /// The timeout stated in the agent's configuration file.
     pub timeout_ms: u64,
-    /// How it stands.
     pub state: WatchdogState,
 }
 
-/// One group.
+/// The status of one group of an agent.
 #[derive(Clone, Debug, PartialEq, Eq, Encode)]
 pub struct GroupStatus {
-    /// As `GET /may-act/GROUP` shows it.
+    /// The same fields as in `GET /may-act/GROUP`.
     #[serde(flatten)]
     pub may: MayAct,
-    /// Why this agent never acts for it, and what to do: the cluster has no such exclusive group.
+    /// Set if the cluster has no such exclusive group, so that this agent never runs it. Includes a
+    /// remedy.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub problem: Option<String>,
-    /// What the hook `check` said last, while it acts: `well` or `failing`.
+    /// The last result of the `check` hook while the service is active: `well` or `failing`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub check: Option<&'static str>,
-    /// Whether the watchdog watches it while it acts; absent without one, and before the terms are known.
+    /// Whether the watchdog covers the group while it is active. Absent without a watchdog, and
+    /// until the lease terms are known.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub watched: Option<bool>,
-    /// What the kernel gate does with the group's packets: `open`, `closed`, or `failed`; absent where none is named for it.
+    /// The state of the group's packet-filter fence: `open`, `closed` or `failed`. Absent if none
+    /// is configured.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub kernel_gate: Option<&'static str>,
 }
 
-/// Who knows.
+/// The source of the data that the agent's HTTP endpoint serves.
 pub trait Asked: Send + Sync + 'static {
-    /// What of one group; nothing where the agent does not hold it.
+    /// Returns whether a group may be active. `None` if the agent does not manage the group.
     fn may_act(&self, group: &GroupName) -> Option<MayAct>;
-    /// Whether its service could act here, or does; nothing where the agent does not hold it.
+    /// Returns whether a group's service is or could be active here. `None` if the agent does not
+    /// manage the group.
     fn ready(&self, group: &GroupName) -> Option<Ready>;
-    /// What of all.
+    /// Returns `may_act` for every group.
     fn all(&self) -> Vec<MayAct>;
-    /// How the agent itself stands.
+    /// Returns the status of the agent.
     fn status(&self) -> AgentStatus;
-    /// The text for `/metrics`.
+    /// Returns the text for `/metrics`.
     fn metrics(&self) -> String;
 }
 
-/// Answers over HTTP until it is stopped.
+/// Serves HTTP on a TCP listener until `stop` is cancelled.
 pub async fn serve_tcp(asked: Arc<dyn Asked>, listener: TcpListener, stop: CancellationToken) {
     let room = Arc::new(Semaphore::new(ASKERS));
     while let Some(accepted) = stop.run_until_cancelled(listener.accept()).await {
@@ -133,7 +132,7 @@ pub async fn serve_tcp(asked: Arc<dyn Asked>, listener: TcpListener, stop: Cance
     }
 }
 
-/// The same over a Unix socket.
+/// Serves HTTP on a Unix socket until `stop` is cancelled.
 pub async fn serve_unix(asked: Arc<dyn Asked>, listener: UnixListener, stop: CancellationToken) {
     let room = Arc::new(Semaphore::new(ASKERS));
     while let Some(accepted) = stop.run_until_cancelled(listener.accept()).await {
@@ -159,7 +158,7 @@ fn serve_one(asked: &Arc<dyn Asked>, stream: Stream, room: &Arc<Semaphore>) {
             .max_header_size(ASK_BYTES)
             .keep_alive(false)
             .serve_connection(TokioIo::new(stream), service);
-        // What an application did wrong is the application's to find out.
+        // Connection errors are the application's problem, so they are ignored.
         let _ = tokio::time::timeout(ASK_PATIENCE * 2, connection).await;
         drop(permit);
     });
@@ -191,7 +190,8 @@ fn answer(asked: &dyn Asked, request: &Request<Incoming>) -> Response<Full<Bytes
     }
 }
 
-/// With a status too, for those who ask with a shell, and for checks.
+/// Builds a JSON response whose status also gives the result (200 or 503), for shell scripts and
+/// health checks.
 fn answer_of<T: Encode>(known: Option<T>, yes: impl Fn(&T) -> bool) -> Response<Full<Bytes>> {
     match known {
         Some(said) if yes(&said) => json(StatusCode::OK, &said),

@@ -1,5 +1,8 @@
-//! Hooks that have begun and not ended: on the disk before they do anything. When the agent is killed they go on, and an `activate`
-//! among them could start the service after the next agent has fenced: so that one kills them before it does anything else.
+//! The on-disk record of running hooks. Each hook is recorded before it does anything.
+//!
+//! Hooks survive when the agent is killed, and a surviving `activate` could start the service after
+//! the next agent process has fenced it. The next process therefore kills the recorded hooks before
+//! it does anything else.
 
 use std::path::{Path, PathBuf};
 
@@ -13,28 +16,28 @@ use super::process;
 use crate::kernel::domain::{GroupName, SortedMap};
 use crate::kernel::lease::HookKind;
 
-/// Its name in the agent's directory.
+/// The file name in the agent's data directory.
 const NAME: &str = "running.json";
 
-/// One hook that runs.
+/// The identity of a running hook's process.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 #[serde(deny_unknown_fields)]
 pub struct HookProcess {
-    /// Which hook.
     pub hook: HookKind,
-    /// Its process, which leads a process group.
+    /// The PID, which is also the ID of the hook's process group.
     pub pid: u32,
-    /// When that began, in ticks since the machine started.
+    /// The start time of the process, in clock ticks since boot.
     pub began: u64,
-    /// Which start of the machine that was.
+    /// The boot ID of the host when the process started.
     pub boot: String,
-    /// Its cgroup, if it has one.
+    /// The hook's cgroup, if it has one.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub cgroup: Option<PathBuf>,
 }
 
 impl HookProcess {
-    /// Kills it with its process group, and whatever is in its cgroup. Whether there was anything to kill.
+    /// Kills the process group and everything in the cgroup. Returns whether there was anything to
+    /// kill.
     fn kill(&self) -> bool {
         if self.boot != process::boot() {
             return false;
@@ -59,15 +62,14 @@ impl HookProcess {
 /// A hook that outlived its agent.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct LeftHook {
-    /// Whose.
     pub group: GroupName,
-    /// Which.
     pub hook: HookKind,
-    /// Whether it has ended. If not it is stuck in the kernel, and runs nothing of its own any more.
+    /// Whether the hook has exited. If not, it is stuck in the OS kernel and will run no more code
+    /// of its own.
     pub ended: bool,
 }
 
-/// The file, and what it holds. One hook of a group runs at a time.
+/// The file of running hooks, and its content. Each group runs one hook at a time.
 #[derive(Debug)]
 pub struct Begun {
     dir: PathBuf,
@@ -75,20 +77,22 @@ pub struct Begun {
 }
 
 impl Begun {
-    /// Reads it; nothing where there is none yet. Whoever does has the lock of [`super::Kept`].
+    /// Reads the file, which is treated as empty if it does not exist. The caller must hold the
+    /// directory lock of `FenceStore`.
     ///
     /// # Errors
-    /// When it cannot be read.
+    /// Fails if the file cannot be read.
     pub fn open(dir: &Path) -> Result<Self, KeptError> {
         let held =
             read(&dir.join(NAME), "it is unknown which hooks ran: make sure that none is running")?;
         Ok(Self { dir: dir.to_owned(), held: held.unwrap_or_default() })
     }
 
-    /// Kills what an agent before left of hooks that had not ended, and waits until it is gone.
+    /// Kills the hooks that an earlier agent process left running, and waits a limited time for
+    /// them to exit.
     ///
     /// # Errors
-    /// When the disk does not have it that they have ended.
+    /// Fails if the emptied record cannot be written.
     pub async fn end_left(&mut self) -> Result<Vec<LeftHook>, KeptError> {
         let mut left = Vec::new();
         for (group, process) in &self.held {
@@ -109,19 +113,20 @@ impl Begun {
         Ok(left)
     }
 
-    /// A hook has begun, and does nothing before this returns.
+    /// Records that a hook has started. The hook must not be released before this returns.
     ///
     /// # Errors
-    /// When the disk does not have it.
+    /// Fails if the record cannot be written.
     pub fn begins(&mut self, group: &GroupName, process: HookProcess) -> Result<(), KeptError> {
         self.held.insert(group.clone(), process);
         self.write()
     }
 
-    /// The hook of this group has ended.
+    /// Records that the hook of this group has exited.
     ///
     /// # Errors
-    /// When the disk does not have it: the next agent kills what is left of it.
+    /// Fails if the record cannot be written. The next agent process then kills whatever remains of
+    /// the hook.
     pub fn ended(&mut self, group: &GroupName) -> Result<(), KeptError> {
         if self.held.remove(group).is_none() {
             return Ok(());

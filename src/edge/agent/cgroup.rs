@@ -1,7 +1,9 @@
-//! Cgroups of hooks (version 2): whatever a hook starts stays in its own, however it detaches itself, and is killed there at once.
+//! Cgroups (version 2) for hooks. Every process that a hook starts stays in the hook's cgroup,
+//! however it detaches, so all can be killed at once.
 //!
-//! Below the agent's own cgroup stands one of this agent, `biplane-DEVICE-INODE` of its data directory, which no other agent runs
-//! on; in it one for each group, and in that one for each hook. What an `activate` that ended well left running stays where it is.
+//! The agent creates `biplane-DEVICE-INODE` below its own cgroup, named after its data directory,
+//! which no other agent uses. That contains one cgroup for each group, and each of those one for
+//! each hook. Processes left running by a successful `activate` stay in its cgroup.
 
 use std::io;
 use std::os::unix::fs::MetadataExt as _;
@@ -10,24 +12,21 @@ use std::path::{Path, PathBuf};
 use crate::kernel::domain::GroupName;
 use crate::kernel::lease::HookKind;
 
-/// Why hooks do not run in cgroups.
+/// The reason why hooks cannot run in cgroups.
 #[derive(Debug, thiserror::Error)]
 pub enum NoCgroup {
-    /// This machine has none of version 2.
+    /// The process is not in a version 2 cgroup.
     #[error("this process is not in a version 2 cgroup")]
     None,
-    /// It may make none below its own.
+    /// The agent may not create cgroups below its own.
     #[error("cannot make {}: {why}; under systemd, set Delegate=yes", dir.display())]
     Denied {
-        /// Which.
         dir: PathBuf,
-        /// Why.
         why: io::Error,
     },
     /// The kernel is older than Linux 5.14.
     #[error("{} has no cgroup.kill: the kernel is older than Linux 5.14", dir.display())]
     Old {
-        /// Where it was looked for.
         dir: PathBuf,
     },
 }
@@ -39,10 +38,10 @@ pub struct Cgroups {
 }
 
 impl Cgroups {
-    /// Below the cgroup of this process, for the agent that runs on this directory.
+    /// Creates the cgroup for the agent that uses `data_dir`, below the cgroup of this process.
     ///
     /// # Errors
-    /// Where it may make none, or could not kill what is in it.
+    /// Fails if the cgroup cannot be created, or does not support `cgroup.kill`.
     pub fn make(data_dir: &Path) -> Result<Self, NoCgroup> {
         let own = own_cgroup().ok_or(NoCgroup::None)?;
         let denied = |dir: &Path| {
@@ -59,21 +58,22 @@ impl Cgroups {
         Ok(Self { dir })
     }
 
-    /// The cgroup of one hook.
+    /// Creates the cgroup of one hook, if it does not exist.
     ///
     /// # Errors
-    /// When it cannot be made.
+    /// Fails if it cannot be created.
     pub fn of_hook(&self, group: &GroupName, hook: HookKind) -> io::Result<HookCgroup> {
         let whole = self.dir.join(group.as_str());
         let own = whole.join(hook.as_str());
         std::fs::create_dir_all(&own)?;
-        // Where the service is to be stopped at once, or was only half started, nothing of it is spared.
+        // After a failed `fence` (the service must stop at once) or `activate` (it is half
+        // started), the group's whole cgroup is killed.
         let takes_all = matches!(hook, HookKind::Activate | HookKind::Fence);
         let killed = if takes_all { whole } else { own.clone() };
         Ok(HookCgroup { own, killed })
     }
 
-    /// Takes away those that hold nothing.
+    /// Removes the cgroups that are empty.
     pub fn remove(&self) {
         for group in children(&self.dir) {
             for hook in children(&group) {
@@ -93,7 +93,6 @@ pub struct HookCgroup {
 }
 
 impl HookCgroup {
-    /// Where it stands.
     pub fn path(&self) -> &Path {
         &self.own
     }
@@ -102,18 +101,18 @@ impl HookCgroup {
         std::fs::write(self.own.join("cgroup.procs"), pid.to_string())
     }
 
-    /// Kills whatever a hook that did not end well must not leave.
+    /// Kills the processes that must not outlive a failed hook.
     pub(super) fn kill(&self) {
         kill(&self.killed);
     }
 }
 
-/// Kills whatever is in a cgroup and below it; nothing where there is none.
+/// Kills all processes in a cgroup and below it. Does nothing if the cgroup does not exist.
 pub(super) fn kill(cgroup: &Path) {
     let _ = std::fs::write(cgroup.join("cgroup.kill"), "1");
 }
 
-/// Whether anything is left in it.
+/// Returns whether any process remains in the cgroup.
 pub(super) fn is_populated(cgroup: &Path) -> bool {
     let events = std::fs::read_to_string(cgroup.join("cgroup.events")).unwrap_or_default();
     events.lines().any(|line| line == "populated 1")
@@ -130,7 +129,8 @@ fn own_cgroup() -> Option<PathBuf> {
     found(&own, &mounts)
 }
 
-/// From what the kernel says of this process and of its mounts.
+/// Returns the directory of a process's cgroup, given the content of its `cgroup` and `mountinfo`
+/// files in `/proc`.
 fn found(own: &str, mounts: &str) -> Option<PathBuf> {
     let path = Path::new(own.lines().find_map(|line| line.strip_prefix("0::"))?);
     mounts.lines().find_map(|line| {
@@ -140,7 +140,7 @@ fn found(own: &str, mounts: &str) -> Option<PathBuf> {
         }
         let mut fields = mount.split(' ').skip(3);
         let (root, at) = (fields.next()?, fields.next()?);
-        // One outside of what is mounted has a path that begins with dots.
+        // The path of a cgroup outside the mounted subtree begins with `..`.
         let below = path.strip_prefix(root).ok()?;
         (!below.starts_with("..")).then(|| Path::new(at).join(below))
     })
@@ -151,7 +151,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_cgroup_of_a_process_is_found_where_version_2_is_mounted() {
+    fn cgroup_path_is_resolved_against_cgroup2_mount() {
         let mounts = "30 22 0:25 / /sys/fs/cgroup/pids rw - cgroup cgroup rw,pids\n\
                       31 22 0:26 / /sys/fs/cgroup/unified rw,nosuid shared:9 - cgroup2 cgroup2 rw\n";
         let at = |own: &str| found(own, mounts);

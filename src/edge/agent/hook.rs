@@ -1,7 +1,9 @@
-//! Runs one hook: a program that starts or stops a service. What it starts may live on after it has ended well; what has not ended
-//! by its deadline is killed with all that it started: all of its cgroup, or where it has none, of its process group.
+//! Runs one hook: a program that starts or stops a service. Processes started by a successful hook
+//! may outlive it. A hook that misses its deadline is killed with everything it started: its
+//! cgroup, or its process group if it has no cgroup.
 //!
-//! It begins as a process that waits for a word, so that what it is can be written down before it does anything.
+//! A hook starts as a shell that waits for a line of input, so that its PID can be recorded before
+//! it does anything.
 
 use std::process::Stdio;
 
@@ -18,31 +20,31 @@ use crate::edge::program::{Tail, command, describe};
 use crate::edge::task;
 use crate::kernel::lease::HookKind;
 
-/// Waits for a word, then becomes the hook; where none comes, the agent has ended, and it does too. What the shell adds to its
-/// environment is not handed on.
+/// A shell script that waits for a line and then executes the hook. If no line arrives, the agent
+/// has exited, and the script exits too. It unsets the variables that the shell adds to the
+/// environment.
 const WAITS: &str = "read -r word || exit 125; unset PWD OLDPWD SHLVL; exec \"$@\" </dev/null";
 
-/// A hook to be run.
+/// A hook to run.
 #[derive(Clone, Debug)]
 pub struct HookRun {
-    /// Which.
     pub hook: HookKind,
-    /// The program and its arguments; none ends at once, and not well.
+    /// The program and its arguments. If this is empty, the hook fails at once.
     pub program: Vec<String>,
-    /// Its environment, beside `PATH`.
+    /// Environment variables, in addition to `PATH`.
     pub environment: Vec<(&'static str, String)>,
-    /// Its cgroup; where it has none, its process group is all that is killed.
+    /// The hook's cgroup. Without one, only its process group is killed.
     pub cgroup: Option<HookCgroup>,
 }
 
-/// How it ended.
+/// The outcome of a hook.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct HookEnd {
-    /// Whether with exit status 0, before it was killed.
+    /// Whether the hook exited with status 0 before it was killed.
     pub well: bool,
-    /// In words.
+    /// A description of the outcome, for messages.
     pub how: String,
-    /// The newest of what it wrote.
+    /// The tail of the hook's output.
     pub said: String,
 }
 
@@ -51,13 +53,13 @@ impl HookEnd {
         Self { well: false, how: how.into(), said: String::new() }
     }
 
-    /// Of one that was not run at all.
+    /// Returns the outcome of a hook that was never started.
     pub fn not_run(why: &str) -> Self {
         Self::badly(format!("not run: {why}"))
     }
 }
 
-/// A hook that has begun, and does nothing yet. One that is dropped never does.
+/// A hook whose process has started but is not yet released. If it is dropped, the hook never runs.
 #[derive(Debug)]
 pub struct WaitingHook {
     child: Child,
@@ -68,10 +70,10 @@ pub struct WaitingHook {
 }
 
 impl WaitingHook {
-    /// Begins a hook.
+    /// Starts the hook's process, which waits until `run` is called.
     ///
     /// # Errors
-    /// How it ended, when it cannot be begun.
+    /// Returns a failed outcome if the process cannot be started.
     pub fn begin(run: HookRun) -> Result<Self, HookEnd> {
         let HookRun { hook, program, environment, cgroup } = run;
         let Some(first) = program.first() else { return Err(HookEnd::badly("there is none")) };
@@ -85,10 +87,10 @@ impl WaitingHook {
             .stdin(Stdio::piped())
             .spawn()
             .map_err(|error| cannot(format!("/bin/sh: {error}")))?;
-        // Not waited for yet, it keeps its number.
+        // The child has not been reaped, so its PID cannot have been reused.
         let known = child.id().and_then(|pid| Some((pid, process::began_at(pid)?)));
         let (pid, began) = known.ok_or_else(|| cannot("/proc does not show it".to_owned()))?;
-        // A hook that stops something is run all the same.
+        // Run the hook even if it cannot join its cgroup: it may have to stop the service.
         let cgroup = cgroup.filter(|cgroup| match cgroup.take(pid) {
             Ok(()) => true,
             Err(error) => {
@@ -104,12 +106,11 @@ impl WaitingHook {
         Ok(Self { child, word, process, cgroup, output })
     }
 
-    /// What runs.
     pub const fn process(&self) -> &HookProcess {
         &self.process
     }
 
-    /// Lets it go, until it ends or is told to be killed.
+    /// Releases the hook, and waits until it exits or `kill` is cancelled.
     pub async fn run(self, kill: CancellationToken) -> HookEnd {
         let Self { mut child, mut word, process, cgroup, output } = self;
         let end = async {
@@ -117,7 +118,7 @@ impl WaitingHook {
                 biased;
                 () = kill.cancelled() => {}
                 ended = async {
-                    // One that has ended already says so itself.
+                    // If the process has exited already, `wait` reports that.
                     let _ = word.write_all(b"go\n").await;
                     drop(word);
                     child.wait().await
@@ -137,13 +138,14 @@ impl WaitingHook {
         }
         .await;
         if !end.well {
-            // What a hook that did not end well has started must not live on. While somebody is left of the group nobody else has
-            // its number, and where nobody is a number so young is not given again.
+            // Nothing that a failed hook started may survive. The group's ID is not reused while
+            // the group has members, and if it is empty, so recent a PID has not been reused yet.
             process::kill_group(process.pid);
             if let Some(cgroup) = &cgroup {
                 cgroup.kill();
             }
-            // One that hangs in the kernel does nothing more, for it is killed: nobody waits for it, least of all a fence.
+            // A killed process that hangs in the OS kernel can do nothing more. Reap it in the
+            // background, so that it delays nothing, especially not a fence.
             let mut gone = Box::pin(async move { child.wait().await });
             if tokio::time::timeout(HOOK_GRACE, &mut gone).await.is_err() {
                 task::spawn(gone);

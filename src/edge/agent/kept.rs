@@ -1,5 +1,8 @@
-//! What was fenced, by group: on the disk before anybody hears that it has stopped. And the processes that ran on this disk: the
-//! directory is locked, so that whoever runs knows that those before it have ended.
+//! The agent's durable state: the fenced epoch of each group, and the agent processes that have
+//! used this directory.
+//!
+//! An epoch is written before the agent reports that the service has stopped. The directory is
+//! locked, so the running process knows that its predecessors have exited.
 
 use std::fs::{File, OpenOptions};
 use std::io::{Read as _, Write as _};
@@ -13,49 +16,46 @@ use super::limits::{KEPT_BYTES, RUNS_KEPT};
 use crate::kernel::domain::{Epoch, GroupName, SortedMap, SortedSet};
 use crate::kernel::lease::Run;
 
-/// Its name in the agent's directory.
+/// The file name in the agent's data directory.
 const NAME: &str = "fenced.json";
 
-/// Why it cannot be read or written.
+/// An error while reading or writing the agent's state files.
 #[derive(Debug, thiserror::Error)]
 pub enum KeptError {
-    /// The file or its directory.
+    /// An I/O error on a file or its directory.
     #[error("{}: {why}", file.display())]
     File {
-        /// Which.
         file: PathBuf,
-        /// Why.
         why: std::io::Error,
     },
-    /// Another agent has it, or another gateway.
+    /// Another agent or gateway has locked the directory.
     #[error("{}: another process runs on this directory: give each its own `data_dir`", dir.display())]
     Taken {
-        /// Which directory.
         dir: PathBuf,
     },
-    /// It holds something else.
+    /// The file's content is invalid.
     #[error("{}: {why}, then remove the file", file.display())]
     Unreadable {
-        /// Which.
         file: PathBuf,
-        /// Why, and what to see to.
+        /// The parse error, and what the operator must check.
         why: String,
     },
 }
 
-/// What the file holds.
+/// The content of the file.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Encode, Decode)]
 #[serde(deny_unknown_fields)]
 struct Held {
-    /// Up to which epoch each group was fenced.
+    /// The epoch up to which each group was fenced.
     #[serde(default)]
     fenced: SortedMap<GroupName, Epoch>,
-    /// The processes that ran here and for which nobody has answered yet; the newest is the one that runs.
+    /// The processes that have used this directory and whose exit no controller has acknowledged.
+    /// The last one is the running process.
     #[serde(default)]
     runs: Vec<Run>,
 }
 
-/// The file, locked, and what it holds.
+/// The file of fenced epochs and its content, with the lock on its directory.
 #[derive(Debug)]
 pub struct Kept {
     dir: PathBuf,
@@ -64,17 +64,18 @@ pub struct Kept {
 }
 
 impl Drop for Kept {
-    /// Closing the file is not enough: a child shares the lock between its `fork` and its `exec`.
+    /// Unlocks explicitly. Closing the file is not enough, because a child shares the lock between
+    /// its `fork` and its `exec`.
     fn drop(&mut self) {
         let _ = flock(&self.lock, FlockOperation::Unlock);
     }
 }
 
 impl Kept {
-    /// Reads it; nothing where there is none yet.
+    /// Locks `dir` and reads the file, which is treated as empty if it does not exist.
     ///
     /// # Errors
-    /// When the directory cannot be made, or the file not be read.
+    /// Fails if the directory cannot be created or locked, or the file cannot be read.
     pub fn open(dir: &Path) -> Result<Self, KeptError> {
         let fault = |file: &Path| {
             let file = file.to_owned();
@@ -90,37 +91,40 @@ impl Kept {
         Ok(Self { dir: dir.to_owned(), lock, held })
     }
 
-    /// What was fenced of a group.
+    /// Returns the epoch up to which a group was fenced.
     pub fn fenced(&self, group: &GroupName) -> Option<Epoch> {
         self.held.fenced.get(group).copied()
     }
 
-    /// This process runs here from now on. Those before it have ended; nobody has answered for them yet.
+    /// Records that this process uses the directory. Returns the earlier processes, which have
+    /// exited but whose exit no controller has acknowledged.
     ///
     /// # Errors
-    /// When the disk does not have it.
+    /// Fails if the file cannot be written.
     pub fn begin(&mut self, run: Run) -> Result<SortedSet<Run>, KeptError> {
         let before: SortedSet<Run> = self.held.runs.iter().copied().collect();
         self.change(|held| {
-            // Of too many the oldest stay: one of them may have held something, and the others only tried to start.
+            // At the limit, retain the oldest: one of them may have held a lease, while the later
+            // ones only tried to start.
             held.runs.truncate(RUNS_KEPT - 1);
             held.runs.push(run);
         })?;
         Ok(before)
     }
 
-    /// The controllers know that these have ended.
+    /// Forgets `runs`, whose exit the controllers have acknowledged.
     ///
     /// # Errors
-    /// When the disk does not have it: they are told once more by the next process, which does no harm.
+    /// Fails if the file cannot be written. The next process then reports them again, which is
+    /// harmless.
     pub fn answered(&mut self, runs: &SortedSet<Run>) -> Result<(), KeptError> {
         self.change(|held| held.runs.retain(|run| !runs.contains(run)))
     }
 
-    /// Writes that nothing up to this epoch is held again. When it returns, the disk has it.
+    /// Durably records that no lease up to this epoch may be held again.
     ///
     /// # Errors
-    /// When it does not.
+    /// Fails if the file cannot be written.
     pub fn keep(&mut self, group: &GroupName, epoch: Epoch) -> Result<(), KeptError> {
         if self.fenced(group).is_some_and(|known| known >= epoch) {
             return Ok(());
@@ -135,7 +139,7 @@ impl Kept {
         how(&mut self.held);
         let written = self.write();
         if written.is_err() {
-            // It is not known what the disk has: the next one writes all of it again.
+            // The content on disk is unknown. The next change writes the whole file again.
             self.held = before;
         }
         written
@@ -146,10 +150,11 @@ impl Kept {
     }
 }
 
-/// What a file holds; nothing where there is none.
+/// Reads a JSON file. Returns `None` if it does not exist.
 ///
 /// # Errors
-/// When it cannot be read; `next` says what is not known then, and what to see to.
+/// Fails if the file cannot be read or parsed. `next` is appended to a parse error, and says what
+/// is then unknown and what the operator must check.
 pub(super) fn read<T: Decode>(file: &Path, next: &str) -> Result<Option<T>, KeptError> {
     let fault = |why| KeptError::File { file: file.to_owned(), why };
     match File::open(file) {
@@ -166,10 +171,10 @@ pub(super) fn read<T: Decode>(file: &Path, next: &str) -> Result<Option<T>, Kept
     }
 }
 
-/// Writes a file anew. When it returns, the disk has it.
+/// Replaces a JSON file atomically and durably.
 ///
 /// # Errors
-/// When it does not: then the file holds what it held, or this.
+/// Fails on an I/O error. The file then has either its old content or the new one.
 pub(super) fn put<T: Encode>(dir: &Path, name: &str, held: &T) -> Result<(), KeptError> {
     let (file, new) = (dir.join(name), dir.join(format!("{name}.new")));
     let written = || {

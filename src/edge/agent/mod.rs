@@ -1,5 +1,5 @@
-//! An agent's hands (F5): its hooks and what they run in, the files that keep what was fenced and which hooks run,
-//! and the place where applications ask.
+//! The I/O of an agent (F5): hooks and their cgroups, the files that record fenced epochs and
+//! running hooks, the watchdog, and the HTTP endpoint for applications.
 
 mod ask;
 mod begun;

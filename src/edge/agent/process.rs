@@ -1,15 +1,17 @@
-//! Processes as the kernel tells of them. A number alone names nobody, for it is given again; with the time at which its process
-//! began it does.
+//! Process information from `/proc`. PIDs are reused, so a process is identified by its PID
+//! together with its start time.
 
 use rustix::process::{Pid, Signal, kill_process_group};
 
-/// Ticks since the machine started at which a process began, and its state; none where there is none of that number.
+/// Returns the start time of a process, in clock ticks since boot, and its state. `None` if there
+/// is no such process.
 fn stat(pid: u32) -> Option<(u64, char)> {
     let text = std::fs::read_to_string(format!("/proc/{pid}/stat")).ok()?;
     parsed(&text)
 }
 
-/// Fields 22 and 3. The second is a name in brackets, which may hold anything.
+/// Parses fields 22 (start time) and 3 (state). Field 2 is a name in parentheses, which may contain
+/// any character.
 fn parsed(text: &str) -> Option<(u64, char)> {
     let (_, rest) = text.rsplit_once(')')?;
     let mut fields = rest.split_whitespace();
@@ -18,28 +20,28 @@ fn parsed(text: &str) -> Option<(u64, char)> {
     Some((began, state))
 }
 
-/// When a process began, in ticks since the machine started.
+/// Returns the start time of a process, in clock ticks since boot.
 pub(super) fn began_at(pid: u32) -> Option<u64> {
     stat(pid).map(|(began, _)| began)
 }
 
-/// Whether the process of this number is the one that began then, and has not ended.
+/// Returns whether the process with this PID and start time is still running.
 pub(super) fn lives(pid: u32, began: u64) -> bool {
     stat(pid).is_some_and(|(at, state)| at == began && !matches!(state, 'Z' | 'X'))
 }
 
-/// What tells this start of the machine from every other: of another one no process is left.
+/// Returns the boot ID of the host. No process survives from a boot with another ID.
 pub(super) fn boot() -> String {
     let text = std::fs::read_to_string("/proc/sys/kernel/random/boot_id").unwrap_or_default();
     text.trim().to_owned()
 }
 
-/// Kills every process of a group.
+/// Kills every process of a process group.
 pub(super) fn kill_group(leader: u32) {
-    // Of 0 and 1 there is no group of a hook.
+    // 0 and 1 are never the process group of a hook.
     let leader = i32::try_from(leader).ok().filter(|leader| *leader > 1).and_then(Pid::from_raw);
     if let Some(leader) = leader {
-        // Nobody may be left.
+        // The group may be empty already.
         let _ = kill_process_group(leader, Signal::KILL);
     }
 }
@@ -49,7 +51,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_process_is_known_by_its_number_and_when_it_began() {
+    fn process_is_identified_by_pid_and_start_time() {
         let own = std::process::id();
         let began = began_at(own).expect("this one runs");
         assert!(lives(own, began) && !lives(own, began + 1));

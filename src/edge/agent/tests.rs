@@ -1,4 +1,5 @@
-//! Hooks that end, hang, fork and write; the file of fences; the place where applications ask.
+//! Tests of hooks that exit, hang, fork and write, of the file of fenced epochs, and of the HTTP
+//! endpoint for applications.
 
 use std::os::unix::fs::PermissionsExt as _;
 use std::time::Duration;
@@ -39,7 +40,7 @@ const fn epoch(counter: u64) -> Epoch {
 }
 
 #[tokio::test]
-async fn a_hook_says_how_it_ended_and_the_newest_of_what_it_wrote() {
+async fn hook_reports_exit_status_and_output_tail() {
     let never = CancellationToken::new;
     let well = run_hook(shell("echo $BIPLANE_GROUP; pwd"), never()).await;
     assert_eq!((well.well, well.said.as_str()), (true, "shop\n/"));
@@ -67,7 +68,7 @@ async fn a_hook_says_how_it_ended_and_the_newest_of_what_it_wrote() {
 }
 
 #[tokio::test]
-async fn a_hook_that_hangs_is_killed_with_all_that_it_started() {
+async fn hanging_hook_is_killed_with_its_children() {
     let dir = tempfile::tempdir().expect("a directory");
     let pids = dir.path().join("pids");
     let script = format!("sleep 600 & echo $! > {0}.new; mv {0}.new {0}; wait", pids.display());
@@ -95,7 +96,7 @@ async fn a_hook_that_hangs_is_killed_with_all_that_it_started() {
 }
 
 #[tokio::test]
-async fn what_a_hook_started_lives_on_and_may_write() {
+async fn child_of_successful_hook_survives_and_can_write_output() {
     let dir = tempfile::tempdir().expect("a directory");
     let mark = dir.path().join("mark");
     let script = format!("(sleep 0.5; echo still here; echo yes > {}) & exit 0", mark.display());
@@ -109,7 +110,7 @@ async fn what_a_hook_started_lives_on_and_may_write() {
 }
 
 #[test]
-fn what_was_fenced_is_read_again_and_never_goes_back() {
+fn fenced_epochs_persist_and_never_decrease() {
     let dir = tempfile::tempdir().expect("a directory");
     let at = dir.path().join("agent");
     let mut kept = Kept::open(&at).expect("it is made");
@@ -127,7 +128,7 @@ fn what_was_fenced_is_read_again_and_never_goes_back() {
     );
     let mode = std::fs::metadata(at.join("fenced.json")).expect("it is there").permissions().mode();
     assert_eq!(mode & 0o777, 0o600);
-    // A disk that takes nothing: it is not taken for written.
+    // A failed write must not be treated as stored.
     std::fs::remove_dir_all(&at).expect("it is mine");
     again.keep(&group("shop"), epoch(9)).expect_err("there is no directory");
     assert_eq!(again.fenced(&group("shop")), Some(epoch(7)));
@@ -139,7 +140,7 @@ fn what_was_fenced_is_read_again_and_never_goes_back() {
 }
 
 #[test]
-fn who_runs_on_a_directory_knows_those_before_it_until_somebody_has_answered_for_them() {
+fn earlier_runs_are_recorded_until_acknowledged() {
     let dir = tempfile::tempdir().expect("a directory");
     let begin = |run| Kept::open(dir.path()).expect("it is free").begin(Run(run)).expect("written");
     assert_eq!(begin(1), [].into());
@@ -157,7 +158,7 @@ fn who_runs_on_a_directory_knows_those_before_it_until_somebody_has_answered_for
 }
 
 #[test]
-fn a_file_of_fences_beyond_its_bound_is_not_read() {
+fn oversized_fence_file_is_rejected() {
     let dir = tempfile::tempdir().expect("a directory");
     let spaces = |count: usize| format!("{}{{}}", " ".repeat(count));
     let most = usize::try_from(limits::KEPT_BYTES).expect("it is small");
@@ -230,7 +231,7 @@ async fn ask(address: std::net::SocketAddr, head: &str) -> String {
 }
 
 #[tokio::test]
-async fn applications_are_answered_over_tcp_and_a_unix_socket() {
+async fn endpoint_serves_applications_over_tcp_and_unix_socket() {
     let stop = CancellationToken::new();
     let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.expect("a port");
     let address = listener.local_addr().expect("it listens");
@@ -276,7 +277,7 @@ async fn applications_are_answered_over_tcp_and_a_unix_socket() {
 }
 
 #[tokio::test]
-async fn so_many_applications_are_served_at_once_and_one_more_is_closed() {
+async fn application_connection_over_limit_is_closed() {
     let stop = CancellationToken::new();
     let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.expect("a port");
     let address = listener.local_addr().expect("it listens");
@@ -286,7 +287,7 @@ async fn so_many_applications_are_served_at_once_and_one_more_is_closed() {
         held.push(tokio::net::TcpStream::connect(address).await.expect("there is room"));
     }
     let get = "GET /healthz HTTP/1.1\r\nHost: a\r\n\r\n";
-    // All of them are taken before this one, which came later; it hears nothing.
+    // The server accepts the earlier connections first, so it closes this one without a response.
     assert_eq!(ask(address, get).await, "");
     held.clear();
     let until = std::time::Instant::now() + Duration::from_secs(20);

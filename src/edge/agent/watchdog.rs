@@ -1,4 +1,5 @@
-//! A watchdog device: it resets the host unless it is set anew in time. Linux has one for most hardware, and `softdog`.
+//! A watchdog device, which resets the host unless it is petted in time. Linux has drivers for most
+//! hardware, and `softdog`.
 
 use std::fs::{File, OpenOptions};
 use std::io::{self, Write as _};
@@ -9,45 +10,42 @@ use std::time::Duration;
 use biplane_wire::Encode;
 use rustix::fs::{OFlags, major, minor};
 
-/// Why a device cannot be used.
+/// The reason why a watchdog device cannot be used.
 #[derive(Debug, thiserror::Error)]
 pub enum WatchdogError {
-    /// It is not there.
+    /// The device does not exist.
     #[error("{}: {why}; load its driver, for example softdog, or remove `watchdog`", device.display())]
     Missing {
-        /// Which.
         device: PathBuf,
-        /// Why.
         why: io::Error,
     },
-    /// It counts another time than the agent's file says.
+    /// The device's timeout differs from the configured one.
     #[error(
         "{}: it resets after {has} s, but watchdog_timeout is {named:?}: change the driver's timeout, or write its value there",
         device.display()
     )]
     OtherTimeout {
-        /// Which.
         device: PathBuf,
-        /// Seconds.
+        /// The device's timeout, in seconds.
         has: u64,
-        /// As written.
+        /// The configured timeout.
         named: Duration,
     },
 }
 
-/// How a device stands.
+/// The state of a watchdog device.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Encode)]
 #[serde(rename_all = "lowercase")]
 pub enum WatchdogState {
-    /// It does not count.
+    /// The timer is stopped.
     Closed,
-    /// It counts.
+    /// The timer is running.
     Open,
-    /// It could not be set, or not be closed in good order.
+    /// The device could not be petted, or could not be disarmed.
     Failed,
 }
 
-/// A device that is opened when there is something to watch.
+/// A watchdog device. It is opened only while there is a service to watch.
 #[derive(Debug)]
 pub struct Watchdog {
     device: PathBuf,
@@ -56,10 +54,10 @@ pub struct Watchdog {
 }
 
 impl Watchdog {
-    /// Looks at a device without opening it, for that starts it.
+    /// Checks a device without opening it, because opening starts its timer.
     ///
     /// # Errors
-    /// When it is not there, or counts another time, as far as the kernel says.
+    /// Fails if the device does not exist, or if Linux reports a timeout other than `timeout`.
     pub fn at(device: &Path, timeout: Duration) -> Result<Self, WatchdogError> {
         let device = device.to_owned();
         let known = match std::fs::metadata(&device) {
@@ -74,20 +72,20 @@ impl Watchdog {
         Ok(Self { device, open: None, state: WatchdogState::Closed })
     }
 
-    /// Sets its time anew; opens it, if it is not.
+    /// Restarts the timer, opening the device if necessary.
     ///
     /// # Errors
-    /// When it does not take it. It is tried again with the next.
+    /// Fails if the device cannot be opened or written. The next call tries again.
     pub fn pet(&mut self) -> io::Result<()> {
         let petted = self.write(b"\0");
         self.state = if petted.is_ok() { WatchdogState::Open } else { WatchdogState::Failed };
         petted
     }
 
-    /// Stops it: nothing runs that it would watch.
+    /// Stops the timer. Called when no watched service is running.
     ///
     /// # Errors
-    /// When it does not take it, and goes on to count.
+    /// Fails if the device rejects the write. Its timer then keeps running.
     pub fn disarm(&mut self) -> io::Result<()> {
         let closed = if self.open.is_some() { self.write(b"V") } else { Ok(()) };
         self.state = if closed.is_ok() { WatchdogState::Closed } else { WatchdogState::Failed };
@@ -95,7 +93,6 @@ impl Watchdog {
         closed
     }
 
-    /// How it stands.
     pub const fn state(&self) -> WatchdogState {
         self.state
     }
@@ -110,12 +107,13 @@ impl Watchdog {
     }
 }
 
-/// Seconds after which a device resets the host; none where the kernel does not tell.
+/// Returns the seconds after which a device resets the host, or `None` if Linux does not report
+/// them.
 fn timeout_of(device: u64) -> Option<u64> {
     if device == 0 {
         return None;
     }
-    // The first one has an old number too.
+    // The first watchdog also has the legacy device number 10:130.
     let of = |dir: String| std::fs::read_to_string(format!("{dir}/timeout")).ok();
     let number = (major(device), minor(device));
     let text = of(format!("/sys/dev/char/{}:{}", number.0, number.1)).or_else(|| {

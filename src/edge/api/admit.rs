@@ -1,4 +1,5 @@
-//! The door: who may come in, how many at once, and what every answer carries.
+//! Middleware around every request: authentication, authorization, the limit on concurrent
+//! requests, and common response headers.
 
 use std::net::{IpAddr, Ipv4Addr};
 use std::panic::AssertUnwindSafe;
@@ -27,26 +28,25 @@ use crate::edge::identity::Fingerprint;
 use crate::kernel::controller::View;
 use crate::kernel::domain::{Principal, WallTime};
 
-/// Which node answered.
+/// The response header that names the responding node.
 pub(super) const NODE: &str = "biplane-node";
-/// The Raft index that the answer is as of.
+/// The response header with the Raft index that the response reflects.
 pub(super) const APPLIED: &str = "biplane-applied";
 
-/// Stands for a path that the router does not know.
+/// The route label for a path that the router does not know.
 const NO_ROUTE: &str = "none";
 
-/// Who is at the other end of a connection.
+/// The client at the other end of a connection.
 #[derive(Clone, Debug)]
 pub(super) struct Peer {
-    /// From where.
     pub(super) address: IpAddr,
-    /// Who its certificate says it is, and until when that is good.
+    /// The principal that the client's certificate names, and the certificate's expiry.
     pub(super) certified: Option<(Principal, Option<WallTime>)>,
     /// The authority that signed that certificate.
     pub(super) signer: Option<Fingerprint>,
 }
 
-/// Wraps every route and the fallbacks.
+/// The middleware around every route and the fallbacks.
 pub(super) async fn admit(
     State(state): State<Arc<ApiState>>,
     mut request: Request,
@@ -62,7 +62,8 @@ pub(super) async fn admit(
     let is_console = console::is_console(request.uri().path(), headers);
     let by_cookie =
         !headers.contains_key(header::AUTHORIZATION) && cookie::token(headers).is_some();
-    // A login is judged by its body. If it fails, the cookie of an earlier one may still be valid.
+    // A login is authenticated by its body. If it fails, the cookie of an earlier login may still
+    // be valid.
     let logs_in = method == Method::POST && route == "/v1/login";
     let entered = if roles::is_open(&route) {
         Ok(None)
@@ -88,7 +89,8 @@ pub(super) async fn admit(
     if is_console {
         console::protect(response.headers_mut());
     }
-    // Else every later request of this browser would count as a failed login.
+    // Clear a rejected cookie, or every later request of this browser would count as a failed
+    // login.
     if by_cookie && !logs_in && matches!(response.status().as_u16(), 401 | 429) {
         response.headers_mut().insert(header::SET_COOKIE, cookie::clear());
     }
@@ -100,8 +102,9 @@ pub(super) async fn admit(
     response
 }
 
-/// What gateways follow and report, and what anybody watches: as for `stale=true`, what this node knows is enough. Gateways go on
-/// without a quorum, and their reports change no route. Consoles must open without one too.
+/// Path prefixes that are authenticated against this node's own state, as with `stale=true`.
+/// Gateways must keep working without a quorum, and their reports change no route. Watches and the
+/// console must open without a quorum too.
 const FOLLOWED: [&str; 7] = [
     "/v1/routes",
     "/v1/gateways/",
@@ -112,13 +115,14 @@ const FOLLOWED: [&str; 7] = [
     "/v1/whoami",
 ];
 
-/// Waits until this node has a state of its own to check tokens against, however old.
+/// Waits until this node has a state to check tokens against, however old.
 pub(super) async fn know_state(state: &ApiState) -> Result<(), Problem> {
     know_them(state, &Method::GET, &Uri::from_static("/v1/whoami")).await
 }
 
-/// Who may come in stands in the log. A process that has just started waits for what was agreed while it was away: else it
-/// would let in who was revoked, and turn away who is new.
+/// Waits until this node's state is recent enough to authenticate the request. Tokens are stored in
+/// the replicated log, so a process that has just started must catch up first. Otherwise it would
+/// accept revoked tokens and reject new ones.
 async fn know_them(state: &ApiState, method: &Method, uri: &Uri) -> Result<(), Problem> {
     let reads = matches!(*method, Method::GET | Method::HEAD);
     let stale =
@@ -144,7 +148,7 @@ async fn know_them(state: &ApiState, method: &Method, uri: &Uri) -> Result<(), P
     ))
 }
 
-/// Checks who asks, whether it may, then room.
+/// Authenticates and authorizes a request, and then takes a permit for it.
 async fn enter(
     state: &ApiState,
     request: &mut Request,
@@ -182,7 +186,7 @@ async fn enter(
     Ok(permit)
 }
 
-/// What a role may do with a route.
+/// The access that a role has to a route.
 enum Allowed {
     Everything,
     /// Only a dry run. Any other request gets this refusal.
@@ -197,10 +201,11 @@ struct DryRun {
     dry_run: bool,
 }
 
-/// Whether the role may ask this. A path or method that the router does not know is told to everybody who is known.
+/// Checks that the principal's role may use the route. Any authenticated caller passes for an
+/// unknown path or method.
 fn authorize(principal: &Principal, method: &Method, route: &str) -> Result<Allowed, Problem> {
     let Some(row) = roles::row_of(method, route) else {
-        // The router is made from the same table, so it answers 404 or 405.
+        // The router is built from the same table, so it responds with 404 or 405.
         return Ok(Allowed::Everything);
     };
     if row.roles.contains(&principal.role) {
@@ -226,7 +231,8 @@ fn authorize(principal: &Principal, method: &Method, route: &str) -> Result<Allo
     Ok(Allowed::DryRun { otherwise: Problem { next, ..refusal } })
 }
 
-/// A failed login: counted, noted in the log as far as the address has not failed too often, and answered.
+/// Counts a failed login and returns the problem to respond with. The failure is logged unless the
+/// address has failed too often.
 pub(super) fn turned_away(state: &ApiState, peer: Option<&Peer>, why: String) -> Problem {
     let from = peer.map_or(IpAddr::V4(Ipv4Addr::UNSPECIFIED), |peer| peer.address);
     metrics::counter!("biplane_api_logins_failed_total").increment(1);
@@ -252,7 +258,7 @@ pub(super) fn turned_away(state: &ApiState, peer: Option<&Peer>, why: String) ->
     }
 }
 
-/// Who asks, or why that is nobody.
+/// Returns the principal of a request, or the reason why authentication failed.
 pub(super) fn authenticate(
     state: &ApiState,
     headers: &HeaderMap,
@@ -272,7 +278,8 @@ pub(super) fn authenticate(
     unless_revoked(state, principal)
 }
 
-/// Whether a request shows a token, valid or not. Its certificate does not count then.
+/// Returns whether a request carries a token, valid or not. If it does, its client certificate is
+/// ignored.
 pub(super) fn has_token(headers: &HeaderMap) -> bool {
     headers.contains_key(header::AUTHORIZATION) || cookie::token(headers).is_some()
 }
@@ -286,7 +293,7 @@ fn unless_revoked(state: &ApiState, principal: Principal) -> Result<Principal, S
     Ok(principal)
 }
 
-/// Whose token this is, or why it is nobody's.
+/// Returns the owner of a token, or the reason why the token is rejected.
 pub(super) fn owner_of(state: &ApiState, token: &str) -> Result<Principal, String> {
     let view = state.backend.view().borrow().clone();
     let tokens = view.as_ref().map(|view| view.ledger.tokens());
@@ -314,12 +321,12 @@ pub(super) fn owner_of(state: &ApiState, token: &str) -> Result<Principal, Strin
     unless_revoked(state, (state.check_token)(token, now)?)
 }
 
-/// Whether two hashes are one, in a time that does not tell where they differ.
+/// Compares two hashes in constant time.
 fn same(a: &str, b: &str) -> bool {
     a.len() == b.len() && a.bytes().zip(b.bytes()).fold(0, |differs, (a, b)| differs | (a ^ b)) == 0
 }
 
-/// The bearer token, if the request has one.
+/// Returns the bearer token, if the request has one.
 pub(super) fn bearer(headers: &HeaderMap) -> Result<Option<&str>, String> {
     let mut values = headers.get_all(header::AUTHORIZATION).iter();
     let (value, second) = (values.next(), values.next());
@@ -334,7 +341,8 @@ pub(super) fn bearer(headers: &HeaderMap) -> Result<Option<&str>, String> {
     }
 }
 
-/// A panic costs one answer, not a connection or a node.
+/// Builds the response for a handler that panicked. A panic fails one request, not the connection
+/// or the node.
 fn fault(method: &Method, route: &str) -> Response {
     tracing::error!(%method, route, "a request ended in a panic: this is a bug, please report it");
     Problem::new(
@@ -345,7 +353,7 @@ fn fault(method: &Method, route: &str) -> Response {
     .into_response()
 }
 
-/// Names the node and the index, unless the answer did that itself.
+/// Adds the node name and the applied index, unless the handler has set them.
 pub(super) fn sign(headers: &mut HeaderMap, view: &View) {
     if headers.contains_key(NODE) {
         return;

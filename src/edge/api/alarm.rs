@@ -1,4 +1,4 @@
-//! `/v1/asks` and `/v1/alarms`: what waits for a person.
+//! `/v1/asks` and `/v1/alarms`: approval requests (asks) and alarms, which wait for an operator.
 
 use std::sync::Arc;
 
@@ -17,11 +17,12 @@ use crate::edge::schema::JsonSchema;
 use crate::kernel::controller::Action;
 use crate::kernel::domain::{AlarmId, AskId};
 
-/// Body of the answers to asks and alarms.
+/// Body of a request that takes only a reason, such as approving a request or acknowledging an
+/// alarm.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Encode, Decode, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct ReasonBody {
-    /// Why, or what is done about it.
+    /// The reason for the action, or what is being done about an alarm.
     #[serde(default)]
     pub reason: String,
 }

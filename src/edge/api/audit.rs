@@ -1,4 +1,4 @@
-//! `/v1/audit`: the log as it was applied, chained.
+//! `/v1/audit`: the applied entries of the replicated log, chained by hashes.
 
 use std::sync::Arc;
 
@@ -20,7 +20,7 @@ struct FromQuery {
     from: u64,
 }
 
-/// The first entry that is wanted.
+/// The `from` parameter: the index of the first entry to return.
 pub(super) struct From(u64);
 
 impl FromRequestParts<Arc<ApiState>> for From {
@@ -36,7 +36,7 @@ impl FromRequestParts<Arc<ApiState>> for From {
     }
 }
 
-/// `GET /v1/audit`: what this node kept, from an entry on.
+/// `GET /v1/audit`: one page of this node's audit log.
 pub(super) async fn page(
     State(state): State<Arc<ApiState>>,
     From(from): From,
@@ -52,7 +52,7 @@ pub(super) async fn page(
     rendered(StatusCode::OK, &page)
 }
 
-/// `GET /v1/audit/head`: where the chain stands.
+/// `GET /v1/audit/head`: the current head of the hash chain.
 pub(super) async fn head(seen: Seen) -> Result<Response, Problem> {
     let view = Arc::clone(seen.view());
     seen.answer(move |_, _| Ok(view.ledger.audit().stands())).await

@@ -1,4 +1,4 @@
-//! What the API needs of the node around it.
+//! The interface between the API and the node that runs it.
 
 use std::sync::Arc;
 
@@ -15,11 +15,11 @@ use crate::kernel::ledger::AuditPage;
 
 /// The node behind the API. The runtime implements it with channels to the kernel's thread.
 pub trait Backend: Send + Sync + 'static {
-    /// Hands a request to the kernel and waits for its reply. A reply that does not come in time is
-    /// [`Response::Unknown`].
+    /// Sends a request to the kernel and waits for its reply. Returns [`Response::Unknown`] if none
+    /// arrives in time.
     fn ask(&self, principal: String, action: Action) -> BoxFuture<'static, Response>;
 
-    /// The same for a command that may have an idempotency key.
+    /// Like `ask`, for a command that may have an idempotency key.
     fn command(
         &self,
         principal: String,
@@ -29,91 +29,94 @@ pub trait Backend: Send + Sync + 'static {
         self.ask(principal, action)
     }
 
-    /// The last published view; `None` until the kernel has published its first.
+    /// Returns the last published view, which is `None` until the kernel has published one.
     fn view(&self) -> watch::Receiver<Option<Arc<View>>>;
 
-    /// Waits until this process has known once what the cluster had agreed when it was asked; false where nobody says so in
-    /// time.
+    /// Waits until this process has caught up with the cluster's committed state at least once.
+    /// Returns false if that is not confirmed in time.
     fn caught_up(&self) -> BoxFuture<'static, bool> {
         Box::pin(std::future::ready(true))
     }
 
-    /// The history that this node's store belongs to.
+    /// Returns the cluster history (lineage) that this node's store belongs to.
     fn lineage(&self) -> Lineage {
         Lineage::default()
     }
 
-    /// The wall clock: tokens end by it.
+    /// Returns the wall-clock time, which decides when tokens expire.
     fn wall(&self) -> WallTime;
 
-    /// This process's monotonic clock.
+    /// Returns this process's monotonic time.
     fn now(&self) -> Moment;
 
-    /// Hands on a gateway's report. False when the queue is full: nothing was taken.
+    /// Queues a gateway's report. Returns false, and drops it, if the queue is full.
     fn gateway(&self, report: GatewayReport) -> bool;
 
-    /// Hands on the path report of a gateway or driver. False when the queue is full: nothing was taken.
+    /// Queues the path report of a gateway or driver. Returns false, and drops it, if the queue is
+    /// full.
     fn paths(&self, _report: CarrierReport) -> bool {
         true
     }
 
-    /// Hands on a hint. False when the queue is full: nothing was taken.
+    /// Queues a gateway's hint. Returns false, and drops it, if the queue is full.
     fn hint(&self, hint: DataPlaneHint) -> bool;
 
-    /// A gateway tells what the names of the zones follow, as of this revision. Whether this node, which may be out of touch,
-    /// wants to be told the whole of it.
+    /// Handles a gateway's offer of the name table (the routes that DNS names follow) at
+    /// `revision`. The result says whether this node, which may be cut off from the others, wants
+    /// the whole table.
     fn names(&self, _revision: u64, _table: Option<&NameTable>) -> Offer {
         Offer::Known
     }
 
-    /// Lines of this node's audit trail from an entry on, or why it cannot be read.
+    /// Returns a page of this node's audit log that starts at entry `from`, or the reason why it
+    /// cannot be read.
     fn audit(&self, _from: u64) -> BoxFuture<'static, Result<AuditPage, String>> {
         Box::pin(async { Err("this node keeps no audit log".to_owned()) })
     }
 
-    /// Notes that somebody was not let in.
+    /// Records a failed login.
     fn login_failed(&self, _from: std::net::IpAddr) {}
 
-    /// Notes a request that was let in.
+    /// Records an authenticated request.
     fn visited(&self, _visit: Visit) {}
 
-    /// What this node knows about the certificates and tokens of all parties.
+    /// Returns this node's information about the certificates and tokens of all parties.
     fn parties(&self, _view: &View) -> Vec<Party> {
         Vec::new()
     }
 
-    /// The metrics in the Prometheus text format.
+    /// Returns the metrics in the Prometheus text format.
     fn metrics(&self) -> String;
 
-    /// Whether this node can serve, or why not, in words.
+    /// Checks that this node can serve requests. The error is a message for operators.
     fn ready(&self) -> Result<(), String>;
 
-    /// What a view shows. Only tests have reason to show something else.
+    /// Returns the read model of a view. Only tests override this.
     fn shows(&self, view: Arc<View>) -> Arc<dyn Shows> {
         view
     }
 }
 
-/// Records that are made one after the other: all of ten thousand at once would be tens of mebibytes.
+/// Switchover records, built lazily. Ten thousand at once would take tens of mebibytes.
 pub type Records<'a> = Box<dyn Iterator<Item = SwitchoverRecord> + 'a>;
 
-/// What can be shown of a state: see the methods of [`View`].
+/// The reports that can be rendered from a state. See the methods of [`View`].
 pub trait Shows: Send + Sync {
-    /// [`View::status`].
+    /// See [`View::status`].
     fn status(&self, now: Moment) -> Status;
-    /// [`View::explain`].
+    /// See [`View::explain`].
     fn explain(&self, now: Moment, group: &GroupName) -> Option<Explanation>;
-    /// [`View::switchovers`].
+    /// See [`View::switchovers`].
     fn switchovers(&self) -> Records<'_>;
-    /// [`View::switchover`].
+    /// See [`View::switchover`].
     fn switchover(&self, id: &str) -> Option<SwitchoverRecord>;
-    /// [`View::route_table`].
+    /// See [`View::route_table`].
     fn route_table(&self) -> RouteTable;
-    /// [`View::names`].
+    /// See [`View::names`].
     fn names(&self) -> NameTable {
         NameTable::default()
     }
-    /// [`RouteTable::revision`], without making the table.
+    /// Returns [`RouteTable::revision`] without building the table.
     fn revision(&self) -> u64;
 }
 

@@ -1,4 +1,5 @@
-//! Who sends a command, under which idempotency key, and whether the kernel may get it.
+//! The sender of a command and its idempotency key, and the last authorization check before the
+//! kernel.
 
 use std::ops::Deref;
 
@@ -16,15 +17,16 @@ use crate::kernel::domain::{AccessRole, Principal, reasons};
 #[derive(Clone, Debug)]
 pub(super) struct Caller {
     principal: Principal,
-    /// The `Idempotency-Key` header, checked.
+    /// The validated `Idempotency-Key` header.
     pub(super) key: Option<String>,
 }
 
 impl Caller {
-    /// Checks the action itself, options included. The table of routes cannot see those.
+    /// Authorizes the action itself, including its options, which the table of routes cannot see.
     ///
     /// # Errors
-    /// 403 if a viewer would change anything, or a proposer anything but a request for approval of a planned switch.
+    /// 403 unless a viewer requests a dry run, or a proposer requests a dry run or the approval of
+    /// a planned switch.
     fn may(&self, action: &Action) -> Result<(), Problem> {
         let Principal { name, role, .. } = &self.principal;
         let why = match (role, action) {
@@ -66,7 +68,8 @@ impl<S: Send + Sync> FromRequestParts<S> for Caller {
     }
 }
 
-/// The kernel's reply. If none comes in time, the outcome is unknown. Every command passes through here.
+/// Sends a command to the kernel and returns its reply. If none arrives in time, the outcome is
+/// unknown. Every command passes through here.
 pub(super) async fn reply(
     state: &ApiState,
     principal: &Caller,

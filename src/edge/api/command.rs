@@ -1,4 +1,4 @@
-//! Writes: an operator's commands, a gateway's reports and hints.
+//! Write endpoints: operators' commands, and gateways' reports and hints.
 
 use std::sync::Arc;
 
@@ -33,26 +33,26 @@ use crate::kernel::switchover::AcceptedLoss;
 #[derive(Clone, Debug, Default, PartialEq, Eq, Encode, Decode, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct SwitchBody {
-    /// To where; the other plane when absent.
+    /// The target plane. Defaults to the standby plane.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub to: Option<PlaneName>,
     /// `planned` or `forced`.
     #[serde(default)]
     pub kind: SwitchKind,
-    /// Only say what would happen.
+    /// Report what would happen, and change nothing.
     #[serde(default)]
     pub dry_run: bool,
-    /// The epoch that the operator saw. `If-Match` says the same.
+    /// The group's epoch as the operator last saw it. An alternative to `If-Match`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub epoch: Option<Epoch>,
-    /// By force: how much of what the source wrote may be lost, if the target of an exclusive group is behind: a whole number with
-    /// `ms`, `s`, `m` or `h`, or `any`.
+    /// For a forced switch of an exclusive group whose target lags behind: how much written data
+    /// may be lost. A whole number with `ms`, `s`, `m` or `h`, or `any`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub accept_loss: Option<String>,
-    /// Safety rules that are not to stand in the way, by their names. The record says which were broken.
+    /// Names of the safety rules to override. The record lists those that were broken.
     #[serde(default, rename = "override", skip_serializing_if = "SortedSet::is_empty")]
     pub overrides: SortedSet<RuleName>,
-    /// Why.
+    /// The reason for the switch.
     #[serde(default)]
     pub reason: String,
 }
@@ -61,16 +61,16 @@ pub struct SwitchBody {
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct FreezeBody {
-    /// On or off.
+    /// True to freeze, false to thaw.
     pub on: bool,
-    /// Why.
+    /// The reason for the change.
     #[serde(default)]
     pub reason: String,
-    /// For how long, in milliseconds; until thawed when absent.
+    /// The duration of the freeze, in milliseconds. If absent, it lasts until the group is thawed.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 1, max = 31_536_000_000_u64))]
     pub for_ms: Option<u64>,
-    /// Whether switchovers under way turn back, as far as their route has not changed.
+    /// Also abort running switchovers whose route has not changed yet.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub abort: bool,
 }
@@ -79,25 +79,25 @@ pub struct FreezeBody {
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct DrainBody {
-    /// On or off.
+    /// True to exclude the plane as a target, false to lift the exclusion.
     pub on: bool,
-    /// Why.
+    /// The reason for the change.
     #[serde(default)]
     pub reason: String,
-    /// For how long, in milliseconds; until lifted when absent.
+    /// The duration of the exclusion, in milliseconds. If absent, it lasts until it is lifted.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 1, max = 31_536_000_000_u64))]
     pub for_ms: Option<u64>,
 }
 
-/// The answer to an accepted switch.
+/// The response to an accepted switch.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
 pub struct AcceptedBody {
     /// The id of the switchover.
     pub switchover: String,
-    /// Whether an earlier request with the same key made it.
+    /// Whether an earlier request with the same idempotency key created the switchover.
     pub repeated: bool,
-    /// Where to follow it; also in `Location`.
+    /// The URL of the switchover; also in `Location`.
     pub url: String,
 }
 
@@ -105,22 +105,23 @@ pub struct AcceptedBody {
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct CertifyBody {
-    /// The plane on whose hosts nobody acts any more.
+    /// The plane on whose hosts the service is certified to have stopped.
     pub plane: PlaneName,
-    /// The fence that is spoken of: `lease.fence.index` of the group; the one that stands when absent.
+    /// The fence that is certified: `lease.fence.index` of the group. Defaults to the current
+    /// fence.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub fence: Option<u64>,
-    /// How it is known.
+    /// How the operator knows that the service has stopped.
     #[serde(default)]
     pub reason: String,
 }
 
-/// The answer where another person has to approve.
+/// The response to a command that needs another operator's approval.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
 pub struct AskedBody {
-    /// The ask that another person answers.
+    /// The id of the approval request.
     pub ask: AskId,
-    /// Where to follow it; also in `Location`.
+    /// The URL of the approval request; also in `Location`.
     pub url: String,
 }
 
@@ -131,10 +132,10 @@ pub(super) struct ReportBody {
     incarnation: Incarnation,
     groups: SortedMap<GroupName, Epoch>,
     connections_failed: u64,
-    /// The same by group; groups that lost none are left out.
+    /// Failed connections by group. Groups without any are omitted.
     #[serde(default)]
     lost: SortedMap<GroupName, u64>,
-    /// What became of the connections of each group since its route changed.
+    /// The outcomes of each group's connections since its route changed.
     #[serde(default)]
     traffic: SortedMap<GroupName, Traffic>,
 }
@@ -222,7 +223,7 @@ async fn read_switch(
     })
 }
 
-/// What somebody is ready to lose.
+/// Parses `accept_loss`, the data loss that the operator accepts.
 pub(super) fn accepted_loss(text: Option<&str>) -> Result<Option<AcceptedLoss>, Problem> {
     let parsed = text.map(str::parse::<AcceptedLoss>).transpose();
     parsed.map_err(|why| {
@@ -284,7 +285,7 @@ fn freeze(groups: Vec<GroupName>, body: FreezeBody) -> Result<Action, Problem> {
     Ok(Action::Freeze { groups, on, reason: reason(why)?, for_ms, abort })
 }
 
-/// A time for which something is put in place: above zero, and at most a year.
+/// Validates the duration of a freeze or an exclusion: above zero, and at most a year.
 fn span(on: bool, for_ms: Option<u64>) -> Result<Option<u64>, Problem> {
     match for_ms {
         Some(_) if !on => Err(Problem::new(
@@ -352,7 +353,7 @@ pub(super) async fn hint(
     taken(state.backend.hint(DataPlaneHint { gateway, route, plane }))
 }
 
-/// Whether the group is in the token's scope.
+/// Checks that the group is in the token's scope.
 pub(super) fn reaches(principal: &Caller, group: &GroupName) -> Result<(), Problem> {
     if principal.reaches(group) {
         return Ok(());
@@ -360,7 +361,8 @@ pub(super) fn reaches(principal: &Caller, group: &GroupName) -> Result<(), Probl
     Err(out_of_scope(principal, &format!("group `{group}` is not one of them")))
 }
 
-/// The same of something that the log knows by its id. What this node has not heard of yet is not known to be in the scope.
+/// Like `reaches`, for the group of an object that `group_of` looks up in the ledger. For a scoped
+/// token, an object that this node does not know yet fails with `unknown`.
 pub(super) fn reaches_known(
     state: &ApiState,
     principal: &Caller,
@@ -375,7 +377,7 @@ pub(super) fn reaches_known(
     reaches(principal, &group)
 }
 
-/// Whether the token may act on all groups.
+/// Checks that the token may act on all groups.
 pub(super) fn unscoped(principal: &Caller) -> Result<(), Problem> {
     if principal.groups.is_empty() {
         return Ok(());
@@ -416,17 +418,17 @@ fn group_name(state: &ApiState, name: &str) -> Result<GroupName, Problem> {
     GroupName::new(name).map_err(|_| no_such_group(name, cluster(state).as_deref()))
 }
 
-/// The plane of a path.
+/// Parses the plane name in a request path.
 pub(super) fn plane_name(state: &ApiState, name: &str) -> Result<PlaneName, Problem> {
     PlaneName::new(name).map_err(|_| no_such_plane(name, cluster(state).as_deref()))
 }
 
-/// The configuration that this node published last.
+/// Returns the configuration that this node published last.
 fn cluster(state: &ApiState) -> Option<Arc<Cluster>> {
     state.backend.view().borrow().as_ref().and_then(|view| view.cluster.clone())
 }
 
-/// Asks the kernel and puts its reply into words of HTTP.
+/// Sends a command to the kernel and converts its reply to an HTTP response.
 pub(super) async fn command(
     state: &ApiState,
     principal: &Caller,
@@ -463,7 +465,7 @@ fn accepted(switchover: String, repeated: bool) -> Result<Response, Problem> {
     accepted_at(&url.clone(), &AcceptedBody { switchover, repeated, url })
 }
 
-/// It stands in the log, and can be followed there.
+/// Builds a 202 response for a command that is in the log and can be followed at `url`.
 pub(super) fn accepted_at<T: Encode>(url: &str, body: &T) -> Result<Response, Problem> {
     let location = HeaderValue::from_str(url);
     let mut response = rendered(StatusCode::ACCEPTED, body)?;

@@ -1,4 +1,4 @@
-//! The comparison of the planes, as the controller that answers has measured it.
+//! The plane comparison, as measured by the responding controller.
 
 use std::sync::Arc;
 

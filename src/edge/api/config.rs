@@ -1,4 +1,4 @@
-//! `/v1/config`: the configuration in force, earlier ones, and another in its place.
+//! `/v1/config`: reads the active configuration and earlier ones, and replaces the active one.
 
 use std::sync::Arc;
 
@@ -23,44 +23,44 @@ use crate::kernel::controller::{Action, ConfigPlan, ConfigRequest, Response as R
 use crate::kernel::domain::{SortedMap, WallTime};
 use crate::kernel::ledger::{Cluster, KeptConfig, Ledger};
 
-/// From the text of a cluster file to its settings and its warnings, or to its faults in words.
+/// Parses the text of a cluster file. Returns its settings and warnings, or its errors as text.
 pub type ReadConfig = Arc<dyn Fn(&str) -> Result<(Cluster, Vec<String>), String> + Send + Sync>;
 
-/// The answer to a dry run of `PUT /v1/config`.
+/// The response to a dry run of `PUT /v1/config`.
 #[derive(Debug, Encode, JsonSchema)]
 pub(super) struct ConfigDryRun {
     #[serde(flatten)]
     plan: ConfigPlan,
-    /// What `biplane config check` warns of in this text.
+    /// The warnings that `biplane config check` gives for this text.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     warnings: Vec<String>,
 }
 
-/// Who put a configuration in force, when and why.
+/// The author, reason and time of a configuration change.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
 pub struct ConfigOrigin {
-    /// Who.
+    /// The author of the change.
     pub by: String,
-    /// Why.
+    /// The reason for the change.
     pub reason: String,
-    /// When, by the wall clock of the leader.
+    /// The time of the change, by the leader's wall clock.
     pub at: WallTime,
 }
 
 /// `GET /v1/config` and `GET /v1/config/{version}`.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
 pub struct ConfigBody {
-    /// Its number; also in `ETag`.
+    /// The version number; also in `ETag`.
     pub version: u64,
-    /// Whether it is in force.
+    /// Whether this is the active configuration.
     pub in_force: bool,
-    /// The cluster file as it was written; absent while the first leader has not logged it.
+    /// The cluster file as it was written. Absent until the first leader has logged it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub text: Option<String>,
-    /// Who put it in force; absent like the text.
+    /// The origin of this version. Absent whenever `text` is.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub origin: Option<ConfigOrigin>,
-    /// The configurations that are kept, by number. Each is at `/v1/config/{version}`.
+    /// The retained configurations, by version. Each is at `/v1/config/{version}`.
     pub kept: SortedMap<u64, ConfigOrigin>,
 }
 
@@ -70,20 +70,20 @@ pub struct ConfigBody {
 pub struct ConfigWish {
     /// The whole cluster file.
     pub text: String,
-    /// Why.
+    /// The reason for the change.
     #[serde(default)]
     pub reason: String,
-    /// Only say what would change.
+    /// Report what would change, and change nothing.
     #[serde(default)]
     pub dry_run: bool,
 }
 
-/// The answer to a configuration that is in force now.
+/// The response to an accepted configuration.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
 pub struct ConfiguredBody {
-    /// Its number; also in `ETag`.
+    /// The version number; also in `ETag`.
     pub version: u64,
-    /// Whether it took the place of another; not when the same text was in force already.
+    /// False if the same text was already active.
     pub changed: bool,
 }
 
@@ -113,7 +113,8 @@ pub(super) async fn kept(
     }
 }
 
-/// What was shown of the configurations that are kept: each is rendered once, and all answers share it.
+/// A cache of the rendered retained configurations. Each is rendered once and shared by all
+/// responses.
 #[derive(Debug, Default)]
 pub(super) struct Shown {
     in_force: u64,
@@ -122,10 +123,10 @@ pub(super) struct Shown {
 }
 
 impl Shown {
-    /// Forgets what was shown of other configurations than these.
+    /// Clears the cache if the ledger's configurations have changed.
     fn of(&mut self, ledger: &Ledger) {
         let (in_force, kept) = (ledger.config_version(), ledger.configs());
-        // What is the same in memory is not compared sign by sign.
+        // Entries that are the same `Arc` compare equal without a comparison of their text.
         if self.in_force != in_force || self.kept != *kept {
             *self = Self { in_force, kept: kept.clone(), texts: SortedMap::new() };
         }
@@ -139,7 +140,7 @@ async fn show(state: &ApiState, seen: Seen, version: u64) -> Result<Response, Pr
         let next = "wait for the first leader: see GET /v1/status";
         return Err(Problem::new(ProblemKind::Unavailable, why, next));
     }
-    // Whoever comes while it is rendered waits for it, instead of rendering it too.
+    // Hold the lock while rendering, so that concurrent requests wait instead of rendering too.
     let mut shown = state.shown.lock().await;
     shown.of(&ledger);
     let text = match shown.texts.get(&version) {
@@ -203,7 +204,8 @@ pub(super) async fn put(
     }
 }
 
-/// Each cluster file may hold megabytes, several times over.
+/// Takes the permit to parse a configuration. There is only one, because a cluster file can have
+/// megabytes and is held in several copies.
 pub(super) fn one_at_a_time(state: &ApiState) -> Result<SemaphorePermit<'_>, Problem> {
     state.configuring.try_acquire().map_err(|_| {
         let why = "this node is already checking another configuration";
@@ -211,7 +213,7 @@ pub(super) fn one_at_a_time(state: &ApiState) -> Result<SemaphorePermit<'_>, Pro
     })
 }
 
-/// The text of a cluster file, its settings and its warnings.
+/// Parses a cluster file on a blocking thread. Returns its text, settings and warnings.
 pub(super) async fn checked(
     state: &ApiState,
     text: String,
@@ -227,7 +229,7 @@ pub(super) async fn checked(
     })
 }
 
-/// The answer to a configuration that is in force.
+/// Builds the response to an accepted configuration.
 pub(super) fn configured(version: u64, changed: bool) -> Result<Response, Problem> {
     let mut response = rendered(StatusCode::OK, &ConfiguredBody { version, changed })?;
     if let Ok(tag) = HeaderValue::from_str(&format!("\"{version}\"")) {

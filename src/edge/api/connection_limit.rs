@@ -1,4 +1,5 @@
-//! How many connections each address has: no single one may take all the room, and consoles have a room of their own.
+//! Connection limits. No single address may take all connections, and consoles have a separate
+//! pool.
 
 use std::net::IpAddr;
 use std::sync::{Arc, Mutex, PoisonError};
@@ -7,13 +8,13 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
 use crate::kernel::domain::SortedMap;
 
-/// Connections by address. Bounded by the number of connections.
+/// Connection counts by address. The map is bounded by the number of connections.
 #[derive(Debug, Default)]
 struct Crowd {
     by_address: Mutex<SortedMap<IpAddr, usize>>,
 }
 
-/// One connection's place; given back when it is dropped.
+/// One connection's share of its address's count, released on drop.
 #[derive(Debug)]
 struct Place {
     crowd: Arc<Crowd>,
@@ -21,7 +22,7 @@ struct Place {
 }
 
 impl Crowd {
-    /// A place for one more connection of this address, unless it has `most`.
+    /// Counts one more connection of `address`. Returns `None` if it already has `most`.
     fn enter(self: &Arc<Self>, address: IpAddr, most: usize) -> Option<Place> {
         let mut by_address = self.by_address.lock().unwrap_or_else(PoisonError::into_inner);
         let count = by_address.entry(address).or_default();
@@ -45,7 +46,7 @@ impl Drop for Place {
     }
 }
 
-/// Room for connections of one kind: in all, and for each address.
+/// The limits for one kind of connection: in total, and for each address.
 #[derive(Debug)]
 pub(super) struct Room {
     all: Arc<Semaphore>,
@@ -53,7 +54,7 @@ pub(super) struct Room {
     per_address: usize,
 }
 
-/// A connection's place in a room; given back when it is dropped.
+/// A connection's slot in a pool, released on drop.
 #[derive(Debug)]
 pub(super) struct Seat {
     _all: OwnedSemaphorePermit,
@@ -65,7 +66,7 @@ impl Room {
         Self { all: Arc::new(Semaphore::new(all)), crowd: Arc::default(), per_address }
     }
 
-    /// A place for one more connection of this address, if there is one.
+    /// Takes a slot for a connection from `address`, if one is free.
     pub(super) fn enter(&self, address: IpAddr) -> Option<Seat> {
         let place = self.crowd.enter(address, self.per_address);
         let seat = Arc::clone(&self.all).try_acquire_owned().ok().zip(place);
@@ -76,7 +77,8 @@ impl Room {
     }
 }
 
-/// The place of a connection. Its first request from a console moves it to the room of consoles.
+/// The slot of a connection, and whether it is in the console pool. The first console request moves
+/// it there.
 #[derive(Debug)]
 pub(super) struct Seating(Mutex<(Seat, bool)>);
 
@@ -85,7 +87,7 @@ impl Seating {
         Self(Mutex::new((seat, false)))
     }
 
-    /// False if the room of consoles is full.
+    /// Moves the connection to the console pool. Returns false if that pool is full.
     pub(super) fn move_to(&self, consoles: &Room, address: IpAddr) -> bool {
         let mut held = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         held.1 || consoles.enter(address).map(|seat| *held = (seat, true)).is_some()
@@ -97,7 +99,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn an_address_gets_as_many_places_as_it_may_and_gives_them_back() {
+    fn per_address_limit_is_enforced_and_released_on_drop() {
         let crowd = Arc::new(Crowd::default());
         let [one, other] = [1, 2].map(|last| IpAddr::from([192, 0, 2, last]));
         let places: Vec<_> = (0..3).map(|_| crowd.enter(one, 3).unwrap()).collect();

@@ -1,4 +1,4 @@
-//! `/v1/drills`: moves that are practised.
+//! `/v1/drills`: planned tests of a failover.
 
 use std::sync::Arc;
 
@@ -25,36 +25,38 @@ use crate::kernel::drill::{DrillKind, limits};
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct DrillBody {
-    /// The group.
+    /// The group to drill.
     pub group: GroupName,
-    /// What is practised.
+    /// The kind of drill.
     #[serde(default)]
     pub kind: DrillKind,
-    /// Users are to be served by the other plane after so many milliseconds; later the drill has failed.
+    /// Milliseconds within which the other plane must serve users. If it takes longer, the drill
+    /// fails.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 1, max = 31_536_000_000_u64))]
     pub goal_ms: Option<u64>,
-    /// For so many milliseconds the group stays there: a minute when absent, at most a week.
+    /// Milliseconds for which the group stays on the other plane. Defaults to a minute; at most a
+    /// week.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(range(max = 604_800_000_u64))]
     pub stay_ms: Option<u64>,
-    /// Safety rules that are not to stand in its way, by their names. The record says which were broken.
+    /// Names of the safety rules to override. The record lists those that were broken.
     #[serde(default, rename = "override", skip_serializing_if = "SortedSet::is_empty")]
     pub overrides: SortedSet<RuleName>,
-    /// Only say what would happen.
+    /// Report what would happen, and change nothing.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub dry_run: bool,
-    /// Why.
+    /// The reason for the drill.
     #[serde(default)]
     pub reason: String,
 }
 
-/// The answer to a drill that stands in the log.
+/// The response to a drill request that was logged.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
 pub struct DrillBegun {
-    /// The drill. What came of it, a refusal too, stands in its record.
+    /// The id of the drill. Its record has the outcome, which may be a refusal.
     pub drill: DrillId,
-    /// Where to follow it; also in `Location`.
+    /// The URL of the drill; also in `Location`.
     pub url: String,
 }
 
@@ -100,7 +102,7 @@ pub(super) async fn begin(
     command(&state, &principal, action).await
 }
 
-/// The answer to a drill that stands in the log.
+/// Builds the response to a drill request that was logged.
 pub(super) fn begun(drill: DrillId) -> Result<Response, Problem> {
     let url = format!("/v1/drills/{drill}");
     accepted_at(&url.clone(), &DrillBegun { drill, url })

@@ -1,4 +1,4 @@
-//! `/v1/evacuations`: a plane that is left by all.
+//! `/v1/evacuations`: moves all groups off a plane.
 
 use std::sync::Arc;
 
@@ -21,50 +21,51 @@ use crate::kernel::domain::{EvacuationId, GroupName, PlaneName, SortedMap, Sorte
 use crate::kernel::ledger::{self, RefusalReason};
 use crate::kernel::switchover::Kind;
 
-/// Groups that leave a plane at a time when nobody says.
+/// Default number of groups that leave a plane at a time in an evacuation.
 const AT_ONCE: u32 = 10;
-/// Warnings of a dry run that are told, at the most.
+/// Maximum number of warnings in the dry run of an evacuation.
 const WARNINGS: usize = 100;
 
 /// Body of `POST /v1/planes/{name}/evacuate`.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Encode, Decode, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct EvacuateBody {
-    /// So many groups move at a time: ten when absent, at most 500.
+    /// The number of groups that move at a time. Defaults to 10; at most 500.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 1, max = 500))]
     pub at_once: Option<u32>,
-    /// Only say what would happen.
+    /// Report what would happen, and change nothing.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub dry_run: bool,
-    /// Why.
+    /// The reason for the evacuation.
     #[serde(default)]
     pub reason: String,
 }
 
-/// What an evacuation would do as things are now.
+/// The result of a dry run: the effect of an evacuation in the current state.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
 pub struct EvacuationPlan {
-    /// The plane that would be left, and drained.
+    /// The plane that would be evacuated, and excluded as a target.
     pub plane: PlaneName,
-    /// Groups that would leave it.
+    /// Groups that would leave the plane.
     pub leave: SortedSet<GroupName>,
     /// Groups that would stay, each with the reason.
     pub stay: SortedMap<GroupName, String>,
-    /// What would keep it from beginning now; absent when nothing would.
+    /// Reasons why the evacuation cannot begin at present. Absent if there are none.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub obstacles: Vec<String>,
-    /// What a person should know before: groups that a colleague froze leave, too. Absent when there is nothing.
+    /// Warnings for the operator, for example that a frozen group would leave too. Absent if there
+    /// are none.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub warnings: Vec<String>,
 }
 
-/// The answer to an evacuation that stands in the log.
+/// The response to an evacuation request that was logged.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
 pub struct EvacuationBegun {
-    /// Its id.
+    /// The id of the evacuation.
     pub evacuation: EvacuationId,
-    /// Where to follow it; also in `Location`.
+    /// The URL of the evacuation; also in `Location`.
     pub url: String,
 }
 
@@ -134,7 +135,7 @@ fn plan(view: &View, plane: PlaneName) -> Result<EvacuationPlan, Problem> {
     Ok(EvacuationPlan { plane, leave, stay, obstacles, warnings })
 }
 
-/// The answer to an evacuation that stands in the log.
+/// Builds the response to an evacuation request that was logged.
 pub(super) fn begun(evacuation: EvacuationId) -> Result<Response, Problem> {
     let url = format!("/v1/evacuations/{evacuation}");
     accepted_at(&url.clone(), &EvacuationBegun { evacuation, url })

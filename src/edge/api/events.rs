@@ -1,5 +1,5 @@
-//! `/v1/events`: what happened, as a list and as server-sent events. An event has one number and one text at every node, so
-//! a watcher that moves to another node goes on where it was: no gap, no repeat.
+//! `/v1/events`: events as a list and as server-sent events. An event has the same id and text on
+//! every node, so a watcher can resume on another node without gaps or duplicates.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -28,21 +28,22 @@ use crate::kernel::controller::{Action, Response as Reply, View};
 use crate::kernel::domain::{EventId, GroupName, Principal};
 use crate::kernel::ledger::{About, EventKind, LoggedEvent};
 
-/// The event that says that others are not kept any more.
+/// The type of the event that reports that earlier events were discarded.
 pub(super) const GAP: &str = "gap";
-/// Header of a watcher that goes on.
+/// The request header with which a watcher resumes.
 pub(super) const LAST_EVENT_ID: &str = "last-event-id";
 
 /// `GET /v1/events`.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
 pub struct EventsBody {
-    /// Oldest first.
+    /// The events, oldest first.
     pub events: Vec<LoggedEvent>,
-    /// The number to go on after.
+    /// The id of the newest event. Pass it as `since` to continue.
     pub newest: EventId,
-    /// Whether some after `since` are not kept any more.
+    /// Whether some events after `since` have been discarded.
     pub gap: bool,
-    /// Whether `limit` has left older ones out. To get them, give the first event of this list as `before`.
+    /// Whether `limit` has left older events out. To get them, pass the first event of this list as
+    /// `before`.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub more: bool,
 }
@@ -59,7 +60,7 @@ struct SinceQuery {
     stale: bool,
 }
 
-/// The number after which events are wanted.
+/// The `since` parameter: the id after which events are wanted.
 pub(super) struct Since(Option<EventId>);
 
 impl FromRequestParts<Arc<ApiState>> for Since {
@@ -76,7 +77,7 @@ impl FromRequestParts<Arc<ApiState>> for Since {
     }
 }
 
-/// Which events a list holds.
+/// The query parameters that filter the event list.
 #[derive(Debug, Default, Decode)]
 #[serde(default, deny_unknown_fields)]
 pub(super) struct EventFilter {
@@ -155,7 +156,7 @@ pub(super) async fn watch(
         })?),
         None => since,
     };
-    // Who names no number wants what happens from now on.
+    // A watcher that gives no id gets only new events.
     let now = view.map_or_else(EventId::default, |view| view.ledger.events().newest());
     if let Some(last) = last.filter(|last| *last > now) {
         was_given(&state, &principal, last).await?;
@@ -175,8 +176,9 @@ pub(super) async fn watch(
     Ok(event_stream(Box::pin(events)))
 }
 
-/// Whether an event of this number can have been told by any node. This one may be behind the one that told it: a
-/// confirmed read is not. Where none comes in time, the watcher is believed: it hears on when this node has caught up.
+/// Rejects an event id that no node can have issued. This node may lag behind the issuer, so the
+/// check uses a linearizable read. If that times out, the id is accepted, and the watch resumes
+/// when this node has caught up.
 async fn was_given(state: &ApiState, principal: &Principal, last: EventId) -> Result<(), Problem> {
     let asked = state.backend.ask(principal.name.to_string(), Action::Read);
     let Ok(Reply::Read(view)) = tokio::time::timeout(state.limits.look, asked).await else {
@@ -195,19 +197,19 @@ async fn was_given(state: &ApiState, principal: &Principal, last: EventId) -> Re
 
 struct Watcher {
     views: watch::Receiver<Option<Arc<View>>>,
-    /// The last event that was told.
+    /// The id of the last event sent.
     last: EventId,
     ready: VecDeque<Bytes>,
     keep_alive: Interval,
     limits: Limits,
-    /// Since when the node has been without a quorum.
+    /// The time at which the node lost its quorum.
     cut_off: Option<Instant>,
     shutdown: CancellationToken,
     _place: Place,
 }
 
 impl Watcher {
-    /// The next bytes; nothing when the watch is over.
+    /// Returns the next chunk, or `None` when the watch is over.
     async fn next(&mut self) -> Option<Bytes> {
         loop {
             if let Some(bytes) = self.ready.pop_front() {
@@ -225,7 +227,8 @@ impl Watcher {
                     }
                 }
                 _ = self.keep_alive.tick() => {
-                    // A node that is cut off has no news: its watchers go to another one.
+                    // A node without a quorum gets no new events. End the stream, so that the
+                    // watcher moves to another node.
                     if self.cut_off.is_some_and(|since| since.elapsed() > self.limits.cut_off_grace) {
                         return None;
                     }
@@ -246,7 +249,7 @@ impl Watcher {
             self.last = lost;
         }
         for event in events.after(self.last) {
-            // JSON by serde_json holds no line break: one data line is enough.
+            // Compact JSON has no line breaks, so one `data` line is enough.
             let data = json::to_string(&event.shown()).expect("texts and numbers render");
             let (kind, id) = (event.kind.as_str(), event.id);
             self.ready.push_back(Bytes::from(format!("event: {kind}\nid: {id}\ndata: {data}\n\n")));

@@ -1,4 +1,4 @@
-//! From a request to checked values: bodies, names, keys.
+//! Extractors that validate the parts of a request: bodies, names and headers.
 
 use std::str::FromStr;
 use std::sync::Arc;
@@ -20,10 +20,10 @@ use super::limits::{KEY_CHARS, REASON_CHARS};
 use super::problem::{Problem, ProblemKind};
 use crate::kernel::domain::Epoch;
 
-/// Header of a repeatable request.
+/// The header that makes a request safe to repeat.
 pub(super) const IDEMPOTENCY_KEY: &str = "idempotency-key";
 
-/// The one variable part of a path, decoded.
+/// The single path parameter, percent-decoded.
 #[derive(Debug)]
 pub(super) struct Named(pub(super) String);
 
@@ -74,7 +74,7 @@ pub(super) async fn read_body(
     }
 }
 
-/// The body of a request, not read yet, and its headers.
+/// The headers and the still unread body of a request.
 pub(super) struct Payload {
     pub(super) headers: HeaderMap,
     body: Body,
@@ -91,9 +91,11 @@ impl FromRequest<Arc<ApiState>> for Payload {
 }
 
 impl Payload {
-    /// A JSON body of at most `limit` bytes. An empty one counts as `{}`. Unknown fields are refused by name.
+    /// Parses a JSON body of at most `limit` bytes. An empty body counts as `{}`. An unknown field
+    /// is rejected, and the error names it.
     ///
-    /// Whoever may refuse for other reasons reads it first: a body that is left unread closes the connection under the client's next request.
+    /// Handlers should call this before they reject a request for other reasons: an unread body
+    /// closes the connection, which breaks the client's next request.
     pub(super) async fn json<T: Decode>(self, limit: usize) -> Result<T, Problem> {
         parse(&json_bytes(self, limit).await?)
     }
@@ -118,7 +120,7 @@ async fn json_bytes(payload: Payload, limit: usize) -> Result<Bytes, Problem> {
     Ok(bytes)
 }
 
-/// A number of a request that has bounds.
+/// Checks that the request field `name` is in `least..=most`.
 pub(super) fn within(name: &str, value: u64, least: u64, most: u64) -> Result<(), Problem> {
     if (least..=most).contains(&value) {
         return Ok(());
@@ -127,9 +129,11 @@ pub(super) fn within(name: &str, value: u64, least: u64, most: u64) -> Result<()
     Err(Problem::new(ProblemKind::Unprocessable, why, "leave it out for the default"))
 }
 
-/// Text → value: syntax faults are 400 with a position, others 422 with a path.
+/// Parses a JSON object. A syntax error is a 400 with a position; any other error is a 422 with a
+/// field path.
 ///
-/// Serde would take an array for a struct, field by field: `[]` would be a switch to the other plane.
+/// Arrays are rejected, because serde would read one as a struct, field by field: `[]` would be a
+/// switch to the other plane.
 fn parse<T: Decode>(bytes: &[u8]) -> Result<T, Problem> {
     let mut value = None;
     parse_into(bytes, &mut value)?;
@@ -171,7 +175,7 @@ fn fault(error: serde_json::Error, path: &str) -> Problem {
     }
 }
 
-/// The idempotency key, checked.
+/// Returns the validated idempotency key, if the request has one.
 pub(super) fn idempotency_key(headers: &HeaderMap) -> Result<Option<String>, Problem> {
     let Some(value) = single(headers, IDEMPOTENCY_KEY)? else { return Ok(None) };
     let good =
@@ -188,24 +192,24 @@ pub(super) fn idempotency_key(headers: &HeaderMap) -> Result<Option<String>, Pro
     ))
 }
 
-/// What a request says of the state that it is based on.
+/// The precondition in a request's `If-Match` header.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Condition<T> {
-    /// Nothing.
+    /// There is no header.
     Absent,
-    /// `*`: any state will do.
+    /// `*`, which matches any state.
     Any,
-    /// This one.
+    /// An entity tag that must be current.
     Tag(T),
 }
 
-/// The epoch of an `If-Match` header.
+/// Parses an `If-Match` header that holds an epoch.
 pub(super) fn if_match(headers: &HeaderMap) -> Result<Condition<Epoch>, Problem> {
     entity_tag(headers, "an epoch", "/v1/groups/{name}", "\"1.7\"")
 }
 
-/// What an `If-Match` header holds. A tag is compared byte for byte (RFC 9110, 8.8.3), so it has one form: the one that was
-/// sent.
+/// Parses an `If-Match` header. Tags are compared byte for byte (RFC 9110, 8.8.3), so only the form
+/// that the server sends is accepted.
 pub(super) fn entity_tag<T: FromStr + ToString>(
     headers: &HeaderMap,
     what: &str,
@@ -245,14 +249,15 @@ pub(super) fn single<'a>(headers: &'a HeaderMap, name: &str) -> Result<Option<&'
     first.to_str().map(Some).map_err(|_| wrong("is not text"))
 }
 
-/// Whether a character can garble a terminal or reverse what stands on a line: controls, line and paragraph
-/// separators, and the marks of direction (Unicode Standard Annex 9).
+/// Returns whether a character can garble a terminal or reorder a line: control characters, line
+/// and paragraph separators, and directional marks (Unicode Standard Annex 9).
 fn garbles(c: char) -> bool {
     c.is_control()
         || matches!(c, '\u{200e}' | '\u{200f}' | '\u{2028}'..='\u{202e}' | '\u{2066}'..='\u{2069}' | '\u{61c}')
 }
 
-/// A reason, which goes into the log and onto terminals: bounded, one line, no control characters.
+/// Validates a reason, which is logged and shown on terminals. It must be one line of limited
+/// length, without control characters.
 pub(super) fn reason(text: String) -> Result<String, Problem> {
     if text.chars().count() <= REASON_CHARS && !text.chars().any(garbles) {
         return Ok(text);

@@ -1,4 +1,4 @@
-//! What holders of exclusive groups say: agents and gateways.
+//! Endpoints for the lease holders of exclusive groups: agents and gateways.
 
 use std::sync::Arc;
 
@@ -25,18 +25,20 @@ use crate::kernel::ledger::RefusalReason;
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct RegisterBody {
-    /// Who.
+    /// The holder that sends the request.
     pub holder: Holder,
-    /// On which host it runs: what a fencing device cuts off.
+    /// The host that the holder runs on, and that a fencing device would cut off.
     pub host: HostName,
-    /// On which planes.
+    /// The planes for which it registers.
     pub planes: SortedSet<PlaneName>,
-    /// Of which groups.
+    /// The groups for which it registers.
     pub groups: SortedSet<GroupName>,
-    /// Processes of its name that ran before it on its disk, and have ended; what they left it has stopped.
+    /// Earlier processes with the same name and data directory that have exited. The holder has
+    /// stopped whatever they left running.
     #[serde(default, skip_serializing_if = "SortedSet::is_empty")]
     pub after: SortedSet<Run>,
-    /// Whether it is a gateway: of a plane with agents one of those says that the service acts.
+    /// Whether the holder is a gateway. On a plane that has agents, an agent must report that the
+    /// service is running.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub gateway: bool,
 }
@@ -45,12 +47,12 @@ pub struct RegisterBody {
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct StartedBody {
-    /// Who.
+    /// The holder that sends the request.
     pub holder: Holder,
-    /// For which groups, on which plane, at which epoch.
+    /// The groups whose service it runs, each with the plane and the epoch.
     #[serde(default, skip_serializing_if = "SortedMap::is_empty")]
     pub acts: SortedMap<GroupName, (PlaneName, Epoch)>,
-    /// For which groups what it started is not well.
+    /// The groups whose service it started and that are unhealthy.
     #[serde(default, skip_serializing_if = "SortedMap::is_empty")]
     pub unwell: SortedMap<GroupName, Unwell>,
 }
@@ -59,14 +61,15 @@ pub struct StartedBody {
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct ReturnBody {
-    /// Who.
+    /// The holder that sends the request.
     pub holder: Holder,
-    /// The entries that fenced, by group.
+    /// For each group, the log index of the fence for which the holder has stopped.
     pub fences: SortedMap<GroupName, u64>,
-    /// Processes of its name that ran before it on its disk, and have ended.
+    /// Earlier processes with the same name and data directory that have exited.
     #[serde(default, skip_serializing_if = "SortedSet::is_empty")]
     pub after: SortedSet<Run>,
-    /// Groups for which this process has stopped and asks for nothing any more, whatever fence stands: it ends.
+    /// Groups that this process has stopped for good because it is exiting. It requests no further
+    /// lease for them, regardless of the current fence.
     #[serde(default, skip_serializing_if = "SortedSet::is_empty")]
     pub resigns: SortedSet<GroupName>,
 }
@@ -75,17 +78,17 @@ pub struct ReturnBody {
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct RenewBody {
-    /// One for each group.
+    /// One lease renewal for each group.
     pub renewals: Vec<Renewal>,
 }
 
-/// The answer to a holder's word about several groups.
+/// The response to a holder's request about several groups.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Encode, Decode, JsonSchema)]
 pub struct LeasesBody {
-    /// The groups for which it was not taken, each with the reason.
+    /// The groups for which the request was refused, each with the reason.
     #[serde(default, skip_serializing_if = "SortedMap::is_empty")]
     pub refused: SortedMap<GroupName, String>,
-    /// Those among them in which the holder has no seat: it registers again.
+    /// The refused groups for which the holder is not registered. It must register again.
     #[serde(default, skip_serializing_if = "SortedSet::is_empty")]
     pub unseated: SortedSet<GroupName>,
 }
@@ -99,7 +102,8 @@ impl From<SortedMap<GroupName, RefusalReason>> for LeasesBody {
     }
 }
 
-/// A holder speaks for itself, and for groups in its token's scope.
+/// Checks that the path and the body name the same holder, and that the groups are in the token's
+/// scope.
 fn speaks<'a>(
     principal: &Caller,
     name: &str,

@@ -1,4 +1,5 @@
-//! `/v1/switchovers/{id}/{what}`: an operator retries, skips, aborts, pauses or resumes one.
+//! `/v1/switchovers/{id}/{what}`: an operator retries, skips, aborts, pauses or resumes a
+//! switchover.
 
 use std::sync::Arc;
 
@@ -22,10 +23,11 @@ use crate::kernel::switchover::Intervention;
 #[derive(Clone, Debug, Default, PartialEq, Eq, Encode, Decode, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct InterveneBody {
-    /// To skip the wait for a target that is behind: how much may be lost, a whole number with `ms`, `s`, `m` or `h`, or `any`.
+    /// For skipping the wait for a target that lags behind: how much written data may be lost. A
+    /// whole number with `ms`, `s`, `m` or `h`, or `any`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub accept_loss: Option<String>,
-    /// Why.
+    /// The reason for the intervention.
     #[serde(default)]
     pub reason: String,
 }

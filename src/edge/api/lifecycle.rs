@@ -24,9 +24,9 @@ use crate::kernel::ledger::{Backup, Ledger};
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct FinishBody {
-    /// The ruleset to put in force. Every controller must know it.
+    /// The ruleset to put in force. Every controller must support it.
     pub ruleset: u32,
-    /// Controllers that are lost, and cannot say which ruleset they know.
+    /// Controllers that are lost, and so cannot report which rulesets they support.
     #[serde(default)]
     pub lost: SortedSet<MemberName>,
 }

@@ -1,4 +1,4 @@
-//! Reads of lists, with the parameters that select a part of them.
+//! Query parameters that filter the results of list endpoints.
 
 use std::sync::Arc;
 
@@ -15,19 +15,20 @@ use crate::kernel::domain::GroupName;
 
 /// The parameters of one kind of list, except `stale`.
 pub(super) trait Parameters: DeserializeOwned + Send {
-    /// Each name, its JSON type and its meaning: for messages and for the OpenAPI document.
+    /// The name, JSON schema and meaning of each parameter, for error messages and the OpenAPI
+    /// document.
     const ALL: &[Parameter];
 }
 
 /// A name, a JSON schema and a description.
 pub(super) type Parameter = (&'static str, &'static str, &'static str);
 
-/// Schemas that several parameters have.
+/// Schemas that several parameters share.
 pub(super) const NAME: &str =
     r#"{"type": "string", "pattern": "^[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?$"}"#;
 pub(super) const COUNT: &str = r#"{"type": "integer", "minimum": 0, "maximum": 4294967295}"#;
 
-/// What a request selects, and the state that it is answered from.
+/// The filter of a list request, and the state that the list is read from.
 pub(super) struct Listing<P>(pub(super) P, pub(super) Seen);
 
 impl<P: Parameters> FromRequestParts<Arc<ApiState>> for Listing<P> {
@@ -57,7 +58,7 @@ fn parse<T: DeserializeOwned>(words: &[&str]) -> Result<T, String> {
     Query::try_from_uri(&uri).map(|Query(parsed)| parsed).map_err(|error| error.body_text())
 }
 
-/// The newest switchovers, drills or shifts.
+/// The filter for lists of switchovers, outages, drills and shifts.
 #[derive(Debug, Default, Decode)]
 #[serde(default, deny_unknown_fields)]
 pub(super) struct Newest {
@@ -71,7 +72,7 @@ impl Parameters for Newest {
 }
 
 impl Newest {
-    /// Selects from a list that has the newest first.
+    /// Filters a list that has the newest item first.
     pub(super) fn of<T>(
         self,
         all: impl IntoIterator<Item = T>,

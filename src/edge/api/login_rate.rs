@@ -1,4 +1,4 @@
-//! Who knocked and was not let in: bounded, so that guessing costs the guesser and not this node.
+//! Rate limiting of failed logins by address, so that guessing tokens costs this node little.
 
 use std::net::IpAddr;
 use std::sync::{Mutex, PoisonError};
@@ -7,23 +7,23 @@ use std::time::Instant;
 use super::limits::{FAILED_LOGINS_WITHIN, KNOCKERS};
 use crate::kernel::domain::SortedMap;
 
-/// What to do with one more failure.
+/// How to handle a failed login.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Knock {
-    /// Say why, and note it.
+    /// Within the limit: respond with the reason, and log it.
     Answered,
-    /// The first over the limit: note that too, once.
+    /// The first failure over the limit: log once that logging pauses.
     Last,
-    /// Over the limit: answer shortly, note nothing.
+    /// Over the limit: respond with 429, and log nothing.
     Ignored,
 }
 
-/// Failures by address.
+/// Counts of failed logins by address.
 #[derive(Debug)]
 pub(super) struct Knocks {
-    /// So many are answered.
+    /// The number of failures per address and time window that get a normal response.
     limit: u32,
-    /// How many since when.
+    /// For each address, the number of failures and the start of its window.
     seen: Mutex<SortedMap<IpAddr, (u32, Instant)>>,
 }
 
@@ -60,7 +60,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn so_many_failures_are_answered_and_the_address_is_forgiven_in_time() {
+    fn failed_logins_are_limited_per_address_and_window() {
         let knocks = Knocks::new(3);
         let (a, b) = (IpAddr::from([192, 0, 2, 1]), IpAddr::from([192, 0, 2, 2]));
         let begun = Instant::now();
@@ -74,7 +74,7 @@ mod tests {
     }
 
     #[test]
-    fn addresses_are_bounded() {
+    fn number_of_tracked_addresses_is_bounded() {
         let knocks = Knocks::new(3);
         let now = Instant::now();
         let address = |n: usize| IpAddr::from(u32::try_from(n).unwrap_or(0).to_be_bytes());

@@ -1,4 +1,4 @@
-//! `/v1/members/changes`: a controller is replaced or moved.
+//! `/v1/members/changes`: replaces or moves a controller.
 
 use std::sync::Arc;
 
@@ -24,20 +24,20 @@ use crate::kernel::ledger::{MemberWish, NewFile};
 #[derive(Clone, Debug, Default, PartialEq, Eq, Encode, Decode, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct ReplaceBody {
-    /// The number of the active configuration.
+    /// The version of the active configuration.
     pub version: u64,
-    /// Its cluster file, with the new controller in the place of the old one.
+    /// The active cluster file, with the new controller in the place of the old one.
     pub text: String,
     /// Keep the new controller a learner until it is promoted.
     #[serde(default)]
     pub hold: bool,
-    /// Replace a controller that still answers.
+    /// Allow the replacement of a controller that still responds.
     #[serde(default)]
     pub living: bool,
     /// Accept that the new controller shares its site with another.
     #[serde(default)]
     pub accept_site: bool,
-    /// Why.
+    /// The reason for the replacement.
     #[serde(default)]
     pub reason: String,
 }
@@ -46,13 +46,13 @@ pub struct ReplaceBody {
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct MoveBody {
-    /// The number of the active configuration.
+    /// The version of the active configuration.
     pub version: u64,
-    /// Its cluster file, with the controller's new addresses.
+    /// The active cluster file, with the controller's new addresses.
     pub text: String,
     /// The controller's id.
     pub member: MemberId,
-    /// Why.
+    /// The reason for the move.
     #[serde(default)]
     pub reason: String,
 }

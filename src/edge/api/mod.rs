@@ -1,9 +1,11 @@
-//! The admin API: `/v1`, JSON over HTTP/1.1 and TLS, and the client for it.
+//! The admin API (`/v1`, JSON over HTTP/1.1 and TLS) and its client.
 //!
-//! - Every node takes every request. Reads are linearizable; `?stale=true` answers from this node alone.
+//! - Every node accepts every request. Reads are linearizable; `?stale=true` reads from this node
+//!   alone.
 //! - Errors are problem+json (RFC 9457) and say what to do next.
 //! - Everything is bounded: see [`Limits`] and the constants in `limits`.
-//! - `/healthz`, `/readyz`, `/metrics`, and the files and the login of the console need no token; everything else does.
+//! - `/healthz`, `/readyz`, `/metrics`, and the console's files and login need no token; everything
+//!   else does.
 
 mod admit;
 mod alarm;
@@ -86,34 +88,32 @@ pub use watch::RouteChange;
 use crate::edge::identity::{ApiTls, CompanyTls, Current};
 use crate::kernel::domain::{Principal, WallTime};
 
-/// From a token of this node's own file to its owner at this time, or why it is nobody's.
+/// Checks a token against this node's configuration file at the given time. Returns its owner, or
+/// the reason for rejection.
 pub type CheckToken = Arc<dyn Fn(&str, WallTime) -> Result<Principal, String> + Send + Sync>;
 
-/// From a token to its hash, as the log holds it.
+/// Hashes a token into the form that the replicated log stores.
 pub type HashToken = fn(&str) -> String;
 
-/// From the certificates that a client showed, already verified, to who it is and until when that is good.
+/// Maps a client's verified certificate chain to its principal and expiry time.
 pub type CheckCertificate =
     Arc<dyn Fn(&[CertificateDer<'_>]) -> Option<(Principal, Option<WallTime>)> + Send + Sync>;
 
-/// How the API is served.
+/// The settings of the API server.
 #[derive(Clone)]
 pub struct ApiSettings {
-    /// Where to listen.
     pub listen: SocketAddr,
-    /// The server's certificate. `None` serves plain HTTP: in tests only.
+    /// The server's certificate. `None` serves plain HTTP, and is for tests only.
     pub tls: Option<Current<ApiTls>>,
     /// A second certificate, for browsers.
     pub company_tls: Option<Current<CompanyTls>>,
-    /// Who may come in by this node's own file. Must compare in constant time.
+    /// Authenticates the tokens in this node's configuration file. Must compare in constant time.
     pub check_token: CheckToken,
-    /// How tokens are hashed.
     pub hash_token: HashToken,
-    /// Who may come in by a certificate.
+    /// Authenticates client certificates.
     pub check_certificate: CheckCertificate,
-    /// Reads a cluster file that a client sends.
+    /// Parses a cluster file that a client sends.
     pub read_config: ReadConfig,
-    /// Bounds.
     pub limits: Limits,
 }
 
@@ -127,19 +127,19 @@ impl fmt::Debug for ApiSettings {
     }
 }
 
-/// What every handler sees.
+/// State shared by all handlers.
 struct ApiState {
     backend: Arc<dyn Backend>,
     check_token: CheckToken,
     hash_token: HashToken,
     knocks: login_rate::Knocks,
     read_config: ReadConfig,
-    /// One configuration at a time is read.
+    /// Ensures that only one configuration is parsed at a time.
     configuring: Semaphore,
     limits: Limits,
     requests: Arc<Semaphore>,
     under_way: response_memory::UnderWay,
-    /// What was shown of the configurations that are kept.
+    /// A cache of the rendered forms of stored configurations.
     shown: tokio::sync::Mutex<config::Shown>,
     hub: watch::Hub,
     console: console::Console,

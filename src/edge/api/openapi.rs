@@ -1,4 +1,5 @@
-//! Writes `docs/reference/openapi.json` from the routes, and checks that the committed file is current.
+//! Writes `docs/reference/openapi.json` from the routes, and checks that the committed file is
+//! current.
 
 use schemars::generate::{SchemaGenerator, SchemaSettings};
 use serde_json::{Map, Value, json};
@@ -10,7 +11,7 @@ use super::route::Route;
 use super::routes::ROUTES;
 use crate::kernel::controller::GroupPage;
 
-/// The document.
+/// Builds the OpenAPI document.
 pub(super) fn document() -> Value {
     let settings = SchemaSettings::draft2020_12().with(|settings| {
         settings.definitions_path = "/components/schemas".into();
@@ -51,7 +52,7 @@ pub(super) fn document() -> Value {
     })
 }
 
-/// What each problem's status means.
+/// The description of each error status.
 const PROBLEMS: &[(u16, &str)] = &[
     (400, "The request is malformed."),
     (401, "Authentication required."),
@@ -129,7 +130,7 @@ fn plain_kind(path: &str) -> Option<&'static str> {
     }
 }
 
-/// `getGroupsName` for `GET /v1/groups/{name}`.
+/// Returns the operation id, such as `getGroupsName` for `GET /v1/groups/{name}`.
 fn operation_id(row: &Route) -> String {
     let words =
         row.path.split(['/', '{', '}', '.', '-']).filter(|word| !word.is_empty() && *word != "v1");
@@ -142,7 +143,7 @@ fn operation_id(row: &Route) -> String {
     id
 }
 
-/// The problems that a request of this kind may have, in order.
+/// Returns the error statuses that a route can return, sorted.
 fn problems(row: &Route) -> Vec<u16> {
     let mut problems = row.problems.to_vec();
     if row.path == "/readyz" {
@@ -221,7 +222,7 @@ fn parameters(row: &Route) -> Vec<Value> {
     parameters
 }
 
-/// The document as it is served and committed.
+/// Returns the document as it is served and committed.
 fn text() -> String {
     let mut text = serde_json::to_string_pretty(&document()).expect("a JSON value renders");
     text.push('\n');
@@ -233,14 +234,14 @@ mod tests {
     use super::*;
 
     #[test]
-    fn every_route_has_a_summary_and_an_answer() {
+    fn every_route_has_summary_and_response() {
         for route in ROUTES.iter() {
             assert!(!route.summary.is_empty() && !route.answers.is_empty(), "{route:?}");
         }
     }
 
     #[test]
-    fn the_document_is_the_committed_one() {
+    fn committed_openapi_document_is_current() {
         let path = concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs/reference/openapi.json");
         if std::env::var_os("REWRITE").is_some() {
             std::fs::write(path, text()).expect("docs/reference can be written");
@@ -249,7 +250,7 @@ mod tests {
     }
 
     #[test]
-    fn every_reference_leads_somewhere() {
+    fn every_schema_reference_resolves() {
         fn references(value: &Value, found: &mut Vec<String>) {
             match value {
                 Value::Object(map) => {

@@ -1,4 +1,4 @@
-//! Reads of outages.
+//! `/v1/outages`: read endpoints for recorded outages.
 
 use std::sync::Arc;
 

@@ -1,4 +1,5 @@
-//! `GET /v1/certificates`: what each party trusts and presents, as this controller sees it.
+//! `GET /v1/certificates`: the authorities that each party trusts and the credentials that it
+//! presents, as this controller sees them.
 
 use std::sync::Arc;
 
@@ -19,11 +20,11 @@ use crate::kernel::domain::{AccessRole, Principal, PrincipalName, WallTime, name
 pub(super) const TRUSTS: &str = "biplane-trusts";
 /// The request header in which a process names itself: `gateway NAME` or `agent NAME`.
 pub(super) const PARTY: &str = "biplane-party";
-/// Most characters of the name in [`PARTY`].
+/// Maximum length of the name in [`PARTY`], in characters.
 const NAME_CHARS: usize = 128;
 
 named! {
-    /// What a party is.
+    /// The kind of a party.
     #[derive(
         Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Encode, Decode, JsonSchema,
     )]
@@ -44,50 +45,53 @@ named! {
 /// A process or a person that connects to controllers.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
 pub struct Party {
-    /// What it is.
+    /// The kind of party.
     pub kind: PartyKind,
-    /// Its name; for a client, that of its token or certificate.
+    /// The party's name. For a client, the name of its token or certificate.
     pub name: String,
-    /// Milliseconds since this controller heard it. Null if the cluster knows it, but this controller has not heard it.
+    /// Milliseconds since this controller last had contact with the party. Null if the cluster
+    /// knows the party, but this controller has had no contact.
     pub age_ms: Option<u64>,
-    /// The authorities that it trusts. Null if it does not say.
+    /// The authorities that the party trusts. Null if it does not report them.
     pub trusts: Option<Vec<Fingerprint>>,
     /// The authority that signed its certificate. Null if it uses a token.
     pub signer: Option<Fingerprint>,
-    /// When its certificate or token expires. Null if never, or not known.
+    /// The expiry of its certificate or token. Null if there is none, or it is unknown.
     pub expires: Option<WallTime>,
-    /// Why it does not use its changed files. A controller says this only of itself.
+    /// The reason why the party has not loaded its changed certificate files. A controller reports
+    /// this only for itself.
     pub fault: Option<String>,
 }
 
 impl Party {
-    /// One of which nothing is known but the name.
+    /// Returns a party of which only the kind and the name are known.
     pub fn unheard(kind: PartyKind, name: &str) -> Self {
         let name = name.to_owned();
         Self { kind, name, age_ms: None, trusts: None, signer: None, expires: None, fault: None }
     }
 }
 
-/// `GET /v1/certificates`. A gateway, agent or client may be known to only one controller, so ask each.
+/// `GET /v1/certificates`. A gateway, agent or client may be known to only one controller, so ask
+/// each.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
 pub struct PartiesBody {
     /// Controllers, observers, gateways, agents and clients.
     pub parties: Vec<Party>,
 }
 
-/// A request that was let in.
+/// An authenticated request.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Visit {
-    /// Who sent it. It has a signer and an expiry only if a certificate let it in.
+    /// The sender. It has a signer and an expiry only if it authenticated with a certificate.
     pub party: Party,
-    /// The name of its token or certificate.
+    /// The name of the sender's token or certificate.
     pub login: PrincipalName,
 }
 
 impl Visit {
     pub(super) fn of(principal: &Principal, headers: &HeaderMap, peer: Option<&Peer>) -> Self {
         let text = |name| headers.get(name).and_then(|value| value.to_str().ok());
-        // Only those who may report as a gateway or an agent may speak for one.
+        // Only roles that may report as a gateway or an agent may claim to be one.
         let reports = matches!(principal.role, AccessRole::Gateway | AccessRole::Admin);
         let named = text(PARTY).filter(|_| reports).and_then(process);
         let (kind, name) = named.unwrap_or_else(|| (PartyKind::Client, principal.name.as_str()));

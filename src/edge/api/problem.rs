@@ -1,4 +1,4 @@
-//! Errors as `application/problem+json` (RFC 9457), each with what to do next.
+//! Errors as `application/problem+json` (RFC 9457). Each says what to do next.
 
 use std::borrow::Cow;
 use std::fmt;
@@ -11,23 +11,23 @@ use crate::edge::schema::JsonSchema;
 use crate::kernel::controller::{Refusal, RefusalKind};
 use crate::kernel::domain::Reasons;
 
-/// One error, as sent and as read by the client.
+/// An error response.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
 pub struct Problem {
     /// A URI for programs: `urn:biplane:problem:WORD`.
     #[serde(rename = "type")]
     pub kind: Cow<'static, str>,
-    /// The same for every problem of this type.
+    /// A summary that is the same for every problem of this type.
     pub title: Box<str>,
     /// The HTTP status.
     pub status: u16,
-    /// What is wrong here.
+    /// A description of this occurrence of the problem.
     #[serde(default)]
     pub detail: String,
-    /// What to do.
+    /// The suggested next step.
     #[serde(default)]
     pub next: String,
-    /// The URL that tells what became of the request, when that is unknown.
+    /// If the outcome of the request is unknown, the URL that tells it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub settle: Option<Box<str>>,
     /// The structured form of `detail`, if the ledger refused the request.
@@ -35,7 +35,7 @@ pub struct Problem {
     pub reasons: Option<Box<Reasons>>,
 }
 
-/// The problems that the API knows.
+/// The kinds of problems that the API returns.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ProblemKind {
     /// 400.
@@ -68,11 +68,11 @@ pub enum ProblemKind {
     TooManyFailures,
     /// 500.
     Internal,
-    /// 503: this node cannot now; another may.
+    /// 503: this node cannot serve the request at present; another may.
     Unavailable,
-    /// 503: too many at once.
+    /// 503: too many concurrent requests.
     Busy,
-    /// 504: it may or may not have happened.
+    /// 504: the change may or may not have happened.
     UnknownOutcome,
 }
 
@@ -126,7 +126,7 @@ impl ProblemKind {
 }
 
 impl Problem {
-    /// A problem: what is wrong, and what to do next.
+    /// Creates a problem. `detail` says what is wrong, and `next` what to do.
     pub fn new(kind: ProblemKind, detail: impl Into<String>, next: impl Into<String>) -> Self {
         let (status, uri, title) = kind.row();
         Self {
@@ -140,7 +140,8 @@ impl Problem {
         }
     }
 
-    /// The outcome of a write is unknown; the URL tells it later.
+    /// Creates the problem for a write whose outcome is unknown. The URL `settle` tells the outcome
+    /// later.
     pub fn unknown_outcome(settle: &str) -> Self {
         let detail = "no answer in time: the change may or may not have happened";
         let next = format!(

@@ -1,4 +1,4 @@
-//! Reads. Linearizable, unless `?stale=true` asks for what this node published last.
+//! Read endpoints. Reads are linearizable, unless `?stale=true` requests this node's local state.
 
 use std::sync::Arc;
 
@@ -24,9 +24,9 @@ use crate::kernel::controller::{
 use crate::kernel::domain::{GroupName, Moment, Principal, nearest};
 use crate::kernel::ledger::{Cluster, months_until};
 
-/// The word that stands for the newest switchover.
+/// The alias for the newest switchover, drill or other record in a path.
 pub(super) const LAST: &str = "last";
-/// Says that the answer may be old.
+/// The response header that marks data as possibly stale.
 const STALE: HeaderName = HeaderName::from_static("biplane-stale");
 
 /// A service, and the group it moves with: `GET /v1/services`.
@@ -46,10 +46,10 @@ struct ReadQuery {
     stale: bool,
 }
 
-/// Makes a body and its entity tag.
+/// A function that renders a body and its entity tag.
 type Render = dyn FnOnce(&dyn Shows, Moment) -> Result<(Vec<u8>, Option<String>), Problem> + Send;
 
-/// The state that a read is answered from.
+/// The state that a read request is served from.
 pub(super) struct Seen {
     view: Arc<View>,
     shows: Arc<dyn Shows>,
@@ -70,7 +70,8 @@ impl FromRequestParts<Arc<ApiState>> for Seen {
     }
 }
 
-/// What this node knows: as of now, or if its kernel does not answer, what it published last.
+/// Returns this node's current state or, if its kernel does not reply in time, the last published
+/// one.
 async fn looked(state: &ApiState, principal: String) -> Result<Arc<View>, Problem> {
     let asked = state.backend.ask(principal, Action::Look);
     if let Ok(Reply::Read(view)) = tokio::time::timeout(state.limits.look, asked).await {
@@ -83,7 +84,7 @@ async fn looked(state: &ApiState, principal: String) -> Result<Arc<View>, Proble
     })
 }
 
-/// A state that holds everything acknowledged before the request arrived.
+/// Returns a state that includes everything acknowledged before the request arrived.
 pub(super) async fn confirmed(
     state: &ApiState,
     principal: String,
@@ -106,7 +107,7 @@ pub(super) async fn confirmed(
     }
 }
 
-/// What is asked of the kernel for a path: an explanation wants to hear every observer.
+/// Returns the kernel action for a read of `path`. An explanation also queries every observer.
 fn explained(path: &str, state: &ApiState) -> Action {
     let Some(name) = path.strip_prefix("/v1/explain/") else { return Action::Read };
     let group = if name == LAST {
@@ -119,7 +120,7 @@ fn explained(path: &str, state: &ApiState) -> Action {
 }
 
 impl Seen {
-    /// The state for this request: a confirmed one, or if `stale`, what this node knows.
+    /// Gets the state for a request: a linearizable one or, if `stale`, this node's local one.
     pub(super) async fn read(
         state: &ApiState,
         parts: &Parts,
@@ -136,12 +137,12 @@ impl Seen {
         Ok(Self { view, shows, now: state.backend.now(), stale })
     }
 
-    /// The state itself.
     pub(super) const fn view(&self) -> &Arc<View> {
         &self.view
     }
 
-    /// Renders apart from the threads that serve sockets: ten thousand groups take their time.
+    /// Renders a response on a blocking thread, because ten thousand groups would stall the threads
+    /// that serve sockets.
     pub(super) async fn answer<T, F>(self, make: F) -> Result<Response, Problem>
     where
         T: Encode,
@@ -150,7 +151,7 @@ impl Seen {
         self.answer_tagged(move |shows, now| make(shows, now).map(|value| (value, None))).await
     }
 
-    /// The same, with an entity tag.
+    /// Like `answer`, with an entity tag.
     pub(super) async fn answer_tagged<T, F>(self, make: F) -> Result<Response, Problem>
     where
         T: Encode,
@@ -163,7 +164,7 @@ impl Seen {
         .await
     }
 
-    /// The same, for what is made while it is written.
+    /// Like `answer`, for a function that serializes the data as it produces it.
     async fn render(self, write: Box<Render>) -> Result<Response, Problem> {
         let (shows, now) = (Arc::clone(&self.shows), self.now);
         let rendered = task::spawn_blocking(move || write(shows.as_ref(), now));
@@ -171,7 +172,7 @@ impl Seen {
         Ok(self.with(json, tag))
     }
 
-    /// An answer from this state of what was rendered already.
+    /// Builds a response from JSON that was already rendered from this state.
     pub(super) fn with(self, json: impl Into<Bytes>, tag: Option<String>) -> Response {
         let mut response = json_bytes(StatusCode::OK, json.into());
         let headers = response.headers_mut();
@@ -186,7 +187,7 @@ impl Seen {
     }
 }
 
-/// A JSON answer from bytes.
+/// Builds a JSON response from bytes.
 pub(super) fn json_bytes(status: StatusCode, json: Bytes) -> Response {
     let kind = (header::CONTENT_TYPE, HeaderValue::from_static("application/json"));
     (status, [kind], json).into_response()
@@ -205,7 +206,7 @@ pub(super) fn internal(why: &str) -> Problem {
     )
 }
 
-/// "There is no KIND called NAME."
+/// Returns the 404 problem "there is no KIND called NAME".
 pub(super) fn no_such(kind: &str, name: &str, list: &str) -> Problem {
     Problem::new(
         ProblemKind::NotFound,
@@ -214,7 +215,7 @@ pub(super) fn no_such(kind: &str, name: &str, list: &str) -> Problem {
     )
 }
 
-/// The same, with the name that was probably meant.
+/// Like `no_such`, and suggests the closest known name.
 pub(super) fn no_such_of<'a>(
     kind: &str,
     name: &str,
@@ -228,13 +229,13 @@ pub(super) fn no_such_of<'a>(
     }
 }
 
-/// Of groups.
+/// Returns the 404 problem for an unknown group.
 pub(super) fn no_such_group(name: &str, config: Option<&Cluster>) -> Problem {
     let known = config.into_iter().flat_map(|config| config.groups.keys());
     no_such_of("group", name, "/v1/groups", known.map(GroupName::as_str))
 }
 
-/// Of planes.
+/// Returns the 404 problem for an unknown plane.
 pub(super) fn no_such_plane(name: &str, config: Option<&Cluster>) -> Problem {
     let known = config.into_iter().flat_map(|config| &config.planes);
     no_such_of("plane", name, "/v1/planes", known.map(|plane| plane.name.as_str()))
@@ -333,12 +334,12 @@ pub(super) async fn explain(Named(name): Named, seen: Seen) -> Result<Response, 
     .await
 }
 
-/// `GET /healthz`: the process lives.
+/// `GET /healthz`: the process is alive.
 pub(super) async fn healthz() -> &'static str {
     "ok\n"
 }
 
-/// `GET /readyz`: it can serve.
+/// `GET /readyz`: the node can serve requests.
 pub(super) async fn readyz(State(state): State<Arc<ApiState>>) -> Response {
     match state.backend.ready() {
         Ok(()) => "ready\n".into_response(),

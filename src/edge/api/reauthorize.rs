@@ -1,4 +1,4 @@
-//! An answer that goes on for ever: whoever gets it is looked at again while it does.
+//! Periodic re-authentication of the client of a streaming response.
 
 use std::pin::Pin;
 use std::sync::Arc;
@@ -17,22 +17,23 @@ use super::admit::{Peer, authenticate};
 use super::parties::{PartyKind, Visit};
 use crate::kernel::domain::Principal;
 
-/// By what somebody was let in.
+/// The credentials with which a streaming request was authenticated.
 pub(super) struct Leave {
     state: Arc<ApiState>,
     principal: Principal,
     headers: HeaderMap,
     peer: Option<Peer>,
-    /// Of a gateway or an agent, whose watch may be its only request for a long time.
+    /// Set for a gateway or an agent, whose watch may be its only request for a long time.
     visit: Option<Visit>,
 }
 
 impl Leave {
-    /// Of a request that was let in; nothing where nobody is asked who he is.
+    /// Captures the credentials of an authenticated request. Returns `None` on a route without
+    /// authentication.
     pub(super) fn of(state: &Arc<ApiState>, request: &Request) -> Option<Self> {
         let principal = request.extensions().get::<Principal>()?.clone();
         let peer = request.extensions().get::<Peer>().cloned();
-        // Of all headers, only what says who asks.
+        // Retain only the headers that carry credentials.
         let mut headers = HeaderMap::new();
         for name in [header::AUTHORIZATION, header::COOKIE] {
             for value in request.headers().get_all(&name) {
@@ -44,8 +45,8 @@ impl Leave {
         Some(Self { state: Arc::clone(state), principal, headers, peer, visit })
     }
 
-    /// Ends this answer soon after its reader would not be let in any more: something is sent at least as often as the
-    /// keep-alive says, and as often it is looked at.
+    /// Wraps a response so that it ends soon after its credentials become invalid. They are checked
+    /// once per keep-alive interval, since the stream sends a frame at least that often.
     pub(super) fn watch_over(self, response: Response) -> Response {
         let looked = Instant::now();
         response.map(|inner| Body::new(Watched { inner, leave: self, looked }))
@@ -97,7 +98,7 @@ mod tests {
     use crate::kernel::domain::{AccessRole, PrincipalName};
 
     #[tokio::test]
-    async fn of_a_request_only_what_says_who_asks_is_kept() {
+    async fn only_credential_headers_are_retained() {
         let settings = settings("127.0.0.1:0".parse().unwrap(), Limits::default(), None);
         let state = ApiState::new(&settings, Node::with_table(1, "east"), CancellationToken::new());
         let mut request = Request::get("/v1/watch").header("authorization", "Bearer a");

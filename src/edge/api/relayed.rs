@@ -1,4 +1,5 @@
-//! What a gateway tells of the zones' names: a controller that no other one reaches follows them by way of it.
+//! Relays the name table (the routes that DNS names follow) from a gateway to a controller that is
+//! cut off from the others.
 
 use std::sync::Arc;
 
@@ -19,19 +20,20 @@ use crate::kernel::controller::{NameTable, Offer};
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct NamesBody {
-    /// The revision of the table that the gateway has from a controller that is in touch.
+    /// The revision of the table that the gateway received from a controller with a quorum.
     pub revision: u64,
-    /// The whole table, for a controller that said that it wants it.
+    /// The whole table, if the controller has requested it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub table: Option<NameTable>,
 }
 
-/// The answer.
+/// The response to `PUT /v1/gateways/{name}/names`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
 pub struct NamesWanted {
-    /// Whether this controller is out of touch and knows an older table.
+    /// Whether this controller wants the table, because it is cut off and has an older one.
     pub wanted: bool,
-    /// Whether to ask again soon: it knows an older table, and is in touch as far as it knows.
+    /// Whether to offer the table again soon: this controller has an older one, but does not
+    /// consider itself cut off.
     #[serde(default)]
     pub again: bool,
 }

@@ -1,5 +1,5 @@
-//! Answers under way: the bytes of large ones are counted from when they are made until the last of them has left, or its
-//! reader is gone.
+//! Limits the memory of responses in transit. The bytes of a large response count from its creation
+//! until its last byte is sent or its client is gone.
 
 use std::sync::Arc;
 
@@ -12,18 +12,18 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use super::limits::UNCOUNTED_BYTES;
 use super::problem::{Problem, ProblemKind};
 
-/// Room for answers under way.
+/// The memory budget for responses in transit.
 #[derive(Debug)]
 pub(super) struct UnderWay {
     room: Arc<Semaphore>,
     bytes: usize,
 }
 
-/// Marks an answer whose bytes are counted already, because other answers share them.
+/// Marks a response whose bytes are already counted, because other responses share them.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Shared;
 
-/// Bytes, and what they hold as long as anybody has a part of them.
+/// Response bytes, with the permits that are held until the last slice of them is dropped.
 struct Held {
     bytes: Bytes,
     _room: Option<OwnedSemaphorePermit>,
@@ -37,35 +37,37 @@ impl AsRef<[u8]> for Held {
 }
 
 impl UnderWay {
-    /// Room for so many bytes.
+    /// Creates a budget of `bytes` bytes.
     pub(super) fn new(bytes: usize) -> Self {
         Self { room: Arc::new(Semaphore::new(bytes)), bytes }
     }
 
-    /// The bytes that are held now.
+    /// Returns the number of bytes in use.
     #[cfg(test)]
     pub(super) fn held(&self) -> usize {
         self.bytes - self.room.available_permits()
     }
 
-    /// Bytes that several answers share, counted once, until the last of them is sent.
+    /// Counts bytes that several responses share. They count once, until the last of those
+    /// responses is sent.
     ///
     /// # Errors
-    /// When there is no room for them.
+    /// 503 if they exceed the free budget.
     pub(super) fn counted(&self, bytes: Bytes) -> Result<Bytes, Problem> {
         let room = self.take(bytes.len())?;
         Ok(Bytes::from_owner(Held { bytes, _room: room, _request: None }))
     }
 
-    /// Lets an answer go, or a problem in its stead when there is no room for it. Its request counts as one that is being
-    /// answered as long as a byte of it is here: what was handed to a connection is not yet sent.
+    /// Charges a response to the budget, or replaces it with a problem if it does not fit. The
+    /// request's permit is held until the last byte is dropped, because bytes handed to a
+    /// connection are not yet sent.
     pub(super) async fn send(
         &self,
         response: Response,
         request: Option<OwnedSemaphorePermit>,
     ) -> Response {
         let (head, body) = response.into_parts();
-        // Every answer but a watch was made as a whole: nothing is waited for.
+        // Every response except a watch is already complete, so this does not wait.
         let Ok(body) = body.collect().await else {
             let why = "the answer failed while it was being created";
             return Problem::new(ProblemKind::Internal, why, "ask again").into_response();
@@ -86,7 +88,7 @@ impl UnderWay {
         if bytes <= UNCOUNTED_BYTES {
             return Ok(None);
         }
-        // One that is larger than all the room goes alone.
+        // A response larger than the whole budget takes all of it.
         let permits = u32::try_from(bytes.min(self.bytes)).unwrap_or(u32::MAX);
         Arc::clone(&self.room).try_acquire_many_owned(permits).map(Some).map_err(|_| {
             Problem::new(
@@ -107,7 +109,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_small_answer_needs_no_room_and_one_byte_more_does() {
+    fn only_responses_above_threshold_use_memory_budget() {
         let under_way = UnderWay::new(UNCOUNTED_BYTES + 2);
         let zeros = |bytes: usize| Bytes::from(vec![0; bytes]);
         let small: Vec<Bytes> =
@@ -118,13 +120,13 @@ mod tests {
         let refused = under_way.counted(zeros(UNCOUNTED_BYTES + 1)).unwrap_err();
         assert_eq!(refused.status, 503);
         assert!(refused.detail.contains("only 1 are free"), "{refused}");
-        // Who has the last byte of it has all of it.
+        // A slice of the last byte retains the whole buffer.
         let last = large.slice(UNCOUNTED_BYTES..);
         drop(large);
         assert_eq!(under_way.held(), UNCOUNTED_BYTES + 1);
         drop(last);
         assert_eq!(under_way.held(), 0);
-        // One that is larger than all the room goes alone.
+        // A response larger than the whole budget takes all of it.
         let alone = under_way.counted(zeros(9 * UNCOUNTED_BYTES)).unwrap();
         assert_eq!(under_way.held(), UNCOUNTED_BYTES + 2);
         drop(alone);

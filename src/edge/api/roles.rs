@@ -1,4 +1,4 @@
-//! Who may ask what, by the table of routes.
+//! Looks up the roles that may use a route in the table of routes.
 
 use axum::http::Method;
 
@@ -6,18 +6,18 @@ use super::route::Route;
 use super::routes::ROUTES;
 use crate::kernel::domain::AccessRole;
 
-/// The row for a request that the router has matched.
+/// Returns the table entry for a request that the router has matched.
 pub(super) fn row_of(method: &Method, path: &str) -> Option<&'static Route> {
     let method = if *method == Method::HEAD { "GET" } else { method.as_str() };
     ROUTES.iter().find(|row| row.path == path && row.method == method)
 }
 
-/// Whether a route is open to everybody.
+/// Returns whether a route needs no authentication.
 pub(super) fn is_open(path: &str) -> bool {
     ROUTES.iter().any(|row| row.path == path && row.roles.is_empty())
 }
 
-/// The table as a page.
+/// Renders the roles of all routes as a Markdown page.
 pub fn page() -> String {
     let mut page = String::from(
         "# Roles\n\nThis page is generated from the routes of the API. A token that is limited to groups can switch and freeze only these\n\

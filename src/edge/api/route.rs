@@ -1,4 +1,4 @@
-//! One route of the API: who may ask, what answers, and what the OpenAPI document says of it.
+//! The definition of one API route: its roles, its handler and its OpenAPI description.
 
 use std::fmt;
 use std::sync::Arc;
@@ -13,7 +13,7 @@ use super::ApiState;
 use crate::edge::schema::JsonSchema;
 use crate::kernel::domain::AccessRole;
 
-/// Makes the schema of a body.
+/// The schema generator for a body type.
 #[derive(Clone, Copy)]
 pub(super) struct Shape {
     #[cfg(test)]
@@ -28,28 +28,29 @@ const fn shape<T: JsonSchema>() -> Shape {
     }
 }
 
-/// A method and a path.
+/// An API route: a method and a path, with their handler and documentation.
 #[cfg_attr(not(test), expect(dead_code, reason = "a test writes the document"))]
 pub struct Route {
-    /// The method; `GET` stands for `HEAD` too.
+    /// The method. `GET` includes `HEAD`.
     pub method: &'static str,
-    /// The path, as the router knows it.
+    /// The path, in the router's syntax.
     pub path: &'static str,
-    /// Who may; nobody needs a token where this is empty.
+    /// The roles that may use the route. If empty, it needs no authentication.
     pub roles: &'static [AccessRole],
-    /// Who else may, but only with `"dry_run": true` in the body.
+    /// Further roles that may use it, but only with `"dry_run": true` in the body.
     pub dry_run: &'static [AccessRole],
     pub(super) handler: MethodRouter<Arc<ApiState>>,
     pub(super) summary: &'static str,
-    /// The body that it takes, and whether there must be one.
+    /// The request body, and whether it is required.
     pub(super) body: Option<(Shape, bool)>,
-    /// Good answers: the status, what it means, its body.
+    /// The successful responses: status, description and body.
     pub(super) answers: Vec<(u16, &'static str, Option<Shape>)>,
-    /// Problems beside those that every request of its kind may have.
+    /// Error statuses in addition to those that every request of this kind can get.
     pub(super) problems: &'static [u16],
 }
 
-/// Any handler. The router compiles its services again for each type of handler that it is given.
+/// A type-erased handler. Without it, the router's services would be compiled again for each
+/// handler type.
 #[derive(Clone)]
 struct Erased(Arc<dyn Fn(Request, Arc<ApiState>) -> Answering + Send + Sync>);
 
@@ -94,7 +95,8 @@ impl Route {
         Self { method, path, roles, dry_run: &[], handler, summary, body, answers, problems: &[] }
     }
 
-    /// Only for dry runs that start no program, write no entry and hold up no other request.
+    /// Allows dry runs for these roles. Use it only where a dry run starts no program, writes no
+    /// log entry and delays no other request.
     pub(super) fn dry_run_for(self, dry_run: &'static [AccessRole]) -> Self {
         Self { dry_run, ..self }
     }
@@ -103,29 +105,29 @@ impl Route {
         Self { summary, ..self }
     }
 
-    /// It needs this JSON body.
+    /// Documents a required JSON body.
     pub(super) fn takes<T: JsonSchema>(self) -> Self {
         Self { body: Some((shape::<T>(), true)), ..self }
     }
 
-    /// It takes this JSON body, or none.
+    /// Documents an optional JSON body.
     pub(super) fn may_take<T: JsonSchema>(self) -> Self {
         Self { body: Some((shape::<T>(), false)), ..self }
     }
 
-    /// An answer with this JSON body.
+    /// Documents a response with a JSON body.
     pub(super) fn gives<T: JsonSchema>(mut self, status: u16, meaning: &'static str) -> Self {
         self.answers.push((status, meaning, Some(shape::<T>())));
         self
     }
 
-    /// An answer without a JSON body.
+    /// Documents a response without a JSON body.
     pub(super) fn answers(mut self, status: u16, meaning: &'static str) -> Self {
         self.answers.push((status, meaning, None));
         self
     }
 
-    /// The usual answer to a command.
+    /// Documents the usual 204 response to a command.
     pub(super) fn done(self) -> Self {
         self.answers(204, "It is done.")
     }

@@ -1,4 +1,4 @@
-//! The listener: bounded connections, TLS, slow clients cut off.
+//! The API listener: connection limits, TLS, and timeouts for slow clients.
 
 use std::io;
 use std::net::{IpAddr, SocketAddr};
@@ -32,10 +32,13 @@ use crate::edge::identity::{ApiTls, CompanyTls, Current};
 use crate::edge::stream::Stream;
 use crate::edge::task;
 
-/// Listens and serves until `shutdown`; then connections get a short time to end.
+/// Listens and serves until `shutdown`, and then gives connections a short time to finish.
 ///
-/// Returns the address listened on (with the real port when 0 was asked for) and the task, which never
-/// fails. Errors: the address cannot be bound.
+/// Returns the bound address (with the real port if 0 was requested) and the server's task, which
+/// never fails.
+///
+/// # Errors
+/// Fails if the address cannot be bound.
 pub async fn serve(
     settings: ApiSettings,
     backend: Arc<dyn Backend>,
@@ -47,7 +50,7 @@ pub async fn serve(
     Ok((address, serve_on(listener, &settings, state, shutdown)))
 }
 
-/// The same on a socket that listens already.
+/// Like `serve`, on a socket that is already listening.
 pub(super) fn serve_on(
     listener: TcpListener,
     settings: &ApiSettings,
@@ -109,13 +112,13 @@ impl ApiListener {
         }
         drop(listener);
         let ended = async { while connections.join_next().await.is_some() {} };
-        // Whatever is left after this is aborted with the set.
+        // Connections that remain after this are aborted when the set is dropped.
         let _ = tokio::time::timeout(self.limits.shutdown_grace, ended).await;
     }
 
     async fn connection(self, stream: TcpStream, address: IpAddr, seat: Seating) {
         let socket = socket2::SockRef::from(&stream);
-        // Comfort, not need: a socket without these options still works.
+        // Best effort: the socket works without these options.
         let _ = socket.set_tcp_nodelay(true);
         let _ = socket.set_tcp_user_timeout(Some(PEER_DEAD));
         let stranger = Peer { address, certified: None, signer: None };
@@ -171,7 +174,7 @@ impl ApiListener {
             .header_read_timeout(self.limits.header)
             .max_headers(HEADER_COUNT)
             .max_buf_size(HEADER_BYTES)
-            // A buffer may grow beyond what is asked of it.
+            // `max_buf_size` is not exact, because a buffer may grow beyond the requested size.
             .max_header_size(HEADER_BYTES)
             .serve_connection(io, service);
         tokio::pin!(connection);
@@ -188,7 +191,7 @@ impl ApiListener {
     }
 }
 
-/// Chooses the certificate by the name that the client asks for.
+/// Performs the TLS handshake, choosing the certificate by the client's SNI name.
 async fn handshake(
     stream: TcpStream,
     own: ApiTls,
@@ -199,14 +202,15 @@ async fn handshake(
     start.into_stream(chosen.unwrap_or(own.server)).await
 }
 
-/// The connection ends with this answer.
+/// Builds the 503 response for a full console pool. It closes the connection.
 fn no_room() -> Response {
     let why = "this controller has no room for more connections of consoles";
     let problem = Problem::new(ProblemKind::Busy, why, "open the console of another controller");
     ([(header::CONNECTION, "close")], problem).into_response()
 }
 
-/// What is wrong with the certificate that a client showed, if that is why a handshake failed: a failed login.
+/// Returns the reason if a handshake failed because of the client's certificate. That counts as a
+/// failed login.
 fn bad_certificate(error: &io::Error) -> Option<String> {
     let error = error.get_ref()?.downcast_ref::<rustls::Error>()?;
     let rustls::Error::InvalidCertificate(why) = error else { return None };

@@ -1,4 +1,4 @@
-//! `/v1/shifts`: moves by and by.
+//! `/v1/shifts`: gradual shifts of users to the other plane.
 
 use std::sync::Arc;
 
@@ -26,42 +26,45 @@ use crate::kernel::shift::limits;
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct ShiftBody {
-    /// The group.
+    /// The group to shift.
     pub group: GroupName,
-    /// Of a hundred users so many are sent to the other plane, one step after the other, each greater than the one before; then all.
-    /// 1, 5, 25 and 50 when absent.
+    /// The percentage of users on the other plane at each step, in increasing order. After the last
+    /// step, all users move. Defaults to 1, 5, 25 and 50.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1, max = 20), inner(range(min = 1, max = 99)))]
     pub steps: Option<Vec<u8>>,
-    /// For so many milliseconds the planes are compared at each step: five minutes when absent, at most a week.
+    /// Milliseconds for which the planes are compared at each step. Defaults to five minutes; at
+    /// most a week.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 1, max = 604_800_000_u64))]
     pub bake_ms: Option<u64>,
-    /// Each plane has to answer so many connections before a step is over: 1,000 when absent.
+    /// The number of connections that each plane must answer before a step ends. Defaults to 1,000.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 500, max = 1_000_000))]
     pub answers: Option<u64>,
-    /// More users are admitted to the other plane only while it answers so many of a thousand connections well.
+    /// More users move to the other plane only while it answers at least this share of connections
+    /// successfully, in permille.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 1, max = 1_000))]
     pub admit_permille: Option<u16>,
-    /// Bring everybody home after the last step, as good as it went: proof that the other plane serves users.
+    /// Move all users back after the last step, even if it succeeded. This proves that the other
+    /// plane can serve users.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub trial: bool,
-    /// Only say what would happen.
+    /// Report what would happen, and change nothing.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub dry_run: bool,
-    /// Why.
+    /// The reason for the shift.
     #[serde(default)]
     pub reason: String,
 }
 
-/// The answer to a shift that stands in the log.
+/// The response to a shift request that was logged.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
 pub struct ShiftBegun {
-    /// The shift. What came of it, a refusal too, stands in its record.
+    /// The id of the shift. Its record has the outcome, which may be a refusal.
     pub shift: ShiftId,
-    /// Where to follow it; also in `Location`.
+    /// The URL of the shift; also in `Location`.
     pub url: String,
 }
 
@@ -130,7 +133,7 @@ fn shares(steps: Option<Vec<u8>>) -> Result<Vec<u8>, Problem> {
     ))
 }
 
-/// The answer to a shift that stands in the log.
+/// Builds the response to a shift request that was logged.
 pub(super) fn begun(shift: ShiftId) -> Result<Response, Problem> {
     let url = format!("/v1/shifts/{shift}");
     accepted_at(&url.clone(), &ShiftBegun { shift, url })

@@ -1,17 +1,18 @@
-//! Requests that a browser sends on behalf of another web site (cross-site request forgery).
+//! Protection against cross-site request forgery.
 //!
-//! A browser adds a client certificate or the console's cookie to every request by itself, also to one that a foreign page makes. A bearer token
-//! is never added that way: whoever sends one means it.
+//! A browser automatically adds a client certificate or the console's cookie to every request, even
+//! to one made by another site's page. It never adds a bearer token, so a request with one is
+//! deliberate.
 
 use axum::http::{HeaderMap, HeaderName, Method, header};
 
 use super::problem::{Problem, ProblemKind};
 
-/// Where the page stands that made the request, seen from its target (Fetch Metadata). Pages cannot set it.
+/// The Fetch Metadata header that relates the requesting page to the target. Pages cannot set it.
 pub(super) const FETCH_SITE: HeaderName = HeaderName::from_static("sec-fetch-site");
 
-/// Refuses a request that changes something, shows no token, and was made by a page of another site. Programs that are no
-/// browsers send neither `Sec-Fetch-Site` nor `Origin`, and pass.
+/// Rejects a request that changes something, has no bearer token, and was made by a page of another
+/// site. Programs other than browsers send neither `Sec-Fetch-Site` nor `Origin`, and pass.
 ///
 /// # Errors
 /// 403, with the site that the browser named.
@@ -25,7 +26,7 @@ pub(super) fn refuse_foreign(method: &Method, headers: &HeaderMap) -> Result<(),
     } else {
         let host = headers.get(header::HOST).and_then(|host| host.to_str().ok());
         named(headers, &header::ORIGIN, |origin| {
-            // The API speaks TLS alone.
+            // The API is served only over TLS.
             origin
                 .strip_prefix("https://")
                 .zip(host)
@@ -40,7 +41,7 @@ pub(super) fn refuse_foreign(method: &Method, headers: &HeaderMap) -> Result<(),
     ))
 }
 
-/// The first value of a header that is not as it must be, for people.
+/// Returns the first value of a header that is not `good`, formatted for a message.
 fn named(headers: &HeaderMap, name: &HeaderName, good: impl Fn(&str) -> bool) -> Option<String> {
     let bad = headers.get_all(name).iter().find(|value| !value.to_str().is_ok_and(&good))?;
     let shown: String = String::from_utf8_lossy(bad.as_bytes()).chars().take(100).collect();
@@ -51,7 +52,7 @@ fn named(headers: &HeaderMap, name: &HeaderName, good: impl Fn(&str) -> bool) ->
 mod tests {
     use super::*;
 
-    /// The status of a request with these headers, if it is refused.
+    /// Returns the status of a request with these headers, if it is rejected.
     fn refused(method: &Method, lines: &[(&str, &str)]) -> Option<u16> {
         let mut headers = HeaderMap::new();
         headers.insert(header::HOST, "127.0.0.1:7401".parse().expect("a value"));
@@ -63,7 +64,7 @@ mod tests {
     }
 
     #[test]
-    fn a_page_of_another_site_changes_nothing() {
+    fn cross_site_writes_are_rejected_and_reads_pass() {
         for foreign in [
             &[("sec-fetch-site", "cross-site")][..],
             &[("sec-fetch-site", "same-site"), ("origin", "https://127.0.0.1:7401")],
@@ -82,7 +83,7 @@ mod tests {
     }
 
     #[test]
-    fn own_pages_programs_and_tokens_pass() {
+    fn same_origin_pages_non_browsers_and_bearer_tokens_pass() {
         for own in [
             &[][..],
             &[("sec-fetch-site", "same-origin"), ("origin", "https://a.test")],

@@ -9,7 +9,8 @@ use std::time::Duration;
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio::time::{Sleep, sleep};
 
-/// Fails with [`io::ErrorKind::TimedOut`] when the other side takes nothing for `limit`.
+/// A stream wrapper that fails with [`io::ErrorKind::TimedOut`] when the peer accepts no data for
+/// `limit`.
 pub(super) struct StallGuard<S> {
     inner: S,
     limit: Duration,
@@ -17,7 +18,6 @@ pub(super) struct StallGuard<S> {
 }
 
 impl<S> StallGuard<S> {
-    /// Guards a stream.
     pub(super) const fn new(inner: S, limit: Duration) -> Self {
         Self { inner, limit, stalled: None }
     }

@@ -1,4 +1,4 @@
-//! `/v1/tokens`: who may come in.
+//! `/v1/tokens`: lists, creates and revokes API tokens.
 
 use std::sync::Arc;
 
@@ -21,33 +21,33 @@ use crate::kernel::ledger::{Done, TokenChange, TokenState};
 /// One token, as `GET /v1/tokens` shows it.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
 pub struct TokenShown {
-    /// What it may do.
+    /// The token's role.
     pub role: AccessRole,
     /// The groups that it may act on; all when empty.
     pub groups: SortedSet<GroupName>,
-    /// It is good until then.
+    /// The token's expiry time.
     pub expires: Option<WallTime>,
-    /// Who made it.
+    /// The record of its creation.
     pub made: Done,
-    /// Who revoked it.
+    /// The record of its revocation.
     pub revoked: Option<Done>,
 }
 
-/// Body of `POST /v1/tokens`. The token itself never leaves its owner.
+/// Body of `POST /v1/tokens`. Only the hash is sent, not the token itself.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct NewToken {
-    /// Whose: stands in every record that it makes.
+    /// The owner's name, which appears in every record made with the token.
     pub name: PrincipalName,
-    /// What it may do.
+    /// The token's role.
     pub role: AccessRole,
     /// The groups that it may act on; all when empty.
     #[serde(default, skip_serializing_if = "SortedSet::is_empty")]
     pub groups: SortedSet<GroupName>,
-    /// Hex of SHA-256 of the token.
+    /// The SHA-256 hash of the token, in hex.
     #[schemars(regex(pattern = r"^[0-9a-f]{64}$"))]
     pub hash: String,
-    /// It is good until then, in milliseconds since 1970.
+    /// The expiry time, in milliseconds since 1970.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub expires: Option<WallTime>,
 }

@@ -1,4 +1,4 @@
-//! The state machine, one call at a time. `src/sim/drivers` runs it against faulty targets.
+//! Tests of the reconciler, one call at a time. `src/sim/drivers` runs it against faulty targets.
 
 use super::super::interface::tests::wanted;
 use super::*;
@@ -20,7 +20,7 @@ fn seen(counter: u64, matches: bool) -> Observed {
 }
 
 impl Bench {
-    /// In sync at epoch 1.5, with the permissions checked.
+    /// Returns a reconciler that is in sync at epoch 1.5, with the permissions checked.
     fn steady() -> Self {
         let mut bench = Self { machine: Reconciler::new(TIMING), now: Moment::ZERO };
         assert_eq!(bench.machine.poll(bench.now), None, "nothing is done without a route");
@@ -35,7 +35,8 @@ impl Bench {
         self.machine.want(self.now, Arc::new(wanted(counter, plane, 0)));
     }
 
-    /// Waits for the next call, which must be this one, and answers it. Returns how long it waited.
+    /// Advances time to the next call, asserts that it is `request`, and completes it with
+    /// `answer`. Returns the time that passed.
     fn calls(&mut self, request: &Request, answer: Answer) -> Duration {
         let waited = self.machine.wake_at().since(self.now);
         self.now = self.now + waited;
@@ -55,7 +56,7 @@ impl Bench {
 }
 
 #[test]
-fn a_switch_is_one_write_and_counts_only_after_it_is_read_back() {
+fn switch_takes_one_write_and_is_confirmed_by_read_back() {
     let mut bench = Bench::steady();
     bench.want(6, "west");
     assert_eq!(bench.calls(&Request::Apply(seen(5, true)), Ok(None)), Duration::ZERO);
@@ -65,7 +66,7 @@ fn a_switch_is_one_write_and_counts_only_after_it_is_read_back() {
 }
 
 #[test]
-fn an_older_epoch_and_another_plane_at_the_same_epoch_are_ignored() {
+fn older_epoch_or_conflicting_plane_is_ignored() {
     let mut bench = Bench::steady();
     bench.want(4, "west");
     bench.want(5, "west");
@@ -74,7 +75,7 @@ fn an_older_epoch_and_another_plane_at_the_same_epoch_are_ignored() {
 }
 
 #[test]
-fn a_new_route_cancels_a_read_and_waits_for_a_write() {
+fn new_route_cancels_read_but_waits_for_write() {
     let mut bench = Bench::steady();
     bench.now = bench.now + TIMING.interval;
     let read = bench.machine.poll(bench.now).unwrap();
@@ -90,7 +91,7 @@ fn a_new_route_cancels_a_read_and_waits_for_a_write() {
 }
 
 #[test]
-fn changed_values_are_repaired_although_the_epoch_stands() {
+fn drift_is_repaired_when_epoch_is_unchanged() {
     let mut bench = Bench::steady();
     assert_eq!(bench.observes(seen(5, false)), TIMING.interval);
     assert_eq!((bench.machine.news(), bench.confirmed()), (vec![News::Drift], None));
@@ -100,7 +101,7 @@ fn changed_values_are_repaired_although_the_epoch_stands() {
 }
 
 #[test]
-fn a_newer_epoch_is_left_alone_even_when_its_stamp_is_removed() {
+fn newer_epoch_is_not_overwritten_after_stamp_is_removed() {
     let mut bench = Bench::steady();
     bench.observes(seen(8, false));
     bench.observes(Observed::default());
@@ -112,7 +113,7 @@ fn a_newer_epoch_is_left_alone_even_when_its_stamp_is_removed() {
 }
 
 #[test]
-fn a_target_of_another_owner_or_group_is_never_written() {
+fn target_of_other_owner_or_group_is_never_written() {
     let mut others = [seen(1, false), seen(1, false)];
     others[0].stamp.as_mut().unwrap().owner = "staging".to_owned();
     others[1].stamp.as_mut().unwrap().group = "blog".to_owned();
@@ -127,7 +128,7 @@ fn a_target_of_another_owner_or_group_is_never_written() {
 }
 
 #[test]
-fn a_write_without_an_answer_is_followed_by_reads_with_growing_pauses() {
+fn timed_out_write_is_followed_by_reads_with_backoff() {
     let mut bench = Bench::steady();
     bench.want(6, "west");
     let write = bench.machine.poll(bench.now).unwrap();
@@ -140,7 +141,7 @@ fn a_write_without_an_answer_is_followed_by_reads_with_growing_pauses() {
 }
 
 #[test]
-fn a_busy_target_gets_its_pause_even_from_a_new_route() {
+fn new_route_respects_retry_delay_of_busy_target() {
     let mut bench = Bench::steady();
     for (asked, pause) in [(3 * SECOND, 3 * SECOND), (9_999 * SECOND, limits::BUSY_MAX)] {
         bench.calls(&Request::Observe, Err(Failure::Busy(String::new(), Some(asked))));
@@ -150,7 +151,7 @@ fn a_busy_target_gets_its_pause_even_from_a_new_route() {
 }
 
 #[test]
-fn a_lost_permission_shows_before_a_switch_needs_it() {
+fn periodic_check_reports_lost_permission_until_it_passes() {
     let mut bench = Bench::steady();
     for _ in 0..6 {
         bench.observes(seen(5, true));
@@ -167,7 +168,7 @@ fn a_lost_permission_shows_before_a_switch_needs_it() {
 }
 
 #[test]
-fn one_lost_race_with_another_copy_is_no_failure() {
+fn single_lost_race_with_another_driver_is_not_reported() {
     let mut bench = Bench::steady();
     bench.want(6, "west");
     bench.calls(&Request::Apply(seen(5, true)), Err(Failure::Newer));

@@ -1,11 +1,11 @@
-//! A watchdog device: here a file, to which what would be done is written.
+//! Tests of the watchdog. A plain file replaces the device and records the writes.
 
 use std::time::Duration;
 
 use crate::edge::agent::{Watchdog, WatchdogState};
 
 #[test]
-fn a_device_is_opened_when_it_is_set_first_and_closed_in_good_order() {
+fn watchdog_opens_on_first_pet_and_disarms_with_magic_close() {
     let dir = tempfile::tempdir().expect("a directory");
     let path = dir.path().join("watchdog");
     let missing = Watchdog::at(&path, Duration::from_secs(7)).expect_err("it is not there");

@@ -1,4 +1,4 @@
-//! What a hook leaves: after the agent was killed, and in its cgroup.
+//! Tests of the processes that a hook leaves behind: after the agent was killed, and in its cgroup.
 
 use std::path::Path;
 use std::time::{Duration, Instant};
@@ -12,7 +12,7 @@ use crate::kernel::lease::HookKind;
 
 const LIMIT: Duration = Duration::from_secs(20);
 
-/// The number that a hook wrote to a file, and when its process began.
+/// Waits for a hook to write a PID to `file`. Returns the PID and the start time of that process.
 async fn written(file: &Path) -> (u32, u64) {
     let until = Instant::now() + LIMIT;
     loop {
@@ -34,13 +34,13 @@ async fn ends((pid, began): (u32, u64)) {
 }
 
 #[tokio::test]
-async fn a_hook_does_nothing_before_it_is_let_go() {
+async fn hook_does_nothing_until_released() {
     let dir = tempfile::tempdir().expect("a directory");
     let mark = dir.path().join("mark");
     let begin = || WaitingHook::begin(shell(&format!("echo > {}", mark.display())));
     let waiting = begin().expect("a shell");
     let process = waiting.process().clone();
-    // As when the agent is killed here: nobody lets it go any more.
+    // Simulates an agent that is killed at this point, and so never releases the hook.
     drop(waiting);
     ends((process.pid, process.began)).await;
     assert!(!mark.exists());
@@ -48,7 +48,7 @@ async fn a_hook_does_nothing_before_it_is_let_go() {
 }
 
 #[tokio::test]
-async fn what_an_agent_before_left_of_a_hook_is_killed_and_a_number_given_again_is_not() {
+async fn leftover_hook_is_killed_but_reused_pid_is_not() {
     let dir = tempfile::tempdir().expect("a directory");
     let pids = dir.path().join("pids");
     let script = format!("sleep 600 & echo $! > {0}.new; mv {0}.new {0}; wait", pids.display());
@@ -83,7 +83,7 @@ async fn what_an_agent_before_left_of_a_hook_is_killed_and_a_number_given_again_
 }
 
 #[test]
-fn a_file_of_hooks_that_is_none_or_beyond_its_bound_is_not_read() {
+fn oversized_running_hooks_file_is_rejected_with_remedy() {
     let dir = tempfile::tempdir().expect("a directory");
     let most = usize::try_from(limits::KEPT_BYTES).expect("it is small");
     for (bytes, good) in [(most - 2, true), (most - 1, false)] {
@@ -98,7 +98,8 @@ fn a_file_of_hooks_that_is_none_or_beyond_its_bound_is_not_read() {
     );
 }
 
-/// Cgroups for the hooks of one test; none where it may make none, and then it says so.
+/// Creates cgroups for the hooks of one test. If that is not permitted, prints a skip notice and
+/// returns `None`.
 fn cgroups(dir: &Path) -> Option<Cgroups> {
     Cgroups::make(dir).inspect_err(|why| println!("SKIPPED: hooks in cgroups: {why}")).ok()
 }
@@ -108,17 +109,19 @@ fn within(cgroups: &Cgroups, hook: HookKind, script: &str) -> HookRun {
     HookRun { hook, cgroup: Some(cgroup), ..shell(script) }
 }
 
-/// Leaves something behind in a session of its own: it is in no process group of a hook.
+/// Returns a script that leaves a process behind in its own session, outside the hook's process
+/// group.
 fn leaves(file: &Path) -> String {
     format!("setsid sh -c 'echo $$ > {0}.new; mv {0}.new {0}; exec sleep 600' &", file.display())
 }
 
 #[tokio::test]
-async fn in_a_cgroup_what_detaches_itself_is_killed_with_a_hook_that_fails() {
+async fn failed_hook_kills_detached_process_in_its_cgroup() {
     let dir = tempfile::tempdir().expect("a directory");
     let Some(cgroups) = cgroups(dir.path()) else { return };
     let file = |name: &str| dir.path().join(name);
-    // The shell ends before what it left has begun: both are in its cgroup all the same.
+    // The shell exits before the detached process has started its program. Both are still in the
+    // hook's cgroup.
     let script =
         format!("{} while ! test -f {}; do :; done", leaves(&file("a")), file("a").display());
     let run = |hook, end: &str| {
@@ -136,7 +139,7 @@ async fn in_a_cgroup_what_detaches_itself_is_killed_with_a_hook_that_fails() {
 }
 
 #[tokio::test]
-async fn in_a_cgroup_a_service_outlives_a_stop_in_good_order_that_fails_and_no_fence_that_does() {
+async fn service_in_cgroup_survives_failed_deactivate_but_not_failed_fence() {
     let dir = tempfile::tempdir().expect("a directory");
     let Some(cgroups) = cgroups(dir.path()) else { return };
     let file = dir.path().join("service");
@@ -153,7 +156,7 @@ async fn in_a_cgroup_a_service_outlives_a_stop_in_good_order_that_fails_and_no_f
 }
 
 #[tokio::test]
-async fn what_an_activate_left_in_its_cgroup_is_killed_when_it_had_not_ended() {
+async fn next_agent_kills_cgroup_of_unfinished_activate() {
     let dir = tempfile::tempdir().expect("a directory");
     let Some(cgroups) = cgroups(dir.path()) else { return };
     let file = dir.path().join("detached");

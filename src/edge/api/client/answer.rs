@@ -1,4 +1,4 @@
-//! From the bytes of an answer to a value or an error.
+//! Converts a response to a value or an error.
 
 use std::time::Duration;
 
@@ -16,20 +16,20 @@ use super::error::ApiError;
 use super::settle::{settled_by, unusable};
 use crate::kernel::domain::Address;
 
-/// An answer.
+/// A successful response.
 #[derive(Clone, Debug)]
 pub struct Answer<T> {
-    /// Who gave it.
+    /// The controller that sent it.
     pub controller: Address,
-    /// HTTP status: always a success.
+    /// The HTTP status, which is always a success.
     pub status: u16,
-    /// Headers: `location`, `etag`, `biplane-node`, `biplane-applied`, `biplane-stale`.
+    /// The headers, such as `location`, `etag`, `biplane-node`, `biplane-applied` and
+    /// `biplane-stale`.
     pub headers: HeaderMap,
-    /// The body.
     pub body: T,
 }
 
-/// Why one controller gave no answer.
+/// The reason why one controller gave no usable response.
 pub(super) enum AttemptFault {
     Failed(SendFault),
     Unusable(String),
@@ -56,7 +56,7 @@ pub(super) async fn read_all(body: Incoming, within: Duration) -> Attempt<Bytes>
 pub(super) fn judge(order: &Order, answer: Answer<Bytes>) -> Result<Answer<Bytes>, ApiError> {
     match answer.status {
         200..300 => Ok(answer),
-        // It broke after it had begun.
+        // The write failed after it had started, so it may have taken effect.
         500 if order.method != Method::GET => {
             let why = format!("{} had an internal error", answer.controller);
             Err(ApiError::UnknownOutcome { why, settle: settled_by(order.path.path()) })

@@ -1,32 +1,33 @@
-//! What all controllers together know of the parties.
+//! Merges the reports of all controllers about the parties.
 
 use crate::edge::api::{Party, PartyKind};
 use crate::kernel::domain::SortedMap;
 
-/// The newest reports about each party. Several controllers can see a member at once, so it may have several.
+/// The newest reports about each party. A party may have several, because several controllers can
+/// see it at once.
 #[derive(Debug, Default)]
 pub struct Census {
     newest: SortedMap<(PartyKind, String), Vec<Party>>,
 }
 
 impl Census {
-    /// Takes one controller's report about a party, unless a newer one is there.
+    /// Adds one controller's report about a party, unless there is a newer one.
     pub fn add(&mut self, party: Party) {
         let age = |party: &Party| party.age_ms.unwrap_or(u64::MAX);
         let known = self.newest.entry((party.kind, party.name.clone())).or_default();
         known.retain(|other| age(other) <= age(&party));
         if known.iter().all(|other| age(other) == age(&party)) {
-            // A controller's word about itself has the fault, so it comes first.
+            // Only a controller's report about itself has a `fault`, so that report goes first.
             known.insert(if party.fault.is_some() { 0 } else { known.len() }, party);
         }
     }
 
-    /// The reports about each party; none of the lists is empty.
+    /// Returns the reports about each party. No list is empty.
     pub fn reports(&self) -> impl Iterator<Item = &[Party]> {
         self.newest.values().map(Vec::as_slice)
     }
 
-    /// The clients that do not say what they trust, such as `curl`.
+    /// Returns the clients that do not report the authorities they trust, such as `curl`.
     pub fn unchecked(&self) -> Vec<&str> {
         let clients = self.reports().filter_map(<[Party]>::first);
         let mute =

@@ -1,5 +1,8 @@
-//! A command does not live long enough to meet a restored cluster by chance. So it asks all controllers for their log index
-//! first, and sends no request to one from before a restore: two of those are a quorum, and would carry it out.
+//! Detects a restore before a short-lived client's first request.
+//!
+//! A CLI command does not run long enough to meet a restored controller by chance. It therefore
+//! first queries all controllers for their log index, and sends no request to one from before a
+//! restore: two of those form a quorum, and would execute it.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -15,10 +18,12 @@ use super::answer::read_all;
 use super::connection::{Connection, SendFault};
 use crate::kernel::domain::Address;
 
-/// After the first controller has named its log index, the others have this long. A distant one needs three round trips.
+/// Time that the other controllers have to report their log index after the first one has. A
+/// distant one needs three round trips.
 const COMPARISON_WAIT: Duration = Duration::from_secs(1);
 
-/// The controllers to compare, and whether that was done. Clients of single controllers share it with their origin.
+/// The controllers to compare, and whether that was done. Single-controller clients share it with
+/// the client they were made from.
 #[derive(Debug)]
 pub(super) struct Comparison {
     controllers: Vec<Address>,
@@ -26,7 +31,7 @@ pub(super) struct Comparison {
 }
 
 impl ApiClient {
-    /// The same client, which compares its controllers before its first request.
+    /// Makes the client compare the log indexes of its controllers before its first request.
     #[must_use]
     pub fn comparing(self) -> Self {
         let controllers = self.access.load().controllers.clone();
@@ -54,12 +59,12 @@ impl ApiClient {
             controllers.iter().map(|controller| self.open_current(controller)).collect();
         let first = async { while let Some(Err(_)) = asked.next().await {} };
         if timeout(self.times.connect, first).await.is_ok() {
-            // Controllers that are down must not hold up every command.
+            // Controllers that are down must not delay every command.
             let _ = timeout(COMPARISON_WAIT, asked.count()).await;
         }
     }
 
-    /// Connects, and judges the log index of the controller. That needs neither a token nor a quorum.
+    /// Connects, and checks the controller's log index. That needs neither a token nor a quorum.
     async fn open_current(&self, controller: &Address) -> Result<Connection, String> {
         let mut connection = self.connect(controller).await?;
         let request = Request::get("/healthz").header(header::HOST, controller.to_string());

@@ -19,31 +19,32 @@ use crate::edge::stream::Stream;
 use crate::edge::task;
 use crate::kernel::domain::Address;
 
-/// Bytes of an answer's status line and headers together; an answer with more is refused.
+/// Maximum size of a response's status line and headers together, in bytes. A response with more is
+/// refused.
 pub(super) const HEADER_BYTES: usize = 32 * 1024;
 
-/// An open connection. Its task ends with it.
+/// An open connection. Dropping it aborts its task.
 pub(super) struct Connection {
     sender: http1::SendRequest<Full<Bytes>>,
-    /// Carries the connection until it ends, and gives why it broke.
+    /// Drives the connection. Yields a message if the server rejected the client's certificate.
     task: Option<AbortOnDropHandle<Option<String>>>,
 }
 
-/// How long a request that was cut off waits to hear why.
+/// Time that a failed request waits for a TLS alert that explains the failure.
 const WHY: Duration = Duration::from_millis(200);
 
-/// Why a request got no answer.
+/// The reason why a request got no response.
 #[derive(Debug)]
 pub(super) enum SendFault {
-    /// The controller cannot have seen it.
+    /// The controller cannot have seen the request.
     NotSent(String),
-    /// It may have: the connection broke.
+    /// The connection broke. The controller may have seen the request.
     Sent(String),
-    /// It may have: there was no answer in time.
+    /// No response arrived in time. The controller may have seen the request.
     Silent(String),
 }
 
-/// What a failed handshake most often means.
+/// Describes a failed TLS handshake and its most likely cause.
 fn tls_fault(error: &std::io::Error) -> String {
     use rustls::{CertificateError as Certificate, Error};
     let cause = error.get_ref().and_then(|cause| cause.downcast_ref::<Error>());
@@ -74,7 +75,7 @@ fn tls_fault(error: &std::io::Error) -> String {
     format!("TLS: {error}: {means}")
 }
 
-/// What to do when the server says that it does not take this client's certificate, if that is why a connection broke.
+/// Returns advice if the connection broke because the server rejected this client's certificate.
 fn refused_certificate(error: &hyper::Error) -> Option<String> {
     use rustls::AlertDescription as Alert;
     let mut cause = std::error::Error::source(error);
@@ -115,7 +116,7 @@ impl Connection {
         let opened = async {
             let stream = names.reach(address, Instant::now() + within).await;
             let stream = stream.map_err(|error| error.to_string())?;
-            // Comfort, not need.
+            // Best effort: the connection works without this option.
             let _ = stream.set_nodelay(true);
             let Some(tls) = tls else { return Self::handshake(Box::new(stream)).await };
             let name = match address {
@@ -139,7 +140,7 @@ impl Connection {
     async fn handshake(stream: Stream) -> Result<Self, String> {
         let (sender, connection) = http1::Builder::new()
             .max_buf_size(HEADER_BYTES)
-            // A buffer may grow beyond what is asked of it.
+            // `max_buf_size` is not exact, because a buffer may grow beyond the requested size.
             .max_header_size(HEADER_BYTES)
             .handshake(TokioIo::new(stream))
             .await
@@ -152,12 +153,12 @@ impl Connection {
         Ok(Self { sender, task: Some(AbortOnDropHandle::new(task)) })
     }
 
-    /// Whether it looks fit for another request.
+    /// Returns whether the connection appears usable for another request.
     pub(super) fn usable(&self) -> bool {
         !self.sender.is_closed()
     }
 
-    /// Sends a request and waits for the head of the answer.
+    /// Sends a request and waits for the head of the response.
     pub(super) async fn send(
         &mut self,
         request: Request<Full<Bytes>>,
@@ -180,8 +181,9 @@ impl Connection {
         let sent = tokio::time::timeout(within, sent).await.unwrap_or_else(|_| {
             Err(SendFault::Silent(format!("no answer within {} s", within.as_secs_f32())))
         });
-        // With TLS 1.3 the server checks the client's certificate after the client has finished its handshake. hyper hands the
-        // alert to a request that is already waiting (above), or else to the connection's task.
+        // With TLS 1.3 the server checks the client's certificate after the client has finished its
+        // handshake. hyper hands the alert to a request that is already waiting (above), or else to
+        // the connection's task.
         if matches!(&sent, Err(SendFault::NotSent(_) | SendFault::Sent(_)))
             && let Some(task) = self.task.take()
             && let Ok(Ok(Some(why))) = tokio::time::timeout(WHY, task).await
@@ -218,7 +220,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_rejected_certificate_is_named_before_and_after_the_request_is_queued() {
+    async fn rejected_certificate_is_reported_before_and_after_request_is_queued() {
         for early in [true, false] {
             let arrived = Arc::new(AtomicBool::new(early));
             let stream = tokio::io::join(Late(Arc::clone(&arrived)), tokio::io::sink());

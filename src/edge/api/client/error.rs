@@ -1,32 +1,30 @@
-//! What can go wrong between a client and the controllers.
+//! The errors of the API client.
 
 use super::super::problem::Problem;
 use crate::kernel::domain::Address;
 
-/// Why there is no answer. [`ApiError::UnknownOutcome`] and [`ApiError::BadAnswer`] leave open whether a
-/// write happened; the others say that it did not.
+/// The reason why a request failed. [`ApiError::UnknownOutcome`] and [`ApiError::BadAnswer`] leave
+/// open whether a write happened; the others mean that it did not.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum ApiError {
-    /// No controller could be reached: nothing happened.
+    /// No controller could be reached, so nothing changed.
     #[error("no controller answers: {}; check that one of them runs, and that `controllers` and `ca` are those of this cluster", tried(.0))]
     Unreachable(Vec<(Address, String)>),
-    /// A controller answered with an error: nothing happened.
+    /// A controller responded with an error, so nothing changed.
     #[error("{0}")]
     Problem(Box<Problem>),
-    /// The request was sent, and what became of it is not known.
+    /// The request was sent, and its outcome is unknown.
     #[error("{why}: the change may or may not have happened; ask GET {settle}")]
     UnknownOutcome {
-        /// What was seen.
+        /// The failure that was observed.
         why: String,
-        /// The path that tells it.
+        /// The API path that tells the outcome.
         settle: String,
     },
-    /// An answer that is not of this API, or larger than a client takes.
+    /// The response does not belong to this API, or exceeds the client's size limit.
     #[error("{controller} sent an invalid answer: {why}")]
     BadAnswer {
-        /// Who.
         controller: Address,
-        /// What is wrong with it.
         why: String,
     },
     /// The request itself cannot be sent.
@@ -35,7 +33,7 @@ pub enum ApiError {
 }
 
 impl ApiError {
-    /// The HTTP status, if a controller gave one.
+    /// Returns the HTTP status, if a controller sent one.
     pub fn status(&self) -> Option<u16> {
         match self {
             Self::Problem(problem) => Some(problem.status),
@@ -49,7 +47,7 @@ fn tried(addresses: &[(Address, String)]) -> String {
     if addresses.is_empty() {
         return "none is configured".to_owned();
     }
-    // One cause is told once.
+    // If all attempts failed for the same reason, state it once.
     let (_, first) = &addresses[0];
     if addresses.iter().all(|(_, why)| why == first) {
         let all: Vec<_> = addresses.iter().map(|(address, _)| address.to_string()).collect();

@@ -1,4 +1,4 @@
-//! Follows events over whichever controller lives, each once.
+//! Watches events on any available controller, and delivers each event once.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -12,28 +12,26 @@ use super::stream::{Broken, Stream};
 use crate::kernel::domain::{Address, EventId};
 use crate::kernel::ledger::LoggedEvent;
 
-/// What a follower hears.
+/// An item of an event watch.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum EventNews {
-    /// Something happened.
     Event(LoggedEvent),
-    /// Some events after the last one are not kept any more.
+    /// Some events after the last delivered one have been discarded.
     Gap,
-    /// This controller is not followed any more; another one is tried already.
+    /// The stream from this controller failed. The watch continues with another one.
     Lost {
-        /// Which.
         controller: Address,
-        /// Why.
         why: String,
-        /// Whether it does not let this client in: others will not either, unless they have not heard yet why.
+        /// Whether the controller rejected the client's credentials. The others will too, unless
+        /// their state lags behind.
         turned_away: bool,
     },
 }
 
-/// A controller, and why it is not followed.
+/// A controller, and the reason why its stream failed.
 type Lost = (Address, Broken);
 
-/// A follower that goes on for ever.
+/// An event watch that reconnects indefinitely.
 pub struct EventWatch {
     client: Arc<ApiClient>,
     last: Option<EventId>,
@@ -53,12 +51,13 @@ impl EventWatch {
         Self { client, last, open: None, ready: VecDeque::new(), failures: 0 }
     }
 
-    /// The number after which it goes on.
+    /// Returns the id after which the watch resumes.
     pub const fn last(&self) -> Option<EventId> {
         self.last
     }
 
-    /// The next news. Cancel-safe: an attempt to connect that is cancelled is made anew, at the next controller.
+    /// Returns the next item. Cancel-safe: a cancelled connection attempt is repeated at the next
+    /// controller.
     pub async fn next(&mut self) -> EventNews {
         loop {
             if let Some(news) = self.ready.pop_front() {
@@ -94,7 +93,7 @@ impl EventWatch {
         Ok(())
     }
 
-    /// To the next controller in turn; after each round without one, a pause.
+    /// Connects to the next controller in turn. Pauses after each round in which all have failed.
     async fn connect(&self) -> Result<(Address, Stream), Lost> {
         let client = &self.client;
         let count = u32::try_from(client.count()).unwrap_or(u32::MAX).max(1);
@@ -108,7 +107,7 @@ impl EventWatch {
             tokio::time::sleep(client.times.backoff_max).await;
             return Err((nowhere, "no controller is configured".to_owned().into()));
         };
-        // Whatever comes of it, the next attempt is at the next one.
+        // The next attempt goes to the next controller, even if this one succeeds.
         client.preferred.store((index + 1) % client.count().max(1), Ordering::Relaxed);
         let after = self.last.map(|last| last.to_string());
         match Stream::open(client, &controller, "/v1/events/watch", after).await {

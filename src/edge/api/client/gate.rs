@@ -1,23 +1,26 @@
-//! What every party must have done before a step of `rotate-ca`. The command and the simulator both decide by this.
+//! The conditions that every party must meet before a step of `rotate-ca`. The command and the
+//! simulator both use them.
 
 use super::census::Census;
 use crate::edge::api::{Party, PartyKind};
 use crate::edge::identity::Fingerprint;
 use crate::kernel::mutants::{self, Mutant};
 
-/// The condition of a step.
+/// The precondition of a step of a CA rotation.
 #[derive(Clone, Debug)]
 pub enum Gate {
-    /// Before `prepare`: processes trust no authority but these, so the last rotation has reached every party.
+    /// Before `prepare`: processes trust only these authorities, so the last rotation has reached
+    /// every party.
     TrustOnly(Vec<Fingerprint>),
     /// Before `issue`: every party trusts the new authority.
     Trust(Fingerprint),
-    /// Before `finish`: every party trusts it, and it signed all certificates.
+    /// Before `finish`: every party trusts the new authority, and it has signed all certificates.
     Present(Fingerprint),
 }
 
 impl Gate {
-    /// A sentence for each party that does not meet the condition, except those with an ignored name.
+    /// Returns a sentence for each party that does not meet the condition, except those named in
+    /// `ignored`.
     pub fn stragglers(&self, census: &Census, ignored: &[String]) -> Vec<String> {
         let sentence = |reports: &[Party]| {
             let lag = reports.iter().find_map(|party| self.lag(party))?;
@@ -47,7 +50,7 @@ impl Gate {
             }
             Self::Trust(new) | Self::Present(new) => new,
         };
-        // A client reports only with a request.
+        // A client reports its authorities only when it sends a request.
         let then = if is_client { ", and run any command with it" } else { "" };
         if party.trusts.as_ref().is_some_and(|trusts| !trusts.contains(new)) {
             return Some(format!("does not trust the new authority: copy ca.crt to it{then}"));
@@ -77,7 +80,7 @@ mod tests {
         }
     }
 
-    /// Whether `prepare`, `issue` and `finish` refuse, when authority 2 replaces 1.
+    /// Returns whether `prepare`, `issue` and `finish` are refused, when authority 2 replaces 1.
     fn refused(reports: &[Party]) -> [bool; 3] {
         let mut census = Census::default();
         for party in reports {
@@ -91,7 +94,7 @@ mod tests {
     }
 
     #[test]
-    fn each_step_waits_for_those_it_would_lock_out() {
+    fn rotation_step_is_refused_if_it_would_lock_party_out() {
         use PartyKind::{Agent, Client, Controller, Gateway};
         assert_eq!(refused(&[Party::unheard(Agent, "x")]), [true; 3]);
         assert_eq!(refused(&[heard(Controller, 0, "", Some('1'))]), [true; 3]);
@@ -104,7 +107,7 @@ mod tests {
     }
 
     #[test]
-    fn the_newest_report_counts_and_of_equally_new_ones_the_worst() {
+    fn newest_report_counts_and_worst_wins_ties() {
         let gateway = |age_ms, trusts| heard(PartyKind::Gateway, age_ms, trusts, None);
         let unheard = Party::unheard(PartyKind::Gateway, "x");
         assert!(!refused(&[gateway(9, "1"), gateway(5, "12"), unheard])[1]);

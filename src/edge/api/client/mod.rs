@@ -1,7 +1,8 @@
 //! The client of the admin API, for the command line, gateways and the demo.
 //!
-//! It knows several controllers and uses whichever answers. A request that might have been carried out
-//! is repeated elsewhere only if repeating is harmless: GET, PUT, or POST with an idempotency key.
+//! The client knows several controllers and uses the first that responds. A request that might have
+//! been executed is retried on another controller only if that is harmless: for any method but
+//! POST, or for a POST with an idempotency key.
 
 mod answer;
 mod census;
@@ -51,25 +52,27 @@ use answer::{Attempt, AttemptFault, read_all, read_json};
 use compare::Comparison;
 use connection::{Connection, SendFault};
 
-/// The entity tag that every state has.
+/// The entity tag that matches any state.
 pub const ANY: &str = "*";
 
-/// Most idle connections that a client keeps. Between distant sites, renewals of leases overlap, and a new connection costs two
-/// round trips.
+/// Maximum number of idle connections that a client keeps. Between distant sites, lease renewals
+/// overlap, and a new connection costs two round trips.
 const IDLE_MAX: usize = 4;
 
-/// How long a client waits.
+/// The timeouts of a client.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct ClientTimes {
-    /// For TCP and TLS together.
+    /// Timeout for the TCP and TLS handshakes together.
     pub connect: Duration,
-    /// For the whole answer to a request; longer than the cluster's own request timeout.
+    /// Timeout for the whole response. It is longer than the cluster's own request timeout.
     pub answer: Duration,
-    /// A watch that is silent for this long is given up: three keep-alives of the server.
+    /// A watch that receives nothing for this long is abandoned. The default is three of the
+    /// server's keep-alives.
     pub silence: Duration,
-    /// First pause after no controller let the client watch; doubled up to `backoff_max`.
+    /// The first pause after all controllers have failed to serve a watch. It doubles up to
+    /// `backoff_max`.
     pub backoff_min: Duration,
-    /// Longest pause.
+    /// The maximum of that pause.
     pub backoff_max: Duration,
 }
 
@@ -85,34 +88,34 @@ impl Default for ClientTimes {
     }
 }
 
-/// Who is asked, and what lets a client in.
+/// The controllers and the credentials of a client.
 #[derive(Clone)]
 struct Access {
     controllers: Vec<Address>,
     tls: Option<Arc<rustls::ClientConfig>>,
-    /// The authorities of `tls`, if the owner has named them.
+    /// The authorities in `tls`, if they were set with `trusting`.
     trust: Trust,
-    /// Which gateway or agent asks, as in [`PARTY`].
+    /// The gateway or agent that this client acts for, as in [`PARTY`].
     party: Option<String>,
     token: String,
-    /// What whoever is not let in does about it.
+    /// Advice that replaces the `next` of a 401 problem.
     credential: Option<String>,
 }
 
-/// Talks to whichever controller answers. Cheap to share in an [`Arc`].
+/// An API client that fails over between controllers. Cheap to share in an [`Arc`].
 pub struct ApiClient {
     access: ArcSwap<Access>,
     names: Names,
     times: ClientTimes,
-    /// The controller that answered last.
+    /// The index of the controller to try first, usually the one that responded last.
     preferred: AtomicUsize,
-    /// Connections that are kept for the next requests, oldest first.
+    /// Idle connections for later requests, oldest first.
     idle: Mutex<Vec<(Address, Connection)>>,
-    /// Changes when it gets other authorities or another token.
+    /// Signals when the client gets other authorities or another token.
     adopted: Current<()>,
-    /// What it knows of restores.
+    /// The highest log index seen, which identifies controllers from before a restore.
     newest: NewestLog,
-    /// Present if it looks for restores before its first request.
+    /// Set if the client checks all controllers for a restore before its first request.
     comparison: Option<Arc<Comparison>>,
 }
 
@@ -124,15 +127,15 @@ impl fmt::Debug for ApiClient {
     }
 }
 
-/// One request, ready to be sent more than once.
+/// A request that can be sent more than once.
 struct Order {
     method: Method,
     path: Uri,
     body: Bytes,
     key: Option<String>,
-    /// Entity tag that must still hold.
+    /// The entity tag for `If-Match`.
     condition: Option<String>,
-    /// The last event that was heard.
+    /// The id for `Last-Event-ID`.
     after: Option<String>,
 }
 
@@ -143,8 +146,8 @@ impl Order {
 }
 
 impl ApiClient {
-    /// A client of these controllers. Their certificates must name their addresses. `tls` is `None`
-    /// in tests only.
+    /// Creates a client for these controllers. Their certificates must name their addresses. `tls`
+    /// is `None` only in tests.
     pub fn new<A: Into<Address>>(
         controllers: Vec<A>,
         tls: Option<Arc<rustls::ClientConfig>>,
@@ -174,7 +177,7 @@ impl ApiClient {
         }
     }
 
-    /// The same, of this controller only.
+    /// Returns a client with the same settings that uses only this controller.
     #[must_use]
     pub fn of(&self, controller: impl Into<Address>) -> Self {
         let controllers = vec![controller.into()];
@@ -184,18 +187,18 @@ impl ApiClient {
         Self { names, comparison, ..alone }
     }
 
-    /// The controllers that it asks.
+    /// Returns the addresses of the controllers.
     pub fn controllers(&self) -> Vec<Address> {
         self.access.load().controllers.clone()
     }
 
-    /// How many controllers it knows.
+    /// Returns the number of controllers.
     fn count(&self) -> usize {
         self.access.load().controllers.len()
     }
 
-    /// The same, for people who are not let in: where what says who asks stands on this machine, and what to do about it. The
-    /// controllers cannot know.
+    /// Sets the advice shown for a 401: where the credential is on this machine, and how to fix it.
+    /// The controllers cannot know that.
     #[must_use]
     pub fn with_credential(self, told: String) -> Self {
         let access = Access { credential: Some(told), ..Access::clone(&self.access.load()) };
@@ -203,14 +206,14 @@ impl ApiClient {
         self
     }
 
-    /// The same, waiting other times.
+    /// Sets the timeouts.
     #[must_use]
     pub fn with_times(mut self, times: ClientTimes) -> Self {
         self.times = times;
         self
     }
 
-    /// Reads a resource. `path` starts with `/` and may hold a query.
+    /// Reads a resource. `path` starts with `/` and may include a query.
     pub async fn get_json<T: Decode>(&self, path: &str) -> Result<T, ApiError> {
         self.get(path).await.map(|answer| answer.body)
     }
@@ -220,14 +223,14 @@ impl ApiClient {
         read_json(self.send(order(Method::GET, path, Bytes::new(), None)?).await?)
     }
 
-    /// Reads a text: `/metrics`, `/healthz`, `/readyz`.
+    /// Reads a plain-text resource: `/metrics`, `/healthz` or `/readyz`.
     pub async fn get_text(&self, path: &str) -> Result<String, ApiError> {
         let answer = self.send(order(Method::GET, path, Bytes::new(), None)?).await?;
         Ok(String::from_utf8_lossy(&answer.body).into_owned())
     }
 
-    /// Sends a command. Without a `key` it is sent to one controller only, once.
-    /// An answer without a body reads as `null`: ask for `()`.
+    /// Sends a command. Without a `key`, it is never repeated once a controller may have executed
+    /// it. An empty response body is parsed as `null`, so use `()` for `T`.
     pub async fn post_json<B, T>(
         &self,
         path: &str,
@@ -241,7 +244,7 @@ impl ApiClient {
         read_json(self.send(order(Method::POST, path, write_json(body)?, key)?).await?)
     }
 
-    /// The same for what has this entity tag, or [`ANY`].
+    /// Like `post_json`, conditional on this entity tag or [`ANY`].
     pub async fn post_json_over<B, T>(
         &self,
         path: &str,
@@ -257,7 +260,7 @@ impl ApiClient {
         read_json(self.send(Order { condition: Some(tag.to_owned()), ..order }).await?)
     }
 
-    /// Puts a resource.
+    /// Sends a PUT request and ignores the response body.
     pub async fn put_json<B>(&self, path: &str, body: &B) -> Result<(), ApiError>
     where
         B: Encode + Sync,
@@ -265,8 +268,8 @@ impl ApiClient {
         self.send(order(Method::PUT, path, write_json(body)?, None)?).await.map(|_| ())
     }
 
-    /// Puts a resource, and reads what is said of it. A controller that has not answered within `patience` is still heard, and the
-    /// next one is asked too.
+    /// Sends a PUT request and parses the response. If a controller has not responded within
+    /// `patience`, the request also goes to the next one, and the first response wins.
     pub async fn put_json_for<B, T>(
         &self,
         path: &str,
@@ -281,12 +284,12 @@ impl ApiClient {
         read_json(self.round(&order, patience).await?).map(|answer: Answer<T>| answer.body)
     }
 
-    /// Removes a resource.
+    /// Sends a DELETE request.
     pub async fn delete(&self, path: &str) -> Result<(), ApiError> {
         self.send(order(Method::DELETE, path, Bytes::new(), None)?).await.map(|_| ())
     }
 
-    /// Puts a resource in the place of the one with this entity tag.
+    /// Sends a PUT request that is conditional on this entity tag.
     pub async fn put_json_over<B, T>(
         &self,
         path: &str,
@@ -301,17 +304,17 @@ impl ApiClient {
         read_json(self.send(Order { condition: Some(tag.to_owned()), ..order }).await?)
     }
 
-    /// Follows the route table. The watch goes on for ever, whichever controllers live.
+    /// Watches the route table. The watch never ends, and moves between controllers as they fail.
     pub fn watch(self: &Arc<Self>) -> Watch {
         Watch::start(Arc::clone(self))
     }
 
-    /// Follows events, from those after `last` on; from now on, if none is named.
+    /// Watches the events after `last`, or only new events if it is `None`.
     pub const fn events(self: Arc<Self>, last: Option<EventId>) -> EventWatch {
         EventWatch::new(self, last)
     }
 
-    /// One round over the controllers.
+    /// Tries each controller at most once, without hedging.
     async fn send(&self, order: Order) -> Result<Answer<Bytes>, ApiError> {
         self.round(&order, Duration::MAX).await
     }
@@ -323,7 +326,7 @@ impl ApiClient {
         }
     }
 
-    /// A problem with what to do about it here.
+    /// Adds this client's own advice to a 401 problem.
     fn helped(&self, problem: Problem) -> Problem {
         match &self.access.load().credential {
             Some(told) if problem.status == 401 => Problem { next: told.clone(), ..problem },
@@ -331,7 +334,7 @@ impl ApiClient {
         }
     }
 
-    /// Why a controller does not let itself be followed, in its words.
+    /// Returns a controller's reason for refusing a watch.
     async fn refusal(&self, response: Response<Incoming>) -> String {
         let status = response.status();
         let body = read_all(response.into_body(), self.times.answer).await.unwrap_or_default();
@@ -341,7 +344,7 @@ impl ApiClient {
         }
     }
 
-    /// The controllers, starting with the one that answered last.
+    /// Returns the controllers, starting with the preferred one.
     fn in_turn(&self) -> impl Iterator<Item = (usize, Address)> + use<> {
         let first = self.preferred.load(Ordering::Relaxed);
         let turn: Vec<_> = self.access.load().controllers.iter().cloned().enumerate().collect();
@@ -350,8 +353,9 @@ impl ApiClient {
     }
 
     async fn attempt(&self, controller: &Address, order: &Order) -> Attempt<Answer<Bytes>> {
-        // A kept connection may be closing at the other end: it is for what can be repeated, and when it
-        // breaks a fresh one is tried. A silent controller is not asked twice.
+        // The server may be closing an idle connection, so use one only for a repeatable request,
+        // and retry on a new connection if it breaks. A controller that timed out is not tried
+        // twice.
         let mut sent = false;
         if order.harmless_to_repeat()
             && let Some(kept) = self.take_idle(controller)
@@ -391,7 +395,8 @@ impl ApiClient {
         let response =
             connection.send(request, self.times.answer).await.map_err(AttemptFault::Failed)?;
         let (head, body) = response.into_parts();
-        // Whatever an old controller did with the request, this cluster has not seen it.
+        // Treat the request as unsent: a controller from before a restore is not part of the
+        // current cluster.
         let old = |why| AttemptFault::Failed(SendFault::NotSent(why));
         self.newest.judge(&head.headers).map_err(old)?;
         let body = read_all(body, self.times.answer).await?;
@@ -407,7 +412,7 @@ impl ApiClient {
             .method(order.method.clone())
             .uri(order.path.clone())
             .header(header::HOST, controller.to_string());
-        // Without a token it is the certificate that says who asks.
+        // Without a token, the client certificate authenticates the request.
         let access = self.access.load();
         if !access.token.is_empty() {
             request = request.header(header::AUTHORIZATION, format!("Bearer {}", access.token));

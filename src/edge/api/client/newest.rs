@@ -1,5 +1,5 @@
-//! A client never goes back to a controller from before a restore. Every answer names the log index of its controller, and a
-//! restore advances that index further than any controller can lag.
+//! Keeps a client from returning to a controller from before a restore. Every response carries its
+//! controller's log index, and a restore advances that index by more than any controller can lag.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -11,23 +11,24 @@ use super::super::admit::APPLIED;
 use super::{ApiClient, ApiError, order};
 use crate::kernel::domain::{Epoch, first_index_of, generation_at, is_before_restore};
 
-/// The highest log index that any controller has named. Clones share it.
+/// The highest log index that any controller has reported. Clones share it.
 #[derive(Clone, Debug, Default)]
 pub struct NewestLog(Arc<AtomicU64>);
 
 impl NewestLog {
-    /// Notes epochs that a process has kept on its disk: their generation exists.
+    /// Records epochs that the process has stored on disk. They prove that their generation exists.
     pub fn remember(&self, epochs: impl IntoIterator<Item = Epoch>) {
         let generation = epochs.into_iter().map(|epoch| epoch.generation).max();
         self.0.fetch_max(first_index_of(generation.unwrap_or_default()), Ordering::Relaxed);
     }
 
-    /// The newest generation that it knows of; 1 if it knows of no restore.
+    /// Returns the newest known generation, which is 1 if no restore is known.
     pub fn generation(&self) -> u32 {
         generation_at(self.0.load(Ordering::Relaxed))
     }
 
-    /// Notes the log index in the headers of an answer, or says why that controller is not listened to.
+    /// Records the log index in a response's headers. Fails if the controller is from before a
+    /// restore.
     pub(super) fn judge(&self, headers: &HeaderMap) -> Result<(), String> {
         let applied = headers.get(APPLIED).and_then(|index| index.to_str().ok()?.parse().ok());
         let Some(applied) = applied else { return Ok(()) };
@@ -39,20 +40,20 @@ impl NewestLog {
         Ok(())
     }
 
-    /// The client serves another cluster from now on.
+    /// Resets the index, for a client that moves to another cluster.
     pub(super) fn forget(&self) {
         self.0.store(0, Ordering::Relaxed);
     }
 }
 
 impl ApiClient {
-    /// The same client, which shares with others of its process what they know of restores.
+    /// Makes the client share its knowledge of restores with the other clients that use `newest`.
     #[must_use]
     pub fn sharing(self, newest: &NewestLog) -> Self {
         Self { newest: newest.clone(), ..self }
     }
 
-    /// Reads a file: `/v1/backup`.
+    /// Reads a binary resource, such as `/v1/backup`.
     pub async fn get_bytes(&self, path: &str) -> Result<Bytes, ApiError> {
         Ok(self.send(order(Method::GET, path, Bytes::new(), None)?).await?.body)
     }

@@ -1,4 +1,4 @@
-//! Gives a running client other authorities or another token.
+//! Replaces the authorities or the token of a running client.
 
 use std::sync::{Arc, PoisonError};
 
@@ -15,14 +15,15 @@ impl Access {
 }
 
 impl ApiClient {
-    /// The same client; `trust` holds the authorities of its TLS settings. It names them in every request.
+    /// Sets `trust`, the authorities in the client's TLS settings. The client lists them in every
+    /// request.
     #[must_use]
     pub fn trusting(self, trust: Trust) -> Self {
         self.access.store(Arc::new(Access { trust, ..Access::clone(&self.access.load()) }));
         self
     }
 
-    /// The same client, which tells the controllers that it is this gateway or agent.
+    /// Makes the client identify itself to the controllers as this gateway or agent.
     #[must_use]
     pub fn acting_as(self, kind: PartyKind, name: &str) -> Self {
         let party = Some(format!("{kind} {name}"));
@@ -30,15 +31,16 @@ impl ApiClient {
         self
     }
 
-    /// Whether both have the same authorities and the same token.
+    /// Returns whether both clients have the same authorities and the same token.
     pub fn has_access_of(&self, other: &Self) -> bool {
         self.access.load().is_like(&other.access.load())
     }
 
-    /// Checks that this client would still reach a controller after [`Self::adopt`]. Added authorities need no request.
+    /// Checks that this client would still reach a controller after [`Self::adopt`]. Sends no
+    /// request if authorities were only added.
     ///
     /// # Errors
-    /// No controller answers `other`, or its token is rejected.
+    /// Fails if no controller responds to `other`, or its token is rejected.
     pub async fn may_adopt(&self, other: &Self) -> Result<(), ApiError> {
         let (old, new) = (self.access.load_full(), other.access.load_full());
         if new.token == old.token && new.trust.includes(&old.trust) {
@@ -48,12 +50,12 @@ impl ApiClient {
         trial.with_times(self.times).get_json::<Value>("/v1/routes?stale=true").await.map(drop)
     }
 
-    /// From the next connection on, this client uses the controllers, authorities and token of `other`. If authorities or token
-    /// differ, its watches connect again.
+    /// Uses the controllers, authorities and token of `other` from the next connection on. If the
+    /// authorities or the token differ, route watches reconnect.
     pub fn adopt(&self, other: &Self) {
         let new = other.access.load_full();
         let old = self.access.swap(Arc::clone(&new));
-        // A kept connection was opened with the former certificates.
+        // Idle connections were opened with the former certificates.
         self.idle.lock().unwrap_or_else(PoisonError::into_inner).clear();
         if !new.trust.includes(&old.trust) {
             self.newest.forget();

@@ -1,4 +1,4 @@
-//! One request, to whichever controller answers it.
+//! Sends one request to the controllers in turn, until one responds.
 
 use std::sync::atomic::Ordering;
 use std::time::Duration;
@@ -13,19 +13,19 @@ use super::settle::{settled_by, unusable};
 use super::{ApiClient, ApiError, Order};
 use crate::kernel::domain::Address;
 
-/// Why nobody has answered yet.
+/// The failures of the attempts so far.
 #[derive(Default)]
 struct FailedAttempts {
     tried: Vec<(Address, String)>,
     refused: Option<ApiError>,
-    /// It may have been carried out.
+    /// The failure of an attempt that may have been executed.
     maybe_done: Option<String>,
 }
 
 impl FailedAttempts {
     fn into_error(self, order: &Order) -> ApiError {
         match (self.maybe_done, self.refused) {
-            // A reading leaves nothing behind; a writing may have.
+            // A read has no effects, but a write may have had some.
             (Some(why), _) if order.method != Method::GET => {
                 ApiError::UnknownOutcome { why, settle: settled_by(order.path.path()) }
             }
@@ -36,9 +36,9 @@ impl FailedAttempts {
 }
 
 impl ApiClient {
-    /// Asks one controller after the other until one answers. Where asking twice is harmless, the next one is asked as well when nobody
-    /// has answered for `patience`, and the first answer counts (Dean and Barroso, "The Tail at Scale", CACM 2013: hedged
-    /// requests).
+    /// Tries the controllers in turn until one responds. A request that is harmless to repeat also
+    /// goes to the next controller after `patience` without a response, and the first response wins
+    /// (hedged requests: Dean and Barroso, "The Tail at Scale", CACM 2013).
     pub(super) async fn round(
         &self,
         order: &Order,

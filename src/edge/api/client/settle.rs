@@ -1,4 +1,5 @@
-//! What tells later whether a request was carried out whose answer did not come, or was none.
+//! Finds the resource that tells whether a request was executed, after its response was missing or
+//! invalid.
 
 use axum::http::Method;
 
@@ -6,7 +7,7 @@ use super::Order;
 use super::error::ApiError;
 use crate::kernel::domain::Address;
 
-/// The path that tells it, by the path that was asked.
+/// Returns the path that tells the outcome of a request to `path`.
 pub(super) fn settled_by(path: &str) -> String {
     let parts: Vec<&str> = path.trim_start_matches('/').split('/').collect();
     match parts[..] {
@@ -17,7 +18,8 @@ pub(super) fn settled_by(path: &str) -> String {
     }
 }
 
-/// Of a request whose answer cannot be used: a reading has no answer, a writing may have been done.
+/// Returns the error for an unusable response: a bad response for a read, an unknown outcome for a
+/// write.
 pub(super) fn unusable(order: &Order, controller: Address, why: String) -> ApiError {
     if order.method == Method::GET {
         return ApiError::BadAnswer { controller, why };
@@ -31,7 +33,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn every_write_has_something_that_tells_what_became_of_it() {
+    fn write_paths_map_to_resource_that_tells_outcome() {
         for (asked, told) in [
             ("/v1/groups/shop/switch", "/v1/groups/shop"),
             ("/v1/groups/shop/freeze", "/v1/status"),

@@ -1,28 +1,25 @@
-//! Reads server-sent events (WHATWG HTML, section 9.2.6), bounded.
+//! A parser for server-sent events (WHATWG HTML, section 9.2.6), with a size limit.
 
 use super::super::limits::ANSWER_BYTES;
 
-/// One event.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(super) struct SseEvent {
-    /// Its type; `message` when none was named.
+    /// The event type, or `message` if none was given.
     pub(super) event: String,
-    /// Its data lines, joined by line feeds.
+    /// The data lines, joined by line feeds.
     pub(super) data: String,
 }
 
 /// An event is longer than [`ANSWER_BYTES`], or not UTF-8.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub(super) enum SseError {
-    /// Too long.
     #[error("an event is longer than {ANSWER_BYTES} bytes")]
     TooLong,
-    /// Not text.
     #[error("an event is not UTF-8")]
     NotText,
 }
 
-/// Takes bytes in any pieces and gives whole events.
+/// An incremental parser that accepts bytes in arbitrary chunks and yields whole events.
 #[derive(Debug, Default)]
 pub(super) struct SseReader {
     line: Vec<u8>,
@@ -33,12 +30,12 @@ pub(super) struct SseReader {
 }
 
 impl SseReader {
-    /// Bytes of the event that has begun.
+    /// Returns the buffered bytes of the incomplete event.
     fn held(&self) -> usize {
         self.line.len() + self.event.len() + self.data.as_ref().map_or(0, String::len)
     }
 
-    /// Takes the next piece; whole events go to `out`.
+    /// Parses the next chunk, and appends completed events to `out`.
     pub(super) fn take(&mut self, bytes: &[u8], out: &mut Vec<SseEvent>) -> Result<(), SseError> {
         let mut rest = bytes;
         while !rest.is_empty() {
@@ -83,7 +80,7 @@ impl SseReader {
                 }
                 None => self.data = Some(value.to_owned()),
             },
-            // Comments (an empty field), `id`, `retry` and unknown fields say nothing to us.
+            // Ignore comments (an empty field name), `id`, `retry` and unknown fields.
             _ => {}
         }
         Ok(())
@@ -117,7 +114,7 @@ mod tests {
     }
 
     #[test]
-    fn events_are_read_as_the_standard_says() {
+    fn events_are_parsed_according_to_standard() {
         let text = "\u{feff}: hello\n\nevent: table\nid: 7\ndata: {\"a\":1}\n\n\
                     data\ndata:x\r\ndata:  y\r\n\r\nevent: lost\n\nretry: 5\rdata: z\r\r";
         let expected =
@@ -126,7 +123,7 @@ mod tests {
     }
 
     #[test]
-    fn an_event_that_never_ends_is_refused() {
+    fn unterminated_event_is_rejected_at_limit() {
         let (mut reader, mut out) = (SseReader::default(), Vec::new());
         let piece = vec![b'x'; 1024 * 1024];
         let result = (0..80).try_for_each(|_| reader.take(&piece, &mut out));
@@ -137,7 +134,7 @@ mod tests {
         assert_eq!(result, Err(SseError::TooLong));
     }
 
-    /// How many events come of one whose name and data lines have these lengths.
+    /// Parses an event whose name and data lines have these lengths. Returns the number of events.
     fn told(name: usize, lines: &[usize]) -> Result<usize, SseError> {
         let mut text = format!("event:{}\n", "n".repeat(name));
         for length in lines {
@@ -149,9 +146,9 @@ mod tests {
     }
 
     #[test]
-    fn an_event_of_the_limit_is_read_and_one_byte_more_is_refused() {
+    fn event_size_limit_is_exact() {
         let quarter = ANSWER_BYTES / 4;
-        // The name, the lines before the last, and the last one with its field's name are held at once.
+        // The name, the earlier lines, and the last line with its field name are buffered together.
         let last = ANSWER_BYTES - 2 * quarter - "data:".len();
         assert_eq!(told(2 * quarter, &[last]), Ok(1));
         assert_eq!(told(2 * quarter, &[last + 1]), Err(SseError::TooLong));
@@ -160,7 +157,7 @@ mod tests {
     }
 
     #[test]
-    fn bytes_that_are_not_text_are_refused() {
+    fn invalid_utf8_is_rejected() {
         let mut out = Vec::new();
         assert_eq!(SseReader::default().take(b"data: \xff\n", &mut out), Err(SseError::NotText));
     }
@@ -168,7 +165,7 @@ mod tests {
     proptest! {
         #![proptest_config(ProptestConfig { failure_persistence: None, ..ProptestConfig::default() })]
         #[test]
-        fn the_pieces_do_not_matter(text in "([a-z:\r\n ]|data: |event: |\u{feff}|ä){0,80}", cut in 1_usize..9) {
+        fn chunk_boundaries_do_not_affect_parsing(text in "([a-z:\r\n ]|data: |event: |\u{feff}|ä){0,80}", cut in 1_usize..9) {
             let pieces: Vec<&[u8]> = text.as_bytes().chunks(cut).collect();
             prop_assert_eq!(read(&pieces), read(&[text.as_bytes()]));
         }

@@ -11,10 +11,10 @@ use super::sse::{SseEvent, SseReader};
 use super::{ApiClient, order};
 use crate::kernel::domain::Address;
 
-/// Why a stream was not opened, or has ended.
+/// The reason why a stream could not be opened, or has ended.
 pub(super) struct Broken {
     pub(super) why: String,
-    /// Whether the controller does not let this client in.
+    /// Whether the controller rejected the client's credentials.
     pub(super) turned_away: bool,
 }
 
@@ -32,7 +32,8 @@ pub(super) struct Stream {
 }
 
 impl Stream {
-    /// Asks for the stream at `path`, from the event after `after` on. A controller from before a restore is refused.
+    /// Opens the stream at `path`, resuming after the event `after`. Rejects a controller from
+    /// before a restore.
     pub(super) async fn open(
         client: &ApiClient,
         controller: &Address,
@@ -57,11 +58,12 @@ impl Stream {
         Ok(Self { _connection: connection, head: head.headers, body, reader })
     }
 
-    /// The events that the next piece completes, which may be none; or why the stream has ended. Cancel-safe.
+    /// Reads the next chunk and returns the events that it completes, if any. The error says why
+    /// the stream has ended. Cancel-safe.
     pub(super) async fn read(&mut self, client: &ApiClient) -> Result<Vec<SseEvent>, String> {
         let silence = client.times.silence;
         let frame = tokio::time::timeout(silence, self.body.frame()).await;
-        // Another client of this process may have met a restored cluster meanwhile.
+        // Another client of this process may have detected a restore in the meantime.
         client.newest.judge(&self.head)?;
         let frame = frame.map_err(|_| format!("no data for {} s", silence.as_secs_f32()))?;
         let frame = frame.ok_or("it ended the watch")?.map_err(|error| error.to_string())?;

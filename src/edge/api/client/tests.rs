@@ -1,4 +1,4 @@
-//! Bounds of answers, each at its last value and one beyond.
+//! Tests of the client's response size limits, hedged requests and restore detection.
 
 use std::net::SocketAddr;
 use std::time::Duration;
@@ -10,7 +10,8 @@ use super::super::limits::ANSWER_BYTES;
 use super::connection::HEADER_BYTES;
 use super::{ApiClient, ApiError, ClientTimes};
 
-/// A controller that answers one request with this head and a body of so many bytes, and then keeps silent.
+/// Starts a fake controller that responds to one request with `head` and `body` bytes, and then
+/// stays silent.
 async fn answering(head: impl Into<Vec<u8>>, mut body: usize) -> SocketAddr {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let address = listener.local_addr().unwrap();
@@ -28,13 +29,13 @@ async fn answering(head: impl Into<Vec<u8>>, mut body: usize) -> SocketAddr {
             sent = stream.write_all(&piece[..next]).await;
             body -= next;
         }
-        // Until the client hangs up.
+        // Wait until the client disconnects.
         let _ = stream.read(&mut [0]).await;
     });
     address
 }
 
-/// What a client gets that is in no hurry.
+/// Fetches `/metrics` from `controller` with a generous timeout.
 async fn got(controller: SocketAddr) -> Result<String, ApiError> {
     let times = ClientTimes { answer: Duration::from_secs(20), ..ClientTimes::default() };
     let client = ApiClient::new(vec![controller], None, String::new()).with_times(times);
@@ -42,11 +43,12 @@ async fn got(controller: SocketAddr) -> Result<String, ApiError> {
 }
 
 #[tokio::test]
-async fn an_answer_of_the_limit_is_taken_and_a_longer_one_is_not() {
+async fn response_body_size_limit_is_exact() {
     let announced = |length: usize| format!("HTTP/1.1 200 OK\r\ncontent-length: {length}\r\n\r\n");
     let whole = got(answering(announced(ANSWER_BYTES), ANSWER_BYTES).await).await.unwrap();
     assert_eq!(whole.len(), ANSWER_BYTES);
-    // One that says how long it is is refused before it comes; another one when it is too long.
+    // A response with a `content-length` is rejected before its body arrives; one without, once it
+    // is too long.
     let silent = "HTTP/1.1 200 OK\r\n\r\n".to_owned();
     for (head, body) in [(announced(ANSWER_BYTES + 1), 0), (silent, ANSWER_BYTES + 1)] {
         let refused = got(answering(head, body).await).await;
@@ -56,12 +58,12 @@ async fn an_answer_of_the_limit_is_taken_and_a_longer_one_is_not() {
 }
 
 #[tokio::test]
-async fn a_head_of_the_limit_is_taken_and_one_byte_more_is_refused() {
+async fn response_head_size_limit_is_exact() {
     let front = "HTTP/1.1 200 OK\r\ncontent-length: 3\r\nx: ";
     let value = "y".repeat(HEADER_BYTES - front.len() - "\r\n\r\n".len());
     let whole = format!("{front}{value}\r\n\r\n");
     assert_eq!(got(answering(whole, 3).await).await.unwrap(), "xxx");
-    // One byte too many; half as many again; and so many without an end.
+    // One byte over the limit; 50% over it; and a head that reaches the limit without ending.
     let half = "y".repeat(HEADER_BYTES / 2);
     for longer in [
         format!("{front}{value}y\r\n\r\n"),
@@ -74,7 +76,7 @@ async fn a_head_of_the_limit_is_taken_and_one_byte_more_is_refused() {
     }
 }
 
-/// A controller that answers each request after so long, with a number.
+/// Starts a fake controller that responds to each request with `number`, after a delay.
 async fn slow(after: Duration, number: u32) -> SocketAddr {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let address = listener.local_addr().unwrap();
@@ -93,7 +95,7 @@ async fn slow(after: Duration, number: u32) -> SocketAddr {
 }
 
 #[tokio::test]
-async fn who_is_silent_for_too_long_is_still_heard_and_the_next_one_is_asked_too() {
+async fn hedged_request_uses_whichever_controller_responds_first() {
     let ms = Duration::from_millis;
     let ask = async |controllers: Vec<SocketAddr>| -> u32 {
         let client = ApiClient::new(controllers, None, String::new());
@@ -105,7 +107,7 @@ async fn who_is_silent_for_too_long_is_still_heard_and_the_next_one_is_asked_too
 }
 
 #[tokio::test]
-async fn a_controller_from_before_a_restore_is_passed_over_and_not_watched() {
+async fn pre_restore_controller_is_skipped_by_requests_and_watches() {
     use super::{EventNews, EventWatch, NewestLog, WatchEvent};
     use crate::kernel::domain::{Epoch, first_index_of};
 

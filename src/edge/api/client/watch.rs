@@ -1,4 +1,4 @@
-//! Follows the route table over whichever controller lives.
+//! Watches the route table on any available controller.
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -16,36 +16,35 @@ use crate::edge::task;
 use crate::kernel::controller::{NameTable, RouteEntry, RouteTable};
 use crate::kernel::domain::{Address, ServiceName};
 
-/// Events that wait for their reader. When the queue is full, the controller sends more slowly.
+/// Maximum number of watch events queued for their reader. When the queue is full, the controller
+/// sends more slowly.
 const EVENTS: usize = 256;
 
-/// What a watch tells.
+/// An item of a route watch.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum WatchEvent {
-    /// The whole table: first, and again after every reconnect. Another controller may be behind the one
-    /// before, so compare epochs and never follow an older one.
+    /// The whole table, sent first and after every reconnect. The new controller may lag behind the
+    /// previous one, so compare epochs and never follow an older one.
     Table(RouteTable),
     /// One route changed.
     Route {
-        /// Its name.
         name: ServiceName,
-        /// What it is now.
+        /// The new state of the route.
         entry: RouteEntry,
-        /// The revision of the table that this belongs to.
+        /// The table revision that includes this change.
         revision: u64,
     },
-    /// What the names of the zones follow: the whole after each table, then each change.
+    /// The routes that DNS names follow: all of them after each `Table`, and then each change.
     Names(NameTable),
-    /// This controller is not followed any more. Keep what is; another one is tried already.
+    /// The stream from this controller failed. Keep the current routes; the watch continues with
+    /// another controller.
     Lost {
-        /// Which.
         controller: Address,
-        /// Why.
         why: String,
     },
 }
 
-/// A watch that goes on for ever. It ends when it is dropped.
+/// A route watch that reconnects until it is dropped.
 #[derive(Debug)]
 pub struct Watch {
     events: mpsc::Receiver<WatchEvent>,
@@ -59,7 +58,7 @@ impl Watch {
         Self { events, _task: AbortOnDropHandle::new(task::spawn(follower.run())) }
     }
 
-    /// The next event. Cancel-safe. `None` only when the runtime stops.
+    /// Returns the next event. Cancel-safe. Returns `None` only when the runtime stops.
     pub async fn next(&mut self) -> Option<WatchEvent> {
         self.events.recv().await
     }
@@ -68,13 +67,13 @@ impl Watch {
 struct Follower {
     client: Arc<ApiClient>,
     sender: mpsc::Sender<WatchEvent>,
-    /// The highest revision told so far.
+    /// The highest revision delivered so far.
     revision: Option<u64>,
-    /// Watches that ended early, in a row.
+    /// The number of consecutive streams that ended early.
     failures: u32,
 }
 
-/// The reader is gone.
+/// The error for a dropped `Watch`.
 struct Gone;
 
 impl Follower {
@@ -87,7 +86,8 @@ impl Follower {
                     Ok(why) => why,
                     Err(Gone) => return,
                 };
-                // One that held for a while is no failure; start over with the next controller.
+                // A stream that lasted a while resets the backoff. Continue with the next
+                // controller.
                 let held = began.elapsed() >= self.client.times.backoff_max;
                 self.failures = if held { 1 } else { self.failures.saturating_add(1) };
                 let next = (index + 1) % self.client.count().max(1);
@@ -122,7 +122,8 @@ impl Follower {
         self.revision = self.revision.max(Some(revision));
     }
 
-    /// Nobody lets us watch: what does a node that is cut off still know? News only.
+    /// Falls back to a stale read when no controller serves a watch, since a node without a quorum
+    /// still serves those. Delivers the table only if it is newer.
     async fn ask_for_stale(&mut self) -> Result<(), Gone> {
         let asked = tokio::select! {
             () = self.sender.closed() => return Err(Gone),
@@ -136,7 +137,7 @@ impl Follower {
         }
     }
 
-    /// Follows one controller until that ends; says why.
+    /// Follows one controller until its stream fails, and returns the reason.
     async fn follow(&mut self, controller: &Address) -> Result<String, Gone> {
         loop {
             if let Some(why) = self.follow_once(controller).await? {
@@ -145,7 +146,8 @@ impl Follower {
         }
     }
 
-    /// The same on one connection. It ends without a reason when the client gets other authorities or another token.
+    /// Like `follow`, on one connection. Returns `None` when the client gets other authorities or
+    /// another token.
     async fn follow_once(&mut self, controller: &Address) -> Result<Option<String>, Gone> {
         let mut adopted = self.client.adopted.changes();
         let mut stream = match Stream::open(&self.client, controller, "/v1/watch", None).await {
@@ -171,7 +173,7 @@ impl Follower {
     }
 }
 
-/// Unknown events are for later versions.
+/// Parses an event. Unknown types are ignored, because later versions may add some.
 fn understand(event: &SseEvent) -> Result<Option<WatchEvent>, String> {
     let wrong = |error: serde_json::Error| format!("event `{}`: {error}", event.event);
     match event.event.as_str() {
@@ -199,7 +201,8 @@ mod tests {
     use crate::kernel::domain::{Epoch, GroupName, PlaneName, SortedMap};
     use crate::kernel::ledger::OnSwitch;
 
-    /// Events beyond those that the queue holds: each has 64 KiB of comment, so no socket holds them all.
+    /// Number of events that a test sends beyond the capacity of the queue. Each has a 64 KiB
+    /// comment, so that no socket buffer holds them all.
     const BEYOND: u64 = 200;
     const PATIENCE: Duration = Duration::from_secs(20);
 
@@ -221,7 +224,8 @@ mod tests {
         format!("event: {ROUTE}\ndata: {data}\n: {comment}\n\n")
     }
 
-    /// A controller that tells changes as fast as they are taken, and counts them.
+    /// Starts a fake controller that sends changes as fast as the client reads them, and counts
+    /// them in `told`.
     fn telling(told: Arc<AtomicU64>) -> std::net::SocketAddr {
         let socket = TcpSocket::new_v4().unwrap();
         socket.set_send_buffer_size(64 * 1024).unwrap();
@@ -240,14 +244,14 @@ mod tests {
                 stream.write_all(event(revision).as_bytes()).await.unwrap();
                 told.store(revision, Ordering::Relaxed);
             }
-            // Until the client hangs up.
+            // Wait until the client disconnects.
             let _ = stream.read(&mut [0]).await;
         });
         address
     }
 
     #[tokio::test]
-    async fn so_many_events_wait_for_their_reader_and_the_others_at_the_controller() {
+    async fn full_queue_applies_backpressure_without_losing_events() {
         let told = Arc::new(AtomicU64::new(0));
         let controller = telling(Arc::clone(&told));
         let client = Arc::new(ApiClient::new(vec![controller], None, String::new()));

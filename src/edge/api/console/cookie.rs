@@ -1,14 +1,16 @@
-//! The cookie that holds a console's token. Controllers keep no sessions, so it works at each of them, also without a quorum.
+//! The cookie that holds a console's token. Controllers store no sessions, so the cookie works at
+//! each of them, even without a quorum.
 
 use axum::http::{HeaderMap, HeaderValue, header};
 
 use crate::edge::api::limits::LOGIN_LASTS;
 use crate::kernel::domain::bits::hex;
 
-/// With this prefix, browsers accept it only over TLS and never send it to another host.
+/// The cookie name. With the `__Host-` prefix, browsers accept it only over TLS and never send it
+/// to another host.
 const NAME: &str = "__Host-biplane";
 
-/// The token in a request's cookie, if there is a readable one.
+/// Returns the token in a request's cookie, if there is a readable one.
 pub(in crate::edge::api) fn token(headers: &HeaderMap) -> Option<String> {
     // Other programs on this host may have set cookies that are not ASCII.
     let lines = headers.get_all(header::COOKIE).iter();
@@ -21,12 +23,13 @@ pub(in crate::edge::api) fn token(headers: &HeaderMap) -> Option<String> {
     String::from_utf8(bytes.collect::<Option<_>>()?).ok().filter(|token| !token.is_empty())
 }
 
-/// The `Set-Cookie` header for this token. Tokens may contain characters that cookies cannot, so it is written in hex.
+/// Returns the `Set-Cookie` header for this token. The token is hex-encoded, because it may contain
+/// characters that cookies cannot.
 pub(super) fn set(token: &str) -> HeaderValue {
     header_of(&hex(token.as_bytes()), LOGIN_LASTS.as_secs())
 }
 
-/// The `Set-Cookie` header that removes it.
+/// Returns the `Set-Cookie` header that removes the cookie.
 pub(in crate::edge::api) fn clear() -> HeaderValue {
     header_of("", 0)
 }
@@ -50,7 +53,7 @@ mod tests {
     }
 
     #[test]
-    fn only_a_whole_cookie_of_this_name_holds_a_token() {
+    fn token_is_read_only_from_well_formed_cookie() {
         assert_eq!(read(b"a=\xff;__Host-biplane=6162 ; b=2").as_deref(), Some("ab"));
         for line in ["__Host-biplane=", "__Host-biplane=616", "__Host-biplane=zz", "biplane=61"] {
             assert_eq!(read(line.as_bytes()), None, "{line}");
@@ -59,7 +62,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn every_token_comes_back_and_no_cookie_panics(token in ".{1,80}", noise in any::<Vec<u8>>()) {
+        fn token_round_trips_and_arbitrary_cookie_does_not_panic(token in ".{1,80}", noise in any::<Vec<u8>>()) {
             let header = set(&token);
             let cookie = header.as_bytes().split(|byte| *byte == b';').next().unwrap();
             prop_assert_eq!(read(cookie), Some(token));

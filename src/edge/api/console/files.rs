@@ -21,7 +21,7 @@ const FILES: &[(&str, &str)] = files!(
     "wall.js"
 );
 
-/// One tag for all files: after an upgrade, browsers load all of them again.
+/// One ETag for all files, so that browsers reload all of them after an upgrade.
 static TAG: LazyLock<String> = LazyLock::new(|| {
     let texts = FILES.iter().map(|(_, text)| *text).chain([PAGE]);
     let hash = texts.fold(Sha256::new(), Sha256::chain_update).finalize();
@@ -73,7 +73,7 @@ mod tests {
     }
 
     #[test]
-    fn scripts_have_short_lines_and_make_no_markup_from_text() {
+    fn scripts_have_short_lines_and_use_no_html_apis() {
         for line in FILES.iter().flat_map(|(_, text)| text.lines()) {
             assert!(line.chars().count() <= 140, "too long: {line}");
             assert!(!line.contains("HTML"), "text must stay text: {line}");

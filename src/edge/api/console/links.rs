@@ -1,4 +1,5 @@
-//! One-time login links. The controller that made a link holds its token in memory until the link is used or expires.
+//! One-time login links. The controller that made a link holds its token in memory until the link
+//! is used or expires.
 
 use std::collections::VecDeque;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -19,19 +20,19 @@ use crate::edge::identity::token_hash;
 use crate::edge::schema::JsonSchema;
 use crate::kernel::domain::bits::hex;
 
-/// The answer of `POST /v1/login/links`.
+/// The response to `POST /v1/login/links`.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
 pub struct LoginLink {
-    /// For `POST /v1/login`.
+    /// The one-time code for `POST /v1/login`.
     pub code: String,
     /// The path that logs a browser in at this controller.
     pub path: String,
-    /// Milliseconds for which it is valid.
+    /// Milliseconds for which the link is valid.
     pub valid_ms: u64,
 }
 
 struct Link {
-    /// The hash of its code.
+    /// The hash of the link's code.
     hash: String,
     token: String,
     made: Instant,
@@ -56,7 +57,7 @@ impl Links {
         links.push_back(Link { hash: token_hash(code), token: token.to_owned(), made: now });
     }
 
-    /// The token of this code, once.
+    /// Removes the link with this code, and returns its token.
     pub(super) fn redeem(&self, code: &str, now: Instant) -> Option<String> {
         let (mut links, hash) = (self.valid(now), token_hash(code));
         let place = links.iter().position(|link| link.hash == hash)?;
@@ -64,7 +65,8 @@ impl Links {
     }
 }
 
-/// `POST /v1/login/links`. A cookie is not enough: no script in the page may pass its login on.
+/// `POST /v1/login/links`. It needs a bearer token, not a cookie, so that no script in the page can
+/// pass its login on.
 pub(in crate::edge::api) async fn create(
     State(state): State<Arc<ApiState>>,
     headers: HeaderMap,
@@ -86,7 +88,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_link_works_once_and_not_after_its_time() {
+    fn login_link_is_single_use_and_expires() {
         let (links, now) = (Links::default(), Instant::now());
         links.add("first", "token", now);
         links.add("second", "token", now);
@@ -97,7 +99,7 @@ mod tests {
     }
 
     #[test]
-    fn one_link_too_many_replaces_the_oldest() {
+    fn login_link_over_limit_evicts_oldest() {
         let (links, now) = (Links::default(), Instant::now());
         (0..=LOGIN_LINKS).for_each(|code| links.add(&code.to_string(), "token", now));
         assert_eq!(["0", "1"].map(|code| links.redeem(code, now).is_some()), [false, true]);

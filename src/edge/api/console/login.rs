@@ -35,13 +35,14 @@ pub(in crate::edge::api) enum LoginBody {
 pub struct Whoami {
     /// The name in records and events.
     pub name: PrincipalName,
-    /// What it may do.
+    /// The caller's role.
     pub role: AccessRole,
-    /// The groups that it may act on; all when empty.
+    /// The groups that the caller may act on; all when empty.
     pub groups: SortedSet<GroupName>,
-    /// When it expires. Null if never, and for tokens in a controller's own file.
+    /// The expiry of the token or certificate. Null if there is none, and for tokens in a
+    /// controller's own file.
     pub expires: Option<WallTime>,
-    /// Whether a client certificate logged it in. There is no logout then.
+    /// Whether the caller authenticated with a client certificate. There is no logout then.
     pub certificate: bool,
 }
 
@@ -77,7 +78,8 @@ pub(in crate::edge::api) async fn state(
     know_state(&state).await?;
     let principal = authenticate(&state, &headers, Some(&peer));
     let principal = principal.map_err(|why| turned_away(&state, Some(&peer), why))?;
-    // A screen on the wall stays logged in. Those who can change something log in again.
+    // Renew a viewer's cookie, so that a wall display stays logged in. Roles that can make changes
+    // must log in again.
     let renewed = cookie::token(&headers).filter(|_| principal.role == AccessRole::Viewer);
     let renewed = renewed.filter(|_| !headers.contains_key(header::AUTHORIZATION));
     let mut response = whoami(State(state), Extension(principal), Extension(peer), headers).await?;
@@ -100,7 +102,7 @@ pub(in crate::edge::api) async fn login(
         if problem.status == 401 { Problem { next: next.to_owned(), ..problem } } else { problem }
     };
     let token = match body {
-        // People paste it from files and messages.
+        // A token pasted from a file or a message may have a byte order mark or whitespace.
         LoginBody::Token(token) => token.trim_start_matches('\u{feff}').trim().to_owned(),
         LoginBody::Code(code) => {
             state.console.links.redeem(&code, Instant::now()).ok_or_else(|| {

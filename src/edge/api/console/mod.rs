@@ -1,4 +1,5 @@
-//! The web console: its files, its login, and the overview that it shows. The page itself is in `page/`, and uses only the API.
+//! The web console: its files, its login, and the overview that it shows. The page itself is in
+//! `page/`, and uses only the API.
 
 pub(super) mod cookie;
 pub(super) mod files;
@@ -16,9 +17,9 @@ use super::{Backend, Limits};
 pub use links::LoginLink;
 pub use login::Whoami;
 
-/// What a controller keeps for its consoles.
+/// A controller's state for its consoles.
 pub(super) struct Console {
-    /// Their requests never take the places of gateways.
+    /// A separate request limit, so that consoles never use up the permits of gateways.
     pub(super) requests: Arc<Semaphore>,
     links: links::Links,
     overviews: overview::Overviews,
@@ -34,7 +35,8 @@ impl Console {
     }
 }
 
-/// Whether a request counts towards the limits of consoles: it comes from a browser, or asks for what only consoles use.
+/// Returns whether a request counts towards the console limits: it comes from a browser, or is for
+/// a path that only consoles use.
 pub(super) fn is_console(path: &str, headers: &HeaderMap) -> bool {
     headers.contains_key(super::site::FETCH_SITE)
         || cookie::token(headers).is_some()
@@ -42,12 +44,13 @@ pub(super) fn is_console(path: &str, headers: &HeaderMap) -> bool {
         || ["/console/", "/v1/overview"].iter().any(|start| path.starts_with(start))
 }
 
-/// Only the console's own files may run, and no other page may frame or read it.
+/// The Content Security Policy. Only the console's own files may run, and no other page may frame
+/// or read it.
 const POLICY: &str = "default-src 'none'; script-src 'self'; style-src 'self'; connect-src 'self'; img-src 'self'; \
                       base-uri 'none'; form-action 'none'; frame-ancestors 'none'; require-trusted-types-for 'script'; \
                       trusted-types 'none'";
 
-/// Adds the security headers to an answer for a browser.
+/// Adds the security headers to a response for a browser.
 pub(super) fn protect(headers: &mut HeaderMap) {
     for (name, value) in [
         ("content-security-policy", POLICY),

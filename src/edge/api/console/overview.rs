@@ -1,4 +1,5 @@
-//! `/v1/overview` and its stream. One task renders the overview for all viewers, and rests while there are none.
+//! `/v1/overview` and its stream. One task renders the overview for all viewers, and sleeps while
+//! there are none.
 
 use std::sync::Arc;
 
@@ -42,16 +43,16 @@ pub(in crate::edge::api) async fn read(
     seen.answer(move |_, _| Ok(view.overview(view.made, &page))).await
 }
 
-/// What viewers are sent, as events.
+/// The server-sent events that viewers receive.
 #[derive(Clone, Default)]
 struct Frame {
-    /// Counts the changes of `overview`; 0 while there is none that is current.
+    /// Counts the changes of `overview`. It is 0 while there is no current overview.
     number: u64,
     overview: Bytes,
     tick: Bytes,
 }
 
-/// The viewers' side of the task.
+/// The handle through which viewers subscribe to the rendering task.
 pub(super) struct Overviews {
     frames: watch::Sender<Frame>,
     wanted: Arc<Notify>,
@@ -98,7 +99,8 @@ impl Renderer {
             let began = Instant::now();
             match view {
                 Some(view) => self.render(view, ticks).await,
-                // Without ticks, viewers know that what they show is old. New ones must not be sent it as current.
+                // When ticks stop, viewers know that their data is old. New viewers must not get it
+                // as current.
                 None => drop(self.frames.send_replace(Frame::default())),
             }
             // However large and busy the cluster is, rendering takes at most a quarter of one core.
@@ -107,7 +109,8 @@ impl Renderer {
         }
     }
 
-    /// A view is published only when something changes. This one also shows who has fallen silent, and that the kernel runs.
+    /// Requests a fresh view from the kernel. Published views appear only on changes; a fresh one
+    /// also shows which processes have gone silent, and proves that the kernel runs.
     async fn look(&self) -> Option<Arc<View>> {
         let asked = self.backend.ask(String::new(), Action::Look);
         let Ok(Reply::Read(view)) = timeout(self.limits.look, asked).await else { return None };
@@ -122,7 +125,7 @@ impl Renderer {
         let Ok(Ok(json)) = task::spawn_blocking(json).await else {
             return tracing::error!("the overview could not be rendered: this is a bug");
         };
-        // JSON by serde_json holds no line break: one data line is enough.
+        // Compact JSON has no line breaks, so one `data` line is enough.
         let overview = Bytes::from(format!("event: overview\ndata: {json}\n\n"));
         let changed = self.frames.borrow().overview != overview;
         self.number += u64::from(changed);
@@ -133,10 +136,10 @@ impl Renderer {
     }
 }
 
-/// One open console. A slow one misses overviews, and always gets the newest.
+/// One open console. A slow one skips overviews, and always gets the newest.
 struct Viewer {
     frames: watch::Receiver<Frame>,
-    /// The number of the overview that it has.
+    /// The number of the last overview sent to this console.
     has: u64,
     /// The tick that follows the overview that was just sent.
     tick: Option<Bytes>,

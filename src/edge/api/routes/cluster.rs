@@ -1,4 +1,4 @@
-//! The routes that are about the cluster itself.
+//! The API routes for the cluster itself.
 
 use super::{ADMIN, COMMAND, FOLLOW, OPEN, OPERATE, READ, TELL};
 use crate::edge::api::alarm::{self, ReasonBody};
@@ -26,14 +26,14 @@ use crate::kernel::ledger::{AuditHead, AuditPage};
 
 const LOGGED: &str = "The request is in the log.";
 
-/// The answers of `PUT /v1/config`.
+/// The responses of `PUT /v1/config`.
 #[derive(JsonSchema)]
 #[serde(untagged)]
 #[expect(dead_code, reason = "only its schema is used")]
 enum Configured {
-    /// It is in force.
+    /// The configuration is active.
     Done(ConfiguredBody),
-    /// A dry run.
+    /// The result of a dry run.
     Plan(ConfigDryRun),
 }
 

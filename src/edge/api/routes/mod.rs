@@ -1,4 +1,5 @@
-//! The whole API in one table. The router, the check of roles, `docs/reference/roles.md` and the OpenAPI document are made from it.
+//! The table of all API routes. The router, the role check, `docs/reference/roles.md` and the
+//! OpenAPI document are built from it.
 
 mod cluster;
 mod traffic;
@@ -25,5 +26,6 @@ const PROPOSE: &[AccessRole] = &[Proposer, Operator, Admin];
 const OPERATE: &[AccessRole] = &[Operator, Admin];
 const ADMIN: &[AccessRole] = &[Admin];
 
-/// A command may be refused by a guard, and its outcome may be unknown.
+/// The error statuses of a command: the current state may forbid it, and its outcome may be
+/// unknown.
 const COMMAND: &[u16] = &[409, 504];

@@ -1,4 +1,4 @@
-//! The routes that are about groups, and what moves them.
+//! The API routes for groups and the operations that move them.
 
 use super::{COMMAND, FOLLOW, OPERATE, PROPOSE, READ, TELL};
 use crate::edge::api::alarm::{self, ReasonBody};

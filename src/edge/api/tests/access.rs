@@ -1,4 +1,4 @@
-//! Who is let in, and what for: each route in each role, over real sockets.
+//! Tests of authentication and authorization: each route with each role, over real sockets.
 
 use std::sync::Arc;
 
@@ -12,14 +12,14 @@ fn with_token(token: &str) -> String {
     format!("authorization: Bearer {token}")
 }
 
-/// A path with something in its variable part.
+/// Fills the parameters of a route's path with `shop`.
 fn filled(path: &str) -> String {
     let parts = path.split('/').map(|part| if part.starts_with('{') { "shop" } else { part });
     parts.collect::<Vec<_>>().join("/")
 }
 
 #[tokio::test]
-async fn each_route_is_for_the_roles_of_its_row_and_no_other() {
+async fn each_route_allows_exactly_its_listed_roles() {
     let node = Node::with_table(4, "east");
     let limits = Limits { failed_logins: 1_000, ..Limits::default() };
     let server = start(&node, limits).await;
@@ -38,9 +38,9 @@ async fn each_route_is_for_the_roles_of_its_row_and_no_other() {
     }
 }
 
-/// The second check, behind the table of routes.
+/// Tests the authorization of the action, which follows the check against the table of routes.
 #[tokio::test]
-async fn a_proposal_reaches_the_kernel_with_its_role_and_without_options() {
+async fn proposer_cannot_force_or_override_and_is_marked_for_kernel() {
     let node = Node::with_table(4, "east");
     let server = start(&node, Limits::default()).await;
     let propose = async |token: &str, body: &str| {
@@ -63,7 +63,7 @@ async fn a_proposal_reaches_the_kernel_with_its_role_and_without_options() {
 }
 
 #[test]
-fn the_page_says_what_the_table_says() {
+fn roles_page_matches_route_table() {
     let path = concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs/reference/roles.md");
     if std::env::var_os("REWRITE").is_some() {
         std::fs::write(path, roles_page()).expect("docs/reference can be written");
@@ -72,7 +72,7 @@ fn the_page_says_what_the_table_says() {
 }
 
 #[tokio::test]
-async fn a_scoped_token_acts_on_its_groups_only() {
+async fn scoped_token_acts_only_on_its_groups() {
     let node = Node::with_table(4, "east");
     let server = start(&node, Limits::default()).await;
     let token = with_token("shop-token");
@@ -98,7 +98,8 @@ async fn a_scoped_token_acts_on_its_groups_only() {
     }
 }
 
-/// A view whose ledger holds tokens: `op` may operate, `old` has expired, `gone` was revoked, and so was the name `viewer`.
+/// Returns a view whose ledger has tokens: `op` may operate, `old` has expired, and `gone` and the
+/// name `viewer` are revoked.
 fn view_with_tokens() -> Arc<View> {
     let mut ledger = Ledger::default();
     let name = |name: &str| PrincipalName::new(name).unwrap();
@@ -136,7 +137,7 @@ fn view_with_tokens() -> Arc<View> {
 }
 
 #[tokio::test]
-async fn tokens_in_the_log_let_in_until_they_expire_or_are_revoked() {
+async fn logged_token_is_accepted_until_expired_or_revoked() {
     let node = Node::with_table(4, "east");
     node.show(view_with_tokens());
     let server = start(&node, Limits::default()).await;
@@ -157,7 +158,7 @@ async fn tokens_in_the_log_let_in_until_they_expire_or_are_revoked() {
 }
 
 #[tokio::test]
-async fn who_has_just_started_judges_no_token_until_it_knows_who_was_revoked() {
+async fn node_serves_only_stale_reads_until_caught_up() {
     let node = Node::with_table(4, "east");
     *node.behind.lock().unwrap() = true;
     let server = start(&node, Limits::default()).await;
@@ -180,7 +181,7 @@ async fn who_has_just_started_judges_no_token_until_it_knows_who_was_revoked() {
 }
 
 #[tokio::test]
-async fn failed_logins_are_limited_and_a_good_token_is_let_in_all_the_same() {
+async fn failed_logins_are_limited_but_valid_token_is_accepted() {
     let node = Node::with_table(4, "east");
     let server = start(&node, Limits::default()).await;
     let ask = async |token: &str| {
@@ -196,7 +197,7 @@ async fn failed_logins_are_limited_and_a_good_token_is_let_in_all_the_same() {
 }
 
 #[tokio::test]
-async fn a_new_token_reaches_the_kernel_as_its_hash() {
+async fn new_token_reaches_kernel_as_hash() {
     let node = Node::with_table(4, "east");
     let server = start(&node, Limits::default()).await;
     let hash = "0f".repeat(32);

@@ -1,4 +1,4 @@
-//! Bounds of the server, each at its last value and one beyond.
+//! Tests of the server's limits, each at the limit and one beyond.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -15,22 +15,22 @@ use crate::edge::api::{ApiState, Backend, Limits, router};
 
 const FRONT: &str = "GET /healthz HTTP/1.1\r\nhost: x\r\nconnection: close\r\n";
 
-/// A request whose line and headers together have so many bytes.
+/// Returns a request whose line and headers together have `bytes` bytes.
 fn head(bytes: usize) -> String {
     format!("{FRONT}x: {}\r\n\r\n", "y".repeat(bytes - FRONT.len() - "x: \r\n\r\n".len()))
 }
 
 #[tokio::test]
-async fn a_head_of_the_limit_is_served_and_a_longer_one_is_not() {
+async fn request_head_size_and_header_count_limits_are_exact() {
     let server = start(&Node::with_table(4, "east"), Limits::default()).await;
     let status = async |bytes: &str| {
         let text = raw(server.address, bytes.as_bytes()).await;
         if text.is_empty() { 0 } else { answer(&text).status }
     };
     assert_eq!(status(&head(HEADER_BYTES)).await, 200);
-    // So many bytes and no end: nothing more is waited for.
+    // A head that reaches the limit without ending is rejected at once.
     assert_eq!(status(&head(HEADER_BYTES + 1)[..HEADER_BYTES]).await, 431);
-    // What the server leaves unread may take its answer away.
+    // Closing with unread data may reset the connection and lose the response.
     let whole = status(&head(HEADER_BYTES + 1)).await;
     assert!([431, 0].contains(&whole), "{whole}");
     let with = |headers: usize| format!("{FRONT}{}\r\n", "a: b\r\n".repeat(headers - 2));
@@ -38,7 +38,8 @@ async fn a_head_of_the_limit_is_served_and_a_longer_one_is_not() {
     assert_eq!(status(&with(HEADER_COUNT + 1)).await, 431);
 }
 
-/// A watch without a socket, which would hold some of what its client does not read.
+/// Opens a watch without a socket, which would buffer some of the data that the client does not
+/// read.
 async fn watch(router: &axum::Router) -> Body {
     let request = Request::get("/v1/watch")
         .header("host", "x")
@@ -50,16 +51,16 @@ async fn watch(router: &axum::Router) -> Body {
     answer.into_body()
 }
 
-/// The next event; none when the watch is over.
+/// Returns the next event, or `None` when the watch has ended.
 async fn next(watch: &mut Body) -> Option<Bytes> {
     let frame = tokio::time::timeout(DEADLINE, watch.frame()).await.expect("an event in time")?;
     Some(frame.unwrap().into_data().unwrap())
 }
 
 #[tokio::test]
-async fn a_watcher_may_lag_so_many_changes_behind_and_not_one_more() {
+async fn watcher_is_disconnected_when_backlog_exceeds_limit() {
     let node = Node::with_table(1, "east");
-    // Nothing but changes is told.
+    // No keep-alives, so that only changes are sent.
     let limits = Limits { keep_alive: Duration::from_secs(3600), ..Limits::default() };
     let settings = settings("127.0.0.1:0".parse().unwrap(), limits, None);
     let backend = Arc::clone(&node) as Arc<dyn Backend>;
@@ -71,7 +72,7 @@ async fn a_watcher_may_lag_so_many_changes_behind_and_not_one_more() {
     let mut change = async || {
         revision += 1;
         node.publish(table(revision, &[("shop", "west", revision)]), true);
-        // Whoever reads shows that it was told, and was no part of a greater change.
+        // The eager watcher proves that the change was sent, and was not merged with the next one.
         next(&mut eager).await.expect("a change")
     };
     let mut told = Vec::new();

@@ -1,4 +1,4 @@
-//! The client against real servers, and against sockets that misbehave.
+//! Tests of the client against real servers, and against sockets that misbehave.
 
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -31,13 +31,14 @@ fn client(controllers: &[SocketAddr]) -> Arc<ApiClient> {
     Arc::new(client.with_times(times()))
 }
 
-/// An address where nobody listens.
+/// Returns an address on which nothing listens.
 async fn nobody() -> SocketAddr {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     listener.local_addr().unwrap()
 }
 
-/// A server that takes connections and requests, says `words`, and then keeps silent or closes. Counts requests.
+/// Starts a server that responds to each request with `words`, and then stays silent or closes.
+/// Also returns its request count.
 async fn odd(words: &'static str, close: bool) -> (SocketAddr, Arc<AtomicUsize>) {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let address = listener.local_addr().unwrap();
@@ -76,7 +77,7 @@ fn accepting() -> Arc<Node> {
 }
 
 #[tokio::test]
-async fn a_client_reads_and_commands() {
+async fn client_sends_reads_commands_and_reports() {
     let node = accepting();
     let server = start(&node, Limits::default()).await;
     let client = client(&[server.address]);
@@ -98,7 +99,7 @@ async fn a_client_reads_and_commands() {
 }
 
 #[tokio::test]
-async fn a_problem_is_handed_on_whole() {
+async fn client_returns_server_problem_unchanged() {
     let server = start(&Node::with_table(4, "east"), Limits::default()).await;
     let good = client(&[server.address]);
     let error = good.get_json::<Status>("/v1/groups/ghost").await.unwrap_err();
@@ -117,7 +118,7 @@ async fn a_problem_is_handed_on_whole() {
 }
 
 #[tokio::test]
-async fn the_next_controller_is_asked_when_one_is_gone_or_cannot() {
+async fn client_tries_next_controller_when_one_is_down_or_unavailable() {
     let (dead, busy, good) = (nobody().await, accepting(), accepting());
     let refusal = Refusal {
         kind: RefusalKind::Unavailable,
@@ -130,7 +131,7 @@ async fn the_next_controller_is_asked_when_one_is_gone_or_cannot() {
     let client = client(&[dead, first.address, second.address]);
     assert_eq!(post(&client, None).await.unwrap().controller, second.address.into());
     assert_eq!(busy.asked.lock().unwrap().len(), 1);
-    // The one that answered is asked first from now on.
+    // The controller that responded is tried first next time.
     assert_eq!(post(&client, None).await.unwrap().controller, second.address.into());
     assert_eq!(busy.asked.lock().unwrap().len(), 1);
     drop(second);
@@ -141,7 +142,7 @@ async fn the_next_controller_is_asked_when_one_is_gone_or_cannot() {
 }
 
 #[tokio::test]
-async fn when_nobody_answers_each_is_named() {
+async fn unreachable_error_names_every_controller() {
     let (one, two) = (nobody().await, nobody().await);
     let error = post(&client(&[one, two]), Some("k")).await.unwrap_err();
     assert!(matches!(error, ApiError::Unreachable(_)), "{error:?}");
@@ -152,7 +153,7 @@ async fn when_nobody_answers_each_is_named() {
 }
 
 #[tokio::test]
-async fn a_command_without_a_key_is_never_sent_twice() {
+async fn command_without_idempotency_key_is_never_sent_twice() {
     for close in [true, false] {
         let ((odd, count), good) = (odd("", close).await, accepting());
         let server = start(&good, Limits::default()).await;
@@ -165,7 +166,7 @@ async fn a_command_without_a_key_is_never_sent_twice() {
 }
 
 #[tokio::test]
-async fn a_command_with_a_key_is_repeated_elsewhere_and_stays_unknown_if_nobody_settles_it() {
+async fn keyed_command_is_retried_and_unknown_if_no_controller_responds() {
     for close in [true, false] {
         let ((odd, count), good) = (odd("", close).await, accepting());
         let server = start(&good, Limits::default()).await;
@@ -180,7 +181,7 @@ async fn a_command_with_a_key_is_repeated_elsewhere_and_stays_unknown_if_nobody_
 }
 
 #[tokio::test]
-async fn an_outcome_that_the_server_does_not_know_is_not_known_here() {
+async fn server_504_becomes_unknown_outcome() {
     let node = Node::with_table(4, "east");
     node.reply(Some(Response::Unknown { settle: "/v1/switchovers/2-9".to_owned() }));
     let server = start(&node, Limits::default()).await;
@@ -191,7 +192,7 @@ async fn an_outcome_that_the_server_does_not_know_is_not_known_here() {
 }
 
 #[tokio::test]
-async fn answers_that_are_not_of_this_api_are_refused() {
+async fn responses_from_other_servers_are_rejected() {
     for words in [
         "HTTP/1.1 200 OK\r\ncontent-length: 5\r\n\r\nhello",
         "HTTP/1.1 502 Bad Gateway\r\ncontent-length: 2\r\n\r\nno",
@@ -210,7 +211,7 @@ async fn answers_that_are_not_of_this_api_are_refused() {
 }
 
 #[tokio::test]
-async fn a_kept_connection_that_the_server_closed_is_replaced() {
+async fn idle_connection_closed_by_server_is_replaced() {
     let node = Node::with_table(4, "east");
     let short = Duration::from_millis(20);
     let server = start(&node, Limits { header: short, ..Limits::default() }).await;
@@ -222,7 +223,7 @@ async fn a_kept_connection_that_the_server_closed_is_replaced() {
 }
 
 #[tokio::test]
-async fn a_command_lost_on_a_kept_connection_is_not_called_unsent() {
+async fn command_lost_on_reused_connection_has_unknown_outcome() {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let address = listener.local_addr().unwrap();
     tokio::spawn(async move {
@@ -239,7 +240,7 @@ async fn a_command_lost_on_a_kept_connection_is_not_called_unsent() {
 }
 
 #[tokio::test]
-async fn tls_proves_the_address_and_the_authority() {
+async fn client_verifies_server_address_and_authority() {
     let authority = Authority::new();
     let node = accepting();
     let any = "127.0.0.1:0".parse().unwrap();
@@ -266,7 +267,7 @@ async fn tls_proves_the_address_and_the_authority() {
 }
 
 #[tokio::test]
-async fn a_tls_handshake_that_never_comes_is_given_up() {
+async fn stalled_tls_handshake_times_out() {
     let authority = Authority::new();
     let limits = Limits { handshake: Duration::from_millis(50), ..Limits::default() };
     let any = "127.0.0.1:0".parse().unwrap();
@@ -279,7 +280,7 @@ async fn next(watch: &mut Watch) -> WatchEvent {
     tokio::time::timeout(DEADLINE, watch.next()).await.expect("an event in time").expect("an event")
 }
 
-/// The next event that is no loss.
+/// Returns the next event other than `Lost`.
 async fn told(watch: &mut Watch) -> WatchEvent {
     loop {
         match next(watch).await {
@@ -290,7 +291,7 @@ async fn told(watch: &mut Watch) -> WatchEvent {
 }
 
 #[tokio::test]
-async fn a_watch_goes_on_at_another_controller_with_the_whole_table() {
+async fn watch_resumes_at_another_controller_with_whole_table() {
     let (one, two) = (Node::with_table(4, "east"), Node::with_table(4, "east"));
     let (first, second) =
         (start(&one, Limits::default()).await, start(&two, Limits::default()).await);
@@ -305,7 +306,7 @@ async fn a_watch_goes_on_at_another_controller_with_the_whole_table() {
     drop(first);
     let WatchEvent::Lost { controller, .. } = next(&mut watch).await else { panic!() };
     assert_eq!(controller, gone.into());
-    // The second controller may still be about to show its newest table when the watch arrives.
+    // The second controller may not have published its newest table yet when the watch connects.
     let WatchEvent::Table(mut whole) = next(&mut watch).await else { panic!("not a table") };
     while whole.revision < 6 {
         match next(&mut watch).await {
@@ -322,7 +323,7 @@ async fn a_watch_goes_on_at_another_controller_with_the_whole_table() {
 }
 
 #[tokio::test]
-async fn a_watch_survives_the_loss_of_every_controller() {
+async fn watch_survives_loss_of_every_controller() {
     let node = Node::with_table(4, "east");
     let server = start(&node, Limits::default()).await;
     let address = server.address;
@@ -338,7 +339,7 @@ async fn a_watch_survives_the_loss_of_every_controller() {
 }
 
 #[tokio::test]
-async fn a_silent_controller_is_left() {
+async fn watch_leaves_silent_controller() {
     let head = "HTTP/1.1 200 OK\r\ncontent-type: text/event-stream\r\n\r\n: alive\n\n";
     let (silent, _) = odd(head, false).await;
     let server = start(&Node::with_table(4, "east"), Limits::default()).await;
@@ -350,7 +351,7 @@ async fn a_silent_controller_is_left() {
 }
 
 #[tokio::test]
-async fn keep_alives_hold_a_quiet_watch() {
+async fn keep_alives_keep_idle_watch_open() {
     let node = Node::with_table(4, "east");
     let limits = Limits { keep_alive: Duration::from_millis(50), ..Limits::default() };
     let server = start(&node, limits).await;
@@ -362,7 +363,7 @@ async fn keep_alives_hold_a_quiet_watch() {
 }
 
 #[tokio::test]
-async fn events_that_are_nonsense_end_the_watch() {
+async fn malformed_event_moves_watch_to_next_controller() {
     let head = "HTTP/1.1 200 OK\r\ncontent-type: text/event-stream\r\n\r\n";
     for words in ["event: table\ndata: {\"revision\":-1}\n\n", "event: route\ndata: []\n\n"] {
         let (odd, _) = odd(Box::leak(format!("{head}{words}").into_boxed_str()), false).await;
@@ -376,7 +377,7 @@ async fn events_that_are_nonsense_end_the_watch() {
 }
 
 #[tokio::test]
-async fn a_cut_off_cluster_still_tells_what_it_knew_last() {
+async fn watch_falls_back_to_stale_table_without_quorum() {
     let node = Node::new();
     node.publish(table(4, &[("shop", "east", 4)]), false);
     let limits = Limits { cut_off_grace: Duration::ZERO, ..Limits::default() };
@@ -385,7 +386,7 @@ async fn a_cut_off_cluster_still_tells_what_it_knew_last() {
     let mut watch = client(&[server.address]).watch();
     assert!(matches!(next(&mut watch).await, WatchEvent::Lost { .. }));
     assert_eq!(next(&mut watch).await, WatchEvent::Table(table(4, &[("shop", "east", 4)])));
-    // The same again is no news.
+    // An unchanged table is not delivered again.
     for _ in 0..3 {
         assert!(matches!(next(&mut watch).await, WatchEvent::Lost { .. }));
     }
@@ -394,13 +395,13 @@ async fn a_cut_off_cluster_still_tells_what_it_knew_last() {
 }
 
 #[tokio::test]
-async fn a_watch_of_nobody_waits_quietly() {
+async fn watch_without_controllers_yields_no_events() {
     let mut watch = client(&[]).watch();
     let nothing = tokio::time::timeout(Duration::from_millis(100), watch.next()).await;
     assert!(nothing.is_err(), "{nothing:?}");
 }
 
-/// A certificate authority of the test's own.
+/// A certificate authority for tests.
 struct Authority {
     issuer: rcgen::Issuer<'static, rcgen::KeyPair>,
     certificate: rcgen::Certificate,

@@ -1,4 +1,4 @@
-//! Commands over real sockets.
+//! Tests of commands over real sockets.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -20,7 +20,7 @@ fn shop() -> GroupName {
 }
 
 #[tokio::test]
-async fn a_switch_reaches_the_kernel_whole_and_says_where_to_follow_it() {
+async fn switch_reaches_kernel_intact_and_returns_location() {
     let node = Node::with_table(4, "east");
     node.reply(accepted(true));
     let server = start(&node, Limits::default()).await;
@@ -48,7 +48,7 @@ async fn a_switch_reaches_the_kernel_whole_and_says_where_to_follow_it() {
 }
 
 #[tokio::test]
-async fn an_empty_switch_goes_to_the_other_plane() {
+async fn empty_switch_body_requests_planned_switch_to_standby() {
     let node = Node::with_table(4, "east");
     node.reply(accepted(false));
     let server = start(&node, Limits::default()).await;
@@ -63,7 +63,7 @@ async fn an_empty_switch_goes_to_the_other_plane() {
 }
 
 #[tokio::test]
-async fn a_dry_run_shows_the_plan() {
+async fn switch_dry_run_returns_plan() {
     let node = Node::with_table(4, "east");
     let plan = Plan {
         advice: None,
@@ -85,7 +85,7 @@ async fn a_dry_run_shows_the_plan() {
 }
 
 #[tokio::test]
-async fn an_etag_makes_a_switch_conditional() {
+async fn if_match_makes_switch_conditional_on_epoch() {
     let node = Node::with_table(4, "east");
     node.reply(accepted(false));
     let server = start(&node, Limits::default()).await;
@@ -99,7 +99,7 @@ async fn an_etag_makes_a_switch_conditional() {
     ask("if-match: \"1.7\"", r#"{"epoch":"1.8"}"#).await.problem(422);
     ask("x-none: 1", "{}").await.problem(428);
     assert_eq!(ask("x-none: 1", r#"{"epoch":"1.7"}"#).await.status, 202);
-    // An epoch has one form, and no other is taken for it.
+    // Only the canonical form of an epoch is accepted.
     for bad in [
         "1.7",
         "W/\"1.7\"",
@@ -128,7 +128,7 @@ async fn an_etag_makes_a_switch_conditional() {
 }
 
 #[tokio::test]
-async fn each_refusal_has_its_status_and_says_what_to_do() {
+async fn each_refusal_kind_maps_to_status_with_advice() {
     let node = Node::with_table(4, "east");
     let server = start(&node, Limits::default()).await;
     for (kind, status) in [
@@ -146,7 +146,7 @@ async fn each_refusal_has_its_status_and_says_what_to_do() {
 }
 
 #[tokio::test]
-async fn an_unknown_outcome_is_never_called_a_failure() {
+async fn unknown_outcome_returns_504_with_settle_url() {
     let node = Node::with_table(4, "east");
     let limits = Limits { ask: Duration::from_millis(50), ..Limits::default() };
     let server = start(&node, limits).await;
@@ -167,7 +167,7 @@ async fn an_unknown_outcome_is_never_called_a_failure() {
 }
 
 #[tokio::test]
-async fn bodies_that_cannot_be_meant_are_refused_with_the_place() {
+async fn invalid_body_is_rejected_with_error_location() {
     let node = Node::with_table(4, "east");
     let server = start(&node, Limits::default()).await;
     let deep = format!("{{\"to\":{}", "[".repeat(30_000));
@@ -210,7 +210,7 @@ async fn bodies_that_cannot_be_meant_are_refused_with_the_place() {
 }
 
 #[tokio::test]
-async fn only_json_is_taken() {
+async fn non_json_content_type_is_rejected() {
     let node = Node::with_table(4, "east");
     node.reply(accepted(false));
     let server = start(&node, Limits::default()).await;
@@ -225,7 +225,7 @@ async fn only_json_is_taken() {
 }
 
 #[tokio::test]
-async fn bodies_have_a_limit_and_reports_a_larger_one() {
+async fn body_size_is_limited_with_larger_limit_for_reports() {
     let node = Node::with_table(4, "east");
     node.reply(accepted(false));
     let server = start(&node, Limits::default()).await;
@@ -249,7 +249,7 @@ async fn bodies_have_a_limit_and_reports_a_larger_one() {
 }
 
 #[tokio::test]
-async fn idempotency_keys_are_checked() {
+async fn invalid_idempotency_keys_are_rejected() {
     let node = Node::with_table(4, "east");
     let server = start(&node, Limits::default()).await;
     let long = format!("idempotency-key: {}", "k".repeat(129));
@@ -288,7 +288,7 @@ async fn freeze_and_drain_reach_the_kernel() {
 }
 
 #[tokio::test]
-async fn gateways_report_for_themselves() {
+async fn gateway_report_is_queued_only_if_valid_and_names_match() {
     let node = Node::with_table(4, "east");
     let server = start(&node, Limits::default()).await;
     let put = async |path: &str, body: &str| {
@@ -314,7 +314,7 @@ async fn gateways_report_for_themselves() {
 }
 
 #[tokio::test]
-async fn hints_are_handed_on() {
+async fn hints_are_forwarded_unless_queue_is_full() {
     let node = Node::with_table(4, "east");
     let server = start(&node, Limits::default()).await;
     let hint = r#"{"gateway":"gw","route":"shop","plane":"east"}"#;
@@ -327,7 +327,7 @@ async fn hints_are_handed_on() {
 }
 
 #[tokio::test]
-async fn too_many_requests_at_once_are_turned_away() {
+async fn requests_over_concurrency_limit_get_503() {
     let node = Node::with_table(4, "east");
     node.reply(None);
     let server = start(&node, Limits { requests: 2, ..Limits::default() }).await;
@@ -350,7 +350,7 @@ fn freeze(groups: Vec<GroupName>, on: bool, reason: &str) -> Action {
 }
 
 #[tokio::test]
-async fn a_freeze_lasts_a_year_at_most() {
+async fn freeze_duration_is_limited_to_one_year() {
     let node = Node::with_table(4, "east");
     let server = start(&node, Limits::default()).await;
     let body = |ms: u64| format!(r#"{{"on":true,"for_ms":{ms}}}"#);
@@ -361,7 +361,7 @@ async fn a_freeze_lasts_a_year_at_most() {
 }
 
 #[tokio::test]
-async fn a_shift_is_asked_for_within_its_bounds_and_not_beyond() {
+async fn shift_parameters_are_accepted_only_within_bounds() {
     let node = Node::with_table(4, "east");
     let server = start(&node, Limits::default()).await;
     let most: Vec<u8> = (1..=20).collect();

@@ -1,4 +1,4 @@
-//! `/v1/config` over real sockets.
+//! Tests of `/v1/config` over real sockets.
 
 use super::fixture::*;
 use crate::edge::api::Limits;
@@ -17,7 +17,7 @@ fn plan() -> ConfigPlan {
 }
 
 #[tokio::test]
-async fn a_configuration_reaches_the_kernel_whole_and_its_number_comes_back() {
+async fn configuration_reaches_kernel_intact_and_version_is_returned() {
     let node = Node::with_table(4, "east");
     node.reply(Some(Response::Configured { version: 4, changed: true }));
     let server = start(&node, Limits::default()).await;
@@ -33,7 +33,7 @@ async fn a_configuration_reaches_the_kernel_whole_and_its_number_comes_back() {
 }
 
 #[tokio::test]
-async fn a_dry_run_needs_no_condition_and_shows_the_changes() {
+async fn config_dry_run_needs_no_if_match_and_returns_changes() {
     let node = Node::with_table(4, "east");
     node.reply(Some(Response::ConfigPlan(plan())));
     let server = start(&node, Limits::default()).await;
@@ -44,7 +44,7 @@ async fn a_dry_run_needs_no_condition_and_shows_the_changes() {
 }
 
 #[tokio::test]
-async fn who_does_not_say_what_he_replaces_replaces_nothing() {
+async fn config_change_requires_if_match_with_version() {
     let node = Node::with_table(4, "east");
     let server = start(&node, Limits::default()).await;
     let good = br#"{"text":"good"}"#;
@@ -58,7 +58,7 @@ async fn who_does_not_say_what_he_replaces_replaces_nothing() {
 }
 
 #[tokio::test]
-async fn a_number_of_a_configuration_has_one_form() {
+async fn non_canonical_config_version_is_rejected() {
     let server = start(&Node::with_table(4, "east"), Limits::default()).await;
     for tag in ["\"03\"", "\"+3\"", "3", "\"3.0\""] {
         let header = format!("if-match: {tag}");
@@ -68,7 +68,7 @@ async fn a_number_of_a_configuration_has_one_form() {
 }
 
 #[tokio::test]
-async fn a_faulty_configuration_is_refused_with_its_faults() {
+async fn invalid_configuration_is_rejected_with_its_errors() {
     let node = Node::with_table(4, "east");
     let server = start(&node, Limits::default()).await;
     let put = async |body: &[u8]| request(server.address, "PUT", PATH, &[JSON, MATCH], body).await;
@@ -81,7 +81,7 @@ async fn a_faulty_configuration_is_refused_with_its_faults() {
 }
 
 #[tokio::test]
-async fn the_body_is_bounded() {
+async fn config_body_size_limit_is_exact() {
     let node = Node::with_table(4, "east");
     node.reply(Some(Response::Configured { version: 4, changed: true }));
     let server = start(&node, Limits::default()).await;
@@ -94,7 +94,7 @@ async fn the_body_is_bounded() {
 }
 
 #[tokio::test]
-async fn each_refusal_has_its_status() {
+async fn stale_configuration_refusal_returns_412() {
     let node = Node::with_table(4, "east");
     let server = start(&node, Limits::default()).await;
     let (why, next) = ("because so".to_owned(), "do this".to_owned());
@@ -106,7 +106,7 @@ async fn each_refusal_has_its_status() {
 }
 
 #[tokio::test]
-async fn a_cluster_without_configuration_says_so() {
+async fn config_reads_fail_while_cluster_has_no_configuration() {
     let node = Node::with_table(4, "east");
     let server = start(&node, Limits::default()).await;
     request(server.address, "GET", PATH, &[], b"").await.problem(503);

@@ -1,4 +1,5 @@
-//! What the server does for consoles: the cookie, the headers, the stream, and their own limits.
+//! Tests of the server's support for consoles: the cookie, the headers, the stream and their
+//! separate limits.
 
 use std::net::SocketAddr;
 
@@ -15,7 +16,7 @@ async fn log_in(address: SocketAddr, body: &str) -> Answer {
     bare_request(address, "POST", "/v1/login", &[JSON, BROWSER], body.as_bytes()).await
 }
 
-/// The header that a browser sends after a login with this token.
+/// Logs in with this token, and returns the `Cookie` header that a browser would then send.
 async fn cookie(address: SocketAddr, token: &str) -> String {
     let answer = log_in(address, &format!(r#"{{"token": "{token}"}}"#)).await;
     let (cookie, rest) = answer.header("set-cookie").unwrap().split_once(';').unwrap();
@@ -23,7 +24,7 @@ async fn cookie(address: SocketAddr, token: &str) -> String {
     format!("cookie: other=1; {cookie}")
 }
 
-/// A stream of the overview, and what it has sent.
+/// An overview stream, and the text received from it so far.
 struct Console(TcpStream, String);
 
 impl Console {
@@ -36,7 +37,7 @@ impl Console {
         Self(stream, String::new())
     }
 
-    /// Reads until this text has come so many times.
+    /// Reads until `text` has been received `times` times.
     async fn reads(&mut self, text: &str, times: usize) {
         let mut piece = [0; 4096];
         while self.1.matches(text).count() < times {
@@ -49,7 +50,7 @@ impl Console {
 }
 
 #[tokio::test]
-async fn the_cookie_logs_in_without_a_quorum_and_no_other_site_can_use_it() {
+async fn cookie_works_without_quorum_but_not_cross_site() {
     let node = Node::with_table(4, "east");
     let server = start(&node, Limits::default()).await;
     *node.behind.lock().unwrap() = true;
@@ -98,7 +99,7 @@ async fn only_a_viewers_cookie_is_renewed() {
 }
 
 #[tokio::test]
-async fn a_link_logs_in_once_and_a_cookie_makes_none() {
+async fn login_link_works_once_and_cookie_cannot_create_one() {
     let server = start(&Node::with_table(4, "east"), Limits::default()).await;
     let link = request(server.address, "POST", "/v1/login/links", &[], b"").await.json();
     let body = format!(r#"{{"code": {}}}"#, link["code"]);
@@ -109,7 +110,7 @@ async fn a_link_logs_in_once_and_a_cookie_makes_none() {
 }
 
 #[tokio::test]
-async fn files_have_a_strict_policy_and_are_sent_only_when_they_have_changed() {
+async fn console_files_have_strict_csp_and_support_etags() {
     let server = start(&Node::with_table(4, "east"), Limits::default()).await;
     for (path, kind) in [("/", "text/html"), ("/console/main.js", "text/javascript")] {
         let answer = bare_request(server.address, "GET", path, &[], b"").await;
@@ -126,7 +127,7 @@ async fn files_have_a_strict_policy_and_are_sent_only_when_they_have_changed() {
 }
 
 #[tokio::test]
-async fn the_overview_is_sent_when_it_changes_and_also_without_a_quorum() {
+async fn overview_is_streamed_on_change_even_without_quorum() {
     let node = Node::with_table(4, "east");
     let server = start(&node, Limits::default()).await;
     let mut console = Console::open(server.address).await;
@@ -143,7 +144,7 @@ async fn the_overview_is_sent_when_it_changes_and_also_without_a_quorum() {
 }
 
 #[tokio::test]
-async fn consoles_take_no_place_of_gateways() {
+async fn consoles_do_not_use_up_gateway_limits() {
     let limits = Limits {
         connections: 2,
         watchers: 1,
@@ -160,7 +161,8 @@ async fn consoles_take_no_place_of_gateways() {
         open.last_mut().unwrap().reads("event: tick", 1).await;
     }
     Console::open(server.address).await.reads("already serves 3 consoles", 1).await;
-    // A request that is never answered holds the last connection of this address, and the only request.
+    // A request that never completes holds this address's last console connection, and the only
+    // console request permit.
     node.reply(None);
     let address = server.address;
     let waiting = tokio::spawn(async move {

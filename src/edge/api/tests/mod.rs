@@ -1,4 +1,4 @@
-//! The API over real sockets.
+//! Tests of the API over real sockets.
 
 mod access;
 mod bounds;
