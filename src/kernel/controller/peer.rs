@@ -1,5 +1,6 @@
-//! What members tell each other, as bytes: postcard behind a format number. Commands inside are JSON, so that
-//! an older leader logs what a newer member says without understanding it all.
+//! Wire format of messages between members: a format byte followed by postcard. Embedded commands
+//! are JSON, so that an older leader can log a newer member's command without understanding every
+//! field.
 
 use biplane_wire::{Decode, Encode, binary, json};
 use bytes::Bytes;
@@ -15,64 +16,75 @@ use crate::kernel::lease::Holder;
 use crate::kernel::ledger::{Ballot, Command, ObserverState};
 use crate::kernel::shift::Traffic;
 
-/// The format of these frames.
+/// Format version of the frames that members exchange.
 const FORMAT: u8 = 1;
-/// Most commands in one frame.
+/// Maximum number of forwarded commands in one frame.
 const COMMANDS_MAX: usize = 64;
-/// Most bytes of commands in one frame. A single larger command is sent alone.
+/// Maximum size of the forwarded commands in one frame, in bytes. A single larger command is sent
+/// alone.
 const BYTES_MAX: usize = 1 << 20;
 
-/// One frame.
+/// A message between members, or between a member and a standalone observer.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 pub(super) enum PeerMessage {
-    /// Consensus' own.
+    /// An encoded Raft message.
     Raft(#[serde(with = "biplane_wire::byte_string")] Vec<u8>),
-    /// "I live", and whether this member stands apart from consensus: to everybody.
+    /// A liveness message, sent to all members. `apart` is set if the sender does not take part in
+    /// consensus.
     Heartbeat { incarnation: Incarnation, applied: u64, ruleset: u32, apart: bool },
-    /// Commands for the leader to log.
+    /// Commands for the leader to append to the log.
     Forward(Vec<Bytes>),
-    /// Something began to speak against (service, plane): to the leader, at once.
+    /// The (service, plane) pairs that the sender has just begun to suspect. Sent to the leader at
+    /// once.
     Suspect(Vec<(ServiceName, u8)>),
-    /// A gateway's report, passed on to everybody.
+    /// A gateway's report, relayed to all members.
     Gateway(GatewayWord),
-    /// A gateway's hint, passed on to everybody.
+    /// A gateway's hint, relayed to all members.
     Hint(DataPlaneHint),
-    /// From a leader: "you said that entries up to `committed` are committed, and my log ended at `last`."
+    /// Sent by a leader to a member that claimed commit index `committed` while the leader's log
+    /// ended at `last`.
     Ahead { committed: u64, last: u64 },
-    /// The digest of the state at a log index: to everybody.
+    /// The digest of the sender's state at a log index, sent to all members.
     Digest { index: u64, digest: String },
-    /// The wall clock when it left, and until when this member's certificate is good (0: not known), in milliseconds
-    /// since 1970: to everybody who knows ruleset 2.
+    /// The sender's wall clock at the time of sending and the expiry of its certificate (0 if
+    /// unknown), in milliseconds since 1970. Sent to members that support ruleset 2.
     Card { wall: u64, certificate_until: u64 },
-    /// "What have you seen of this group's services?" To those who know ruleset 3.
+    /// A request for the recipient's recent check results for a group's services. Sent to members
+    /// that support ruleset 3.
     WantSeen { ask: u64, group: GroupName },
-    /// The answer, as JSON.
+    /// The response to `WantSeen`, as JSON.
     Seen { ask: u64, seen: String },
-    /// From an observer beside the members: "I live".
+    /// The heartbeat of a standalone observer.
     Present(Present),
-    /// To an observer beside the members: what it needs to know.
+    /// A state update for a standalone observer.
     Brief(Brief),
-    /// The agents and gateways whose renewals this member was asked for since it said so last: to everybody who knows ruleset 5.
+    /// The agents and gateways that have asked the sender for a lease renewal since its last such
+    /// message. Sent to members that support ruleset 5.
     Holders(Vec<Holder>),
-    /// How many connections of each group a gateway's process has lost so far: to everybody who knows ruleset 5.
+    /// The number of connections that a gateway process has lost so far, by group. Sent to members
+    /// that support ruleset 5.
     Losses(GatewayName, Incarnation, SortedMap<GroupName, u64>),
-    /// What a gateway counted of the groups that it carries: to everybody who knows ruleset 5.
+    /// A gateway's traffic counters, by group. Sent to members that support ruleset 5.
     Traffic(GatewayName, SortedMap<GroupName, Traffic>),
-    /// What this member knows about certificates and tokens: to everybody who knows ruleset 9.
+    /// The sender's report on certificates and tokens. Sent to members that support ruleset 9.
     Credentials(CredentialReport),
-    /// What this member knows about its backups and about old controllers: to everybody who knows ruleset 9.
+    /// The sender's report on its backups and on old controllers. Sent to members that support
+    /// ruleset 9.
     Upkeep(UpkeepReport),
-    /// From the leader: whom verifications wait for. Since ruleset 10.
+    /// Sent by the leader: the parties that each switchover's verification is waiting for. Requires
+    /// ruleset 10.
     Awaited(SortedMap<SwitchoverId, Vec<String>>),
-    /// The path report of a gateway or driver, as JSON: to everybody who knows ruleset 12.
+    /// The path report of a gateway or driver, as JSON. Sent to members that support ruleset 12.
     CarrierPaths(#[serde(with = "biplane_wire::byte_string")] Vec<u8>),
-    /// This member's own path report, as JSON: to everybody who knows ruleset 12.
+    /// The sender's own path report, as JSON. Sent to members that support ruleset 12.
     OwnPaths(#[serde(with = "biplane_wire::byte_string")] Vec<u8>),
-    /// The round trip from this member to each other member and observer, in milliseconds. Since ruleset 12.
+    /// The round-trip time from the sender to each other member and observer, in milliseconds.
+    /// Requires ruleset 12.
     RoundTrips(SortedMap<MemberId, u64>),
 }
 
-/// What members pass on of a [`GatewayReport`]: what it counted travels by itself, for older members.
+/// The part of a [`GatewayReport`] that members relay in one message. Loss and traffic counters are
+/// sent separately, so that older members can decode this one.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 pub(super) struct GatewayWord {
     gateway: GatewayName,
@@ -103,13 +115,13 @@ impl From<GatewayWord> for GatewayReport {
     }
 }
 
-/// What an observer beside the members says of itself.
+/// The heartbeat of a standalone observer.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode)]
 pub(super) struct Present {
     pub(super) incarnation: Incarnation,
-    /// It knows what briefs up to this log index said.
+    /// The log index of the newest brief that the observer has applied.
     pub(super) taken: u64,
-    /// The configuration that it works by; 0 while it has none.
+    /// The version of the configuration that the observer uses, or 0 if it has none.
     pub(super) config: u64,
     /// As in [`PeerMessage::Card`].
     pub(super) wall: u64,
@@ -117,28 +129,30 @@ pub(super) struct Present {
     pub(super) certificate_until: u64,
 }
 
-/// What a member tells an observer beside the members, after its own apply.
+/// A state update (brief) that a member sends to a standalone observer after applying log entries.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 pub(super) struct Brief {
-    /// The log index of what it says.
+    /// The log index that this brief reflects.
     pub(super) index: u64,
-    /// The number of the configuration in force.
+    /// The version of the active configuration.
     pub(super) config: u64,
-    /// The settings themselves, as JSON, where the observer works by others.
+    /// The active configuration as JSON, if the observer uses a different version.
     pub(super) settings: Option<Bytes>,
-    /// What the ledger holds of the observer; absent where that has not changed since what it has taken.
+    /// The observer's state in the ledger. The outer `None` means that it has not changed since the
+    /// last brief that the observer applied.
     pub(super) held: Option<Option<ObserverState>>,
-    /// Every open question: its services, and the observer's ballot as the ledger holds it.
+    /// Every open confirmation round (question), with its services and the observer's health vote
+    /// (ballot) in the ledger.
     pub(super) questions: Vec<(QuestionId, Vec<ServiceName>, Option<Ballot>)>,
 }
 
-/// [`PeerMessage::Raft`] without a copy of what it holds: most frames are of this kind.
+/// A borrowing form of [`PeerMessage::Raft`]. It saves a copy for the most common kind of frame.
 #[derive(Encode)]
 enum RaftFrame<'a> {
     Raft(#[serde(with = "biplane_wire::byte_string")] &'a [u8]),
 }
 
-/// Room for what most frames take.
+/// Initial capacity of a frame's buffer, in bytes. Most frames fit.
 const ROOM: usize = 64;
 
 fn written(message: &impl Encode, room: usize) -> Bytes {
@@ -154,19 +168,20 @@ impl PeerMessage {
         written(self, ROOM)
     }
 
-    /// A message of consensus as a frame.
+    /// Encodes a Raft message as a frame.
     pub(super) fn encode_raft(message: &[u8]) -> Bytes {
         written(&RaftFrame::Raft(message), ROOM + message.len())
     }
 
-    /// The message of consensus in a frame, if it holds one: a part of the frame's own bytes.
+    /// Returns the Raft message in `frame` without copying it, or `None` if this is not a Raft
+    /// frame.
     pub(super) fn raft_in(frame: &Bytes) -> Option<Bytes> {
         let rest = frame.strip_prefix(&[FORMAT, 0])?;
         let (message, left) = postcard::take_from_bytes::<&[u8]>(rest).ok()?;
         left.is_empty().then(|| frame.slice_ref(message))
     }
 
-    /// Reads a frame; what is not one, or has bytes left over, is none.
+    /// Decodes a frame. Returns `None` if it is malformed or has trailing bytes.
     pub(super) fn decode(frame: &Bytes) -> Option<Self> {
         let (format, rest) = frame.split_first()?;
         if *format != FORMAT {
@@ -176,7 +191,8 @@ impl PeerMessage {
         left.is_empty().then_some(message)
     }
 
-    /// Commands as frames of bounded size and number of commands; a command that is larger has one for itself.
+    /// Splits `commands` into frames of bounded size and count. An oversized command gets a frame
+    /// of its own.
     pub(super) fn forward(commands: &[Command]) -> Vec<Self> {
         let mut frames = Vec::new();
         let (mut frame, mut size) = (Vec::new(), 0);
@@ -226,7 +242,7 @@ mod tests {
         }
     }
 
-    /// One of each kind.
+    /// Returns sample messages, each with its name in the golden file.
     fn messages() -> [(&'static str, PeerMessage); 15] {
         let service = ServiceName::new("web").expect("a good name");
         let gateway = GatewayName::new("edge-1").expect("a good name");
@@ -275,9 +291,9 @@ mod tests {
         ]
     }
 
-    /// Members of different versions talk to each other while a cluster is upgraded.
+    /// Members of different versions exchange these frames during an upgrade.
     #[test]
-    fn frames_have_the_bytes_that_they_always_had() {
+    fn frame_encoding_matches_golden_file() {
         let mut now = String::new();
         for (name, message) in messages() {
             let frame = message.encode();
@@ -301,7 +317,7 @@ mod tests {
     }
 
     #[test]
-    fn forwarded_commands_are_cut_into_frames_by_number_and_by_size() {
+    fn forwarded_commands_are_split_by_count_and_size() {
         let freeze = |reason: usize| Command::Freeze {
             request: RequestKey::new(MemberId(1), Incarnation(1), 1),
             by: String::new(),
@@ -328,7 +344,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn foreign_bytes_never_panic(bytes in proptest::collection::vec(any::<u8>(), 0..300)) {
+        fn decoding_arbitrary_bytes_never_panics(bytes in proptest::collection::vec(any::<u8>(), 0..300)) {
             let _ = PeerMessage::decode(&Bytes::from(bytes.clone()));
             let mut framed = vec![FORMAT];
             framed.extend(bytes);

@@ -1,4 +1,5 @@
-//! Publishing: what DNS, gateways and people are shown. Everything in it is committed and durable.
+//! Publishes the `View` that DNS, gateways and the API read. The replicated state in it is
+//! committed and durable.
 
 use std::sync::Arc;
 
@@ -28,7 +29,8 @@ impl Controller {
         self.out.push(Output::Publish(Arc::new(view)));
     }
 
-    /// The view as of now. With the details in it, it can also say what this node's last probes saw.
+    /// Builds the current view. With `details`, the view also includes this node's latest check
+    /// results.
     pub(super) fn make_view(&self, details: Option<Arc<ReadDetails>>) -> View {
         let mut warnings = Vec::new();
         if self.soft.file.differs() {
@@ -47,7 +49,8 @@ impl Controller {
         warnings.extend(twins.map(|(name, _)| {
             format!("two processes use the gateway name `{name}`: give each its own name")
         }));
-        // Timers that are too short can prevent the first election, so this does not wait for a configuration in the log.
+        // Timers that are too short can prevent the first election, so this does not wait for a
+        // configuration in the log.
         let config = self.cx.ledger.config().unwrap_or(&self.cx.file);
         let round_trips = distance::between_sites(config, self.cx.distances.table());
         warnings.extend(distance::short_timers(config, &round_trips));
@@ -103,7 +106,7 @@ impl Controller {
         }
     }
 
-    /// The planted fault M29: shows a route before it is committed.
+    /// Mutant M29: publishes a route before it is committed.
     pub(super) fn publish_uncommitted(&mut self, id: SwitchoverId) {
         let Some(switchover) = self.cx.ledger.switchovers().get(&id).cloned() else { return };
         let mut view = self.make_view(None);

@@ -1,4 +1,4 @@
-//! What was published last, and what is new since.
+//! Tracks the published zones and the changes that require rendering them again.
 
 use std::sync::Arc;
 
@@ -8,19 +8,19 @@ use crate::kernel::domain::{GroupName, Moment, SortedMap, SortedSet};
 use crate::kernel::ledger::Ledger;
 use crate::kernel::zone::{Zone, render, render_changed};
 
-/// What was published last, and what is new since.
+/// The last published zones and quorum status, and the changes since then.
 #[derive(Clone, Debug, Default, Encode, Decode)]
 pub(crate) struct Publishing {
     all_zones: bool,
     routed: SortedSet<GroupName>,
     zones: Arc<SortedMap<String, Arc<Zone>>>,
     in_quorum: bool,
-    /// Since when it is not.
+    /// The time since which this node has been without a quorum, if `in_quorum` is false.
     cut_off_since: Moment,
 }
 
 impl Publishing {
-    /// Of a process that starts: in touch with nobody.
+    /// Returns the state of a process that starts at `now`, without a quorum.
     pub(crate) fn since(now: Moment) -> Self {
         Self { cut_off_since: now, ..Self::default() }
     }
@@ -29,7 +29,7 @@ impl Publishing {
         self.in_quorum
     }
 
-    /// When this node last lost touch with a quorum, or else when it started.
+    /// Returns when this node last lost contact with a quorum, or its start time if it never has.
     pub(crate) const fn cut_off_since(&self) -> Moment {
         self.cut_off_since
     }

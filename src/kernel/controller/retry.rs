@@ -1,4 +1,5 @@
-//! Order an effect, wait for its receipt, order it again. A lost receipt ends the wait after a deadline.
+//! Retries an effect, one attempt at a time. An attempt whose receipt is lost expires at a
+//! deadline.
 
 use std::time::Duration;
 
@@ -7,7 +8,7 @@ use biplane_wire::{Decode, Encode};
 use super::{Context, Effect, EffectId, Receipt, Sink, limits};
 use crate::kernel::domain::Moment;
 
-/// An effect that is ordered repeatedly, one attempt at a time.
+/// An effect that is requested repeatedly, one attempt at a time.
 #[derive(Clone, Debug, Default, Encode, Decode)]
 pub(crate) struct Retry {
     /// The current attempt, and when its receipt counts as lost.
@@ -17,12 +18,12 @@ pub(crate) struct Retry {
 }
 
 impl Retry {
-    /// The first attempt is due at `again`.
+    /// Returns a retry whose first attempt is due at `again`.
     pub(crate) const fn at(again: Moment) -> Self {
         Self { under_way: None, again, failures: 0 }
     }
 
-    /// When the current attempt counts as lost, or else when the next one is due.
+    /// Returns the deadline of the current attempt or, if there is none, the time of the next one.
     pub(crate) fn due(&self) -> Moment {
         self.under_way.map_or(self.again, |(_, lost)| lost)
     }
@@ -56,19 +57,20 @@ impl Retry {
         self.under_way.is_some_and(|(effect, _)| effect == receipt.id)
     }
 
-    /// Ends the current attempt.
+    /// Ends the current attempt and updates the failure count.
     pub(crate) const fn finish(&mut self, passed: bool) {
         self.under_way = None;
         self.failures = if passed { 0 } else { self.failures.saturating_add(1) };
     }
 
-    /// Failed attempts in a row. Lost receipts do not count.
+    /// Returns the number of consecutive failures. Lost receipts do not count.
     pub(crate) const fn failures(&self) -> u32 {
         self.failures
     }
 }
 
-/// The pause after `failures` in a row: `first`, doubled up to `doublings` times, and at most `max`.
+/// Returns the delay after `failures` consecutive failures: `first`, doubled up to `doublings`
+/// times and capped at `max`.
 pub(crate) fn backoff(failures: u32, first: Duration, doublings: u32, max: Duration) -> Duration {
     (first * 2_u32.pow(failures.saturating_sub(1).min(doublings))).min(max)
 }
@@ -79,13 +81,13 @@ mod tests {
     use crate::kernel::controller::tests::fixture::*;
 
     #[test]
-    fn the_pause_doubles_up_to_either_limit() {
+    fn backoff_doubles_up_to_either_limit() {
         assert_eq!([1, 2, 3, 9].map(|n| backoff(n, MS, 2, MS * 99).as_millis()), [1, 2, 4, 4]);
         assert_eq!(backoff(u32::MAX, MS, 9, MS * 5), MS * 5);
     }
 
     #[test]
-    fn a_receipt_is_awaited_until_its_deadline() {
+    fn receipt_is_awaited_until_its_deadline() {
         let lost = Moment::from_micros(9);
         let mut retry = Retry { under_way: Some((EffectId(1), lost)), ..Retry::at(Moment::ZERO) };
         assert!(!retry.expire(Moment::from_micros(8)) && retry.awaits(&failed(EffectId(1))));

@@ -1,4 +1,5 @@
-//! A whole controller as bytes, and back, for a journal. Here, so that the code for all that it holds is made once.
+//! Serialises a whole controller for the replay journal. The functions live in this crate so that
+//! the encoders for all of its state are compiled only once.
 
 use biplane_wire::json;
 
@@ -6,40 +7,43 @@ use super::{Boot, Controller};
 use crate::kernel::domain::read_json;
 
 impl Boot {
-    /// What a process was started with, as JSON.
+    /// Serialises the start-up parameters as JSON.
     ///
     /// # Errors
     ///
-    /// Says which part cannot be written.
+    /// Returns a message naming the part that cannot be serialised.
     pub fn to_json(&self) -> Result<Vec<u8>, String> {
         json::to_vec(self).map_err(|error| error.to_string())
     }
 
-    /// Reads what [`Self::to_json`] wrote.
+    /// Parses the output of [`Self::to_json`].
     ///
     /// # Errors
     ///
-    /// Says what is wrong, and where.
+    /// Returns a message with the cause and position of the error.
     pub fn from_json(bytes: &[u8]) -> Result<Self, String> {
         read_json(bytes)
     }
 }
 
 impl Controller {
-    /// All that it knows, as JSON. Only [`Self::copy`] gives one that can be written.
+    /// Serialises the controller's entire state as JSON. Only a controller returned by
+    /// [`Self::copy`] can be serialised.
     ///
     /// # Errors
     ///
-    /// Says which part cannot be written.
+    /// Returns a message naming the part that cannot be serialised.
     pub fn to_json(&self) -> Result<Vec<u8>, String> {
         json::to_vec(self).map_err(|error| error.to_string())
     }
 
-    /// Reads what [`Self::to_json`] wrote. Of bytes that no controller ever was it may panic.
+    /// Parses the output of [`Self::to_json`]. May panic if the bytes describe a state that no
+    /// controller could have had.
     ///
     /// # Errors
     ///
-    /// Says what is wrong, and where. The layout belongs to one build: a checkpoint of another may be unreadable.
+    /// Returns a message with the cause and position of the error. The layout is specific to a
+    /// build, so a checkpoint from another build may be unreadable.
     pub fn from_json(bytes: &[u8]) -> Result<Self, String> {
         read_json(bytes).map_err(|why| { format!("this build cannot read the checkpoint ({why}): replay it with the build that wrote it") })
     }
@@ -50,7 +54,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_checkpoint_with_another_layout_is_refused_with_advice() {
+    fn checkpoint_with_other_layout_is_refused_with_advice() {
         let why = Controller::from_json(br#"{"me":1,"leading":{}}"#).unwrap_err();
         assert!(why.contains("missing field") && why.contains("the build that wrote it"), "{why}");
     }

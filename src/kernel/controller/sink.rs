@@ -1,4 +1,5 @@
-//! Where the parts of a controller put what they want done: outputs for the shell, and commands for the log.
+//! Collects the work that a controller's components produce: outputs for the runtime and commands
+//! for the log.
 
 use std::collections::VecDeque;
 use std::time::Duration;
@@ -11,7 +12,7 @@ use super::{Context, Effect, EffectId, EffectOrder, Event, Level, Output, Traffi
 use crate::kernel::domain::{GroupName, MemberId};
 use crate::kernel::ledger::{Command, ConfigCommand};
 
-/// Where commands have to go to be logged.
+/// The location of the leader, to which commands must be sent.
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum LeaderAt {
     Here,
@@ -27,7 +28,8 @@ pub(crate) struct Sink {
     effects_ordered: u64,
     /// Commands that this leader has yet to hand to consensus.
     outbox: Vec<Command>,
-    /// The weight of others' commands since the outbox was last empty.
+    /// Total weight of the commands from observers and clients queued since the outbox was last
+    /// empty.
     foreign_weight: usize,
     /// Whether the entry being applied was committed before this process started.
     replaying: bool,
@@ -68,7 +70,7 @@ impl Sink {
         self.replaying
     }
 
-    /// Asks for a new view to be published at the end of the turn.
+    /// Requests that a new view be published at the end of the turn.
     pub(crate) const fn view_changed(&mut self) {
         self.view_changed = true;
     }
@@ -87,7 +89,7 @@ impl Sink {
         cx.others().for_each(|to| self.send(to, frame.clone()));
     }
 
-    /// Orders an effect. Its receipt will carry the returned id.
+    /// Requests an effect from the runtime. Its receipt will carry the returned id.
     pub(crate) fn perform(&mut self, effect: Effect, timeout: Duration) -> EffectId {
         self.effects_ordered += 1;
         let id = EffectId(self.effects_ordered);
@@ -95,21 +97,24 @@ impl Sink {
         id
     }
 
-    /// Takes a command of an observer or a client, who sends it again if it is dropped.
+    /// Queues a command from an observer or client, or drops it if the outbox is full. The sender
+    /// retries dropped commands.
     pub(crate) fn offer(&mut self, command: Command) {
         let weight = self.foreign_weight + weight_of(&command);
         if self.outbox.len() < limits::OUTBOX && weight <= limits::OUTBOX_WEIGHT {
             self.foreign_weight = weight;
             if let Command::Upgrade(upgrade) = &command {
-                // An older member must halt at the raise, and not pass over a command that it does not know.
+                // Log `Raise` first, so that an older member halts there instead of skipping an
+                // unknown command.
                 self.outbox.push(Command::Raise { ruleset: upgrade.ruleset });
             }
             self.outbox.push(command);
         }
     }
 
-    /// Takes a command of the leader's own, which nobody would send again. There are at most a few for each
-    /// group: what was proposed is remembered until it is applied.
+    /// Queues one of the leader's own commands. These are never dropped, because they would not be
+    /// resent. There are at most a few per group, since the leader remembers each proposal until it
+    /// is applied.
     pub(crate) fn propose(&mut self, command: Command) {
         self.outbox.push(command);
     }
@@ -132,12 +137,12 @@ impl Sink {
         &self.outbox
     }
 
-    /// Takes as many of the oldest commands as fit one entry.
+    /// Removes and returns as many of the oldest commands as fit in one log entry.
     pub(crate) fn take_batch(&mut self) -> Vec<Command> {
         self.outbox.drain(..batch_len(&self.outbox)).collect()
     }
 
-    /// Returns a batch that consensus did not take.
+    /// Puts a batch that Raft did not accept back at the front of the outbox.
     pub(crate) fn put_back(&mut self, batch: Vec<Command>) {
         self.outbox.splice(..0, batch);
     }
@@ -148,12 +153,13 @@ impl Sink {
     }
 }
 
-/// How many of the commands fit one entry.
+/// Returns how many of the leading commands fit in one log entry.
 pub(super) fn batch_len(commands: &[Command]) -> usize {
     let mut weight = 0;
     for (place, command) in commands.iter().enumerate() {
         if matches!(command, Command::Raise { .. }) {
-            // Alone: what follows it is applied by the new rules, or not at all.
+            // `Raise` gets its own entry: later commands are applied under the new ruleset or not
+            // at all.
             return place.max(1);
         }
         weight += weight_of(command);
@@ -164,7 +170,7 @@ pub(super) fn batch_len(commands: &[Command]) -> usize {
     commands.len()
 }
 
-/// Of how many services or groups a command speaks, about.
+/// Returns the approximate size of a command, as the number of services or groups that it mentions.
 fn weight_of(command: &Command) -> usize {
     match command {
         Command::Report { states, .. } | Command::Ballot { states, .. } => states.len(),
@@ -227,5 +233,6 @@ fn weight_of(command: &Command) -> usize {
     }
 }
 
-/// Bytes of a configuration's text that weigh as much as one service of a report.
+/// Number of bytes of configuration text that count as one service when a command's size is
+/// estimated.
 const TEXT_PER_SERVICE: usize = 100;

@@ -1,4 +1,5 @@
-//! What every member knows beside the ledger. It is not replicated, and it outlasts a change of leader.
+//! State that every member keeps outside the ledger. It is not replicated, and it survives a change
+//! of leader.
 
 use std::sync::Arc;
 
@@ -27,7 +28,7 @@ use super::switchover::losses::Losses;
 use crate::kernel::domain::WallTime;
 use crate::kernel::ledger::RULESET;
 
-/// The parts that every member keeps current, because any member may lead next.
+/// The components that every member keeps current, because any member may lead next.
 #[derive(Clone, Debug, Encode, Decode)]
 pub(crate) struct SoftState {
     pub(crate) peers: Peers,
@@ -78,12 +79,13 @@ impl SoftState {
         }
     }
 
-    /// What is known about the paths of users. None until there is a configuration.
+    /// Returns a survey of the paths from users to the planes, or `None` until there is a
+    /// configuration.
     pub(crate) fn survey<'a>(&'a self, cx: &'a Context) -> Option<Survey<'a>> {
         Survey::new(cx, &self.paths, self.gateways.shown())
     }
 
-    /// For the leader, which has a quorum.
+    /// Returns the readiness inspector for the leader, which is assumed to have a quorum.
     pub(crate) fn inspector<'a>(&'a self, cx: &'a Context) -> Option<Inspector<'a>> {
         Some(Inspector::new(self.survey(cx)?, self.holders.listener(cx), cx.wall_now(), true))
     }

@@ -1,22 +1,22 @@
-//! What a node knows about its backups and about old controllers, and its kernel cannot see.
+//! The runtime's report on backups and old controllers, which the kernel cannot observe itself.
 
 use biplane_wire::{Decode, Encode};
 
-/// What is wrong with the scheduled backups of a controller.
+/// A problem with a controller's scheduled backups.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 pub enum BackupTrouble {
-    /// The last one could not be written, for this reason.
+    /// The last backup could not be written, for the given reason.
     Failed(String),
-    /// None was made for more than this number of milliseconds.
+    /// No backup has been made for more than the given number of milliseconds.
     Overdue(u64),
 }
 
-/// The report of one controller. It is empty while all is well.
+/// The upkeep report of one controller. It is empty if there are no problems.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Encode, Decode)]
 pub struct UpkeepReport {
-    /// What is wrong with its scheduled backups.
+    /// The problem with the controller's scheduled backups, if any.
     pub backup: Option<BackupTrouble>,
-    /// The addresses from which a controller of an older lineage has connected lately; at most
-    /// [`super::limits::OLD_CONTROLLERS`].
+    /// The addresses from which a controller of an older generation (lineage) has recently
+    /// connected; at most [`super::limits::OLD_CONTROLLERS`].
     pub old_controllers: Vec<String>,
 }

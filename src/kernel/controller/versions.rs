@@ -1,4 +1,4 @@
-//! The versions of the members, and the setting that says when their newest ruleset comes into force.
+//! The rulesets that members support, and the setting that controls when a newer one is activated.
 
 use std::time::Duration;
 
@@ -6,25 +6,26 @@ use biplane_wire::{Decode, Encode};
 
 use crate::kernel::domain::{MemberId, Moment, SortedMap};
 
-/// When a leader raises the ruleset that every member knows.
+/// Controls when the leader activates (raises) a ruleset that all members support.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Encode, Decode)]
 pub enum Raise {
-    /// As soon as the last member has said so.
+    /// As soon as the last member reports support.
     #[default]
     AtOnce,
-    /// After this time, or when a person says so.
+    /// After this delay, or earlier at an operator's request.
     After(Duration),
-    /// Only when a person says so.
+    /// Only at an operator's request.
     ByHand,
 }
 
-/// What a node knows about the versions of the members.
+/// A node's view of the members' versions.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct UpgradeShown {
-    /// The newest ruleset of each member that has said it.
+    /// The newest ruleset that each member has reported.
     pub known: SortedMap<MemberId, u32>,
-    /// This node's setting.
+    /// This node's setting for activating a newer ruleset.
     pub raise: Raise,
-    /// A ruleset above the one in force that every member knows, and since when.
+    /// A ruleset newer than the active one that all members support, and the time since which they
+    /// have.
     pub ready: Option<(u32, Moment)>,
 }

@@ -1,4 +1,4 @@
-//! What is said to those who are told of alarms, as JSON. The names of the fields are a contract.
+//! JSON bodies of alarm notifications. The field names are a public contract.
 
 use std::sync::Arc;
 
@@ -11,10 +11,11 @@ use crate::kernel::domain::{
 };
 use crate::kernel::ledger::{Alarm, AlarmKind, Cluster, Done, Notice, Notify, Phase};
 
-/// What is sent of a notice.
+/// The notification for one alarm.
 #[derive(Encode)]
 struct Message<'a> {
-    /// Who receives it twice knows it by this; an alarm that is said to stand still has none.
+    /// The id by which a receiver detects duplicates. Absent in a reminder that an alarm is still
+    /// open.
     #[serde(skip_serializing_if = "Option::is_none")]
     id: Option<EventId>,
     cluster: &'a MemberName,
@@ -34,12 +35,12 @@ struct Message<'a> {
     raised_at: WallTime,
     #[serde(skip_serializing_if = "Option::is_none")]
     acknowledged: Option<&'a Done>,
-    /// Its page in the console.
+    /// The URL of the alarm's page in the console.
     #[serde(skip_serializing_if = "Option::is_none")]
     url: Option<String>,
 }
 
-/// What a message needs beside its alarm: the cluster's name, and the settings for its link.
+/// The context for building a message: the cluster's name and the settings for the console link.
 #[derive(Clone, Copy)]
 pub(crate) struct Sender<'a> {
     pub(crate) cx: &'a Context,
@@ -74,7 +75,7 @@ impl<'a> Message<'a> {
     }
 }
 
-/// The sign that the cluster has a leader.
+/// The heartbeat, which shows that the cluster has a leader.
 #[derive(Encode)]
 struct Alive<'a> {
     cluster: &'a MemberName,
@@ -84,7 +85,7 @@ struct Alive<'a> {
     open_alarms: usize,
 }
 
-/// What becomes another format than Biplane's own.
+/// The input from which formats other than Biplane's own are rendered.
 #[derive(Encode)]
 struct Bundle<'a> {
     messages: Vec<Message<'a>>,
@@ -96,12 +97,12 @@ fn json(value: &impl Encode) -> String {
     json::to_string(value).expect("names, numbers and text are all JSON")
 }
 
-/// A notice by itself.
+/// Returns the body for a single notice.
 pub(crate) fn message(sender: Sender<'_>, notice: &Notice) -> String {
     json(&Message::of(sender, notice))
 }
 
-/// Notices that go together.
+/// Returns the body for several notices that are sent together.
 pub(crate) fn bundle(sender: Sender<'_>, notices: &[Arc<Notice>]) -> String {
     let messages = notices.iter().map(|notice| Message::of(sender, notice)).collect();
     json(&Bundle { messages, alive: None })
@@ -122,8 +123,8 @@ pub(crate) fn alive(cx: &Context, config: &Cluster) -> String {
     json(&sign_of(cx, config))
 }
 
-/// The same with these open alarms, for a receiver that forgets what it does not hear again; `sign`: whether it wants the sign of
-/// life as well.
+/// Returns a body that repeats open alarms, for receivers that expire an alarm unless it is
+/// repeated. Includes the heartbeat if `sign` is set.
 pub(crate) fn still_open(sender: Sender<'_>, alarms: &[Arc<Alarm>], sign: bool) -> String {
     let Sender { cx, config, .. } = sender;
     let at = cx.wall_now();

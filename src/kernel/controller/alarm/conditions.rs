@@ -1,12 +1,12 @@
-//! The conditions that one look of the leader finds.
+//! The set of alarm conditions that the leader finds in one check.
 
 use crate::kernel::domain::{GroupName, Reason, SortedMap};
 use crate::kernel::ledger::{AlarmKind, Condition};
 
-/// What an alarm is about: its kind and its subject.
+/// The identity of an alarm: its kind and subject.
 pub(crate) type About = (AlarmKind, String);
 
-/// Conditions by what they are about.
+/// Alarm conditions by kind and subject.
 #[derive(Default)]
 pub(crate) struct Conditions(pub(crate) SortedMap<About, Condition>);
 

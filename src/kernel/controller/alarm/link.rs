@@ -1,4 +1,4 @@
-//! The link from a message to its page in the console.
+//! Builds the link from a notification to its page in the console.
 
 use crate::kernel::controller::Context;
 use crate::kernel::domain::SwitchoverId;
@@ -7,13 +7,14 @@ use crate::kernel::ledger::{
     site_behind,
 };
 
-/// The page for an alarm, at the controller that is most likely to answer.
+/// Returns the URL of an alarm's page on the controller that is most likely to be reachable.
 pub(super) fn link(cx: &Context, receiver: &Notify, alarm: &Alarm, phase: Phase) -> Option<String> {
     let console = receiver.console_at(controller(cx, &alarm.condition)?)?;
     Some(format!("{console}/#/{}", page(&cx.ledger, alarm, phase)))
 }
 
-/// Prefers a controller that is not in trouble itself, then one away from the site that has failed, then the sender.
+/// Picks the controller to link to. Prefers a healthy one, then one outside the failed site, then
+/// the sender.
 fn controller<'a>(cx: &'a Context, condition: &Condition) -> Option<&'a Member> {
     let (ledger, config) = (&cx.ledger, cx.ledger.config()?);
     let site_of_plane = condition.plane.as_ref().and_then(|plane| config.plane_site(plane));

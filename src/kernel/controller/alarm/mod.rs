@@ -1,4 +1,4 @@
-//! Alarms: what raises one, and how receivers are told.
+//! Raises and clears alarms, and notifies receivers of them.
 
 pub(super) mod bodies;
 pub(super) mod conditions;

@@ -1,6 +1,7 @@
-//! When a condition becomes an alarm, and when the alarm is cleared.
+//! Decides when a condition becomes an alarm, and when the alarm is cleared.
 //!
-//! Each kind of alarm has its own quota, so that none crowds out another. One alarm of the kind `more` counts what exceeds it.
+//! Each kind of alarm has its own quota, so that none crowds out another. One alarm of the kind
+//! `more` counts the overflow.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -13,24 +14,24 @@ use crate::kernel::domain::Order as _;
 use crate::kernel::domain::{AlarmId, MemberId, Moment, SortedMap, SortedSet, pairs, reasons};
 use crate::kernel::ledger::{Alarm, AlarmKind, Condition, Ledger, limits as ledger_limits};
 
-/// How many of each kind stand and find no place.
+/// The number of conditions of each kind that exceed the quota.
 type LeftOut = SortedMap<AlarmKind, usize>;
 
-/// Since when the leader has seen what.
+/// The leader's timers for raising and clearing alarms.
 #[derive(Clone, Debug, Default, Encode, Decode)]
 pub(crate) struct Alarming {
-    /// When to look again.
+    /// The time of the next check.
     due: Moment,
-    /// When open alarms may get other words again.
+    /// The earliest time at which the text of open alarms may be updated again.
     reword_at: Moment,
-    /// Conditions that are not alarms yet.
+    /// When each condition that is not yet an alarm was first seen.
     #[serde(with = "pairs")]
     seen: SortedMap<About, Moment>,
-    /// Alarms whose condition is not seen any more.
+    /// When the condition of each open alarm disappeared.
     gone: SortedMap<AlarmId, Moment>,
-    /// How many more of a kind than are kept this leader said that there are.
+    /// The overflow count that this leader last reported for each kind.
     more: SortedMap<AlarmKind, usize>,
-    /// When a member last said that it turned logins away.
+    /// When each member last reported failed logins.
     logins: SortedMap<MemberId, Moment>,
 }
 
@@ -43,7 +44,7 @@ impl Alarming {
         self.due = cx.now;
     }
 
-    /// Returns whether a look is due, and if so schedules the next.
+    /// Returns whether a check is due, and if so schedules the next.
     pub(crate) fn begin_look(&mut self, cx: &Context) -> bool {
         let due = cx.now >= self.due;
         if due {
@@ -56,13 +57,13 @@ impl Alarming {
         self.logins.insert(member, cx.now);
     }
 
-    /// Whether a member has reported failed logins lately.
+    /// Returns whether `member` has recently reported failed logins.
     pub(crate) fn logins_fail_at(&self, cx: &Context, member: MemberId) -> bool {
         self.logins.get(&member).is_some_and(|at| cx.now.since(*at) < limits::LOGINS_STAND)
     }
 
-    /// New conditions that have stood for long enough, as many of each kind as there is room for; those that have stood
-    /// longest have it first.
+    /// Returns the conditions to raise or update, and the number of each kind that exceeds the
+    /// quota. The oldest conditions get the free slots first.
     pub(crate) fn newly_raised(
         &mut self,
         cx: &Context,
@@ -87,7 +88,8 @@ impl Alarming {
         (raised, left_out)
     }
 
-    /// Open alarms whose words are not true any more, with the new ones; now and then.
+    /// Returns the current conditions of open alarms whose text is out of date, at most once per
+    /// `ALARM_REWORDED`.
     fn reworded(&mut self, cx: &Context, conditions: &Conditions) -> Vec<Condition> {
         if cx.now < self.reword_at {
             return Vec::new();
@@ -105,7 +107,8 @@ impl Alarming {
         new
     }
 
-    /// Conditions that are no alarms and have stood for long enough, and since when.
+    /// Returns the conditions that have lasted long enough but are not yet alarms, oldest first,
+    /// with their start times.
     fn ripe<'a>(
         &mut self,
         cx: &Context,
@@ -136,7 +139,8 @@ impl Alarming {
         ripe
     }
 
-    /// Says how many more there are, and says it anew when it is twice as many, or half.
+    /// Returns a `more` condition for each kind that overflows its quota. An open one is updated
+    /// only when its count has doubled or halved.
     fn more_than_kept(&mut self, ledger: &Ledger, left_out: &LeftOut) -> Vec<Condition> {
         let kept = Arc::clone(ledger.alarms_kept());
         let told = &mut self.more;
@@ -157,7 +161,7 @@ impl Alarming {
         all
     }
 
-    /// Open alarms whose condition has been gone for long enough.
+    /// Returns the open alarms whose condition has been gone for long enough to clear them.
     pub(crate) fn newly_cleared(
         &mut self,
         cx: &Context,
@@ -169,7 +173,7 @@ impl Alarming {
         let stands = |alarm: &Alarm| {
             let condition = &alarm.condition;
             let about = (condition.kind, condition.subject.clone());
-            // That of a failover ends with it, at apply.
+            // The ledger clears a failover alarm itself when the failover ends.
             condition.kind == AlarmKind::Failover
                 || conditions.0.contains_key(&about)
                 || (condition.kind == AlarmKind::More && more.contains(condition.subject.as_str()))
@@ -196,7 +200,8 @@ impl Alarming {
     }
 }
 
-/// How long a condition stands until it is an alarm: what passes by itself in a moment wakes nobody.
+/// Returns how long a condition must last before it becomes an alarm, so that brief glitches do not
+/// page an operator.
 const fn patience(kind: AlarmKind) -> Duration {
     match kind {
         AlarmKind::Ask
@@ -228,7 +233,7 @@ mod tests {
     }
 
     #[test]
-    fn a_condition_must_last_without_a_break() {
+    fn condition_must_last_uninterrupted_to_raise_alarm() {
         let (mut f, mut alarming) = (Fixture::new(shared()), Alarming::default());
         for (seen, raised) in [(held(), 0), (Conditions::default(), 0), (held(), 0), (held(), 1)] {
             assert_eq!(alarming.newly_raised(&f.cx, &seen).0.len(), raised);
@@ -237,7 +242,7 @@ mod tests {
     }
 
     #[test]
-    fn an_alarm_clears_after_its_condition_has_stayed_away() {
+    fn alarm_clears_after_condition_stays_absent() {
         let (mut f, mut alarming) = (Fixture::new(shared()), Alarming::default());
         f.log(Command::Alarms { raised: held().0.into_values().collect(), cleared: Vec::new() });
         let none = Conditions::default;

@@ -1,4 +1,4 @@
-//! How it goes with one of those who are told of alarms: what is on its way, what failed, and when to try again.
+//! Delivery state of one alarm receiver: the message in flight, failures and retry times.
 
 use std::ops::Bound;
 use std::sync::Arc;
@@ -14,50 +14,52 @@ use crate::kernel::domain::{AlarmId, EventId, Moment, NotifyName, Reason, Sorted
 use crate::kernel::ledger::{Alarm, AlarmKind, Cluster, Command, Format, Ledger, Notice, Notify};
 use crate::kernel::mutants::{self, Mutant};
 
-/// What is worth a line in the log, after the receiver's name.
+/// An event to log, if any. The caller prefixes the text with the receiver's name.
 type News = Option<(Level, String)>;
 
-/// What is to be sent: the newest notice in it, if there is any; its body; and whether it tells of several.
+/// A message to send: the id of its newest notice (if any), its body, and whether it holds several
+/// notices.
 type Letter = (Option<EventId>, String, bool);
 
-/// A message that a receiver will never take.
+/// A message that was skipped because the receiver will never accept it.
 #[derive(Clone, Debug, Encode, Decode)]
 struct PassedOver {
     at: Moment,
-    /// What it was about, and the receiver's words.
+    /// The subject of the message and the receiver's error.
     what: Reason,
-    /// Whether it has taken another one since.
+    /// Whether the receiver has accepted another message since.
     takes: bool,
 }
 
 /// The state of delivery to one receiver.
 #[derive(Clone, Debug, Default, Encode, Decode)]
 pub(crate) struct Receiver {
-    /// What is on its way: a notice, or a sign of life.
+    /// The message in flight: its effect, its newest notice (`None` for a heartbeat) and the
+    /// deadline for its receipt.
     under_way: Option<(EffectId, Option<EventId>, Moment)>,
-    /// Whether that tells of several notices.
+    /// Whether the message in flight holds several notices.
     several: bool,
-    /// One of several was refused: until none waits each goes by itself.
+    /// Set when a batch was refused. Notices are then sent singly until none is waiting.
     one_by_one: bool,
-    /// Delivered, and not in the log yet.
+    /// The newest notice whose delivery is not yet recorded in the log.
     delivered: Option<EventId>,
-    /// When it was proposed to be logged.
+    /// When that delivery was last proposed to the log.
     logged_at: Option<Moment>,
-    /// Not before this.
+    /// The earliest time for sending the next notice.
     not_before: Moment,
-    /// Messages that failed in a row, and the last one's words.
+    /// The number of consecutive failed messages. `why` holds the last error.
     failures: u32,
     why: String,
-    /// Of them, those that the receiver answered.
+    /// The number of those failures in which the receiver did respond.
     answered: u32,
-    /// When the next sign of life is due.
+    /// When the next heartbeat is due.
     alive_due: Moment,
-    /// Signs of life that failed in a row, and the last one's words.
+    /// The number of consecutive failed heartbeats. `unseen_why` holds the last error.
     unseen: u32,
     unseen_why: String,
-    /// The open alarm that was repeated last, while not all were.
+    /// The last open alarm that was repeated, if the last batch was full and others may remain.
     repeated: Option<AlarmId>,
-    /// The last message that was passed over.
+    /// The last message that was skipped.
     passed_over: Option<PassedOver>,
 }
 
@@ -70,14 +72,14 @@ impl Receiver {
         self.delivered.is_some()
     }
 
-    /// Ends the sleep of an idle receiver. A pause after a failure goes on.
+    /// Wakes an idle receiver. A backoff after a failure is not shortened.
     pub(crate) fn wake(&mut self, now: Moment) {
         if self.not_before == Moment::NEVER {
             self.not_before = now;
         }
     }
 
-    /// A delivery is logged, and logged again until it stands there.
+    /// Proposes the latest delivery to the log, and repeats the proposal until it is applied.
     pub(crate) fn log_delivered(&mut self, cx: &Context, out: &mut Sink, name: &NotifyName) {
         let told = cx.ledger.alarms_kept().told.get(name).copied();
         let Some(delivered) = self.delivered else { return };
@@ -116,7 +118,7 @@ impl Receiver {
         let signs = settings.signs(&format);
         match signs {
             None => self.alive_due = Moment::NEVER,
-            // The settings are new.
+            // Heartbeats have just been enabled.
             Some(_) if self.alive_due == Moment::NEVER => self.alive_due = now,
             Some(_) => {}
         }
@@ -137,11 +139,12 @@ impl Receiver {
         let (target, settings) = (name.clone(), settings.clone());
         let timeout = settings.timeout;
         let effect = Effect::Notify { target, settings, id, body };
-        // A receipt that was lost is not waited for without end.
+        // The deadline keeps a lost receipt from blocking delivery for ever.
         self.under_way = Some((out.perform(effect, timeout), id, now + timeout * 2));
     }
 
-    /// The next notice. Where one message can tell of many, a crowd of them goes together.
+    /// Builds the message for the next notice, or for a batch if the format allows several in one
+    /// message.
     fn letter(&self, sender: Sender<'_>, name: &NotifyName, format: &Format) -> Letter {
         let ledger = &sender.cx.ledger;
         let waiting = ledger.alarms_kept().notices.range(self.first_waiting(ledger, name)..);
@@ -158,7 +161,7 @@ impl Receiver {
         (id, body, notices.len() > 1)
     }
 
-    /// The sign of life, or what stands for it.
+    /// Builds the heartbeat in the receiver's format. For Alertmanager it also repeats open alarms.
     fn sign_of_life(
         &mut self,
         cx: &Context,
@@ -181,7 +184,7 @@ impl Receiver {
         (None, body, false)
     }
 
-    /// Nothing to tell now: no timer of it is due before there is.
+    /// Goes idle until the next notice, or until an unlogged delivery must be proposed again.
     fn sleep(&mut self, cx: &Context) {
         self.one_by_one = false;
         self.not_before =
@@ -199,7 +202,7 @@ impl Receiver {
         ledger.alarms_kept().notices.get(self.first_waiting(ledger, name))
     }
 
-    /// Takes the receipt that this receiver awaits.
+    /// Handles the receipt of the message in flight.
     pub(crate) fn on_receipt(
         &mut self,
         cx: &Context,
@@ -212,7 +215,7 @@ impl Receiver {
         let Some(notice) = notice else {
             return self.sign_answered(&receipt.outcome, now);
         };
-        // It was told of a later one, because it could never take the oldest.
+        // The oldest notice, if it kept failing and a later one was sent in its place.
         let aside = oldest.filter(|oldest| oldest.id < notice && self.steps_aside());
         match &receipt.outcome {
             Ok(ReceiptOutcome::Refused(_)) if self.several => {
@@ -247,7 +250,7 @@ impl Receiver {
         }
     }
 
-    /// What people should know, as a sentence.
+    /// Returns the delivery problem that operators should be alerted to, if any.
     pub(crate) fn trouble(&self, name: &NotifyName, now: Moment) -> Option<Reason> {
         if self.failures >= limits::NOTIFY_FAILS {
             return Some(reasons::receiver_failing(&name, &self.why));
@@ -261,12 +264,14 @@ impl Receiver {
             .then(|| reasons::receiver_heartbeats_failing(&name, &self.unseen_why))
     }
 
-    /// Whether the oldest message is left out this time: a receiver that answers it with an error each time may take the next one.
+    /// Returns whether this attempt skips the oldest notice. A receiver that keeps failing on one
+    /// notice may accept the next.
     const fn steps_aside(&self) -> bool {
         self.answered >= limits::NOTIFY_ASIDE && self.answered.is_multiple_of(2)
     }
 
-    /// The open alarms that are said again this time: after those of the last time, and from the first one on when all were.
+    /// Returns the next batch of open alarms to repeat. Continues after the previous batch, and
+    /// starts over once all were sent.
     fn repeats(&mut self, open: &SortedMap<AlarmId, Arc<Alarm>>) -> Vec<Arc<Alarm>> {
         let after = self.repeated.map_or(Bound::Unbounded, Bound::Excluded);
         let rest = open.range((after, Bound::Unbounded)).map(|(_, alarm)| Arc::clone(alarm));
@@ -276,7 +281,7 @@ impl Receiver {
         alarms
     }
 
-    /// It took a message.
+    /// Records that the receiver accepted a message.
     fn taken(&mut self, notice: EventId, now: Moment) -> News {
         let recovered = self.failures >= limits::NOTIFY_FAILS;
         (self.failures, self.answered) = (0, 0);
@@ -293,14 +298,15 @@ impl Receiver {
         self.logged_at = None;
     }
 
-    /// It will never take a message.
+    /// Records that the receiver permanently refused a message.
     fn refused(&mut self, notice: EventId, of: Option<Reason>, why: &str, now: Moment) -> News {
         (self.failures, self.answered) = (0, 0);
         self.done_with(notice, now);
         self.passed_over(of, why, now)
     }
 
-    /// Notes that a message was given up; of one about this receiver's own trouble it is only told.
+    /// Records a skipped message. `of` is `None` for a notice about this receiver's own trouble,
+    /// which is only logged.
     fn passed_over(&mut self, of: Option<Reason>, why: &str, now: Moment) -> News {
         let what = match of {
             Some(of) => {
@@ -313,7 +319,7 @@ impl Receiver {
         Some((Level::Warn, format!("refused a message, which was skipped: {what}")))
     }
 
-    /// It answered that it cannot take a message now.
+    /// Records that the receiver responded but cannot accept a message at the moment.
     fn busy(&mut self, why: &str, after: Option<Duration>, now: Moment) -> News {
         let news = self.failed(why, now);
         self.answered = self.answered.saturating_add(1);
@@ -325,7 +331,7 @@ impl Receiver {
         news
     }
 
-    /// There is no receipt of a message.
+    /// Records a failed delivery and backs off.
     fn failed(&mut self, why: &str, now: Moment) -> News {
         self.failures = self.failures.saturating_add(1);
         why.clone_into(&mut self.why);
@@ -335,7 +341,8 @@ impl Receiver {
             .then(|| (Level::Warn, format!("cannot receive alarms: {why}")))
     }
 
-    /// What came of a sign of life. It says nothing of messages, and messages say nothing of it.
+    /// Records the outcome of a heartbeat. Failures of heartbeats and of notices are counted
+    /// separately.
     fn sign_answered(&mut self, outcome: &Result<ReceiptOutcome, String>, now: Moment) -> News {
         let why = match outcome {
             Ok(ReceiptOutcome::Refused(why)) | Err(why) => why,
@@ -358,7 +365,8 @@ impl Receiver {
     }
 }
 
-/// What a notice is about; nothing of one that says that this very receiver cannot be told: it would be news for ever.
+/// Describes a notice. Returns `None` for a notice that this same receiver is failing, because an
+/// alarm about its refusal would cause another notice, without end.
 fn notice_in_words(ledger: &Ledger, name: &NotifyName, id: EventId) -> Option<Reason> {
     let notices = &ledger.alarms_kept().notices;
     let at = notices.binary_search_by_key(&id, |notice| notice.id).ok()?;
@@ -376,7 +384,7 @@ mod tests {
     use crate::kernel::ledger::{AlarmKind, Condition};
 
     #[test]
-    fn so_many_open_alarms_are_repeated_at_a_time_and_the_others_the_next() {
+    fn open_alarms_are_repeated_in_bounded_batches() {
         let alarm = |nth| {
             let id = AlarmId { index: 1, nth };
             let (subject, text) = (nth.to_string(), String::new());

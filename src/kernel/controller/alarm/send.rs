@@ -1,6 +1,7 @@
-//! Telling others of alarms: the leader hands each notice to each of those who are to be told, in order, until it has a
-//! receipt, and logs that. A new leader goes on where the log stands, so a notice may come twice; its id says so. What a
-//! receiver refuses for good is passed over, so that it keeps nobody from hearing the next.
+//! Delivers alarm notices. The leader sends each notice to each receiver in order, retries until it
+//! gets a receipt, and logs the delivery. A new leader resumes from the log, so a notice may arrive
+//! twice, with the same id. A notice that a receiver refuses permanently is skipped, so that it
+//! does not block later ones.
 
 use biplane_wire::{Decode, Encode};
 
@@ -12,12 +13,13 @@ use crate::kernel::domain::{Moment, NotifyName, Reason, SortedMap};
 #[derive(Clone, Debug, Default, Encode, Decode)]
 pub(crate) struct Notifying {
     by_name: SortedMap<NotifyName, Receiver>,
-    /// The entry with which all of them were looked at last.
+    /// The log index at which the receivers were last checked.
     looked_at: u64,
 }
 
 impl Notifying {
-    /// Those who cannot be told, or were not told of something, in words.
+    /// Returns the receivers that are unreachable or have refused a message, each with a
+    /// description.
     pub(crate) fn failing(&self, now: Moment) -> impl Iterator<Item = (&NotifyName, Reason)> {
         let words = move |(name, it): (_, &Receiver)| Some((name, it.trouble(name, now)?));
         self.by_name.iter().filter_map(words)
@@ -27,7 +29,8 @@ impl Notifying {
         self.by_name.values().map(Receiver::due).min().unwrap_or(Moment::NEVER)
     }
 
-    /// Whether nothing can have come up since the last look: no entry, no receipt, no time.
+    /// Returns whether there can be no work since the last check: no new log entry, no unlogged
+    /// delivery and no timer due.
     fn sleeps(&self, index: u64, now: Moment) -> bool {
         self.looked_at == index
             && !self.by_name.is_empty()
@@ -35,7 +38,7 @@ impl Notifying {
             && now < self.next_due()
     }
 
-    /// Hands out what is due.
+    /// Sends the notices and heartbeats that are due.
     pub(crate) fn send(&mut self, cx: &Context, out: &mut Sink) {
         if self.sleeps(cx.ledger.index(), cx.now) {
             return;
@@ -53,12 +56,12 @@ impl Notifying {
         }
     }
 
-    /// There is a new notice: nobody sleeps any longer.
+    /// Wakes the idle receivers because there is a new notice.
     pub(crate) fn wake(&mut self, cx: &Context) {
         self.by_name.values_mut().for_each(|receiver| receiver.wake(cx.now));
     }
 
-    /// Takes the receipt of a notice or a heartbeat. Returns false if it is neither.
+    /// Handles the receipt of a notice or a heartbeat. Returns false if it is neither.
     pub(crate) fn on_receipt(&mut self, cx: &Context, out: &mut Sink, receipt: &Receipt) -> bool {
         let found = self.by_name.iter_mut().find(|(_, receiver)| receiver.awaits(receipt));
         let Some((name, receiver)) = found else { return false };
@@ -94,7 +97,7 @@ mod tests {
     }
 
     #[test]
-    fn a_delivered_notice_is_logged_and_not_sent_again() {
+    fn delivered_notice_is_logged_and_not_resent() {
         let (mut f, mut notifying) = with_notice();
         notifying.send(&f.cx, &mut f.out);
         let [id] = f.effects();
@@ -105,7 +108,7 @@ mod tests {
     }
 
     #[test]
-    fn a_failed_notice_is_sent_again_after_growing_pauses() {
+    fn failed_notice_is_resent_with_growing_backoff() {
         let (mut f, mut notifying) = with_notice();
         for pause in [limits::NOTIFY_PAUSE, limits::NOTIFY_PAUSE * 2] {
             notifying.send(&f.cx, &mut f.out);

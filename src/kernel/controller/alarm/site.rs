@@ -1,7 +1,9 @@
-//! The alarm `site-lost`: one message for a site whose observers are silent and whose plane is down.
+//! The `site-lost` alarm: a single notification for a site whose observers are silent and whose
+//! plane is down.
 //!
-//! The signs of a lost site appear seconds apart. So the alarms that it would cause wait, for a bounded time, until the leader knows
-//! whether the site is lost and what has become of its groups.
+//! The symptoms of a lost site appear seconds apart. The alarms that they would raise are therefore
+//! delayed, for a bounded time, until the leader knows whether the site is lost and what has
+//! happened to its groups.
 
 use std::time::Duration;
 
@@ -20,14 +22,14 @@ use crate::kernel::ledger::{
     site_behind,
 };
 
-/// The sites that may be lost.
+/// The leader's record of sites that may be lost.
 #[derive(Clone, Debug, Default, Encode, Decode)]
 pub(crate) struct Sites {
-    /// Since when most services of each have been failing.
+    /// When most of each site's services began to fail.
     failing: SortedMap<SiteName, Moment>,
-    /// Since when its observers have been silent as well.
+    /// When each failing site's observers were first found silent as well.
     suspected: SortedMap<SiteName, Moment>,
-    /// Those whose alarms wait in this look.
+    /// The sites whose alarms are delayed in the current check.
     undecided: SortedSet<SiteName>,
 }
 
@@ -44,7 +46,8 @@ impl Sites {
             }
             let failing = before.failing.get(name).copied().unwrap_or(cx.now);
             self.failing.insert(name.clone(), failing);
-            // Checks can fail faster than a heartbeat is missed, so only a word after their failure proves that the site is there.
+            // Checks can fail before a heartbeat is missed, so only a message received after the
+            // failure proves that the site is up.
             if !site.is_silent_for(cx.now.since(failing).min(limits::HEARTBEAT)) {
                 continue;
             }
@@ -63,8 +66,9 @@ impl Sites {
         }
     }
 
-    /// Holds back the new alarms of undecided sites. Puts a newly lost site first, followed by every alarm that it explains: the
-    /// ledger covers approval requests and held groups only in the same entry.
+    /// Removes the new alarms of undecided sites from `raised`. Puts a newly lost site first,
+    /// followed by every alarm that it explains, because the ledger covers approval requests and
+    /// held groups only if they are in the same entry.
     pub(crate) fn arrange(
         &self,
         ledger: &Ledger,
@@ -92,7 +96,8 @@ impl Sites {
     }
 }
 
-/// Keeps the alarm of a site that has returned open until the alarms that are about to end have ended. Else they would be sent.
+/// Keeps the alarm of a recovered site open until the covered alarms that are about to clear have
+/// cleared. Otherwise they would be sent to receivers.
 pub(crate) fn clear_sites_last(ledger: &Ledger, all: &Conditions, cleared: &mut Vec<AlarmId>) {
     let kept = ledger.alarms_kept();
     let stands = |it: &Condition| all.0.contains_key(&(it.kind, it.subject.clone()));
@@ -103,7 +108,8 @@ pub(crate) fn clear_sites_last(ledger: &Ledger, all: &Conditions, cleared: &mut 
     cleared.retain(|id| !waiting.contains(id));
 }
 
-/// Names the site of a silent observer that is alone there. Biplane cannot tell the loss of such a site from that of one process.
+/// Adds the site to `text` if the silent observer is alone there. Biplane cannot tell the loss of
+/// such a site from the loss of one process.
 pub(super) fn with_site(ledger: &Ledger, site: &SiteName, text: Reason) -> Reason {
     let alone = ledger.config().is_some_and(|config| {
         config.planes.iter().all(|plane| plane.site != *site)
@@ -116,14 +122,14 @@ pub(super) fn with_site(ledger: &Ledger, site: &SiteName, text: Reason) -> Reaso
     }
 }
 
-/// What has become of the groups that were active at a lost site.
+/// The groups that were active at a lost site, by outcome.
 #[derive(Default)]
 struct Groups<'a> {
     moved: Vec<&'a GroupName>,
     moving: Vec<&'a GroupName>,
     waiting: Vec<&'a GroupName>,
     staying: Vec<&'a GroupName>,
-    /// Whether every group that stays is known to be held.
+    /// Whether every group in `staying` is known to be held.
     decided: bool,
 }
 
@@ -144,14 +150,15 @@ impl<'a> Site<'a> {
         (0..2).filter(|plane| self.config.planes[*plane].site == *self.name)
     }
 
-    /// Each critical service on each plane of the site.
+    /// Returns each critical service on each plane of the site.
     fn services(&self) -> impl Iterator<Item = (&'a ServiceName, usize)> {
         let critical = self.config.services.iter().filter(|(_, service)| service.critical);
         critical.flat_map(|(name, _)| self.planes().map(move |plane| (name, plane)))
     }
 
-    /// Whether most of its services fail. Not all need to: a check may ask a server at another site. A site without a plane
-    /// needs two observers instead.
+    /// Returns whether most of the site's services fail. Not all need to, because a check may
+    /// target a server at another site. A site without a plane qualifies if it has at least two
+    /// observers.
     fn mostly(&self, fails: impl Fn(&ServiceName, usize) -> bool) -> bool {
         if self.planes().next().is_none() {
             return self.observers().count() > 1;
@@ -164,7 +171,7 @@ impl<'a> Site<'a> {
         let Self { cx, soft, .. } = self;
         self.observers().all(|id| {
             let heard = soft.peers.heard().get(&id).copied();
-            // A controller that has just started knows only what the log says.
+            // A controller that has just started can only rely on the log.
             let logged =
                 heard.is_none() && cx.ledger.observers().get(&id).is_some_and(|it| it.lost);
             id != cx.me && (logged || cx.now.since(heard.unwrap_or(cx.started)) >= span)
@@ -175,14 +182,15 @@ impl<'a> Site<'a> {
         self.cx.ledger.verdict(service, plane, Evidence::Reports) == Verdict::Down
     }
 
-    /// One failed probe of the leader's own is enough for a suspicion.
+    /// Returns whether the service is down or suspected. One failed check by the leader itself is
+    /// enough.
     fn is_failing(&self, service: &ServiceName, plane: usize) -> bool {
         let suspects = self.soft.local.prober().suspects();
         suspects.get(service).is_some_and(|planes| planes[plane]) || self.is_down(service, plane)
     }
 
     fn is_in_trouble(&self) -> bool {
-        // In a healthy cluster, this spares a look at every service.
+        // In a healthy cluster, this avoids a scan of all services.
         let any_sign = !self.soft.local.prober().suspects().is_empty()
             || self.is_silent_for(limits::HEARTBEAT);
         any_sign && self.mostly(|service, plane| self.is_failing(service, plane))
@@ -224,7 +232,8 @@ impl<'a> Site<'a> {
         groups
     }
 
-    /// `site east is unreachable: web has moved, api waits for you`, who is silent, and what one check sees.
+    /// Builds the alarm text, such as `site east is unreachable: web has moved, api waits for you`.
+    /// It also names the silent observers and one failed check.
     fn text(&self, groups: &Groups<'_>) -> Reason {
         let clause = |groups: &[&GroupName], words: fn(&dyn Field, &dyn Field) -> Reason| {
             let named = groups.len().min(ledger_limits::FAILOVERS_NAMED);
@@ -254,7 +263,7 @@ impl<'a> Site<'a> {
                 .into_iter()
                 .next()
         });
-        // A site whose services answer can be reached.
+        // A site whose services respond, even wrongly, is reachable.
         let answers = check.as_ref().is_some_and(|it| it.saw.starts_with("wrong answer"));
         let words = if answers { reasons::site_failed } else { reasons::site_unreachable };
         words(self.name, &clauses, &observers).with_detail(check.reason())

@@ -1,4 +1,4 @@
-//! The conditions of alarms. The leader collects them once a second.
+//! Collects the conditions for alarms. The leader does this once a second.
 
 use super::conditions::Conditions;
 use super::raise::Alarming;
@@ -33,7 +33,7 @@ use crate::kernel::ledger::{
 use crate::kernel::policy::{Decision, Hold};
 use crate::kernel::switchover::State;
 
-/// Read access to every part that can be in trouble.
+/// Read access to every component that can report an alarm condition.
 pub(crate) struct Survey<'a> {
     pub(crate) cx: &'a Context,
     pub(crate) soft: &'a SoftState,
@@ -57,7 +57,7 @@ impl Survey<'_> {
         self.conditions_of_groups(&mut all);
         self.conditions_of_members(&mut all);
         self.condition_of_replacement(&mut all);
-        // First: its text for a token also names who uses it.
+        // This goes first, because its text for a token also names the token's users.
         self.soft.credentials.conditions(self.cx, &mut all);
         conditions_of_tokens(self.cx, &mut all);
         self.soft.unmade.conditions(self.cx, &self.soft.local, &mut all);
@@ -66,7 +66,7 @@ impl Survey<'_> {
         self.soft.upkeep.conditions(self.cx, &mut all);
         self.soft.raising.conditions(self.cx, &mut all);
         advice::conditions(&self.cx.ledger, self.soft.comparing.learned(), &mut all);
-        // An older member would refuse the whole entry.
+        // An older member would refuse the whole entry if it contained an unknown kind.
         let ruleset = self.cx.ledger.ruleset();
         all.0.retain(|(kind, _), _| kind.needs_ruleset() <= ruleset);
         all
@@ -75,15 +75,17 @@ impl Survey<'_> {
     fn conditions_of_groups(&self, all: &mut Conditions) {
         for ask in self.cx.ledger.asks().values().filter(|ask| ask.state == AskState::Open {}) {
             let group = &ask.group;
-            // What a person certifies or proposes is approved by its own name alone.
+            // A certification or an operator's proposal can only be approved by its id, not by
+            // group name.
             let by_name = ask.certifies.is_some() || ask.proposes.is_some();
             let which = if by_name { ask.id.to_string() } else { group.to_string() };
             let advice = advice::for_request(&self.cx.ledger, self.soft.comparing.learned(), ask);
             let text = reasons::approval_pending(&ask.question(), &which, &advice);
-            // Who has seen the one of a rehearsal has not seen that of a real outage.
+            // A drill's request gets its own subject, so that acknowledging it does not hide a real
+            // outage.
             let drill = ledger::rehearsed(&self.cx.ledger, group)
                 .map(|drill| format!("{group} for {drill}"));
-            // Nor does what a person proposes hide a real outage.
+            // The same goes for an operator's proposal.
             let own = ask.proposes.is_some().then(|| ask.id.to_string());
             let subject = own.or(drill).unwrap_or_else(|| group.to_string());
             all.add(AlarmKind::Ask, &subject, text).group = Some(group.clone());
@@ -135,7 +137,8 @@ impl Survey<'_> {
 
     fn condition_of_held(&self, group: &GroupName, all: &mut Conditions) {
         if ledger::rehearsed(&self.cx.ledger, group).is_some() {
-            // Nothing is out, or the drill would have ended; and it says what keeps the group where it is.
+            // There is no real outage, or the drill would have ended. The drill reports what holds
+            // the group.
             return;
         }
         if let Some((ask, done)) = ledger::denied_ask(&self.cx.ledger, group) {
@@ -148,7 +151,7 @@ impl Survey<'_> {
         }
         let Some(holds) = self.held_by(group) else { return };
         let budget = holds.iter().any(|hold| matches!(hold, Hold::Budget { .. }));
-        // What only bars Biplane from moving it by itself bars no person.
+        // These holds block only automatic failover; an operator can still switch.
         let own = |hold: &Hold| {
             matches!(hold, Hold::Dwell { .. } | Hold::TooFewSites | Hold::OneSiteVoted)
         };
@@ -165,8 +168,9 @@ impl Survey<'_> {
         }
     }
 
-    /// Why a group is not moved though its plane is not well. Between two questions, of which the later come ever more
-    /// slowly, reports say it: an alarm stands for as long as its cause.
+    /// Returns why a group is not moved although its plane is unhealthy. Confirmation rounds back
+    /// off, so between rounds the observers' reports are used instead. This keeps the alarm open as
+    /// long as its cause lasts.
     fn held_by(&self, group: &GroupName) -> Option<Vec<Hold>> {
         let state = self.cx.ledger.groups().get(group)?;
         let evidence = match state.question {
@@ -268,7 +272,7 @@ impl Survey<'_> {
         for (member, group, text) in self.dns_behind.troubles(&self.cx.ledger) {
             all.add(AlarmKind::DnsBehind, &member, text).group = Some(group);
         }
-        // An older member would not understand that there is such an alarm.
+        // An older member would not know this kind of alarm.
         let known = self.cx.ledger.ruleset() >= DRILLS_SINCE;
         let agents =
             known.then(|| self.soft.holders.listener(self.cx).agents_in_trouble(&self.cx.ledger));
@@ -288,7 +292,7 @@ impl Survey<'_> {
     }
 }
 
-/// Adds what the group's checks see, on its active plane first.
+/// Appends the group's failed checks to `text`, those on the active plane first.
 fn with_cause(ledger: &Ledger, group: &GroupName, text: Reason) -> Reason {
     let route = ledger.routes().get(group);
     let active = route.and_then(|route| ledger.config()?.plane_index(&route.plane)).unwrap_or(0);
@@ -296,14 +300,14 @@ fn with_cause(ledger: &Ledger, group: &GroupName, text: Reason) -> Reason {
     text.with_detail([on(active), on(1 - active)].concat().reason())
 }
 
-/// What is left when a switchover has ended elsewhere than where it stopped: an exclusive group whose users are sent to a plane
-/// that may not act.
+/// Returns an alarm text if the users of an exclusive group are routed to a plane that may not run
+/// it. A switchover that did not finish can leave this state behind.
 fn users_meet_nobody(ledger: &Ledger, group: &GroupName, users: &PlaneName) -> Option<Reason> {
     let tenure = ledger.tenure(group)?;
     let acts = tenure.active().map(|(plane, _)| plane);
     let last = ledger.groups().get(group).and_then(|state| state.switchover);
     let last = last.and_then(|id| ledger.switchovers().get(&id));
-    // One that is under way ends it, and one that is stuck is an alarm itself.
+    // A running switchover will resolve this, and a stuck one has its own alarm.
     let told = last.is_some_and(|last| last.state.in_flight() || last.state == State::Stuck);
     if acts == Some(users) || told {
         return None;
@@ -314,8 +318,9 @@ fn users_meet_nobody(ledger: &Ledger, group: &GroupName, users: &PlaneName) -> O
     })
 }
 
-/// Groups that may be held, because a question about them is open or ended without a move: those with an open alarm,
-/// and so many of the others. To judge all of ten thousand every second would cost more than it tells.
+/// Returns the groups that may be held because a confirmation round is open or ended without a
+/// move: all that have an open alarm, and a bounded number of others. Evaluating ten thousand
+/// groups every second would be too costly.
 pub(crate) fn held_groups<'a>(
     ledger: &'a Ledger,
     questions: &'a Questions,

@@ -1,4 +1,5 @@
-//! Findings in words, and whether a switchover would help: for `status`, approval requests, dry runs, reports and the alarm.
+//! Describes findings and advises whether a switchover would help, for `status`, approval requests,
+//! dry runs, reports and the alarm.
 
 use super::group::{Compared, Found, Gap, Measured, compared_services};
 use super::learned::Learned;
@@ -9,7 +10,7 @@ use crate::kernel::insight::{Finding, Signal};
 use crate::kernel::ledger::{AlarmKind, ApprovalRequest, Cluster, Evidence, INSIGHT_SINCE, Ledger};
 use crate::kernel::switchover::Switchover;
 
-/// Whether switching helps, if that is known, and the same in words.
+/// Whether a switchover would help (`None` if unknown), and the explanation.
 pub(crate) struct Advised(Option<bool>, Reason);
 
 impl Advised {
@@ -29,7 +30,8 @@ impl From<Advised> for Advice {
     }
 }
 
-/// Whether moving the group to its other plane would help now. The verdicts of the quorum come before the comparison.
+/// Returns whether moving the group to its standby plane would help at present. The quorum's
+/// verdicts take precedence over the comparison.
 pub(crate) fn now(ledger: &Ledger, learned: &Learned, group: &GroupName) -> Option<Advised> {
     let (config, facts) = (ledger.config()?, ledger.facts(group, Evidence::Reports)?);
     let (from, to) = (&ledger.routes().get(group)?.plane, &facts.target_name);
@@ -60,7 +62,8 @@ pub(crate) fn now(ledger: &Ledger, learned: &Learned, group: &GroupName) -> Opti
     Some(Advised::new(helps, to, &why))
 }
 
-/// Both planes are healthy, and nothing is unusual. But what is usual may have been learned while a plane was bad.
+/// Returns the advice when both planes are healthy and nothing is unusual. Large gaps still count,
+/// because the baseline may have been learned while a plane was degraded.
 fn without_finding(config: &Cluster, compared: &Compared, active: usize) -> (Option<bool>, Reason) {
     let words = |plane| gap_words(config, &compared.name, compared.gap(plane)?);
     match (words(active), words(1 - active)) {
@@ -86,7 +89,7 @@ fn service_at(config: &Cluster, group: &GroupName, place: usize) -> Option<Servi
     compared_services(config.groups.get(group)?).nth(place).cloned()
 }
 
-/// What a source measures at a place.
+/// Names what the source `by` measures at service index `place`.
 fn subject(config: &Cluster, group: &GroupName, by: MeasuredBy, place: usize) -> Option<Reason> {
     if by == MeasuredBy::Gateways {
         return Some(reasons::gateway_traffic(group));
@@ -94,7 +97,7 @@ fn subject(config: &Cluster, group: &GroupName, by: MeasuredBy, place: usize) ->
     Some(service_at(config, group, place)?.to_string().into())
 }
 
-/// The same for a switchover, by what its record holds of the moment when it began.
+/// Returns the advice for a recorded switchover, based on the facts stored when it began.
 pub(crate) fn in_retrospect(switchover: &Switchover) -> Option<Advice> {
     let Switchover { from, to, guards, drill, impact, .. } = switchover;
     let guards = guards.as_ref()?;
@@ -107,7 +110,7 @@ pub(crate) fn in_retrospect(switchover: &Switchover) -> Option<Advice> {
     Some(Advised::new(Some(helps), to, &why).into())
 }
 
-/// What the alarm of an approval request adds: the advice, and a warning about capacity.
+/// Returns the additions to an approval request's alarm: the advice and a capacity warning.
 pub(crate) fn for_request(
     ledger: &Ledger,
     learned: &Learned,
@@ -120,7 +123,8 @@ pub(crate) fn for_request(
     advice.into_iter().chain(learned.capacity_warning(ledger, &ask.group, &ask.to)).collect()
 }
 
-/// One alarm for each plane of a group that has a problem of its own. What both planes share is no matter for a failover controller.
+/// Adds a condition for each plane of a group that has a problem of its own. A problem on both
+/// planes raises no alarm, since a failover cannot fix it.
 pub(crate) fn conditions(ledger: &Ledger, learned: &Learned, all: &mut Conditions) {
     let Some(config) = ledger.config() else { return };
     for (compared, found) in
@@ -136,7 +140,7 @@ pub(crate) fn conditions(ledger: &Ledger, learned: &Learned, all: &mut Condition
     }
 }
 
-/// What was measured, and the likely culprits.
+/// Returns a description of the finding and the services that are its likely cause.
 pub(super) fn described(
     config: &Cluster,
     group: &GroupName,

@@ -10,7 +10,7 @@ use crate::kernel::domain::{Epoch, GatewayName, GroupName, Moment, SortedMap};
 use crate::kernel::insight::Reading;
 use crate::kernel::shift::{self, Tally};
 
-/// What one gateway had counted of a group at one moment, by plane.
+/// One gateway's counters for a group at one moment, by plane.
 #[derive(Clone, Debug, Encode, Decode)]
 struct Counts {
     at: Moment,
@@ -19,7 +19,8 @@ struct Counts {
 }
 
 impl Counts {
-    /// A gateway counts from zero after a restart, and for each epoch.
+    /// Returns whether these counters continue `earlier`. A gateway resets them on restart and with
+    /// each epoch.
     fn continues(&self, earlier: &Self) -> bool {
         let grown = |plane: usize| self.planes[plane].all() >= earlier.planes[plane].all();
         self.epoch == earlier.epoch && grown(0) && grown(1)
@@ -33,7 +34,7 @@ struct Feed {
     last: Counts,
 }
 
-/// The feeds of all groups.
+/// The counters of each gateway, by group.
 #[derive(Clone, Debug, Default, Encode, Decode)]
 pub(super) struct GatewayFeeds(SortedMap<GroupName, SortedMap<GatewayName, Feed>>);
 
@@ -64,7 +65,7 @@ impl GatewayFeeds {
         }
     }
 
-    /// Ends the window, and forgets gateways that have fallen silent.
+    /// Ends the window and returns each group's traffic. Forgets gateways that have fallen silent.
     pub(super) fn close(&mut self, now: Moment, window: Duration) -> SortedMap<GroupName, Traffic> {
         let mut all = SortedMap::new();
         self.0.retain(|group, feeds| {
@@ -76,7 +77,8 @@ impl GatewayFeeds {
     }
 }
 
-/// Each gateway's rate is taken between its own reports, so that it does not depend on how many fall into the window.
+/// Sums the traffic of all gateways. Each rate is measured between that gateway's own reports, so
+/// it does not depend on how many reports fall into the window.
 fn sum(feeds: &mut SortedMap<GatewayName, Feed>, window: Duration) -> Option<Traffic> {
     let mut sum: Option<([Tally; 2], [u64; 2])> = None;
     for feed in feeds.values_mut() {
@@ -114,7 +116,7 @@ mod tests {
     }
 
     #[test]
-    fn rates_of_gateways_add_up_and_a_restart_counts_from_there() {
+    fn gateway_rates_add_up_and_restart_resets_baseline() {
         let (mut f, mut feeds) = (Fixture::new(shared()), GatewayFeeds::default());
         for (one, other) in [(5_000, 9_000), (5_200, 10), (5_400, 35)] {
             f.pass(MS * 5_000);

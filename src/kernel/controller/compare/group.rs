@@ -1,4 +1,4 @@
-//! What a controller has learned about one group, from each source of measurements.
+//! The comparison state of one group, for each source of measurements.
 
 use std::hash::{DefaultHasher, Hash as _, Hasher as _};
 
@@ -10,34 +10,35 @@ use crate::kernel::domain::{GroupName, ServiceName, WallTime, whole_ms};
 use crate::kernel::insight::{Assessment, Calls, Comparison, Finding, Range, Reading, Unusual};
 use crate::kernel::ledger::{Cluster, Group};
 
-/// A plane serves a load well if at most one request in so many fails.
+/// A plane counts as serving a load well if at most one in this many requests fails.
 const FAILS_ONE_IN: u64 = 100;
-/// Windows without a reading after which the findings of a source no longer count.
+/// Number of consecutive windows without a reading after which a source's findings are ignored.
 const SILENT_WINDOWS: u8 = 3;
 
-/// The services that are compared for a group: its own, then those that both planes share. Indexes refer to this order.
+/// Returns the services compared for a group: its own, then those that both planes share. Service
+/// indexes refer to this order.
 pub(super) fn compared_services(group: &Group) -> impl Iterator<Item = &ServiceName> + Clone {
     group.services.iter().chain(&group.shared)
 }
 
-/// What users sent to both planes in one window.
+/// User traffic to both planes in one window.
 #[derive(Clone, Copy, Debug, Default, Encode, Decode)]
 pub(super) struct Traffic {
-    /// Thousandths a second.
+    /// Rates by plane, in thousandths per second.
     pub(super) rates: [u64; 2],
     pub(super) readings: [Reading; 2],
 }
 
-/// Everything that one window says about a group.
+/// All measurements of a group in one window.
 pub(super) struct Observed {
     pub(super) wall: WallTime,
-    /// The active plane, and the share of the other.
+    /// The index of the active plane, and the other plane's share of the users.
     pub(super) route: (usize, u8),
-    /// By plane: whether every critical service is up.
+    /// Whether every critical service is up, by plane.
     pub(super) healthy: [bool; 2],
-    /// By service.
+    /// Health check readings, by service.
     pub(super) checks: Vec<[Reading; 2]>,
-    /// By service; empty if the queries know none of them.
+    /// Traffic from the Prometheus queries, by service. Empty if they cover none of the services.
     pub(super) queries: Vec<Traffic>,
     pub(super) gateways: Option<Traffic>,
     /// The traffic that counts as the group's load.
@@ -45,7 +46,8 @@ pub(super) struct Observed {
     pub(super) calls: Calls,
 }
 
-/// A reading in twelve bytes: microseconds or zero, requests, failures.
+/// A reading packed into twelve bytes: latency in microseconds (0 if unknown), requests and
+/// failures.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Encode, Decode)]
 struct Last([u32; 3]);
 
@@ -65,13 +67,13 @@ impl Last {
     }
 }
 
-/// The comparison by one source, and its last readings.
+/// The comparison based on one source, and its latest readings.
 #[derive(Clone, Debug, Encode, Decode)]
 struct Source {
     by: MeasuredBy,
     comparison: Comparison,
     last: Box<[[Last; 2]]>,
-    /// Windows in a row without any reading.
+    /// The number of consecutive windows without a reading.
     silent: u8,
 }
 
@@ -92,24 +94,25 @@ impl Source {
 /// A large difference between the planes in the last window, although no rule has found it unusual.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Gap {
-    /// The plane that does worse.
+    /// The index of the worse plane.
     pub(super) plane: usize,
     pub(super) by: MeasuredBy,
     pub(super) service: usize,
     pub(super) what: Measured,
 }
 
-/// What a [`Gap`] consists of.
+/// The measurement behind a [`Gap`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Measured {
-    /// Microseconds on the plane that does worse, and on the other.
+    /// Latency in microseconds on the worse plane and on the other.
     Latency(u64, u64),
-    /// Failures, and requests.
+    /// The number of failures and of requests on the worse plane.
     Failures(u64, u64),
 }
 
 impl Measured {
-    /// At least a tenth of the requests fails on `one` but not on `other`, or `one` takes twice as long and 5 ms more.
+    /// Returns a gap if at least a tenth of the requests (and at least five) fail on `one` but not
+    /// on `other`, or if `one` is at least twice as slow and 5 ms slower.
     fn between(one: Measurement, other: Option<Measurement>) -> Option<Self> {
         let fails = |it: Measurement| it.failures >= 5 && it.failures * 10 >= it.requests;
         if fails(one) && !other.is_some_and(fails) {
@@ -120,35 +123,35 @@ impl Measured {
     }
 }
 
-/// What is unusual about a group.
+/// A finding about a group, with its plane and source.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Found<'a> {
-    /// The plane that is worse; none if both are.
+    /// The index of the worse plane, or `None` if both are affected.
     pub(super) plane: Option<usize>,
     pub(super) by: MeasuredBy,
     pub(super) finding: &'a Finding,
 }
 
-/// One group.
+/// The comparison state of one group.
 #[derive(Clone, Debug, Encode, Decode)]
 pub(super) struct Compared {
     pub(super) name: GroupName,
     /// A hash of the settings that the measurements depend on.
     basis: u64,
-    /// As [`Observed::route`], in the last window of any process.
+    /// [`Observed::route`] of the last window, which may predate a restart.
     route: (u8, u8),
-    /// The last known load in whole units a second. It stands in while no source tells the load.
+    /// The last known load in whole units per second. Used while no source reports the load.
     rate: Option<u64>,
-    /// Whether this process has closed a window. Until then, findings may be old.
+    /// Whether this process has completed a window. Until then, findings may be stale.
     pub(super) current: bool,
-    /// Those that have delivered anything, in the order of [`MeasuredBy`].
+    /// The sources that have delivered readings, in the order of [`MeasuredBy`].
     sources: Vec<Source>,
-    /// The response time of each service on the active plane, by its health check.
+    /// The usual range of each service's health check latency on the active plane.
     ranges: Vec<Range>,
     /// The services whose response time is outside its range.
     pub(super) unusual: Box<[(usize, Unusual)]>,
     pub(super) load: Option<Box<Load>>,
-    /// When the present finding began.
+    /// When the current finding began.
     pub(super) since: Option<WallTime>,
 }
 
@@ -168,9 +171,9 @@ impl Compared {
         }
     }
 
-    /// What must stay the same for old measurements to be comparable with new ones.
+    /// Hashes the settings that must stay the same for old and new measurements to be comparable.
     pub(super) fn basis_of(config: &Cluster, group: &Group) -> u64 {
-        // Its keys are fixed.
+        // `DefaultHasher::new` uses fixed keys, so the hash is deterministic.
         let mut hasher = DefaultHasher::new();
         (config.comparison.window, config.comparison.learn, &config.planes[0].name)
             .hash(&mut hasher);
@@ -188,13 +191,13 @@ impl Compared {
         self.basis == basis
     }
 
-    /// Forgets what the queries have taught, because they have changed.
+    /// Discards what was learned from the queries. Called when they change.
     pub(super) fn forget_queries(&mut self) {
         self.sources.retain(|source| source.by != MeasuredBy::Queries);
         self.load.take_if(|load| load.unit() == Unit::Requests);
     }
 
-    /// Takes a window.
+    /// Processes the measurements of one window.
     pub(super) fn observe(&mut self, seen: &Observed, config: &Cluster) {
         self.follow_route(seen.route);
         let before = self.found().map(|found| found.plane);
@@ -225,7 +228,9 @@ impl Compared {
         self.observe_load(seen);
     }
 
-    /// The usual difference depends on where the load is. Gateways compare only while both planes have users, whatever their share.
+    /// Resets the baselines when the route changes, because the usual difference depends on where
+    /// the load is. The gateways' baseline survives a change of share: they compare only while both
+    /// planes have users, whatever the share.
     fn follow_route(&mut self, (plane, share): (usize, u8)) {
         let route = (u8::from(plane == 1), share);
         let was = std::mem::replace(&mut self.route, route);
@@ -278,7 +283,8 @@ impl Compared {
 
     fn observe_load(&mut self, seen: &Observed) {
         let worse = self.found().map(|found| found.plane);
-        // While the query for requests fails, connections do not replace what it has taught.
+        // Keep a load learned from requests while their query fails; do not replace it with
+        // connections.
         if let Some((unit, _)) = seen.load
             && self.load.as_ref().is_none_or(|load| load.unit() != unit && unit == Unit::Requests)
         {
@@ -297,7 +303,8 @@ impl Compared {
         load.observe(seen.wall.0 / 1_000, carried);
     }
 
-    /// What the sources have found: a problem that both planes share, or else the first finding for each plane.
+    /// Returns a finding that affects both planes if there is one, or else the first finding for
+    /// each plane.
     pub(super) fn findings(&self) -> Vec<Found<'_>> {
         let sources = self.sources.iter().filter(|_| self.current);
         let all: Vec<Found<'_>> = sources.flat_map(Source::findings).collect();
@@ -309,7 +316,7 @@ impl Compared {
         )
     }
 
-    /// The first of them. It has no plane unless exactly one is worse.
+    /// Returns the first finding. Its `plane` is `None` unless exactly one plane is worse.
     pub(super) fn found(&self) -> Option<Found<'_>> {
         match self.findings()[..] {
             [] => None,
@@ -318,7 +325,7 @@ impl Compared {
         }
     }
 
-    /// The largest gap against `plane`; failures come first.
+    /// Returns the largest gap in which `plane` is the worse one. Failures outrank latency.
     pub(super) fn gap(&self, plane: usize) -> Option<Gap> {
         let gaps = self.measurements().filter_map(|(by, service, planes)| {
             Some(Gap {
@@ -331,14 +338,14 @@ impl Compared {
         gaps.max_by_key(|gap| gap.what)
     }
 
-    /// Whether no source knows yet what is usual.
+    /// Returns whether no source has a baseline yet.
     pub(super) fn is_learning(&self) -> bool {
         let learning =
             |it: &Source| matches!(it.comparison.assessment(), Assessment::Learning { .. });
         !self.current || self.sources.iter().all(learning)
     }
 
-    /// The last window: source, service, and what was measured on each plane.
+    /// Returns the last window's measurements as (source, service index, measurement by plane).
     pub(super) fn measurements(
         &self,
     ) -> impl Iterator<Item = (MeasuredBy, usize, [Option<Measurement>; 2])> {

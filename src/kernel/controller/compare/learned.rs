@@ -1,4 +1,4 @@
-//! What a controller has learned about all groups. Views share it, and the shell keeps it over a restart.
+//! The comparison state of all groups. Views share it, and the runtime persists it across restarts.
 
 use std::hash::{DefaultHasher, Hash as _, Hasher as _};
 use std::sync::Arc;
@@ -11,17 +11,18 @@ use crate::kernel::domain::{GroupName, Reason, WallTime, read_json, reasons};
 use crate::kernel::insight::Capacity;
 use crate::kernel::ledger::{Cluster, Ledger};
 
-/// Loads below one a second, in thousandths, are not worth a warning.
+/// Minimum load that can cause a capacity warning, in thousandths per second.
 const LEAST_LOAD: u64 = 1_000;
 
-/// The usual differences between the planes, the ranges of 28 days, and the loads that each plane has served.
+/// The learned baselines: the usual differences between the planes, the 28-day ranges, and the
+/// loads that each plane has served.
 #[derive(Clone, Debug, Default, Encode, Decode)]
 pub struct Learned {
-    /// In the order of their names.
+    /// The groups, sorted by name.
     pub(super) groups: Vec<Arc<Compared>>,
     /// A hash of the queries.
     queries: u64,
-    /// What was wrong with the queries of the last window.
+    /// Problems with the queries of the last window.
     pub(super) problems: Vec<String>,
     /// When the last window ended.
     pub(super) at: WallTime,
@@ -29,25 +30,27 @@ pub struct Learned {
 }
 
 impl Learned {
-    /// Changes with each window.
+    /// Returns a counter that changes with each window.
     pub const fn revision(&self) -> u64 {
         self.revision
     }
 
-    /// For a file.
+    /// Serialises the state as JSON, for storage in a file.
     pub fn to_json(&self) -> Vec<u8> {
         json::to_vec(self).expect("names, numbers and lists are all JSON")
     }
 
-    /// Reads what [`Self::to_json`] wrote. Its findings do not count until the next window confirms them.
+    /// Parses the output of [`Self::to_json`]. Stored findings are ignored until the next window
+    /// confirms them.
     ///
     /// # Errors
     ///
-    /// Says what is wrong, and where.
+    /// Returns a message with the cause and position of the error.
     pub fn from_json(bytes: &[u8]) -> Result<Self, String> {
         let mut learned: Self = read_json(bytes)?;
         for group in &mut learned.groups {
-            // A copy has no spare room in its lists. What was read has up to four times its size.
+            // Cloning drops the lists' spare capacity. Freshly parsed, a group takes up to four
+            // times the memory.
             let mut copy = Compared::clone(group);
             copy.current = false;
             *group = Arc::new(copy);
@@ -56,7 +59,8 @@ impl Learned {
         Ok(learned)
     }
 
-    /// One entry for each group of `config` that is compared, with what still holds of `self`, or else of `older`.
+    /// Returns the state for `config`, with one entry per compared group. Reuses the entries of
+    /// `older` or `self` as far as they are still valid.
     pub(super) fn for_config(&self, config: &Cluster, older: Option<&Self>) -> Self {
         let mut hasher = DefaultHasher::new();
         config.comparison.prometheus.as_ref().map(|it| &it.queries).hash(&mut hasher);
@@ -97,17 +101,18 @@ impl Learned {
         self.groups.get(place)
     }
 
-    /// None for a group that is not compared.
+    /// Returns the state of a group, or `None` if it is not compared.
     pub(super) fn group(&self, name: &GroupName) -> Option<&Compared> {
         self.entry(name).map(Arc::as_ref)
     }
 
-    /// Whether a plane of the group is worse than usual, or both are.
+    /// Returns whether one or both planes of the group are worse than usual.
     pub(crate) fn is_unusual(&self, name: &GroupName) -> bool {
         self.group(name).is_some_and(|group| group.found().is_some())
     }
 
-    /// Whether `plane` has served the load of the next hour, and the same in words. None while the load is unknown.
+    /// Returns whether `plane` has ever served the load expected in the next hour, with an
+    /// explanation. Returns `None` while the load is unknown.
     pub(super) fn capacity(
         &self,
         config: &Cluster,
@@ -132,7 +137,8 @@ impl Learned {
         Some((capacity, text))
     }
 
-    /// Why `to` may not carry the group, if it would have to.
+    /// Returns a warning if `to` is the standby plane and may not be able to carry the group's
+    /// load.
     pub(crate) fn capacity_warning(
         &self,
         ledger: &Ledger,

@@ -6,10 +6,11 @@ use biplane_wire::{Decode, Encode};
 
 use crate::kernel::insight::{Capacity, Range, Room, Unusual};
 
-/// Windows whose median counts as the load. A finding takes two, so a load that causes one never counts as served well.
+/// Number of windows whose median counts as the load. A finding takes two windows, so a load that
+/// causes one never counts as served well.
 const STEADY_WINDOWS: usize = 5;
 
-/// What a load counts.
+/// The unit in which a load is measured.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode)]
 pub(super) enum Unit {
     /// Requests, from a query.
@@ -27,12 +28,12 @@ impl Unit {
     }
 }
 
-/// One window, by plane.
+/// The load in one window, by plane.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode)]
 pub(super) struct Carried {
-    /// Thousandths a second.
+    /// Rates in thousandths per second.
     pub(super) rates: [u64; 2],
-    /// Whether the plane served that well.
+    /// Whether each plane served its load well.
     pub(super) well: [bool; 2],
 }
 
@@ -42,7 +43,7 @@ impl Carried {
     }
 }
 
-/// Rates are in thousandths a second.
+/// The load history of one group. Rates are in thousandths per second.
 #[derive(Clone, Debug, Encode, Decode)]
 pub(super) struct Load {
     unit: Unit,
@@ -67,7 +68,8 @@ impl Load {
         self.unit
     }
 
-    /// Takes a window that ended at this second of the wall clock; none if its load is unknown.
+    /// Records a window that ended at wall-clock `second`. `window` is `None` if its load is
+    /// unknown.
     pub(super) fn observe(&mut self, second: u64, window: Option<Carried>) {
         self.unusual = None;
         let Some(window) = window else { return self.recent.clear() };
@@ -101,7 +103,7 @@ impl Load {
         self.room.served(plane).map(|best| best.rate)
     }
 
-    /// The present load, if it is outside its range.
+    /// Returns the current load if it is outside its usual range.
     pub(super) const fn unusual(&self) -> Option<Unusual> {
         self.unusual
     }
@@ -118,10 +120,10 @@ mod tests {
     }
 
     #[test]
-    fn a_load_that_makes_a_plane_worse_does_not_count_as_served_well() {
+    fn load_that_degrades_plane_is_not_served_well() {
         let mut load = Load::new(Unit::Requests);
         carry(&mut load, 5, 100, true);
-        // It takes two windows to notice.
+        // A finding takes two windows.
         carry(&mut load, 2, 900, true);
         carry(&mut load, 9, 900, false);
         carry(&mut load, 9, 100, true);

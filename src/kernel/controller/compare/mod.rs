@@ -1,6 +1,7 @@
-//! The comparison of the planes. Every controller runs it on its own measurements; the leader raises the alarm.
+//! The plane comparison. Every controller runs it on its own measurements; the leader raises the
+//! alarm.
 //!
-//! It only informs people. No decision reads it.
+//! It only informs operators. No decision depends on it.
 
 pub(super) mod advice;
 mod gateways;

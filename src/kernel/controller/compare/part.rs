@@ -18,13 +18,13 @@ use crate::kernel::insight::{Calls, Reading, Window};
 use crate::kernel::ledger::{self, Cluster, Group};
 use crate::kernel::shift;
 
-/// A window that has ended, and whose groups are judged a few at a time.
+/// A finished window, whose groups are evaluated a few per turn.
 #[derive(Clone, Debug, Encode, Decode)]
 struct Closed {
     checks: SortedMap<ServiceName, [Reading; 2]>,
     queries: Results,
     gateways: SortedMap<GroupName, Traffic>,
-    /// The place of the next group.
+    /// The index of the next group to evaluate.
     next: usize,
 }
 
@@ -32,9 +32,10 @@ struct Closed {
 #[derive(Clone, Debug, Default, Encode, Decode)]
 pub(crate) struct Comparing {
     learned: Arc<Learned>,
-    /// What an earlier process has learned. It is kept until the first window ends: a start applies old configurations again.
+    /// The state loaded from an earlier process. It is retained until the first window ends,
+    /// because old configurations are replayed at start-up.
     inherited: Option<Arc<Learned>>,
-    /// The health checks of the open window, by the place of the service and by plane.
+    /// The health check results of the open window, by service index and plane.
     checks: Vec<[Window; 2]>,
     queries: Queries,
     gateways: GatewayFeeds,
@@ -52,7 +53,7 @@ impl Comparing {
         &self.learned
     }
 
-    /// The configuration has changed: a new window begins.
+    /// Adopts a changed configuration and starts a new window.
     pub(crate) fn configure(&mut self, cx: &Context) {
         let Some(config) = cx.ledger.config() else { return };
         let inherited = self.inherited.take();
@@ -65,7 +66,7 @@ impl Comparing {
         };
     }
 
-    /// Call it before the prober takes the result.
+    /// Records a check result. Must be called before the prober processes it.
     pub(crate) fn on_probed(&mut self, prober: &Prober, result: &ProbeResult) {
         let micros = u64::try_from(result.timings.total.as_micros()).unwrap_or(u64::MAX);
         for (service, plane) in prober.timed_by(result.id) {
@@ -87,12 +88,13 @@ impl Comparing {
         self.gateways.on_traffic(cx, gateway, traffic);
     }
 
-    /// Takes the receipt of a query; false when it is not one.
+    /// Handles the receipt of a query. Returns false for any other receipt.
     pub(crate) fn on_receipt(&mut self, cx: &Context, receipt: &Receipt) -> bool {
         cx.ledger.config().is_some_and(|config| self.queries.on_receipt(config, receipt))
     }
 
-    /// Needs no timer: the ticks of consensus bring a turn often enough.
+    /// Runs the queries, closes the window when due and evaluates some groups. Needs no timer,
+    /// because Raft ticks cause turns often enough.
     pub(crate) fn turn(&mut self, cx: &Context, out: &mut Sink, prober: &Prober) {
         let Some(config) = cx.ledger.config() else { return };
         let window = config.comparison.window;
@@ -127,7 +129,7 @@ impl Comparing {
     fn close(&mut self, cx: &Context, config: &Cluster, prober: &Prober) -> Closed {
         let read = |(name, planes): (&ServiceName, &mut [Window; 2])| {
             let readings = planes.each_mut().map(Window::take);
-            // An outage is for the quorum, and has its own alarms.
+            // Outages are judged by the quorum and have their own alarms.
             let down =
                 prober.reports().get(name).is_some_and(|it| it.0.contains(&HealthState::Down));
             (name.clone(), if down { Default::default() } else { readings })
@@ -179,7 +181,7 @@ impl Closed {
     }
 }
 
-/// Who calls whom within a group, by the configuration and by the query.
+/// Returns the call graph within a group, from the configuration and the `calls` query.
 fn calls(config: &Cluster, group: &Group, queries: &Queries) -> Calls {
     let places: SortedMap<&ServiceName, usize> = compared_services(group).zip(0..).collect();
     let mut calls = Calls::default();

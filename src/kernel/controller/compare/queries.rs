@@ -1,4 +1,5 @@
-//! Runs the queries of `[comparison.prometheus]` once in each window, and sorts their samples by service and plane.
+//! Runs the queries of `[comparison.prometheus]` once in each window, and sorts their samples by
+//! service and plane.
 
 use std::time::Duration;
 
@@ -11,16 +12,17 @@ use crate::kernel::domain::{MetricSample, ServiceName, SortedMap, SortedSet};
 use crate::kernel::insight::Reading;
 use crate::kernel::ledger::{Cluster, Metric, MetricSource};
 
-/// A query that is under way.
+/// A query in flight.
 #[derive(Clone, Copy, Debug, Encode, Decode)]
 struct Asked {
     effect: EffectId,
     metric: Metric,
-    /// The plane of its server; none if one server knows both.
+    /// The plane of the queried server, or `None` if one server covers both.
     plane: Option<usize>,
 }
 
-/// One service on one plane, in millionths: of a second, and of requests a second.
+/// The metrics of one service on one plane: latency in microseconds, rates in millionths of a
+/// request per second.
 #[derive(Clone, Copy, Debug, Default, Encode, Decode)]
 struct Values {
     latency: Option<u64>,
@@ -32,14 +34,15 @@ struct Values {
 #[derive(Clone, Debug, Default, Encode, Decode)]
 pub(super) struct Results {
     values: SortedMap<ServiceName, [Values; 2]>,
-    /// By plane: whether the query for failures was answered. A service without a sample then has none.
+    /// Whether the failures query succeeded, by plane. If so, a service without a sample has no
+    /// failures.
     failures_known: [bool; 2],
-    /// For people.
+    /// Problems with the queries, for display to operators.
     pub(super) problems: Vec<String>,
 }
 
 impl Results {
-    /// None for a service of which no query knows anything.
+    /// Returns the service's traffic, or `None` if no query has a sample for it.
     pub(super) fn traffic(&self, service: &ServiceName, window: Duration) -> Option<Traffic> {
         let values = self.values.get(service)?;
         let count = |rate: u64| {
@@ -61,7 +64,7 @@ impl Results {
         Some(Traffic { rates, readings: [0, 1].map(reading) })
     }
 
-    /// Whether the requests of a service are known on any plane.
+    /// Returns whether the service's request rate is known on any plane.
     pub(super) fn knows_load(&self, service: &ServiceName) -> bool {
         self.values.get(service).is_some_and(|it| it.iter().any(|it| it.requests.is_some()))
     }
@@ -70,15 +73,16 @@ impl Results {
 /// The queries of the open window.
 #[derive(Clone, Debug, Default, Encode, Decode)]
 pub(super) struct Queries {
-    /// None until they are ordered.
+    /// The queries in flight, or `None` until they are started.
     asked: Option<Vec<Asked>>,
     results: Results,
-    /// Caller and callees, as the server of each plane said last. They outlast a query that fails.
+    /// The callees of each service, as last reported by each plane's server. Retained when a query
+    /// fails.
     calls: [SortedMap<ServiceName, SortedSet<ServiceName>>; 2],
 }
 
 impl Queries {
-    /// Orders the queries of this window, once.
+    /// Starts the queries of this window, unless they are already started.
     pub(super) fn ask(&mut self, config: &Cluster, out: &mut Sink, timeout: Duration) {
         let Some(source) = config.comparison.prometheus.as_deref() else { return };
         if self.asked.is_some() {
@@ -100,7 +104,7 @@ impl Queries {
         }
     }
 
-    /// Takes the receipt of a query; false when it is not one.
+    /// Handles the receipt of a query. Returns false for any other receipt.
     pub(super) fn on_receipt(&mut self, config: &Cluster, receipt: &Receipt) -> bool {
         let Some(all) = &mut self.asked else { return false };
         let Some(place) = all.iter().position(|it| it.effect == receipt.id) else { return false };
@@ -131,12 +135,13 @@ impl Queries {
         }
     }
 
-    /// None if its labels name no service and plane.
+    /// Records a sample. Returns `None` if its labels match no service and plane.
     fn take_value(&mut self, config: &Cluster, asked: Asked, sample: &MetricSample) -> Option<()> {
         let [service, plane] = &sample.labels;
         let named =
             config.planes.iter().position(|it| plane.eq_ignore_ascii_case(it.name.as_str()));
-        // A server of one plane may know the other too. That one is asked about itself.
+        // One plane's server may also have samples of the other. Ignore them: that plane's own
+        // server is queried too.
         let plane = match (asked.plane, named) {
             (Some(own), Some(named)) => (own == named).then_some(own)?,
             (own, named) => own.or(named)?,
@@ -156,7 +161,7 @@ impl Queries {
         Some(())
     }
 
-    /// Returns how many samples name two services.
+    /// Replaces the call graph. Returns the number of samples that name two known services.
     fn take_calls(&mut self, config: &Cluster, asked: Asked, samples: &[MetricSample]) -> usize {
         let calls = &mut self.calls[asked.plane.unwrap_or_default()];
         calls.clear();
@@ -181,7 +186,7 @@ impl Queries {
         self.results.problems.push(format!("the query `{key}`{plane} {what}"));
     }
 
-    /// The services that `caller` calls.
+    /// Returns the services that `caller` calls.
     pub(super) fn callees(&self, caller: &ServiceName) -> impl Iterator<Item = &ServiceName> {
         self.calls.iter().filter_map(move |calls| calls.get(caller)).flatten()
     }
@@ -216,7 +221,8 @@ mod tests {
     use crate::kernel::domain::{Endpoint, PrometheusProbe};
     use crate::kernel::ledger::MetricLabels;
 
-    /// A server for each plane, and queries for latency, requests and failures.
+    /// Returns a configuration with a server per plane and queries for latency, requests and
+    /// failures.
     fn config() -> Cluster {
         let server = |name: &str| (plane(name), Endpoint { host: name.to_owned(), port: 9090 });
         let [service, plane, client, callee] = ["app", "dc", "", ""].map(str::to_owned);
@@ -237,7 +243,7 @@ mod tests {
     /// Service, plane and value.
     type Row = (&'static str, &'static str, u64);
 
-    /// One window, in which the six queries get these samples.
+    /// Runs one window in which the six queries return these samples (`None`: no response).
     fn window(answers: [Option<&[Row]>; 6]) -> Results {
         let (config, mut f, mut queries) = (config(), Fixture::new(shared()), Queries::default());
         queries.ask(&config, &mut f.out, MS);
@@ -255,7 +261,7 @@ mod tests {
     }
 
     #[test]
-    fn samples_become_readings_of_the_plane_of_their_server() {
+    fn samples_are_attributed_to_their_servers_plane() {
         let results = window([
             Some(&[("Web", "", 30_000), ("web", "west", 999), ("other", "", 1)]),
             Some(&[("web", "WEST", 20_000)]),
@@ -271,7 +277,7 @@ mod tests {
     }
 
     #[test]
-    fn a_query_that_says_nothing_is_a_problem_and_no_proof_of_success() {
+    fn empty_or_unanswered_query_is_reported_not_counted_as_success() {
         let rate = Some(&[("web", "", 5_000_000)][..]);
         let results = window([Some(&[("wep", "", 1)]), Some(&[]), rate, rate, None, Some(&[])]);
         let traffic = results.traffic(&ServiceName::new("web").unwrap(), MS * 10_000).unwrap();

@@ -1,4 +1,4 @@
-//! Renders what a controller has learned.
+//! Renders the plane comparison for the API.
 
 use super::advice;
 use super::group::{Compared, Measured, compared_services};
@@ -12,12 +12,12 @@ use crate::kernel::insight::{self, Side, Unusual};
 use crate::kernel::ledger::Cluster;
 
 impl View {
-    /// `GET /v1/comparison`: every group that is compared, in the order of their names.
+    /// Returns the comparison of every compared group, sorted by name. Serves `GET /v1/comparison`.
     pub fn comparisons(&self) -> impl Iterator<Item = GroupComparison> {
         self.learned.groups.iter().filter_map(|group| self.group_comparison(&group.name))
     }
 
-    /// One of them.
+    /// Returns the comparison of one group, or `None` if it is not compared.
     pub fn group_comparison(&self, group: &GroupName) -> Option<GroupComparison> {
         let (config, compared) = (self.cluster.as_deref()?, self.learned.group(group)?);
         let active = self.routes.get(group)?.plane.clone();
@@ -43,7 +43,8 @@ impl View {
         })
     }
 
-    /// Why `to` may not carry the group for the next hour; none if it has served that load before, or the load is unknown.
+    /// Returns a warning if `to` may not carry the group's load in the next hour. Returns `None` if
+    /// it has served that load before, or the load is unknown.
     pub fn capacity_warning(&self, group: &GroupName, to: &PlaneName) -> Option<String> {
         self.learned.capacity_warning(&self.ledger, group, to).map(|it| it.to_string())
     }
@@ -90,7 +91,8 @@ impl View {
         })
     }
 
-    /// Users fail on the active plane, and the other one has none to compare them with.
+    /// Returns a summary if many user requests fail on the active plane, even though the standby
+    /// plane has no traffic to compare with.
     fn failing(
         &self,
         config: &Cluster,
@@ -135,7 +137,8 @@ impl View {
     }
 }
 
-/// Long response times, and loads of either kind. A short response time needs no remark.
+/// Returns remarks on unusually high latencies and unusually high or low load. Low latency needs no
+/// remark.
 fn remarks(compared: &Compared, names: &[&ServiceName], active: &PlaneName) -> Vec<String> {
     let rank = |Unusual { side, days, record, .. }: &Unusual| match (side, record) {
         (Side::High, true) => reasons::value_highest(days),

@@ -1,4 +1,4 @@
-//! The comparison of the planes as the API serves it.
+//! API types of the plane comparison.
 
 use biplane_wire::{Decode, Encode};
 
@@ -7,24 +7,24 @@ use crate::kernel::domain::{
 };
 use crate::kernel::schema::JsonSchema;
 
-/// What the comparison says about a group.
+/// The result of the plane comparison for a group.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
 #[serde(rename_all = "kebab-case")]
 pub enum ComparisonResult {
     /// The usual difference between the planes is not known yet.
     Learning,
-    /// Nothing unusual.
+    /// Nothing is unusual.
     Usual,
-    /// The plane that serves the users does worse than usual, compared with the other.
+    /// The active plane does worse than usual, compared with the standby plane.
     ActiveWorse,
-    /// The other plane does.
+    /// The standby plane does worse than usual, compared with the active plane.
     StandbyWorse,
     /// Both planes do worse than usual.
     Shared,
 }
 
 impl ComparisonResult {
-    /// Whether something is wrong.
+    /// Returns whether one or both planes do worse than usual.
     pub const fn is_unusual(self) -> bool {
         !matches!(self, Self::Learning | Self::Usual)
     }
@@ -33,37 +33,38 @@ impl ComparisonResult {
 /// Whether a switchover would help the users.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
 pub struct Advice {
-    /// Absent if that is not known.
+    /// Whether a switchover would help. Absent if that is not known.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub helps: Option<bool>,
-    /// The same in words, with the evidence.
+    /// The advice as a sentence, with its evidence.
     pub text: String,
     /// The structured form of the text fields.
     #[serde(default, skip_serializing_if = "Reasons::is_empty")]
     pub reasons: Reasons,
 }
 
-/// The result for one group. It has more than `result` if that is unusual, or if many requests of users fail.
+/// The comparison result for one group. Fields other than `result` are present if the result is
+/// unusual, or if many user requests fail.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
 pub struct ComparisonSummary {
-    /// What the controller that answered has found.
+    /// The result according to the controller that served this response.
     pub result: ComparisonResult,
     /// The plane that does worse; absent if both do.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub plane: Option<PlaneName>,
-    /// Since when.
+    /// When the finding began.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub since: Option<WallTime>,
-    /// What was measured, in words.
+    /// A description of what was measured.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub finding: Option<String>,
     /// Up to three services that may be the cause, the most likely first.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub culprits: Vec<ServiceName>,
-    /// Whether to switch.
+    /// Whether a switchover would help.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub advice: Option<Advice>,
-    /// Why the other plane may not carry the load.
+    /// A warning that the standby plane may not be able to carry the load.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub capacity_warning: Option<String>,
     /// The structured form of the text fields.
@@ -87,7 +88,7 @@ impl ComparisonSummary {
 }
 
 named! {
-    /// Where measurements come from.
+    /// The source of a measurement.
     #[derive(
         Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Encode, Decode, JsonSchema,
     )]
@@ -101,33 +102,34 @@ named! {
     }
 }
 
-/// One service on one plane in the last window.
+/// The measurement of one service on one plane in the last window.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
 pub struct Measurement {
     /// The median response time in microseconds; absent without a successful response.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub latency_us: Option<u64>,
-    /// Requests.
+    /// The number of requests.
     pub requests: u64,
-    /// How many of them failed.
+    /// The number of failed requests.
     pub failures: u64,
 }
 
-/// One service on both planes.
+/// The measurements of one service on both planes.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
 pub struct ServiceMeasured {
     /// The service. Gateways measure a group as a whole, under the name of its first service.
     pub service: ServiceName,
-    /// Who measured.
+    /// The source of the measurements.
     pub source: MeasuredBy,
-    /// Planes without a measurement are left out.
+    /// The measurement on each plane. Planes without one are omitted.
     pub planes: SortedMap<PlaneName, Measurement>,
 }
 
 /// Whether the standby plane can carry a group for the next hour.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
 pub struct Capacity {
-    /// `requests` with a query for them, else `connections` at gateways. The figures count thousandths of these a second.
+    /// The unit of load: `requests` if a query provides them, otherwise `connections` at gateways.
+    /// The figures are in thousandths of this unit per second.
     pub unit: String,
     /// The load that the next hour is unlikely to exceed.
     pub expected_milli: u64,
@@ -135,27 +137,27 @@ pub struct Capacity {
     pub proven_milli: SortedMap<PlaneName, u64>,
     /// Whether the standby plane has served the expected load well before.
     pub enough: bool,
-    /// The same in words.
+    /// The assessment as a sentence.
     pub text: String,
 }
 
-/// Everything that the comparison knows about one group: `GET /v1/comparison/{name}`.
+/// The full plane comparison of one group, returned by `GET /v1/comparison/{name}`.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
 pub struct GroupComparison {
-    /// The group.
+    /// The name of the group.
     pub group: GroupName,
-    /// The plane that serves its users.
+    /// The active plane.
     pub active: PlaneName,
-    /// The other one.
+    /// The standby plane.
     pub standby: PlaneName,
-    /// The result. Here it always has `advice`.
+    /// The result. In this response it always includes `advice`.
     #[serde(flatten)]
     pub summary: ComparisonSummary,
     /// The length of a window in milliseconds.
     pub window_ms: u64,
     /// The measurements of the last window.
     pub services: Vec<ServiceMeasured>,
-    /// Absent while the load is not known.
+    /// The capacity of the standby plane. Absent while the load is not known.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub capacity: Option<Capacity>,
     /// Values that are outside their range of the last 28 days. They raise no alarm.

@@ -1,4 +1,5 @@
-//! The leader watches the groups that drills have moved, and ends a drill whose conditions say so: the log holds that, and why.
+//! Checks the abort conditions of drills that have moved a group. When one is met, the leader logs
+//! the abort with its reason.
 
 use std::collections::VecDeque;
 
@@ -12,49 +13,50 @@ use crate::kernel::domain::{DrillId, GroupName, Moment, Reason, SortedMap, reaso
 use crate::kernel::drill::{AbortRule, State};
 use crate::kernel::ledger::Command;
 
-/// What a leader remembers of one drill that is away.
+/// The leader's abort state for one drill whose group is on the other plane.
 #[derive(Clone, Debug, Default, Encode, Decode)]
 struct Watched {
-    /// What gateways had lost of its group when it was first seen there.
+    /// The group's count of lost connections when the leader first saw it on the other plane.
     lost: u64,
-    /// How many connections had failed there, and how many there had been, at moments of the last ten seconds.
+    /// Samples of (time, failed connections, all connections) on the other plane, covering the last
+    /// ten seconds.
     failed: VecDeque<(Moment, u64, u64)>,
-    /// The runs of its check.
+    /// The schedule of the abort rule's health check.
     retry: Retry,
-    /// What speaks against it; proposed once.
+    /// The reason to abort, if any. It is proposed once, which sets `told`.
     against: Option<Reason>,
     told: bool,
 }
 
 impl Watched {
-    /// How many connections failed, and how many there were, since ten seconds before now.
+    /// Records the counters and returns the failed and total connections of the last ten seconds.
     fn lately(&mut self, now: Moment, failed: u64, all: u64) -> (u64, u64) {
         let last = self.failed.back().map(|(at, ..)| *at);
         if last.is_none_or(|last| now.since(last) >= limits::LOSSES_STEP) {
             self.failed.push_back((now, failed, all));
         }
-        // One that is older than all that is asked about says how many there were before.
+        // Keep one sample from before the window as the baseline.
         let old = |(at, ..): &(Moment, u64, u64)| now.since(*at) >= limits::LOSSES_BEFORE;
         while self.failed.get(1).is_some_and(old) {
             self.failed.pop_front();
         }
-        // What was there before this leader looked for the first time may be old.
+        // Counts from before this leader's first sample may be old, so they are excluded.
         let (_, then, there) = self.failed.front().copied().unwrap_or_default();
         (failed.saturating_sub(then), all.saturating_sub(there))
     }
 }
 
-/// The drills that are away and have abort conditions.
+/// The abort state of all drills that have abort conditions and whose group is on the other plane.
 #[derive(Clone, Debug, Default, Encode, Decode)]
 pub(crate) struct Watching(SortedMap<DrillId, Watched>);
 
 impl Watching {
-    /// How many drills are watched.
+    /// Returns the number of watched drills.
     pub(crate) fn size(&self) -> usize {
         self.0.len()
     }
 
-    /// Looks at each drill that is away and has conditions.
+    /// Evaluates the abort conditions of each drill whose group is on the other plane.
     pub(crate) fn watch(
         &mut self,
         cx: &Context,
@@ -89,7 +91,7 @@ impl Watching {
         let (now, lost) = (cx.now, losses.so_far(group));
         let recent = losses.before(now, group);
         let watched = self.0.entry(id).or_insert_with(|| Watched { lost, ..Watched::default() });
-        // What was lost on the way there is the switchover's.
+        // Connections lost during the move are attributed to the switchover.
         let new = lost.saturating_sub(recent.max(watched.lost));
         if rule.losses.is_some_and(|most| new > most) {
             let seconds = limits::LOSSES_BEFORE.as_secs();
@@ -113,14 +115,14 @@ impl Watching {
         } else if let Some(check) = &rule.check
             && watched.retry.due() <= now
         {
-            // The check keeps its own time, and says then how far it came.
+            // Allow extra time: the check enforces its own timeout and then reports how far it got.
             let timeout = check.timeout + limits::ABORT_PAUSE;
             watched.retry.wait_until(now + limits::ABORT_PAUSE);
             watched.retry.order(cx, out, Effect::Check(check.clone()), timeout);
         }
     }
 
-    /// Takes the receipt of such a check; false when it is not one.
+    /// Handles the receipt of an abort check. Returns false for any other receipt.
     pub(crate) fn on_receipt(&mut self, receipt: &Receipt) -> bool {
         let Some(watched) = self.0.values_mut().find(|watched| watched.retry.awaits(receipt))
         else {
@@ -147,7 +149,7 @@ mod tests {
     use super::*;
     use crate::kernel::controller::tests::fixture::*;
     #[test]
-    fn what_failed_before_a_leader_looked_or_long_ago_does_not_count() {
+    fn failures_before_first_sample_or_window_are_ignored() {
         let at = |seconds| Moment::ZERO + Duration::from_secs(100 + seconds);
         let mut watched = Watched::default();
         assert_eq!(watched.lately(at(0), 400, 2_000), (0, 0), "nobody knows when that was");
@@ -160,7 +162,7 @@ mod tests {
     }
 
     #[test]
-    fn a_check_that_keeps_failing_ends_the_drill() {
+    fn repeatedly_failing_check_aborts_drill() {
         let mut cluster = shared();
         let (losses, shifting) = (Losses::default(), Shifting::default());
         let targets = &cluster.services[&web()].checks.values().next().unwrap().targets;

@@ -1,4 +1,4 @@
-//! Drills: their dry runs and reports, what ends one early, and their schedules.
+//! Drills: dry runs, reports, abort conditions and schedules.
 
 pub(super) mod abort;
 pub(super) mod next;

@@ -1,4 +1,4 @@
-//! When a schedule is next due.
+//! Computes the next scheduled drill and freeze window.
 
 use biplane_wire::{Decode, Encode};
 
@@ -7,25 +7,26 @@ use crate::kernel::ledger::Ledger;
 use crate::kernel::schedule::{Schedule, Written};
 use crate::kernel::schema::JsonSchema;
 
-/// Times that the calendar bars one after the other, until nobody looks on for the next that it does not.
+/// Maximum number of consecutive scheduled times excluded by the calendar that are skipped when
+/// searching for the next allowed one.
 pub(crate) const BARRED_LOOKED_AT: usize = 1_000;
 
-/// When the next drill of a group is due by its schedule.
+/// The time of a group's next scheduled drill.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
 pub struct NextDrill {
-    /// When.
+    /// The start time.
     pub at: WallTime,
-    /// As the clocks of the schedule's time zone show it.
+    /// The start time as local time in the schedule's time zone.
     pub local: String,
 }
 
-/// When the next drill of a group begins by itself.
+/// Returns the time of a group's next scheduled drill.
 pub(crate) fn next_drill(ledger: &Ledger, group: &GroupName) -> Option<NextDrill> {
     let drill = ledger.config()?.groups.get(group)?.drill.as_ref()?;
     next_allowed(&drill.when, ledger.groups().get(group)?.scheduled?)
 }
 
-/// The next freeze window of a group, and when it begins.
+/// Returns the name and start time of a group's next freeze window.
 pub(crate) fn next_freeze(ledger: &Ledger, group: &GroupName) -> Option<(FreezeName, NextDrill)> {
     let windows = ledger.config()?.freezes.iter();
     let its = windows.filter(|(_, it)| it.groups.is_empty() || it.groups.contains(group));
@@ -35,7 +36,7 @@ pub(crate) fn next_freeze(ledger: &Ledger, group: &GroupName) -> Option<(FreezeN
     next.min_by_key(|(_, next)| next.at)
 }
 
-/// The first time after this one that the calendar does not bar.
+/// Returns the first scheduled time after `after` that the calendar does not exclude.
 pub(crate) fn next_allowed(when: &Written, after: WallTime) -> Option<NextDrill> {
     let schedule = Schedule::read(when).ok()?;
     let mut at = schedule.next(after)?;

@@ -1,4 +1,4 @@
-//! Drills, as people see them: what one would do, what came of it. The ledger carries them on by itself.
+//! Drill plans, reports and alarm texts for operators. The ledger itself advances the drills.
 
 use std::sync::Arc;
 
@@ -14,22 +14,22 @@ use crate::kernel::ledger::{self, Group, Ledger, Mode};
 use crate::kernel::schema::JsonSchema;
 use crate::kernel::switchover::Switchover;
 
-/// What a drill would do now.
+/// The plan of a drill, if it were started at this moment.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
 pub struct DrillPlan {
-    /// The group.
+    /// The name of the group.
     pub group: GroupName,
-    /// What would be practised.
+    /// The kind of drill.
     pub kind: DrillKind,
-    /// The plane on which the group is, and to which it would come back.
+    /// The group's active plane, to which the drill would return it.
     pub home: PlaneName,
-    /// The other one.
+    /// The plane to which the drill would move the group.
     pub to: PlaneName,
     /// The steps, in order.
     pub steps: Vec<String>,
-    /// What would keep it from beginning now; empty when nothing would.
+    /// The reasons why the drill could not start. Empty if it could.
     pub obstacles: Vec<String>,
-    /// What would not prevent it, and should be known before.
+    /// Problems that would not prevent the drill, but should be known beforehand.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub warnings: Vec<String>,
 }
@@ -40,27 +40,30 @@ pub struct DrillReport {
     /// The drill.
     #[serde(flatten)]
     pub drill: Drill,
-    /// What it waits for, and what to do about it, where that is not time alone.
+    /// The action that the drill is waiting for, with instructions. Absent if it only waits for
+    /// time to pass.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub waits_for: Option<String>,
-    /// While it runs, and for the newest dry run: why the other plane may not carry the load.
+    /// A warning that the other plane may not be able to carry the load. Present only for a running
+    /// drill or the newest dry run.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub capacity_warning: Option<String>,
-    /// While it is away: in so many milliseconds it is brought home.
+    /// While the group is on the other plane: the milliseconds until it is switched back.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub left_ms: Option<u64>,
-    /// The switchover to the other plane, while it is kept.
+    /// The switchover to the other plane, as long as its record is retained.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub there: Option<SwitchoverRecord>,
-    /// The last one home, while it is kept.
+    /// The last switchover back, as long as its record is retained.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub home_again: Option<SwitchoverRecord>,
-    /// What came in between: a switchover that is not the drill's, where one ended it.
+    /// The unrelated switchover that interrupted the drill, if any.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub instead: Option<SwitchoverRecord>,
 }
 
-/// Groups whose licence has run out, in words.
+/// Returns an alarm text for each group whose drill requirement (licence) has expired, whose drill
+/// goal is missed, or whose last scheduled drill failed.
 pub(crate) fn overdue_drills(cx: &Context) -> Vec<(GroupName, Reason)> {
     let Some(config) = cx.ledger.config() else { return Vec::new() };
     let wall = cx.wall_now();
@@ -87,7 +90,7 @@ pub(crate) fn overdue_drills(cx: &Context) -> Vec<(GroupName, Reason)> {
     config.groups.iter().filter_map(words).collect()
 }
 
-/// The last drill by the calendar of each group, where it did not succeed and none has since.
+/// Returns each group's last failed or refused scheduled drill, unless a drill has succeeded since.
 fn failed_by_schedule(ledger: &Ledger) -> SortedMap<&GroupName, &Arc<Drill>> {
     let mut last = SortedMap::new();
     for drill in ledger.drills().kept.values() {
@@ -104,7 +107,8 @@ fn failed_by_schedule(ledger: &Ledger) -> SortedMap<&GroupName, &Arc<Drill>> {
     last
 }
 
-/// Groups that a drill took away and did not bring home, in words, until they are moved again.
+/// Returns an alarm text for each group that a drill moved and did not bring back, until the group
+/// is moved again.
 pub(crate) fn left_away(ledger: &Ledger) -> Vec<(GroupName, Reason)> {
     let mut newest = SortedMap::new();
     for drill in ledger.drills().kept.values().filter(|drill| drill.away.is_some()) {
@@ -113,7 +117,7 @@ pub(crate) fn left_away(ledger: &Ledger) -> Vec<(GroupName, Reason)> {
     let is_away = |drill: &&Arc<Drill>| {
         let route = ledger.routes().get(&drill.group);
         let there = route.is_some_and(|route| route.plane == drill.to);
-        // The last one that moved it, whoever wanted another one since.
+        // Find the last switchover that changed the route; later attempts that did not are ignored.
         let made = |s: &&Arc<Switchover>| {
             let until = route.map(|route| route.epoch);
             s.group == drill.group && s.epoch.is_some() && s.epoch <= until
@@ -130,7 +134,7 @@ pub(crate) fn left_away(ledger: &Ledger) -> Vec<(GroupName, Reason)> {
 }
 
 impl View {
-    /// What a drill of this group would do now; nothing for an unknown group.
+    /// Returns the plan of a drill started at this moment, or `None` for an unknown group.
     pub fn drill_plan(
         &self,
         group: &GroupName,
@@ -187,12 +191,12 @@ impl View {
         })
     }
 
-    /// The drills that are kept, newest first.
+    /// Returns the retained drills, newest first.
     pub fn drills(&self) -> Vec<Drill> {
         self.ledger.drills().kept.values().rev().map(|drill| drill.shown()).collect()
     }
 
-    /// One drill, whole.
+    /// Returns the full report of one drill.
     pub fn drill(&self, id: DrillId) -> Option<DrillReport> {
         let drill = self.ledger.drills().kept.get(&id)?.shown();
         let record = |id| self.ledger.switchovers().get(&id).map(|s| self.record(s));
@@ -220,7 +224,8 @@ impl View {
         })
     }
 
-    /// The switchover that ended a drill: the first one of the group since that is not its own.
+    /// Returns the switchover that interrupted a drill: the group's first one since the drill began
+    /// that is not the drill's own.
     fn interrupted_by(&self, drill: &Drill) -> Option<SwitchoverRecord> {
         let ended = drill.ended.filter(|_| drill.verdict == Some(Verdict::Interrupted))?;
         let since = SwitchoverId { index: drill.id.index, nth: 0 };
@@ -248,7 +253,7 @@ impl View {
         }
     }
 
-    /// The drills that go on, in words.
+    /// Returns a description of each running drill.
     pub(crate) fn drilling(&self) -> impl Iterator<Item = String> {
         self.ledger.drills().running().map(|drill| {
             let Drill { id, kind, group, state, home, to, .. } = drill.as_ref();

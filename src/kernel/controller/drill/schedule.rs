@@ -1,5 +1,5 @@
-//! Drills that begin by themselves: the leader says when it is time, and the log holds what was begun, so that no other leader
-//! begins it again.
+//! Starts scheduled drills and freeze windows. The leader proposes each one when it is due. The log
+//! records it, so that a later leader does not start it again.
 
 use std::time::Duration;
 
@@ -14,20 +14,22 @@ use crate::kernel::drill::RegularDrill;
 use crate::kernel::ledger::{self, Cluster, Command, DRILLS_SINCE, FreezeWindow, KINDS_SINCE};
 use crate::kernel::schedule::Schedule;
 
-/// What was proposed and has not come into the log by then is proposed again.
+/// Time after which a scheduled drill or freeze window is proposed again if it has not reached the
+/// log.
 const AGAIN: Duration = Duration::from_secs(5);
 
 #[derive(Clone, Debug, Encode, Decode)]
 struct Due {
-    /// Of this configuration, after this time.
+    /// The cache key: the configuration version and the last scheduled time that was handled.
     of: (u64, WallTime),
-    /// The next time; none where there is no more.
+    /// The next scheduled time, or `None` if there is none.
     next: Option<WallTime>,
-    /// When it was proposed.
+    /// When the occurrence was last proposed.
     proposed: Option<Moment>,
 }
 
-/// What a leader remembers of schedules: to read a calendar every second would cost more than it tells.
+/// The leader's cache of next scheduled times. Evaluating every calendar each second would be too
+/// costly.
 #[derive(Clone, Debug, Default, Encode, Decode)]
 pub(crate) struct Schedules {
     groups: SortedMap<GroupName, Due>,
@@ -39,7 +41,8 @@ impl Schedules {
         self.groups.len() + self.freezes.len()
     }
 
-    /// Begins what is due, and says what is skipped.
+    /// Proposes the drills and freeze windows that are due, including those that must be logged as
+    /// skipped.
     pub(crate) fn watch(&mut self, cx: &Context, out: &mut Sink, cards: &Cards) {
         let Some(config) = cx.ledger.config().cloned() else { return };
         let regular = |name: &GroupName| config.groups.get(name)?.drill.as_ref();
@@ -63,7 +66,8 @@ impl Schedules {
         }
     }
 
-    /// Whether a group that this one is tied to is drilled, or about to be: its turn comes after that.
+    /// Returns whether a group tied to this one by a dependency has a running or just proposed
+    /// drill, which must finish first.
     fn waits_its_turn(&self, cx: &Context, group: &GroupName) -> bool {
         let proposed = |due: &Due| due.proposed.is_some_and(|at| cx.now.since(at) < AGAIN);
         let due = self.groups.iter().filter(|(_, due)| proposed(due));
@@ -83,14 +87,14 @@ impl Schedules {
         let of = (cx.ledger.config_version(), done);
         let (now, wall) = (cx.now, cx.wall_now());
         if self.freezes.get(name).is_none_or(|due| due.of != of) {
-            // Those that are over already are passed over.
+            // Skip windows that have already ended.
             let lasts = whole_ms(window.lasts);
             let after = done.max(WallTime(wall.0.saturating_sub(lasts)));
             let next = Schedule::read(&window.when).ok().and_then(|schedule| schedule.next(after));
             let due = Due { of, next, proposed: None };
             self.freezes.insert(name.clone(), due);
         }
-        // One that began while this clock was behind is found by those that are right.
+        // Use the majority's clocks, so that a window starts even if this clock is behind.
         let at = self.freezes.get(name)?.next?;
         if !is_reached(cx, cards, at, config) {
             return None;
@@ -134,7 +138,7 @@ impl Schedules {
         let group = group.clone();
         if !in_time {
             let skip = Some(reasons::drill_start_missed(&schedule.local(at), &drill.late));
-            // Whatever else was due until then is as late.
+            // Any other drill due up to that time is also too late, so skip them all at once.
             return Some(Command::Scheduled { group, at: WallTime(wall.0 - late), skip });
         }
         let skip = schedule.barred(at);
@@ -142,7 +146,8 @@ impl Schedules {
     }
 }
 
-/// A clock that is wrong would begin drills at the wrong time, and have the right one taken for over.
+/// Returns whether a majority of members agree with this node's clock. A wrong clock would start a
+/// drill at the wrong time and mark the scheduled one as done.
 fn clocks_agree(cx: &Context, cards: &Cards, config: &Cluster) -> bool {
     let cards = cards.shown(cx);
     let near = |id| {
@@ -152,7 +157,8 @@ fn clocks_agree(cx: &Context, cards: &Cards, config: &Cluster) -> bool {
     config.voting().reached(config.members.keys().filter(|id| near(*id)).count())
 }
 
-/// Whether it is this late by the clocks of most members, whatever this one's says.
+/// Returns whether the clocks of a majority of members have reached `at`, regardless of this node's
+/// own.
 fn is_reached(cx: &Context, cards: &Cards, at: WallTime, config: &Cluster) -> bool {
     let (wall, cards) = (cx.wall_now(), cards.shown(cx));
     let by = |id: &MemberId| {
@@ -181,14 +187,14 @@ mod tests {
     const DUE: Duration = Duration::from_secs(100);
 
     #[test]
-    fn a_drill_is_proposed_once_when_due_and_skipped_when_late() {
+    fn drill_is_proposed_once_when_due_and_skipped_when_late() {
         assert_eq!(proposed(DUE - MS, 0), []);
         assert!(matches!(proposed(DUE, 0)[..], [Command::Scheduled { skip: None, .. }]));
         assert!(matches!(proposed(DUE * 2, 0)[..], [Command::Scheduled { skip: Some(_), .. }]));
     }
 
     #[test]
-    fn no_drill_begins_by_a_clock_that_the_majority_does_not_share() {
+    fn no_drill_starts_if_majority_disagrees_with_clock() {
         assert_eq!(proposed(DUE, limits::SCHEDULE_CLOCKS_MS + 1), []);
     }
 }

@@ -1,4 +1,5 @@
-//! Ends a drill whose users do not reach the other plane, or fall back to the plane that it has left.
+//! Ends a drill whose users do not reach the other plane, or fall back to the plane that it has
+//! left.
 
 use std::time::Duration;
 
@@ -10,16 +11,17 @@ use crate::kernel::domain::{DrillId, LedgerTime, Moment, SortedMap};
 use crate::kernel::drill::State;
 use crate::kernel::ledger::{Command, seen_within_ms};
 
-/// The leader's watch over the drills that keep a group on the other plane.
+/// The leader's path checks for drills that keep a group on the other plane.
 #[derive(Clone, Debug, Default, Encode, Decode)]
 pub(crate) struct Stays {
     next_look: Moment,
-    /// Since when something has spoken against each drill.
+    /// When a path problem was first seen for each drill.
     doubted: SortedMap<DrillId, Moment>,
 }
 
 impl Stays {
-    /// A proposal that is lost is repeated in the next look. The ledger ignores one that comes twice.
+    /// Proposes to abort drills with a lasting path problem. A lost proposal is repeated in the
+    /// next check; the ledger ignores duplicates.
     pub(crate) fn watch(
         &mut self,
         cx: &Context,
@@ -42,7 +44,8 @@ impl Stays {
             let Some(why) = against else { continue };
             let since = doubted.get(&drill.id).copied().unwrap_or(cx.now);
             self.doubted.insert(drill.id, since);
-            // Gateways notice a dead plane before the health checks do. That is an outage, which interrupts the drill.
+            // Gateways notice a dead plane before the health checks do. Wait for those, so that a
+            // real outage is recorded as interrupting the drill.
             let detection = seen_within_ms(&cx.ledger, &drill.group).unwrap_or_default();
             let patience = Duration::from_millis(detection) + limits::RESEND;
             let ends_soon = drill.until.is_some_and(|until| until <= now + 2 * limits::RESEND);

@@ -1,4 +1,5 @@
-//! Gateways that fell silent, or follow a newer route than the cluster knows.
+//! Tracks gateway reports, and detects gateways that are silent or follow a newer route than the
+//! cluster knows.
 
 pub(super) mod newer;
 pub(super) mod registry;

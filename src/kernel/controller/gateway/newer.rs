@@ -1,5 +1,6 @@
-//! Gateways that follow a newer route than the cluster's own: data directories were put back from copies, and the log has forgotten what
-//! was told. A gateway refuses what is older, so its users go elsewhere than everybody else's.
+//! Handles gateways that follow a newer route than the cluster's. This happens when data
+//! directories are restored from copies and the log loses routes that were already published. A
+//! gateway refuses older routes, so its users may reach a different plane than all others.
 
 use super::registry::{Gateways, Newer};
 use crate::kernel::controller::alarm::conditions::Conditions;
@@ -7,7 +8,7 @@ use crate::kernel::controller::{Sink, limits};
 use crate::kernel::domain::{Epoch, GatewayName, GroupName, SortedMap, SortedSet, reasons};
 use crate::kernel::ledger::{self, AlarmKind, Command, Ledger, WATCHED_SINCE};
 
-/// Gateways that are ahead still, by name.
+/// Returns the gateways that are still ahead, by name, each with the cluster's own epoch.
 fn all_newer<'a>(
     ledger: &Ledger,
     gateways: &'a Gateways,
@@ -32,7 +33,8 @@ pub(crate) fn conditions_of_newer(ledger: &Ledger, gateways: &Gateways, all: &mu
     }
 }
 
-/// Where that has lasted for long enough to be told, the routes get epochs above those that are followed.
+/// Proposes to raise route epochs above those that gateways follow, once such a gateway has been
+/// ahead long enough to raise an alarm.
 pub(crate) fn outrank_newer(
     ledger: &Ledger,
     out: &mut Sink,

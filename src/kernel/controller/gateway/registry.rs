@@ -9,47 +9,47 @@ use crate::kernel::controller::{Context, GatewayReport, Level, Sink, limits};
 use crate::kernel::domain::{Epoch, GatewayName, GroupName, Moment, SortedMap, SortedSet};
 use crate::kernel::ledger::{AlarmKind, Ledger};
 
-/// That a gateway follows older routes than those in force.
+/// A summary of the groups for which a gateway follows an outdated route.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 pub(crate) struct Behind {
-    /// Of how many groups.
+    /// The number of such groups.
     pub(crate) groups: usize,
-    /// The group whose route it is furthest behind.
+    /// The group for which the gateway is furthest behind.
     pub(crate) worst: GroupName,
     pub(crate) follows: Epoch,
     pub(crate) current: Epoch,
 }
 
-/// A gateway's last word, and when it was heard.
+/// A gateway's last report, and when it was received.
 #[derive(Clone, Debug, Encode, Decode)]
 pub(crate) struct GatewayHeard {
     pub(crate) report: GatewayReport,
     pub(crate) at: Moment,
-    /// When another, older process last used its name.
+    /// When an older process last reported under the same name.
     pub(crate) twin_at: Option<Moment>,
-    /// How far it was behind the routes when it said this.
+    /// How far the gateway was behind the routes at the time of the report.
     pub(crate) behind: Option<Behind>,
-    /// How far it was ahead of them.
+    /// How far the gateway was ahead of the routes at that time.
     pub(crate) newer: Option<Newer>,
 }
 
-/// That a gateway follows a newer epoch than the route has.
+/// A summary of the groups for which a gateway follows a newer epoch than the route's.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 pub(crate) struct Newer {
-    /// Of how many groups.
+    /// The number of such groups.
     pub(crate) groups: usize,
-    /// The first of them.
+    /// The first such group.
     pub(crate) group: GroupName,
     pub(crate) follows: Epoch,
 }
 
-/// The gateways that this member has heard, directly or through another member.
+/// The gateways whose reports this member has received, directly or through another member.
 #[derive(Clone, Debug, Default, Encode, Decode)]
 pub(crate) struct Gateways {
     heard: SortedMap<GatewayName, GatewayHeard>,
-    /// Gateways that an alarm names, and that have signed off since.
+    /// Gateways that have signed off while a `gateway-lost` alarm names them.
     farewells: SortedSet<GatewayName>,
-    /// What views show, cached until a gateway reports.
+    /// The summary for views, cached until a gateway reports.
     #[serde(skip)]
     shown: Option<Arc<GatewaysShown>>,
 }
@@ -63,7 +63,7 @@ impl Gateways {
         self.farewells.contains(name)
     }
 
-    /// Takes a report. Returns the groups for which it shows another epoch than before.
+    /// Records a report. Returns the groups whose epoch differs from the gateway's previous report.
     pub(crate) fn on_report(
         &mut self,
         cx: &Context,
@@ -75,7 +75,8 @@ impl Gateways {
         let known = self.heard.get_mut(&report.gateway);
         let mut twin_at = None;
         if let Some(known) = known {
-            // Incarnations come from a wall clock, which may have stepped back: only while the newer one speaks.
+            // Incarnations come from a wall clock, which may have stepped back, so ignore the older
+            // one only while the newer one still reports.
             if known.report.incarnation > report.incarnation
                 && now.since(known.at) < limits::GATEWAY_SILENCE
             {
@@ -89,7 +90,8 @@ impl Gateways {
                 return Vec::new();
             }
             twin_at = known.twin_at;
-            // It carried something and carries nothing any more: it is leaving, and nobody needs to wait for it.
+            // A gateway that stops carrying all groups is shutting down, so nothing needs to wait
+            // for it.
             if report.groups.is_empty() && !known.report.groups.is_empty() {
                 self.on_farewell(&cx.ledger, report.gateway);
                 return Vec::new();
@@ -111,7 +113,8 @@ impl Gateways {
         changed
     }
 
-    /// It said that it leaves. While an alarm speaks of it that is remembered, or nothing would end that.
+    /// Handles a gateway's sign-off. It is remembered while an alarm names the gateway, or that
+    /// alarm would never clear.
     fn on_farewell(&mut self, ledger: &Ledger, name: GatewayName) {
         self.heard.remove(&name);
         let alarms = ledger.alarms_kept();
@@ -123,7 +126,7 @@ impl Gateways {
         }
     }
 
-    /// A person says that it is gone for good.
+    /// Forgets a gateway that an operator has removed.
     pub(crate) fn remove(&mut self, name: &GatewayName) {
         self.heard.remove(name);
         self.farewells.remove(name);
@@ -144,13 +147,13 @@ impl Gateways {
     }
 }
 
-/// What it says of groups that there are not is nobody's business, and would be kept without bound.
+/// Removes unknown groups from a report. They are irrelevant, and storing them would be unbounded.
 pub(crate) fn of_known_groups(ledger: &Ledger, mut report: GatewayReport) -> GatewayReport {
     report.groups.retain(|group, _| ledger.routes().contains_key(group));
     report
 }
 
-/// How far a gateway is behind when it says this.
+/// Returns how far the reported epochs are behind the routes, if at all.
 fn behind(ledger: &Ledger, report: &GatewayReport) -> Option<Behind> {
     let mut found: Option<Behind> = None;
     for (group, follows) in &report.groups {
@@ -170,7 +173,7 @@ fn behind(ledger: &Ledger, report: &GatewayReport) -> Option<Behind> {
     found
 }
 
-/// Whether a gateway is ahead of this node's state when it says this.
+/// Returns how far the reported epochs are ahead of this node's routes, if at all.
 fn newer(ledger: &Ledger, report: &GatewayReport) -> Option<Newer> {
     let routes = ledger.routes();
     let ahead = |(group, follows): &(&GroupName, &Epoch)| {
@@ -181,7 +184,7 @@ fn newer(ledger: &Ledger, report: &GatewayReport) -> Option<Newer> {
     Some(Newer { groups: 1 + all.count(), group: group.clone(), follows: *follows })
 }
 
-/// By how much an epoch is older than another.
+/// Returns how far `follows` is behind `current`, in generations and counter steps.
 const fn lag(follows: Epoch, current: Epoch) -> (u32, u64) {
     let generations = current.generation.saturating_sub(follows.generation);
     (generations, current.counter.saturating_sub(follows.counter))

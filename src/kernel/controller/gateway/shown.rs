@@ -1,6 +1,6 @@
-//! What views show of the gateways.
+//! The summary of gateways that views contain.
 
 use crate::kernel::domain::{Epoch, GatewayName, GroupName, Moment, SortedMap};
 
-/// Gateways: which epoch of each group each follows, and when it said so.
+/// For each gateway, the epoch that it follows per group and the time of its last report.
 pub type GatewaysShown = SortedMap<GatewayName, (SortedMap<GroupName, Epoch>, Moment)>;

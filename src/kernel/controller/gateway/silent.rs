@@ -1,5 +1,5 @@
-//! Gateways that fell silent. That stands until one is heard again, has said farewell, or a person has removed it: whoever sent users
-//! through it wants to know, however long it takes.
+//! The alarm for silent gateways. It stays open until the gateway reports again, signs off or is
+//! removed by an operator, however long that takes, because users may still be sent through it.
 
 use super::registry::Gateways;
 use crate::kernel::controller::alarm::conditions::Conditions;
@@ -10,7 +10,7 @@ use crate::kernel::ledger::AlarmKind;
 
 pub(crate) fn conditions_of_silent(cx: &Context, gateways: &Gateways, all: &mut Conditions) {
     let silent = gateways.heard().iter().filter(|(_, heard)| {
-        // One that carries nothing is missed by nobody.
+        // A gateway that carries no group needs no alarm.
         cx.now.since(heard.at) > limits::GATEWAY_LOST && !heard.report.groups.is_empty()
     });
     let mut add = |name: &str| {
@@ -18,7 +18,8 @@ pub(crate) fn conditions_of_silent(cx: &Context, gateways: &Gateways, all: &mut 
         all.add(AlarmKind::GatewayLost, name, text);
     };
     silent.for_each(|(name, _)| add(name.as_str()));
-    // A process that was started since, or had no room for it, has never heard it: the log remembers.
+    // This process may have no record of the gateway, after a restart or with a full table. Keep
+    // the logged alarm open.
     for alarm in cx.ledger.alarms_kept().of_kind(AlarmKind::GatewayLost) {
         let name = alarm.condition.subject.as_str();
         if !gateways.heard().contains_key(name) && !gateways.has_left(name) {
@@ -27,7 +28,7 @@ pub(crate) fn conditions_of_silent(cx: &Context, gateways: &Gateways, all: &mut 
     }
 }
 
-/// Why a gateway is not removed: it lives, or nobody has heard of it.
+/// Returns a refusal if `action` removes a gateway that is still reporting or is unknown.
 pub(crate) fn gateway_lives(
     cx: &Context,
     gateways: &Gateways,

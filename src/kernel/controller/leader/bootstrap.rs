@@ -1,4 +1,5 @@
-//! The first configuration of a new cluster: the leader logs its own cluster file, and then the file's text.
+//! The first configuration of a new cluster: the leader logs its own cluster file, and then the
+//! file's text.
 
 use biplane_wire::{Decode, Encode};
 
@@ -9,16 +10,16 @@ use crate::kernel::ledger::{Command, RECONFIGURE_SINCE};
 
 #[derive(Clone, Debug, Default, Encode, Decode)]
 pub(super) struct Bootstrap {
-    /// Whether the wait for the other members was logged.
+    /// Whether the event about waiting for the other members has been emitted.
     waits_for_all: bool,
     /// Whether the first configuration was proposed.
     configured: bool,
-    /// When the text may be proposed again.
+    /// When the file's text may be proposed again.
     text_at: Moment,
 }
 
 impl Bootstrap {
-    /// A new cluster's first settings, as soon as every member can read them.
+    /// Proposes a new cluster's first configuration as soon as the ruleset that it needs is active.
     pub(super) fn configure_first(&mut self, cx: &Context, out: &mut Sink) {
         if cx.ledger.config().is_some() || self.configured {
             return;
@@ -39,7 +40,8 @@ impl Bootstrap {
         out.propose(Command::Configure(Box::new(cluster)));
     }
 
-    /// The configuration that the first leader logged came without its text: a leader whose file says the same logs it.
+    /// Proposes the text of the first configuration, which is logged without one. Only a leader
+    /// whose file matches that configuration does so.
     pub(super) fn keep_first_text(&mut self, cx: &Context, out: &mut Sink, file: &ClusterFile) {
         let version = cx.ledger.config_version();
         if version == 0
@@ -64,7 +66,7 @@ mod tests {
     use crate::kernel::ledger::RULESET;
 
     #[test]
-    fn the_first_configuration_waits_for_its_ruleset_and_is_proposed_once() {
+    fn first_configuration_waits_for_ruleset_and_is_proposed_once() {
         let (mut f, mut first) = (Fixture::unconfigured(exclusive()), Bootstrap::default());
         first.configure_first(&f.cx, &mut f.out);
         assert_eq!(f.out.commands(), []);
@@ -75,7 +77,7 @@ mod tests {
     }
 
     #[test]
-    fn the_text_is_proposed_again_after_a_pause() {
+    fn configuration_text_is_proposed_again_after_pause() {
         let (mut f, mut first) = (Fixture::new(shared()), Bootstrap::default());
         for (wait, proposed) in [(MS, 1), (MS, 1), (limits::RESEND_CONFIG, 2)] {
             f.pass(wait);

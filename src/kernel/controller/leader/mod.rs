@@ -1,4 +1,5 @@
-//! The leader's parts, and the order in which they run. Their state may be lost at any time: the ledger holds what matters.
+//! The leader's components and the order in which they run. Their state may be lost at any time,
+//! because everything essential is in the ledger.
 
 mod bootstrap;
 mod office;
@@ -48,7 +49,7 @@ use crate::kernel::switchover::Switchover;
 use bootstrap::Bootstrap;
 use office::Office;
 
-/// Passes time, receipts and applied entries to the parts that only a leader runs.
+/// Dispatches time, receipts and applied entries to the components that only a leader runs.
 #[derive(Clone, Debug, Default, Encode, Decode)]
 pub(crate) struct Leader {
     office: Office,
@@ -82,7 +83,8 @@ pub(crate) struct Leader {
 }
 
 impl Leader {
-    /// Whether this node leads and may speak: an entry of its own term is applied.
+    /// Returns whether this node is the leader and may propose, which requires that an entry of its
+    /// own term has been applied.
     pub(crate) const fn leads(&self) -> bool {
         self.office.is_held()
     }
@@ -98,7 +100,8 @@ impl Leader {
         self.resume(cx);
     }
 
-    /// Resets every part. Only the clocks of the office, the observers and the seats carry over.
+    /// Resets all components when leadership ends. Only the ledger-time base, the observers'
+    /// liveness and the timer for freeing seats carry over.
     pub(crate) fn leave_office(&mut self, out: &mut Sink, soft: &mut SoftState) {
         let Self { office, liveness, seats, .. } = std::mem::take(self);
         (self.office, self.liveness, self.seats) = (office.vacated(), liveness, seats.vacated());
@@ -107,7 +110,8 @@ impl Leader {
         soft.shifting.forget_told();
     }
 
-    /// Carries every switchover on from where it stands, and asks about every group against which something speaks.
+    /// Resumes every unfinished switchover, and schedules a confirmation round for every suspect
+    /// group.
     fn resume(&mut self, cx: &Context) {
         self.devices.wake(cx);
         let forgets = mutants::active(Mutant::M83AfterForgotten);
@@ -125,7 +129,7 @@ impl Leader {
         }
     }
 
-    /// The leader's part of a turn.
+    /// Runs the leader's components for one turn.
     pub(crate) fn turn(&mut self, cx: &Context, out: &mut Sink, soft: &mut SoftState) {
         self.liveness.watch(cx, out);
         self.questions.propose_due_questions(cx, out);
@@ -174,7 +178,7 @@ impl Leader {
         self.prechecks.ask(&cx.ledger, out, &mut self.questions);
     }
 
-    /// The leader's look, when it is due.
+    /// Runs the leader's periodic checks when due: timers, schedules and alarms.
     fn watch_conditions(&mut self, cx: &Context, out: &mut Sink, soft: &mut SoftState) {
         if !self.alarming.begin_look(cx) {
             return;
@@ -223,7 +227,7 @@ impl Leader {
         }
     }
 
-    /// Hands the queued commands to consensus, if this member leads.
+    /// Proposes the queued commands to Raft, if this member leads.
     pub(crate) fn flush(
         &mut self,
         cx: &Context,
@@ -256,7 +260,7 @@ impl Leader {
         }
     }
 
-    /// Passes a receipt to the part that ordered its effect.
+    /// Passes a receipt to the component that requested its effect.
     pub(crate) fn on_receipt(&mut self, cx: &Context, out: &mut Sink, receipt: Receipt) {
         if !self.notifying.on_receipt(cx, out, &receipt)
             && !self.devices.on_receipt(cx, out, &receipt)
@@ -289,20 +293,20 @@ impl Leader {
         self.reach.answered(member, now);
     }
 
-    /// A gateway shows other epochs for these groups, which may complete their verification.
+    /// Handles a gateway's new epochs for these groups, which may complete their verification.
     pub(crate) fn on_gateway(&mut self, ledger: &Ledger, groups: &[GroupName]) {
         let last = groups.iter().filter_map(|group| ledger.groups().get(group)?.switchover);
         last.for_each(|id| self.verifying.touch(id));
     }
 
-    /// The earliest timer of all parts.
+    /// Returns the earliest timer of all components.
     pub(crate) fn next_wake(&self, out: &Sink) -> (Moment, Timer) {
         let mut tick = if self.leads() {
             self.questions.next_due().min(self.alarming.next_due())
         } else {
             Moment::NEVER
         };
-        // What consensus does not take now is tried again with its next tick.
+        // Commands that Raft did not accept are retried on its next tick and need no timer.
         if self.decisions.is_waiting() && out.commands().is_empty() {
             tick = tick.min(self.office.next_tick());
         }
@@ -315,7 +319,8 @@ impl Leader {
             .min((self.notifying.next_due(), Timer::Notify))
     }
 
-    /// Tells name, size and limit of each table. `seats` counts the seats of all leases.
+    /// Calls `tell` with the name, size and limit of each table. `seats` is the number of
+    /// registered holders across all leases.
     pub(crate) fn sizes(
         &self,
         cx: &Context,

@@ -1,4 +1,5 @@
-//! The leader's hold on the log: it stamps entries with ledger time, and keeps that time moving while something waits for it.
+//! The leader's access to the log. It stamps entries with ledger time, and proposes ticks to
+//! advance that time while a timer depends on it.
 
 use biplane_wire::{Decode, Encode};
 
@@ -11,12 +12,14 @@ use crate::kernel::ledger::{self, Command, Envelope, FORMAT, Ledger};
 
 #[derive(Clone, Debug, Default, Encode, Decode)]
 pub(super) struct Office {
-    /// When this leader took office, and the ledger's time then. `None` while it does not lead.
+    /// When this node became leader, and the ledger time at that moment. `None` while it does not
+    /// lead.
     base: Option<(Moment, LedgerTime)>,
-    /// Term and base of the last office. A leader that resumes in the same term keeps the base, so that no ledger time is lost.
+    /// The term and base of the last leadership. A leader that resumes in the same term reuses the
+    /// base, so that no ledger time is lost.
     last: Option<(u64, (Moment, LedgerTime))>,
     last_proposal: Moment,
-    /// The last index at which no dwell ran.
+    /// The last log index at which no cooldown (dwell) was running.
     no_dwell_at: u64,
     proposed: Proposals,
 }
@@ -36,7 +39,8 @@ impl Office {
         Self { last: self.last, ..Self::default() }
     }
 
-    /// The ledger time that an entry proposed now would carry.
+    /// Returns the ledger time for an entry proposed at this moment, or `None` if this node does
+    /// not lead.
     pub(super) fn ledger_now(&self, cx: &Context) -> Option<LedgerTime> {
         self.base.map(|(since, time)| time + cx.now.since(since))
     }
@@ -45,26 +49,29 @@ impl Office {
         self.last_proposal + limits::LEDGER_TICK
     }
 
-    /// Whether a proposal has waited for longer than a confirmation round may take. Then this leader can decide nothing.
+    /// Returns whether a proposal has been pending for longer than a confirmation round may take.
+    /// Such a leader cannot decide anything.
     pub(super) fn is_stalled(&self, cx: &Context) -> bool {
         let window = cx.timing().question_window;
         let waited = self.proposed.oldest().map(|at| cx.now.since(at)).unwrap_or_default();
         waited > window && waited > window + ledger::time_for_many(&cx.ledger)
     }
 
-    /// How many proposals are under way whose time is measured.
+    /// Returns the number of pending proposals whose latency is being measured.
     pub(super) fn proposals_under_way(&self) -> usize {
         self.proposed.measured()
     }
 
-    /// An entry of this leader's term was applied: they come in the order in which it proposed them.
+    /// Records the commit latency of an applied entry of this term. Entries are applied in the
+    /// order in which they were proposed.
     pub(super) fn note_commit(&mut self, cx: &Context, out: &mut Sink) {
         if let Some(took) = self.proposed.applied(cx.now) {
             out.push(Output::Measured { what: Measure::Commit, took });
         }
     }
 
-    /// Whether a dwell runs. That changes with an entry alone, for the ledger's time stands in entries: it is looked at once for each.
+    /// Returns whether any cooldown (dwell) is running. Ledger time only advances with entries, so
+    /// a negative result is cached per log index.
     fn dwells(&mut self, ledger: &Ledger) -> bool {
         let index = ledger.index();
         if self.no_dwell_at == index {
@@ -77,7 +84,8 @@ impl Office {
         dwells
     }
 
-    /// While a ledger timer is open the log must carry time on.
+    /// Proposes a tick if the log is idle while a confirmation round, a held decision or a cooldown
+    /// needs ledger time to advance.
     pub(super) fn tick_ledger(&mut self, cx: &Context, out: &mut Sink, waiting: bool) {
         let quiet = cx.now.since(self.last_proposal);
         if quiet < limits::LEDGER_TICK || !out.commands().is_empty() {
@@ -89,7 +97,8 @@ impl Office {
         }
     }
 
-    /// What ends by itself ends when the log says that its time has come.
+    /// Proposes a tick when the ledger's next timer is due, because timers only expire when an
+    /// entry is applied.
     pub(super) fn end_by_time(&self, cx: &Context, out: &mut Sink) {
         let Some(at) = self.ledger_now(cx) else { return };
         let timer = cx.ledger.next_timer();
@@ -98,7 +107,8 @@ impl Office {
         }
     }
 
-    /// Logs a command after which the members are others. While an earlier one is not applied, nothing happens.
+    /// Proposes a command together with a Raft membership change. Does nothing while an earlier
+    /// change is not yet applied.
     pub(super) fn propose_change(
         &mut self,
         cx: &Context,
@@ -120,7 +130,7 @@ impl Office {
         }
     }
 
-    /// Logs what gathered, in entries of bounded weight.
+    /// Proposes the queued commands, in entries of bounded weight.
     pub(super) fn flush(
         &mut self,
         cx: &Context,
@@ -143,13 +153,14 @@ impl Office {
                 Envelope { format: FORMAT, at, wall: cx.wall_now(), by: cx.me, commands };
             let taken = consensus.propose(envelope.encode());
             if let Err(error @ NotProposed::TooLarge(_)) = taken {
-                // It never fits: to keep it would stop everything behind it.
+                // The batch can never fit, and keeping it would block all later commands.
                 let text = format!("commands that cannot be logged are dropped: {error}");
                 out.event(Level::Error, "refused", None, text);
                 continue;
             }
             if taken.is_err() {
-                // Busy or deposed: what is not logged is asked for again by those who want it.
+                // Raft is busy or this node was deposed. If the commands never reach the log, their
+                // senders retry.
                 return out.put_back(envelope.commands);
             }
             waits.on_appended(cx, &envelope.commands);
@@ -166,7 +177,7 @@ mod tests {
     use crate::kernel::controller::tests::fixture::*;
 
     #[test]
-    fn ledger_time_runs_on_within_a_term_and_restarts_from_the_log_in_the_next() {
+    fn ledger_time_continues_within_term_and_rebases_in_next() {
         let (mut f, mut office) = (Fixture::new(shared()), Office::default());
         office.enter(&f.cx, 1);
         f.pass(MS * 70);
@@ -179,7 +190,7 @@ mod tests {
     }
 
     #[test]
-    fn a_quiet_log_ticks_only_while_something_waits() {
+    fn idle_log_ticks_only_while_something_waits() {
         let (mut f, mut office) = (Fixture::new(shared()), Office::default());
         office.enter(&f.cx, 1);
         office.tick_ledger(&f.cx, &mut f.out, true);

@@ -1,4 +1,4 @@
-//! Which of the leader's parts learn of each change of the ledger.
+//! Dispatches each change of the ledger to the leader's components.
 
 use super::Leader;
 use crate::kernel::controller::switchover::hooks::wants_after;
@@ -10,12 +10,12 @@ use crate::kernel::ledger::{self, Applied, AskState, Ledger, RefusalReason, Refu
 use crate::kernel::switchover::{State, Switchover};
 
 impl Leader {
-    /// An entry that this leader proposed was applied.
+    /// Called when an entry that this leader proposed has been applied.
     pub(crate) fn on_commit(&mut self, cx: &Context, out: &mut Sink) {
         self.office.note_commit(cx, out);
     }
 
-    /// An entry moved the ledger's time.
+    /// Called when an entry has advanced ledger time.
     pub(crate) fn on_ledger_time(&mut self, ledger: &Ledger) {
         self.decisions.recheck_held_by_time(ledger);
     }
@@ -79,18 +79,19 @@ impl Leader {
         }
     }
 
-    /// What a leader remembers of groups that are gone, or of who is asked about those that stay, is not true any more.
+    /// Drops state that a new configuration invalidates, such as that of removed groups.
     fn on_configured(&mut self, cx: &Context) {
         let exists = |group: &GroupName| cx.ledger.groups().contains_key(group);
         self.questions.retain(exists);
         self.decisions.retain(exists);
         self.standby.retain(exists);
-        // Their questions were closed without an answer: prechecks may ask again.
+        // The change closed their confirmation rounds without a result, so prechecks must start
+        // over.
         (self.prechecks, self.verifying) = (Prechecks::default(), Verifying::default());
         self.resume(cx);
     }
 
-    /// A question was applied.
+    /// Handles a newly opened confirmation round (question).
     fn on_asked(&mut self, ledger: &Ledger, out: &mut Sink, id: QuestionId) {
         let Some(question) = ledger.questions().get(&id) else { return };
         let text = format!("{id} asked about {} group(s): {}", question.groups.len(), question.why);
@@ -101,7 +102,8 @@ impl Leader {
         out.event(Level::Info, "question", None, text);
     }
 
-    /// An ask took a step: what was approved is asked about at once, of all observers.
+    /// Handles a change of an approval request (ask). An approval starts a confirmation round at
+    /// once.
     fn on_ask(&mut self, cx: &Context, out: &mut Sink, id: AskId) {
         let Some(ask) = cx.ledger.asks().get(&id).cloned() else { return };
         self.decisions.on_approval_asked(&ask.group);
@@ -116,10 +118,10 @@ impl Leader {
         }
     }
 
-    /// A question, a move or a step was not taken: look at it again.
+    /// Handles a command that the ledger refused, so that its component can reconsider.
     fn on_refused(&mut self, cx: &Context, out: &mut Sink, what: Refused, reason: &RefusalReason) {
         if matches!(reason, RefusalReason::OldNews(_)) {
-            // An observer's words came in another order than they were said: it will repeat what matters.
+            // An observer's messages arrived out of order. It will resend whatever still matters.
             return;
         }
         let text = format!("{what} refused: {reason}");
@@ -130,38 +132,39 @@ impl Leader {
                 self.questions.on_refused();
                 self.resume(cx);
             }
-            // An entry or a command that this version cannot read was not this leader's.
+            // This leader cannot have proposed an entry or command that this version cannot read.
             Refused::Entry | Refused::Command | Refused::Configuration => {}
             Refused::Ballot | Refused::Report => {}
             Refused::Lease(group) => {
                 self.seats.settled(&group);
                 self.devices.wake(cx);
             }
-            // It is somewhere else by now.
+            // The switchover has already moved on.
             Refused::Hook(..) => {}
         }
         out.event(Level::Info, "refused", None, text);
     }
 
-    /// A switchover was made or took a step.
+    /// Handles a switchover that was created or took a step.
     fn on_switchover(&mut self, cx: &Context, out: &mut Sink, id: SwitchoverId) {
         let Some(switchover) = cx.ledger.switchovers().get(&id).cloned() else { return };
         self.steps.on_step(id);
         self.fencing.on_step(id, switchover.state);
-        // A fence that stood already is taken over by a step, and says nothing of itself.
+        // A step may adopt an existing fence, which causes no lease event of its own.
         self.devices.wake(cx);
         if switchover.state != State::Prechecking {
-            // Whoever comes back asks anew.
+            // A switchover that returns to this state repeats its precheck.
             self.prechecks.forget(id);
         }
         if switchover.state != State::Verifying {
-            // Aborted, too: a retry is verified anew, with all of its time.
+            // This includes aborts: a retry starts verification again with the full timeout.
             self.verifying.forget(id);
         }
         self.decisions.on_switchover(&switchover.group);
         if switchover.state.ended() {
             measure_steps(out, &switchover);
-            // The route may lead now to what has long been sick: nothing new will say so.
+            // The new plane may have been unhealthy for long, in which case no new report would
+            // trigger a round.
             self.questions.ask_if_suspect(cx, &switchover.group);
         }
         if !switchover.state.ended() || wants_after(&cx.ledger, &switchover) {
@@ -170,7 +173,7 @@ impl Leader {
     }
 }
 
-/// How long each step of a switchover took, by the ledger's time.
+/// Emits the duration of each step of a switchover, in ledger time.
 fn measure_steps(out: &mut Sink, switchover: &Switchover) {
     for pair in switchover.steps.windows(2) {
         let [before, step] = pair else { continue };

@@ -1,5 +1,6 @@
-//! Fencing devices: the leader asks them to cut off the hosts of holders that have not returned. A request stands in the log
-//! before it is made, and its answer after it; what comes late, or is about an earlier request, counts for nothing.
+//! Fencing devices. The leader has them cut off the hosts of holders that have not returned their
+//! lease. Each request is logged before it is sent, and its result afterwards. A response that is
+//! late or belongs to an earlier request is not accepted.
 
 use std::sync::Arc;
 
@@ -18,31 +19,31 @@ use crate::kernel::ledger::{Command, Device, Ledger};
 use crate::kernel::mutants::{self, Mutant};
 use crate::kernel::switchover::{Kind, State, Switchover};
 
-/// The entries that fenced, by group.
+/// The log index of each group's fence.
 type Fences = SortedMap<GroupName, u64>;
 
-/// Which device is to cut off which host.
+/// A device and the host that it is to cut off.
 type Key = (DeviceName, HostName);
 
-/// How far a request is.
+/// The progress of a request to a device.
 #[derive(Clone, Copy, Debug, Default, Encode, Decode)]
 enum Stage {
-    /// Nothing is under way.
+    /// No request is in flight.
     #[default]
     Idle,
-    /// A command about it was proposed then, and is not applied.
+    /// A command for this request was proposed at this time and is not yet applied.
     Proposed(Moment),
-    /// The device was asked.
+    /// The request was sent to the device.
     UnderWay {
         effect: EffectId,
-        /// The entry that says so.
+        /// The log index of the request.
         asked: u64,
-        /// What it says later counts for nothing.
+        /// The deadline. A later confirmation does not count.
         until: Moment,
     },
 }
 
-/// One host that a device is to cut off.
+/// The state of cutting off one host with one device.
 #[derive(Clone, Debug, Default, Encode, Decode)]
 struct Request {
     fences: Fences,
@@ -57,7 +58,7 @@ struct Request {
 pub(crate) struct Devices {
     #[serde(with = "pairs")]
     by_host: SortedMap<Key, Request>,
-    /// When the leader looks again.
+    /// The time of the next check.
     due: Moment,
 }
 
@@ -67,7 +68,8 @@ impl Default for Devices {
     }
 }
 
-/// A plane that is not fenced, of which an agent says that it runs on this host: whoever cuts that off may cut off the target.
+/// Returns an unfenced plane that has a live agent on `host`. Cutting off such a host could take
+/// down the switchover's target.
 fn needed_on(ledger: &Ledger, host: &HostName, fences: &Fences) -> Option<PlaneName> {
     let fenced = fences.keys().find_map(|group| ledger.last_tenure(group)?.fence_standing());
     let fenced = fenced.map(|fence| &fence.plane);
@@ -84,18 +86,18 @@ impl Devices {
         self.due
     }
 
-    /// How many hosts are to be cut off.
+    /// Returns the number of hosts to cut off.
     pub(crate) fn size(&self) -> usize {
         self.by_host.len()
     }
 
-    /// How many requests stand in the log, or are about to.
+    /// Returns the number of requests that are proposed or in flight.
     pub(crate) fn under_way(&self) -> usize {
         let busy = |request: &&Request| !matches!(request.stage, Stage::Idle);
         self.by_host.values().filter(busy).count()
     }
 
-    /// Hosts that a device did not cut off when it was asked: which, for which groups, and why.
+    /// Returns the failing requests as (device, host, groups, reason).
     pub(crate) fn failing(
         &self,
     ) -> impl Iterator<Item = (&DeviceName, &HostName, Vec<&GroupName>, &Reason)> {
@@ -105,12 +107,12 @@ impl Devices {
         })
     }
 
-    /// Something changed that devices may be asked for.
+    /// Schedules an immediate check, after a change that may require a device.
     pub(crate) const fn wake(&mut self, cx: &Context) {
         self.due = cx.now;
     }
 
-    /// The leader's look, when it is due: writes into the log whom it is about to ask.
+    /// Runs the check when due, and proposes a log entry for each request that is about to be sent.
     pub(crate) fn ask(&mut self, cx: &Context, out: &mut Sink, waits: &LeaseWaits) {
         if cx.now < self.due {
             return;
@@ -147,7 +149,7 @@ impl Devices {
         self.due = ends.min().unwrap_or(Moment::NEVER).min(due);
     }
 
-    /// What was proposed and got lost, or was asked and is not answered.
+    /// Expires proposals that were lost and requests that got no response.
     fn end_late_requests(&mut self, cx: &Context, out: &mut Sink) {
         let now = cx.now;
         let late: Vec<(Key, u64)> = self
@@ -169,7 +171,7 @@ impl Devices {
         }
     }
 
-    /// The request stands in the log, and this leader has written it: now the device is asked.
+    /// Sends a request to its device, once this leader's entry for it has been applied.
     pub(crate) fn on_asked(&mut self, cx: &Context, out: &mut Sink, key: Key, fences: &Fences) {
         let device = cx.ledger.config().and_then(|config| config.devices.get(&key.0));
         let Some(timeout) = device.map(|device| device.timeout) else { return };
@@ -189,7 +191,7 @@ impl Devices {
         self.wake(cx);
     }
 
-    /// Takes a device's answer; false when it is none that is waited for.
+    /// Handles a device's response. Returns false if no request awaits this receipt.
     pub(crate) fn on_receipt(&mut self, cx: &Context, out: &mut Sink, receipt: &Receipt) -> bool {
         let by_host = self.by_host.iter();
         let mut known = by_host.filter_map(|(key, request)| match request.stage {
@@ -216,7 +218,7 @@ impl Devices {
         true
     }
 
-    /// Under M55 alone: whatever says that this host was cut off, at any time.
+    /// Mutant M55: accepts any confirmation for the host, however late.
     fn take_any_answer(&mut self, cx: &Context, out: &mut Sink, receipt: &Receipt) -> bool {
         let Ok(ReceiptOutcome::CutOff { host, said }) = &receipt.outcome else { return false };
         let key = self.by_host.keys().find(|(_, of)| of == host).cloned();
@@ -249,7 +251,8 @@ impl Devices {
     }
 }
 
-/// Whom to ask now, for which fences, and when the next of those comes that are not due yet.
+/// Returns the requests that are due, with their fences, and the time at which the next one becomes
+/// due.
 fn devices_wanted(cx: &Context, waits: &LeaseWaits) -> (SortedMap<Key, Fences>, Moment) {
     let (mut wanted, mut due) = (SortedMap::<Key, Fences>::new(), Moment::NEVER);
     let Some(config) = cx.ledger.config().filter(|config| !config.devices.is_empty()) else {
@@ -257,13 +260,14 @@ fn devices_wanted(cx: &Context, waits: &LeaseWaits) -> (SortedMap<Key, Fences>, 
     };
     for (group, tenure) in cx.ledger.tenures() {
         let Some(fence) = tenure.fence_standing() else { continue };
-        // A switchover of one that is shared now waits for nobody.
+        // The group has become shared, so its switchover waits for no holder.
         if cx.ledger.tenure(group).is_none() {
             continue;
         }
         let state = cx.ledger.groups().get(group).and_then(|state| state.switchover);
         let switchover = state.and_then(|id| cx.ledger.switchovers().get(&id));
-        // On the way back a host may be needed: it is cut off only where no time would ever end the wait for it.
+        // While undoing, the host may be needed, so it is cut off only if the lease would never
+        // expire.
         let asks = |s: &&Arc<Switchover>| match s.state {
             State::Fencing => true,
             State::Undoing => tenure.keeps(),
@@ -284,9 +288,12 @@ fn devices_wanted(cx: &Context, waits: &LeaseWaits) -> (SortedMap<Key, Fences>, 
     (wanted, due)
 }
 
-/// When a device is asked to cut off the hosts of this switchover's source. A holder has its time to stop and say so; what a
-/// person has planned waits for as long as leases do, so that nobody's host is cut off for a move that had time. Nor is any
-/// when every lease has ended, if that is enough, or while the target is not up: the source may be needed.
+/// Returns when a device should cut off the hosts of the switchover's source plane.
+///
+/// A holder first gets its time to stop and report that. A planned switchover waits for the full
+/// lease time, so that no host is cut off for a move that is not urgent. No host is cut off once
+/// all leases have expired, if expiry is sufficient, or while the target is not up, because the
+/// source may still be needed.
 fn device_due(
     cx: &Context,
     waits: &LeaseWaits,
@@ -322,7 +329,7 @@ mod tests {
         HostName::new("host-1").unwrap()
     }
 
-    /// A request that is in the log and has been made. The device has a second to answer.
+    /// Returns a request that has been logged and sent. The device has one second to respond.
     fn asked() -> (Fixture, Devices, EffectId) {
         let (mut cluster, rack) = (exclusive(), DeviceName::new("rack").unwrap());
         let device =
@@ -349,7 +356,7 @@ mod tests {
     }
 
     #[test]
-    fn a_confirmation_counts_only_until_the_deadline() {
+    fn device_confirmation_counts_only_until_deadline() {
         for (millis, counts) in [(1_000, true), (1_001, false)] {
             let (mut f, mut devices, id) = asked();
             f.pass(MS * millis);
@@ -360,7 +367,7 @@ mod tests {
     }
 
     #[test]
-    fn a_failure_is_logged_once_and_shown() {
+    fn device_failure_is_logged_once_and_reported() {
         let (mut f, mut devices, id) = asked();
         assert!(devices.on_receipt(&f.cx, &mut f.out, &failed(id)));
         assert!(!devices.on_receipt(&f.cx, &mut f.out, &failed(id)));

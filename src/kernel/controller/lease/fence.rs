@@ -1,4 +1,5 @@
-//! The leader's timers for exclusive groups: switchovers that wait for holders, and seats that wait to be freed.
+//! The leader's timers for exclusive groups: switchovers that wait for holders, and holder
+//! registrations (seats) that wait to be freed.
 
 use biplane_wire::{Decode, Encode};
 
@@ -12,16 +13,18 @@ use crate::kernel::mutants::{self, Mutant};
 
 use crate::kernel::switchover::State;
 
-/// What each switchover of an exclusive group waits for.
+/// The leader's waits for each switchover of an exclusive group.
 #[derive(Clone, Debug, Default, Encode, Decode)]
 pub(crate) struct Fencing {
-    /// Switchovers of this leader that wait for a time to come, and which.
+    /// The time at which each waiting switchover must be driven again.
     waiting: SortedMap<SwitchoverId, Moment>,
-    /// Since when a plane that this leader opened has been waited for.
+    /// When this leader first saw each switchover's target open, that is, allowed to run the group.
     opened: SortedMap<SwitchoverId, Moment>,
-    /// Switchovers whose target this leader asked about since it is sure that nobody acts on the source.
+    /// Switchovers for whose target this leader has requested a confirmation round since the source
+    /// was proven to have stopped.
     asked: SortedSet<SwitchoverId>,
-    /// Since when nobody acts though the source is waited for no more, and why.
+    /// For each switchover: since when and why no plane runs the group, although the wait for the
+    /// source is over.
     nobody: SortedMap<SwitchoverId, (Moment, Reason)>,
 }
 
@@ -30,7 +33,7 @@ impl Fencing {
         self.waiting.values().min().copied().unwrap_or(Moment::NEVER)
     }
 
-    /// A switchover has taken a step: it waits anew, or no more.
+    /// Resets a switchover's waits after it has taken a step.
     pub(crate) fn on_step(&mut self, id: SwitchoverId, state: State) {
         if !matches!(state, State::Fencing | State::Undoing) {
             self.nobody.remove(&id);
@@ -40,12 +43,13 @@ impl Fencing {
         self.asked.remove(&id);
     }
 
-    /// Notes that a target is asked about; whether it had not been before.
+    /// Records a confirmation round for the target. Returns whether it is the first.
     pub(crate) fn asked_of_target(&mut self, id: SwitchoverId) -> bool {
         self.asked.insert(id)
     }
 
-    /// The observers have said that a target is up: when they are asked again, they have not been silent before.
+    /// Records that the observers confirmed the target as up, so that the next round counts as the
+    /// first again.
     pub(crate) fn target_is_up(&mut self, id: SwitchoverId) {
         self.asked.remove(&id);
     }
@@ -54,7 +58,8 @@ impl Fencing {
         self.waiting.insert(id, due);
     }
 
-    /// When this leader first saw the target open.
+    /// Returns when this leader first saw the target open, and records the present time on the
+    /// first call.
     pub(crate) fn opened_at(&mut self, cx: &Context, id: SwitchoverId) -> Moment {
         *self.opened.entry(id).or_insert(cx.now)
     }
@@ -69,13 +74,15 @@ impl Fencing {
         });
     }
 
-    /// Nobody acts on either plane, and this is why: what lasts is told to people. It goes on by itself when that is over.
+    /// Records why neither plane runs the group. An alarm is raised if this lasts; the switchover
+    /// continues by itself once the cause is gone.
     pub(crate) fn nobody_acts(&mut self, cx: &Context, id: SwitchoverId, why: Reason) {
         let since = self.nobody.get(&id).map_or(cx.now, |(since, _)| *since);
         self.nobody.insert(id, (since, why));
     }
 
-    /// Switchovers for which nobody has acted for so long that people are told, and why.
+    /// Returns the switchovers whose group has run on neither plane for long enough to raise an
+    /// alarm, with the reason.
     pub(crate) fn nobody_acts_for_long(
         &self,
         cx: &Context,
@@ -86,11 +93,11 @@ impl Fencing {
     }
 }
 
-/// Frees the seats of removed holders, and the names of removed groups.
+/// Frees the registrations (seats) of removed holders, and the names of removed groups.
 #[derive(Clone, Debug, Default, Encode, Decode)]
 pub(crate) struct SeatRelease {
     look_at: Moment,
-    /// Groups with a command that was proposed and is not applied.
+    /// Groups with a proposed command that is not yet applied.
     proposed: SortedSet<GroupName>,
 }
 
@@ -100,12 +107,13 @@ impl SeatRelease {
         Self { proposed: SortedSet::new(), ..self }
     }
 
-    /// A command about this group's lease was applied or refused.
+    /// Called when a command about this group's lease was applied or refused.
     pub(crate) fn settled(&mut self, group: &GroupName) {
         self.proposed.remove(group);
     }
 
-    /// Seats whose last leases have ended are free, and names of groups for which nobody acts any more.
+    /// Proposes to free the seats whose last lease has expired, and the names of removed groups
+    /// that no holder can still be running.
     pub(crate) fn release(&mut self, cx: &Context, out: &mut Sink, waits: &LeaseWaits) {
         if cx.now < self.look_at {
             return;
@@ -117,7 +125,7 @@ impl SeatRelease {
             }
             let wait = tenure.wait();
             let waited = |since| waits.waited(group, since, cx.now, wait);
-            // With `keep` no time ends what somebody holds; but of a plane that stands by nobody holds anything.
+            // With `keep` a lease never expires, but holders on the standby plane have none.
             let stands_by =
                 |seat: &RegisteredHolder| tenure.active().is_some_and(|(at, _)| *at != seat.plane);
             let freed = mutants::active(Mutant::M60RemovedSeatFreed);
@@ -145,7 +153,7 @@ mod tests {
     use crate::kernel::domain::HolderName;
 
     #[test]
-    fn time_without_an_active_plane_counts_from_the_first_reason_until_fencing_ends() {
+    fn time_without_active_plane_counts_from_first_reason_until_fencing_ends() {
         let (mut f, mut fencing) = (Fixture::new(exclusive()), Fencing::default());
         let id = SwitchoverId { index: 9, nth: 0 };
         fencing.nobody_acts(&f.cx, id, "first".into());
@@ -159,7 +167,7 @@ mod tests {
     }
 
     #[test]
-    fn the_seat_of_a_removed_holder_is_freed_once_after_its_lease() {
+    fn removed_holders_seat_is_freed_once_after_lease_expires() {
         let mut f = Fixture::new(exclusive());
         let (mut seats, mut waits) = (SeatRelease::default(), LeaseWaits::default());
         f.register();

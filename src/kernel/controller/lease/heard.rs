@@ -1,4 +1,5 @@
-//! When agents were last heard, and whether that makes one silent. Published views carry this.
+//! Tracks when each agent was last in contact, and decides whether it is silent. Published views
+//! include this.
 
 use std::time::Duration;
 
@@ -9,27 +10,27 @@ use crate::kernel::domain::{Moment, SortedMap, pairs};
 use crate::kernel::lease::limits::STANDS_BY;
 use crate::kernel::lease::{GroupLease, Holder, RegisteredHolder};
 
-/// When holders were heard last: what this process heard, and what others told it.
+/// The last contact with each holder, either with this process or as reported by another member.
 #[derive(Clone, Debug, Default, Encode, Decode)]
 pub struct HoldersHeard(#[serde(with = "pairs")] pub(crate) SortedMap<Holder, Moment>);
 
-/// Who judges by that whether an agent is silent, and when.
+/// Judges from the last contact times whether an agent is alive or silent at `now`.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Listener<'a> {
     pub(crate) heard: &'a HoldersHeard,
-    /// Since when it listens.
+    /// When this process began to track contacts.
     pub(crate) since: Moment,
     pub(crate) now: Moment,
 }
 
 impl Listener<'_> {
-    /// Whether one was heard so lately that it has not ended, as far as anybody can say.
+    /// Returns whether the holder was in contact recently enough to be presumed running.
     pub(crate) fn lives(&self, tenure: &GroupLease, seat: &RegisteredHolder) -> bool {
         let heard = self.heard.0.get(&seat.holder);
         heard.is_some_and(|at| self.now.since(*at) <= limits::NAME_HELD + pace(tenure, seat))
     }
 
-    /// For how long nobody has heard an agent that asks every so often, if that is long.
+    /// Returns how long an agent has been silent, if that is well beyond its renewal interval.
     pub(crate) fn silence(&self, tenure: &GroupLease, seat: &RegisteredHolder) -> Option<Duration> {
         let heard = self.heard.0.get(&seat.holder).copied().unwrap_or(self.since);
         let silent = self.now.since(heard);
@@ -37,7 +38,7 @@ impl Listener<'_> {
     }
 }
 
-/// Between two renewals.
+/// Returns the holder's renewal interval, which is longer on the standby plane.
 fn pace(tenure: &GroupLease, seat: &RegisteredHolder) -> Duration {
     let renew = tenure.terms().renew;
     let acts = tenure.active().is_some_and(|(plane, _)| *plane == seat.plane);

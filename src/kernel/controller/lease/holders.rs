@@ -1,5 +1,5 @@
-//! When agents were heard last, by any member: for people, and so that nobody takes a name that lives.
-//! Also the answers to their requests.
+//! Tracks the last contact of any member with each agent, for display and to keep a running agent's
+//! name from being taken. Also builds the responses to lease renewals.
 
 use std::sync::Arc;
 
@@ -18,7 +18,7 @@ use crate::kernel::lease::{
 };
 use crate::kernel::ledger::{DRILLS_SINCE, Ledger};
 
-/// The holders that were heard, and those of them that the other members have yet to learn of.
+/// The last contact with each holder, and the contacts not yet shared with the other members.
 #[derive(Clone, Debug, Default, Encode, Decode)]
 pub(crate) struct Holders {
     heard: Arc<HoldersHeard>,
@@ -43,7 +43,8 @@ impl Holders {
         }
     }
 
-    /// A holder asks to go on. Only who has a seat is remembered: anybody with a token may make up names.
+    /// Records a renewal request. Only registered holders are recorded, because any client with a
+    /// token can invent names.
     pub(crate) fn hear(&mut self, cx: &Context, renewals: &[Renewal]) {
         let Some(Renewal { holder, plane, group, .. }) = renewals.first() else { return };
         let seat = RegisteredHolder { plane: plane.clone(), holder: holder.clone() };
@@ -55,7 +56,8 @@ impl Holders {
         }
     }
 
-    /// With every card.
+    /// Forgets unregistered holders and shares new contacts with the other members. Called whenever
+    /// this member sends its card.
     pub(crate) fn report_to_members(&mut self, cx: &Context, out: &mut Sink, peers: &Peers) {
         let untold = std::mem::take(&mut self.untold);
         if self.heard.0.is_empty() {
@@ -74,7 +76,8 @@ impl Holders {
         peers.broadcast_since(cx, out, DRILLS_SINCE, &frame);
     }
 
-    /// The lease of a group changed: who is new there has just been heard, whoever heard it.
+    /// Called when a group's lease changes. A newly registered holder has just contacted some
+    /// member, so this counts as contact.
     pub(crate) fn meet(&mut self, cx: &Context, group: &GroupName) {
         let Some(tenure) = cx.ledger.last_tenure(group) else { return };
         let unmet = |seat: &&RegisteredHolder| !self.heard.0.contains_key(&seat.holder);
@@ -92,8 +95,9 @@ impl Holders {
         Listener { heard: &self.heard, since: cx.started, now: cx.now }
     }
 
-    /// Two processes of one name would take each other's seat for ever, and each time what acts is stopped. So who has not the disk of
-    /// one that acts, and does not know that it has ended, waits until it is silent.
+    /// Refuses a registration under the name of a running agent. Two processes with one name would
+    /// displace each other for ever, stopping the service each time. So a newcomer must wait until
+    /// the active agent is silent, unless it has that agent's disk or knows that it has ended.
     pub(crate) fn name_lives(&self, cx: &Context, action: &Action) -> Option<Refusal> {
         let Action::Register { holder, groups, after, gateway: false, .. } = action else {
             return None;
@@ -124,7 +128,8 @@ impl Holders {
         after: &SortedSet<Run>,
     ) -> bool {
         let acts = tenure.active().filter(|(plane, _)| **plane == seat.plane);
-        // Who stands by loses nothing, and the seat of one that is gone has to be taken before its plane is opened.
+        // A standby agent loses nothing if displaced, and a dead agent's seat must be taken over
+        // before its plane is opened.
         acts.is_some_and(|(_, epoch)| known.acts == Some(epoch))
             && seat.holder.name == holder.name
             && seat.holder.run != holder.run
@@ -135,7 +140,7 @@ impl Holders {
     }
 }
 
-/// Why a holder's request is not taken at all: it speaks of too many groups at once.
+/// Refuses a holder's request that names too many groups or earlier processes.
 pub(crate) fn too_many_groups(action: &Action) -> Option<Refusal> {
     let groups = match action {
         Action::Register { after, .. } | Action::Return { after, .. }
@@ -160,11 +165,13 @@ pub(crate) fn too_many_groups(action: &Action) -> Option<Refusal> {
     })
 }
 
-/// What holders are answered, from a state that a quorum confirmed after they had asked.
+/// Returns the responses to lease renewals. `ledger` must be a state that a quorum confirmed after
+/// the requests arrived.
 pub(crate) fn answer_renewals(ledger: &Ledger, renewals: &[Renewal]) -> Vec<Answer> {
     let tenures = ledger.tenures();
     let mut next = tenures.range::<GroupName, _>(..);
-    // Who holds many groups asks in the order of their names: then the next one is it, and none is searched for.
+    // A holder of many groups lists them in name order, so trying the next entry first avoids a
+    // search.
     let mut find = |group: &GroupName| {
         let found = next.next().filter(|(name, _)| *name == group);
         found.or_else(|| {

@@ -1,5 +1,5 @@
-//! How far the other plane of an exclusive group is behind, asked while no switchover is under way: when the source has died
-//! nobody may be able to say it any more, and what was said last is all that a person has to go by.
+//! Polls the replication lag of exclusive groups while no switchover is running. Once the source
+//! has failed, the lag may be impossible to measure, and operators can only go by the last value.
 
 use biplane_wire::{Decode, Encode};
 
@@ -10,13 +10,13 @@ use crate::kernel::domain::{GroupName, Moment, PlaneName, Reason, SortedMap, Sor
 use crate::kernel::ledger::{self, Command, Ledger};
 use crate::kernel::switchover::{Hook, Replication};
 
-/// What a leader remembers of one group.
+/// The polling state of one group.
 #[derive(Clone, Debug, Default, Encode, Decode)]
 struct Asked {
     retry: Retry,
-    /// The plane that the current run asks about.
+    /// The plane whose lag the current run measures.
     plane: Option<PlaneName>,
-    /// What came of the last run that failed; empty when the last one ended well.
+    /// The error of the last run, or empty if it succeeded.
     why: Reason,
 }
 
@@ -29,21 +29,21 @@ pub(crate) struct Lags {
 
 impl Lags {
     pub(crate) fn next_due(&self) -> Moment {
-        // Where nobody is to be asked nothing has to wake for it: another turn sees when that has changed.
+        // With no group to poll, no timer is needed. Any later turn notices a change.
         if self.by_group.is_empty() { Moment::NEVER } else { self.look_at }
     }
 
-    /// How many groups are asked from time to time.
+    /// Returns the number of polled groups.
     pub(crate) fn size(&self) -> usize {
         self.by_group.len()
     }
 
-    /// How many are asked now.
+    /// Returns the number of polls in flight.
     pub(crate) fn under_way(&self) -> usize {
         self.by_group.values().filter(|asked| asked.retry.is_under_way()).count()
     }
 
-    /// Asks about the groups whose time has come, so many at once.
+    /// Starts the polls that are due, at most `LAGS_AT_ONCE` at a time.
     pub(crate) fn ask(&mut self, cx: &Context, out: &mut Sink) {
         if cx.now < self.look_at {
             return;
@@ -59,7 +59,7 @@ impl Lags {
             if room == 0 || cx.now < asked.retry.due() {
                 continue;
             }
-            // While one is under way the switchover asks.
+            // A running switchover measures the lag itself.
             if !cx.ledger.in_flight(&group) {
                 room -= 1;
                 self.ask_one(cx, out, &group, from, to);
@@ -95,7 +95,7 @@ impl Lags {
         asked.retry.order(cx, out, Effect::Hook(Box::new(order)), settings.program.timeout);
     }
 
-    /// Takes the receipt of such a run; false when it is not one.
+    /// Handles the receipt of a poll. Returns false for any other receipt.
     pub(crate) fn on_receipt(
         &mut self,
         ledger: &Ledger,
@@ -124,7 +124,8 @@ impl Lags {
         true
     }
 
-    /// What people are told of it: that nobody can say it, or that a switch would wait for longer than a planned one waits.
+    /// Returns an alarm text for each group whose lag cannot be measured, or is more than a planned
+    /// switchover would wait for.
     pub(crate) fn troubles(&self, ledger: &Ledger) -> Vec<(GroupName, Reason)> {
         let told = self.by_group.iter().filter_map(|(group, asked)| {
             let settings = replication(ledger, group)?;
@@ -145,7 +146,7 @@ impl Lags {
     }
 }
 
-/// Each with the plane that acts and the one that may be behind.
+/// Returns each group that has a replication hook, with its active and standby plane.
 fn groups_with_replication(ledger: &Ledger) -> Vec<(GroupName, PlaneName, PlaneName)> {
     let Some(config) = ledger.config() else { return Vec::new() };
     let with = config.groups.iter().filter(|(_, group)| group.hooks.replication.is_some());
@@ -178,7 +179,7 @@ mod tests {
     }
 
     #[test]
-    fn an_unchanged_lag_is_not_logged_again() {
+    fn unchanged_lag_is_not_logged_again() {
         let (mut f, mut lags) = (Fixture::new(hooked(exclusive(), true)), Lags::default());
         for (text, logged) in [("10ms", 1), ("10ms", 0), ("20ms", 1)] {
             poll(&mut f, &mut lags, text);
@@ -188,7 +189,7 @@ mod tests {
     }
 
     #[test]
-    fn failures_in_a_row_are_trouble_until_a_run_passes() {
+    fn consecutive_poll_failures_are_reported_until_one_succeeds() {
         let (mut f, mut lags) = (Fixture::new(hooked(exclusive(), true)), Lags::default());
         for _ in 0..limits::LAG_FAILURES {
             assert_eq!(lags.troubles(&f.cx.ledger), []);

@@ -1,4 +1,4 @@
-//! Exclusive groups: leases, fencing devices, and how far the other plane is behind.
+//! Exclusive groups: leases, fencing devices and replication lag.
 
 pub(super) mod devices;
 pub(super) mod fence;

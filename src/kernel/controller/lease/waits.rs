@@ -1,4 +1,5 @@
-//! When this process applied each fence. Leases are waited out from then, on its own clock.
+//! Records when this process applied each fence. It waits for leases to expire from that moment, on
+//! its own clock.
 
 use std::time::Duration;
 
@@ -11,7 +12,8 @@ use crate::kernel::ledger::{Command, FenceProof, Ledger};
 use crate::kernel::mutants::{self, Mutant};
 use crate::kernel::switchover::Event;
 
-/// Every member keeps these times, so that a new leader need not wait from the start.
+/// The times at which this process applied fences. Every member records them, so that a new leader
+/// need not restart the wait.
 #[derive(Clone, Debug, Default, Encode, Decode)]
 pub(crate) struct LeaseWaits(FenceTimes);
 
@@ -20,12 +22,12 @@ impl LeaseWaits {
         self.0.len()
     }
 
-    /// This process has just applied an entry from which on somebody is waited for.
+    /// Starts the wait for the entry at `index`, which this process has just applied.
     pub(crate) fn on_waits(&mut self, cx: &Context, group: &GroupName, index: u64) {
         self.0.applied(group, index, cx.now);
     }
 
-    /// This leader has just appended these commands.
+    /// Notes the fences among the commands that this leader has just appended.
     pub(crate) fn on_appended(&mut self, cx: &Context, commands: &[Command]) {
         for command in commands {
             if let Command::Advance { switchover, event: Event::Fence, .. } = command
@@ -36,7 +38,8 @@ impl LeaseWaits {
         }
     }
 
-    /// The ledger was taken over as a whole: what stands in it was applied now, as far as this process can say.
+    /// Called when the ledger is replaced as a whole. Its pending waits start at this moment, as if
+    /// their entries had just been applied.
     pub(crate) fn on_restored(&mut self, cx: &Context) {
         let waits = cx.ledger.tenures().iter().flat_map(|(group, tenure)| {
             let fence = tenure.fence_standing().map(|fence| fence.index);
@@ -53,7 +56,8 @@ impl LeaseWaits {
         }
     }
 
-    /// A controller from before a restore runs, and may grant leases: the fences of the restore are waited out from now.
+    /// Restarts the wait for the fences of a restore, because a controller from before the restore
+    /// is running and may grant leases.
     pub(crate) fn on_old_controller(&mut self, cx: &Context) {
         for (group, tenure) in cx.ledger.tenures() {
             if let Some(fence) = tenure.fence_standing().filter(|fence| fence.restored.is_some()) {
@@ -62,7 +66,7 @@ impl LeaseWaits {
         }
     }
 
-    /// The planted fault M99: the fences that stand are taken as waited for.
+    /// Mutant M99: treats all standing fences as already waited out.
     pub(crate) fn count_as_waited(&mut self, ledger: &Ledger) {
         for (group, tenure) in ledger.tenures().iter() {
             if let Some(fence) = tenure.fence_standing() {
@@ -71,7 +75,7 @@ impl LeaseWaits {
         }
     }
 
-    /// The lease of a group changed: what nobody waits for is forgotten.
+    /// Called when a group's lease changes. Drops the waits that are over.
     pub(crate) fn on_lease(&mut self, ledger: &Ledger, group: &GroupName) {
         let waited_for = |index: u64| {
             ledger.last_tenure(group).is_some_and(|tenure| {
@@ -82,7 +86,8 @@ impl LeaseWaits {
         self.0.forget(group, ledger.index(), waited_for);
     }
 
-    /// Why nobody acts on the plane that was fenced, if that is sure; else when this process will have waited for long enough.
+    /// Returns proof that the fenced plane has stopped running the group, or else the time at which
+    /// this process will have waited long enough.
     pub(crate) fn fence_proof(
         &self,
         cx: &Context,
@@ -93,12 +98,13 @@ impl LeaseWaits {
         Ok(FenceProof { fence, proof })
     }
 
-    /// When this process will have waited so long since it applied the entry that fenced a group.
+    /// Returns the time at which `wait` will have passed since this process applied the entry
+    /// `fence`.
     pub(crate) fn lease_due(&self, group: &GroupName, fence: u64, wait: Duration) -> Moment {
         self.0.due(group, fence, wait)
     }
 
-    /// Whether `wait` has passed since this process applied the entry `since`.
+    /// Returns whether `wait` has passed since this process applied the entry `since`.
     pub(crate) fn waited(
         &self,
         group: &GroupName,
@@ -109,7 +115,8 @@ impl LeaseWaits {
         self.0.waited(group, since, now, wait)
     }
 
-    /// Groups that were taken out, for which somebody may still act without an end: their names are not free.
+    /// Returns an alarm text for each removed group that a holder may still be running
+    /// indefinitely, so that its name cannot be reused.
     pub(crate) fn names_not_free<'a>(
         &self,
         cx: &'a Context,

@@ -1,8 +1,9 @@
-//! Agreement of members beyond the log: equal states at equal index, and a version that everybody understands.
+//! Checks that members have equal states at equal log indexes, and support the active ruleset.
 //!
-//! Apply is a pure function, so two members that applied the same log hold the same state. Members tell each other a
-//! digest of it now and then; one that stands alone against a majority has a fault (of memory, of disk, of its build) and
-//! leaves consensus before it can lead. A log that this version cannot apply as others do makes it leave too.
+//! Applying the log is a pure function, so members that applied the same log have the same state.
+//! They exchange digests of it periodically. A member that disagrees with a majority has faulty
+//! memory, disk or build, and leaves consensus before it can lead. It also leaves if its version
+//! cannot apply the log as the others do.
 
 use biplane_wire::{Decode, Encode};
 
@@ -12,16 +13,17 @@ use crate::kernel::controller::{Context, Level, Sink, limits};
 use crate::kernel::domain::{MemberId, Moment, SortedMap};
 use crate::kernel::ledger::{Command, Envelope, FORMAT, Ledger};
 
-/// Compares digests and rulesets. An error from any method says why this member must leave consensus.
+/// Compares digests and rulesets. An error from any method says why this member must leave
+/// consensus.
 #[derive(Clone, Debug, Encode, Decode)]
 pub(crate) struct Agreement {
-    /// By log index and member: hex of the state's digest there.
+    /// Hex digests of the state, by log index and member.
     digests: SortedMap<u64, SortedMap<MemberId, String>>,
-    /// The newest ruleset that this version knows. A constant, but for tests.
+    /// The newest ruleset that this version supports. Only tests vary it.
     ruleset: u32,
-    /// When the leader may ask for a newer ruleset again.
+    /// When the leader may next propose a newer ruleset.
     raise_at: Moment,
-    /// No entry is applied any more.
+    /// Whether this member has stopped applying entries.
     halted: bool,
 }
 
@@ -42,7 +44,7 @@ impl Agreement {
         self.digests.len()
     }
 
-    /// Halts at an entry of a newer format: others would apply it otherwise.
+    /// Halts at an entry in a newer format, which other members would apply differently.
     pub(crate) fn check_format(&mut self, index: u64, data: &[u8]) -> Result<(), String> {
         let newer = Envelope::format_of(data).filter(|format| *format > FORMAT);
         if let (false, Some(format)) = (self.halted, newer) {
@@ -55,8 +57,8 @@ impl Agreement {
         Ok(())
     }
 
-    /// Rules that this version does not know are not applied: not after the entry that raised them, and not from a
-    /// state that came from the disk or from a leader.
+    /// Halts if the ledger's ruleset is newer than this version supports, whether it was raised by
+    /// an entry or came with a snapshot from disk or from a leader.
     pub(crate) fn check_rules(&mut self, ledger: &Ledger) -> Result<(), String> {
         let (rules, known) = (ledger.ruleset(), self.ruleset);
         if rules > known && !self.halted {
@@ -69,7 +71,8 @@ impl Agreement {
         Ok(())
     }
 
-    /// After an entry: its rules must be known, and its state may be due for comparison.
+    /// Called after each entry. Checks the ruleset and, at regular indexes, broadcasts and compares
+    /// the state's digest.
     pub(crate) fn agree(&mut self, cx: &Context, out: &mut Sink, index: u64) -> Result<(), String> {
         self.check_rules(&cx.ledger)?;
         if self.halted || !index.is_multiple_of(digest_every(&cx.ledger)) {
@@ -80,7 +83,7 @@ impl Agreement {
         self.note_digest(cx, out, cx.me, index, digest)
     }
 
-    /// Another member told its digest.
+    /// Handles another member's digest. Ignores one that is malformed or too far ahead.
     pub(crate) fn on_digest(
         &mut self,
         cx: &Context,
@@ -113,7 +116,8 @@ impl Agreement {
         self.compare(cx, out, index, from)
     }
 
-    /// `from` spoke last: others were compared before.
+    /// Compares the digests at `index` after the one of `from` has arrived. Earlier ones were
+    /// already compared and are not reported again.
     fn compare(
         &mut self,
         cx: &Context,
@@ -152,7 +156,8 @@ impl Agreement {
         Err(why)
     }
 
-    /// A newer ruleset is in force from the entry that says so on, and only when every member knows it.
+    /// Proposes the newest ruleset that every member supports, if it is above the active one. It
+    /// takes effect from that entry on.
     pub(crate) fn raise_ruleset(&mut self, cx: &Context, out: &mut Sink, peers: &Peers) {
         if self.ruleset <= cx.ledger.ruleset() {
             return;
@@ -165,7 +170,8 @@ impl Agreement {
     }
 }
 
-/// Between two digests, in entries: more for a larger state, so that they cost little per entry.
+/// Returns the number of entries between digests. It grows with the state, to keep the cost per
+/// entry low.
 fn digest_every(ledger: &Ledger) -> u64 {
     let groups = u64::try_from(ledger.groups().len()).unwrap_or(u64::MAX);
     limits::DIGEST_ENTRIES.saturating_mul(1 + groups / limits::DIGEST_ENTRIES)
@@ -177,7 +183,7 @@ mod tests {
     use crate::kernel::controller::tests::fixture::*;
 
     #[test]
-    fn digests_of_so_many_indices_are_kept_and_none_of_a_far_future() {
+    fn digests_are_bounded_and_far_future_ones_ignored() {
         let (mut f, mut agreement) = (Fixture::new(shared()), Agreement::knowing(1));
         let index = f.cx.ledger.index();
         for at in 1..=limits::DIGESTS_KEPT + 1 {

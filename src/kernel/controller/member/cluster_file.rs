@@ -1,4 +1,4 @@
-//! This node's cluster file, compared with the configuration in force.
+//! Compares this node's cluster file with the active configuration.
 
 use std::sync::Arc;
 
@@ -10,10 +10,10 @@ use crate::kernel::ledger::{Cluster, with_addresses_of};
 #[derive(Clone, Debug, Default, Encode, Decode)]
 pub(crate) struct ClusterFile {
     text: Arc<str>,
-    /// The file as it is now, if it was changed since this process started.
+    /// The file's current content, if it has changed since this process started.
     changed: Option<Arc<Cluster>>,
     differs: bool,
-    /// Whether the difference was logged.
+    /// Whether the warning about the difference has been emitted.
     told: bool,
 }
 
@@ -22,24 +22,25 @@ impl ClusterFile {
         Self { text, ..Self::default() }
     }
 
-    /// The text that this process started with; empty if there was none.
+    /// Returns the file's text at start-up, or an empty string if there was none.
     pub(crate) fn text(&self) -> &str {
         &self.text
     }
 
-    /// The result of the last comparison. Comparing in every turn would cost too much.
+    /// Returns the result of the last comparison. Comparing in every turn would cost too much.
     pub(crate) const fn differs(&self) -> bool {
         self.differs
     }
 
-    /// Whether this node's cluster file says something else than what is in force, but for the members' addresses.
+    /// Returns whether the file differs from the active configuration, ignoring the members'
+    /// addresses.
     fn differs_now(&self, cx: &Context) -> bool {
         let Some(config) = cx.ledger.config() else { return false };
         let file = self.changed.as_ref().unwrap_or(&cx.file);
         config != file && **config != with_addresses_of(file.as_ref().clone(), config)
     }
 
-    /// The cluster file was changed while this process runs.
+    /// Records that the file has changed while this process is running.
     pub(crate) fn on_changed(&mut self, out: &mut Sink, cluster: Arc<Cluster>) {
         self.changed = Some(cluster);
         out.view_changed();
@@ -47,7 +48,7 @@ impl ClusterFile {
 
     pub(crate) fn compare(&mut self, cx: &Context, out: &mut Sink, in_quorum: bool) {
         let differs = self.differs_now(cx);
-        // Older configurations are gone through first when a process starts.
+        // Warn only once in a quorum, because older configurations are replayed at start-up.
         let tells = differs && in_quorum;
         if tells && !self.told {
             let text = "this node's cluster file differs from the active configuration, which is in the replicated log: the \

@@ -1,5 +1,5 @@
-//! Alarms about the certificates and tokens that controllers see. Only the leader raises alarms, and a client may use any
-//! controller, so each controller sends what it sees to the others.
+//! Alarms about the certificates and tokens that controllers see. Only the leader raises alarms,
+//! and a client may use any controller, so each controller sends what it sees to the others.
 
 use biplane_wire::{Decode, Encode};
 
@@ -11,7 +11,7 @@ use crate::kernel::controller::{Context, Sink, limits};
 use crate::kernel::domain::{MemberId, Moment, SortedMap, reasons};
 use crate::kernel::ledger::AlarmKind;
 
-/// The ruleset from which on members understand [`CredentialReport`].
+/// First ruleset in which members understand [`CredentialReport`].
 const REPORTS_SINCE: u32 = 9;
 const DAY_MS: u64 = 86_400_000;
 
@@ -24,7 +24,8 @@ pub(crate) struct Credentials {
 }
 
 impl Credentials {
-    /// Tells the others at once. If that frame is lost, the next one follows with the card, or the old report lapses.
+    /// Stores this controller's report and sends it at once. If that frame is lost, the report is
+    /// repeated with the next card, or the old one expires.
     pub(crate) fn on_own(
         &mut self,
         cx: &Context,
@@ -59,7 +60,8 @@ impl Credentials {
         let fresh = |at: Moment| cx.now.since(at) <= limits::CREDENTIAL_REPORT_LIFE;
         let others = self.others.iter().filter(|(_, (at, _))| fresh(*at));
         let reports = others.map(|(id, (_, report))| (*id, report)).chain([(cx.me, &self.own)]);
-        // After a renewal, some controllers still remember the old login. The one that lasts longest counts.
+        // After a renewal, some controllers still remember the old login. Use the one that expires
+        // last.
         let end = |login: &Login| login.expiry.map_or(u64::MAX, |(_, until)| until.0);
         let mut newest: SortedMap<&str, &Login> = SortedMap::new();
         for (id, report) in reports {

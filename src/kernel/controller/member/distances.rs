@@ -7,7 +7,7 @@ use biplane_wire::{Decode, Encode};
 use crate::kernel::controller::RoundTrips;
 use crate::kernel::domain::{MemberId, Moment, RoundTrip, SortedMap, whole_ms};
 
-/// Set in the number of a request that only measures the round trip.
+/// Flag in a request's id that marks it as a round-trip measurement.
 pub(super) const ECHO: u64 = 1 << 63;
 
 /// This controller's measurements, and those that the others have shared.
@@ -20,17 +20,17 @@ pub(crate) struct Distances {
 }
 
 impl Distances {
-    /// Whether an answer with this number belongs to a measurement.
+    /// Returns whether a response with this id belongs to a measurement.
     pub(crate) const fn is_echo(ask: u64) -> bool {
         ask & ECHO != 0
     }
 
-    /// The round trip to a member or an observer; zero until it is measured.
+    /// Returns the round-trip time to a member or an observer, or zero until it is measured.
     pub(crate) fn to(&self, other: MemberId) -> Duration {
         self.own.get(&other).and_then(RoundTrip::get).unwrap_or_default()
     }
 
-    /// What a timeout adds for one round trip to the farthest member or observer.
+    /// Returns the time to add to a timeout for one round trip to the farthest member or observer.
     pub(crate) fn allowance(&self) -> Duration {
         let farthest = self.own.values().filter_map(RoundTrip::get).max();
         RoundTrip::allowance(farthest.unwrap_or_default())
@@ -40,12 +40,12 @@ impl Distances {
         &self.table
     }
 
-    /// Everybody of whom something is kept.
+    /// Returns the ids that have measurements, possibly with duplicates.
     pub(crate) fn known(&self) -> impl Iterator<Item = MemberId> {
         self.own.keys().chain(self.table.keys()).copied()
     }
 
-    /// Forgets those who have left the cluster.
+    /// Forgets the members and observers that have left the cluster.
     pub(crate) fn forget(&mut self, gone: &[MemberId]) {
         self.own.retain(|id, _| !gone.contains(id));
         self.table.retain(|id, row| {
@@ -54,10 +54,10 @@ impl Distances {
         });
     }
 
-    /// An answer to a measurement has arrived. Returns whether the table has changed.
+    /// Handles the response to a measurement. Returns whether the table has changed.
     pub(crate) fn on_echo(&mut self, me: MemberId, now: Moment, from: MemberId, ask: u64) -> bool {
         let sent = Moment::from_micros(ask & !ECHO);
-        // An earlier process sent it, by another clock.
+        // An earlier process sent the request, using a different clock.
         if sent > now {
             return false;
         }
@@ -70,7 +70,7 @@ impl Distances {
         self.table.entry(me).or_default().insert(from, ms) != Some(ms)
     }
 
-    /// Another controller has shared its estimates. Returns whether the table has changed.
+    /// Stores another controller's estimates. Returns whether the table has changed.
     pub(crate) fn on_shared(&mut self, from: MemberId, row: SortedMap<MemberId, u64>) -> bool {
         let changed = self.table.get(&from) != Some(&row);
         self.table.insert(from, row);

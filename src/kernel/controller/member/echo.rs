@@ -1,7 +1,8 @@
 //! Measures the round trips to the other controllers and the observers.
 //!
-//! A controller measures with a [`PeerMessage::WantSeen`] whose number holds the time at which it was sent. Controllers and
-//! observers of every version answer that message at once, so this also works during an upgrade.
+//! A controller sends a [`PeerMessage::WantSeen`] whose id contains the time of sending.
+//! Controllers and observers of every version respond to that message at once, so this also works
+//! during an upgrade.
 
 use super::distances::ECHO;
 use super::peers::Peers;
@@ -10,10 +11,11 @@ use crate::kernel::controller::{Context, Sink, limits};
 use crate::kernel::domain::{GroupName, RoundTrip};
 use crate::kernel::ledger::EVIDENCE_SINCE;
 
-/// The group that a measurement names. If a group has this name, the answer is only larger.
+/// The group name used in measurements. If such a group exists, the response is merely larger.
 const ECHO_GROUP: &str = "round-trip";
 
-/// Called with each heartbeat. Measures each time until an estimate has settled, and then every [`limits::CARD`].
+/// Called with each heartbeat. Measures on every call until an estimate has settled, and then every
+/// [`limits::CARD`].
 pub(crate) fn measure(cx: &mut Context, out: &mut Sink, peers: &Peers) {
     let due = cx.now >= cx.distances.due;
     if due {
@@ -29,7 +31,7 @@ pub(crate) fn measure(cx: &mut Context, out: &mut Sink, peers: &Peers) {
     }
 }
 
-/// Tells the other controllers this one's estimates, so that each can show all pairs of sites.
+/// Sends this controller's estimates to the others, so that each can show all pairs of sites.
 fn share(cx: &Context, out: &mut Sink, peers: &Peers) {
     if let Some(row) = cx.distances.table().get(&cx.me) {
         let frame = PeerMessage::RoundTrips(row.clone()).encode();
@@ -45,9 +47,9 @@ mod tests {
     use crate::kernel::domain::MemberId;
 
     #[test]
-    fn a_clock_difference_is_shown_without_the_travel_time() {
+    fn clock_offset_excludes_travel_time() {
         let (mut f, mut cards, far) = (Fixture::new(shared()), Cards::default(), MemberId(2));
-        // Its clock is 40 ms ahead.
+        // The other member's clock is 40 ms ahead.
         let reading = f.cx.wall_now().0 + 40;
         let ask = ECHO | f.cx.now.as_micros();
         f.pass(MS * 150);

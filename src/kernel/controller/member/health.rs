@@ -1,5 +1,6 @@
-//! What members tell each other of themselves now and then, for people: their clocks and their certificates. Nothing is
-//! decided by it.
+//! Cards: periodic messages in which members share their wall clock and certificate expiry. They
+//! are shown to operators, raise alarms, and are consulted by schedules and by the replacement of a
+//! controller.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -14,20 +15,21 @@ use crate::kernel::domain::{
     MemberId, MemberName, Moment, Reason, SortedMap, WallTime, reasons, whole_ms,
 };
 
-/// The ruleset from which on members understand cards.
+/// First ruleset in which members understand cards, the messages with a member's clock and
+/// certificate expiry.
 const CARDS_SINCE: u32 = 2;
 
-/// What one member told of itself.
+/// The data from one member's recent cards.
 #[derive(Clone, Debug, Default, Encode, Decode)]
 struct Told {
-    /// The smallest difference of clocks in each of the last spans of time, and when the span began.
+    /// The start of each recent time span, and the smallest clock offset seen in it.
     clocks: VecDeque<(Moment, i64)>,
     certificate_until: Option<WallTime>,
 }
 
 impl Told {
-    /// What makes a message late, on its way or at either end, makes clocks seem to differ, and nothing makes them seem to
-    /// agree: so the smallest difference of several messages is the one to go by.
+    /// Records a clock offset. Delays on the network or at either end make clocks appear to differ,
+    /// so the smallest offset of several messages is the most reliable.
     fn note(&mut self, now: Moment, clock_ms: i64) {
         match self.clocks.back_mut().filter(|(since, _)| now.since(*since) < limits::CARD) {
             Some((_, best)) if clock_ms.unsigned_abs() < best.unsigned_abs() => *best = clock_ms,
@@ -39,13 +41,15 @@ impl Told {
         }
     }
 
-    /// A clock reading is half a round trip old when it arrives.
+    /// Returns the member's health. Corrects for a clock reading being half a round trip old on
+    /// arrival.
     fn card(&self, round_trip: Duration) -> MemberHealth {
         let travel_ms = i64::try_from(whole_ms(round_trip / 2)).unwrap_or_default();
         let differences =
             self.clocks.iter().map(|(_, clock_ms)| clock_ms.saturating_add(travel_ms));
         MemberHealth {
-            // People who look see what was heard last; nobody is woken by one late message.
+            // Display the latest offset, but alarm on the smallest, so that one late message raises
+            // no alarm.
             clock_ms: differences.clone().next_back().unwrap_or_default(),
             clock_least_ms: differences.min_by_key(|ms| ms.unsigned_abs()).unwrap_or_default(),
             clock_sure: self.clocks.len() >= limits::CLOCK_SPANS,
@@ -54,14 +58,14 @@ impl Told {
     }
 }
 
-/// What was told, and when to tell next.
+/// The cards received from other members, and the time to send the next one.
 #[derive(Clone, Debug, Default, Encode, Decode)]
 pub(crate) struct Cards {
     /// When this member's own certificate expires.
     certificate_until: Option<WallTime>,
     due: Moment,
     told: SortedMap<MemberId, Told>,
-    /// As they are shown, until one changes.
+    /// The summary for views, cached until a card changes.
     #[serde(skip)]
     shown: Option<Arc<SortedMap<MemberId, MemberHealth>>>,
 }
@@ -71,7 +75,7 @@ impl Cards {
         Self { certificate_until, ..Self::default() }
     }
 
-    /// This member uses a certificate that expires then. The next heartbeat tells the others.
+    /// Records the expiry of this member's certificate. A change is sent with the next heartbeat.
     pub(crate) fn on_own_certificate(&mut self, out: &mut Sink, until: Option<WallTime>) {
         if std::mem::replace(&mut self.certificate_until, until) != until {
             (self.due, self.shown) = (Moment::default(), None);
@@ -79,23 +83,23 @@ impl Cards {
         }
     }
 
-    /// Forgets whoever has left the cluster.
+    /// Forgets the members that have left the cluster.
     pub(crate) fn keep(&mut self, stays: impl Fn(MemberId) -> bool) {
         self.told.retain(|id, _| stays(*id));
         self.shown = None;
     }
 
-    /// A round trip was measured, which changes the clock differences that are shown.
+    /// Invalidates the cache after a round-trip measurement, which affects the clock offsets.
     pub(crate) fn on_distance(&mut self) {
         self.shown = None;
     }
 
-    /// Whether the next heartbeat comes with a card. Most do not.
+    /// Returns whether the next heartbeat should be accompanied by a card. Most are not.
     pub(crate) fn is_due(&self, cx: &Context) -> bool {
         cx.now >= self.due && cx.wall.0 != WallTime::default()
     }
 
-    /// Tells the others.
+    /// Sends this member's card to the others.
     pub(crate) fn report_to_members(&mut self, cx: &Context, out: &mut Sink, peers: &Peers) {
         self.due = cx.now + limits::CARD;
         let wall = cx.wall_now();
@@ -104,7 +108,7 @@ impl Cards {
         peers.broadcast_since(cx, out, CARDS_SINCE, &frame);
     }
 
-    /// Another member told of itself.
+    /// Records another member's card.
     pub(crate) fn on_card(
         &mut self,
         cx: &Context,
@@ -113,7 +117,7 @@ impl Cards {
         wall: u64,
         certificate_until: u64,
     ) {
-        // One of the two has only begun, and does not know the time yet.
+        // One of the two has just started and has no wall time yet.
         if cx.wall.0 == WallTime::default() || wall == 0 {
             return;
         }
@@ -123,18 +127,19 @@ impl Cards {
         let told = self.told.entry(from).or_default();
         told.note(cx.now, clock_ms);
         told.certificate_until = Some(WallTime(certificate_until)).filter(|until| until.0 > 0);
-        // In a quiet cluster nothing else would show it: metrics are made from what was published.
+        // Metrics come from the published view, and in an idle cluster nothing else would refresh
+        // it.
         out.view_changed();
     }
 
-    /// Makes those that are shown, if any has changed: each state that is published has them.
+    /// Rebuilds the cached summary if it is stale. Every published view includes it.
     pub(crate) fn cache_shown(&mut self, cx: &Context) {
         if self.shown.is_none() {
             self.shown = Some(self.shown(cx));
         }
     }
 
-    /// Those of all members that were heard of, and this one's own.
+    /// Returns the health of this member and of all that have sent a card.
     pub(crate) fn shown(&self, cx: &Context) -> Arc<SortedMap<MemberId, MemberHealth>> {
         if let Some(shown) = &self.shown {
             return Arc::clone(shown);
@@ -147,14 +152,14 @@ impl Cards {
     }
 }
 
-/// Whole days from a time to another; negative when that is over.
+/// Returns the whole days from `now` to `until`, negative if `until` has passed.
 pub(crate) fn days_left(now: WallTime, until: WallTime) -> Option<i64> {
     const DAY_MS: i64 = 86_400_000;
     let left = i64::try_from(until.0).ok()?.checked_sub(i64::try_from(now.0).ok()?)?;
     Some(left.div_euclid(DAY_MS))
 }
 
-/// What people should know of a member's clock and certificate.
+/// Warnings about a member's clock and certificate.
 pub(crate) struct CardWarnings {
     pub(crate) clock: Option<Reason>,
     pub(crate) certificate: Option<Reason>,

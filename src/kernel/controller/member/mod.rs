@@ -1,4 +1,5 @@
-//! The members themselves: disks, clocks, versions, and whether they keep up.
+//! The state of the members themselves: disks, clocks, versions, and whether they keep up with the
+//! log.
 
 pub(super) mod agreement;
 pub(super) mod cluster_file;

@@ -1,11 +1,13 @@
-//! Whether this member can take part in consensus, and whether what it shows is current.
+//! Tracks whether this member can take part in consensus, and whether its view is current.
 //!
-//! A write that takes longer than an election makes the node report that it is out of touch, and makes a leader hand over. After
-//! [`STUCK_ELECTIONS`] times as long, the node takes no part in consensus until the write ends: to its peers it is a paused process.
-//! A failed disk is final.
+//! A write that takes longer than an election timeout makes the node report that it has no quorum,
+//! and makes a leader hand over. After [`STUCK_ELECTIONS`] times as long, the node takes no part in
+//! consensus until the write ends: to its peers it is a paused process. A disk failure is
+//! permanent.
 //!
-//! A node may also hear its leader and get no entries, on a path that loses large packets (RFC 2923, section 2.1). It reports that it
-//! is out of touch while it has not applied what another member had applied an election ago.
+//! A node may also receive heartbeats but no entries, on a path that drops large packets (RFC 2923,
+//! section 2.1). It reports that it has no quorum while it has not applied what another member had
+//! applied an election timeout ago.
 
 use std::collections::VecDeque;
 use std::time::Duration;
@@ -15,18 +17,19 @@ use biplane_wire::{Decode, Encode};
 use crate::kernel::controller::{Context, Level, Sink};
 use crate::kernel::domain::Moment;
 
-/// A write that takes this many times `election_max` makes its node stop serving consensus.
+/// A node stops taking part in consensus while a disk write has taken more than this many times
+/// `election_max`.
 const STUCK_ELECTIONS: u32 = 10;
 
-/// What a node shows of itself while it waits for its disk.
+/// The warning that a node shows while it waits for its disk.
 pub(crate) const SLOW_DISK: &str =
     "a write of this node takes longer than an election: it shows what it last knew";
 
-/// What a node shows of itself while it is behind.
+/// The warning that a node shows while it is behind the log.
 pub(crate) const BEHIND: &str =
     "this node receives messages, but no log entries: it shows what it last knew";
 
-/// How far another member was when it was ahead of this node.
+/// The applied index of a member that was ahead of this node, and when that was reported.
 #[derive(Clone, Copy, Debug, Default, Encode, Decode)]
 struct FurthestMember {
     index: u64,
@@ -35,7 +38,7 @@ struct FurthestMember {
 
 #[derive(Clone, Debug, Default, Encode, Decode)]
 pub(crate) struct Participation {
-    /// Writes under way: their numbers, and when they were ordered.
+    /// Writes in flight, each with its number and start time.
     persists: VecDeque<(u64, Moment)>,
     /// Why this node left consensus, if it did.
     left: Option<String>,
@@ -58,18 +61,19 @@ impl Participation {
         }
     }
 
-    /// Whether this node takes no part in consensus.
+    /// Returns whether this node takes no part in consensus ("stands apart").
     pub(crate) const fn stands_apart(&self) -> bool {
         self.left.is_some() || self.disk_stuck
     }
 
-    /// Why a request cannot be served here, if this node stands apart.
+    /// Returns why this node cannot serve requests, if it takes no part in consensus.
     pub(crate) fn why_apart(&self) -> Option<String> {
         let left = self.left.as_ref().map(|why| format!("this node has left consensus: {why}"));
         left.or_else(|| self.disk_stuck.then(|| "this node's disk does not answer".to_owned()))
     }
 
-    /// Whether a write has been under way for longer than an election: what this node shows may be old.
+    /// Returns whether a write has taken longer than an election timeout, so that this node's view
+    /// may be stale.
     pub(crate) fn waits_for_disk(&self, cx: &Context) -> bool {
         self.writes_for_longer_than(cx, cx.timing().election_max)
     }
@@ -79,7 +83,7 @@ impl Participation {
         oldest.is_some_and(|(_, at)| cx.now.since(*at) > limit)
     }
 
-    /// For good: until the process starts again.
+    /// Leaves consensus until the process is restarted.
     pub(crate) fn leave(&mut self, out: &mut Sink, kind: &'static str, why: String) {
         let text = format!("this node has left consensus and shows what it last knew: {why}");
         out.event(Level::Error, kind, None, text);
@@ -87,10 +91,11 @@ impl Participation {
         out.view_changed();
     }
 
-    /// Another member, which takes part in consensus, has applied the log up to here.
+    /// Records that another participating member has applied the log up to `index`.
     pub(crate) fn on_applied_elsewhere(&mut self, cx: &Context, index: u64, by_leader: bool) {
         let here = cx.ledger.index();
-        // What the leader has not is in nobody's log, whoever showed it: his data directory may be a later copy.
+        // The leader's log is authoritative. Another member may claim more if its data directory is
+        // a later copy.
         if by_leader && index <= here {
             self.ahead = FurthestMember::default();
         }
@@ -99,15 +104,16 @@ impl Participation {
         }
     }
 
-    /// Whether this node has for longer than an election not come as far as another one was.
+    /// Returns whether this node has failed for longer than an election timeout to reach an index
+    /// that another member had applied.
     pub(crate) fn is_behind(&self, cx: &Context) -> bool {
         cx.ledger.index() < self.ahead.index
             && cx.now.since(self.ahead.since) > cx.timing().election_max
     }
 
-    /// Stands apart while the disk is stuck. Returns whether that changed.
+    /// Suspends participation while the disk is stuck. Returns whether that state changed.
     pub(crate) fn watch_disk(&mut self, cx: &Context, out: &mut Sink) -> bool {
-        // A disk that failed has said so; what is under way there never ends.
+        // A disk failure has already been reported, and its pending writes never complete.
         if self.left.is_some() {
             return false;
         }

@@ -1,4 +1,4 @@
-//! What the other members and observers last said of themselves.
+//! The latest status that the other members and observers have reported.
 
 use biplane_wire::{Decode, Encode};
 use bytes::Bytes;
@@ -15,22 +15,22 @@ pub(crate) struct Peers {
 }
 
 impl Peers {
-    /// When this process last heard each of them.
+    /// Returns when this process last received a message from each peer.
     pub(crate) const fn heard(&self) -> &SortedMap<MemberId, Moment> {
         &self.heard
     }
 
-    /// The members that take no part in consensus.
+    /// Returns the members that take no part in consensus.
     pub(crate) const fn apart(&self) -> &SortedSet<MemberId> {
         &self.apart
     }
 
-    /// The log index that each member has applied.
+    /// Returns the log index that each member has applied.
     pub(crate) const fn applied(&self) -> &SortedMap<MemberId, u64> {
         &self.applied
     }
 
-    /// Forgets whoever has left the cluster.
+    /// Forgets the peers that have left the cluster.
     pub(crate) fn keep(&mut self, stays: impl Fn(MemberId) -> bool) {
         self.heard.retain(|id, _| stays(*id));
         self.apart.retain(|id| stays(*id));
@@ -47,12 +47,12 @@ impl Peers {
         self.rulesets.insert(from, ruleset);
     }
 
-    /// The newest ruleset that a member said it knows; 0 for one that said nothing yet.
+    /// Returns the newest ruleset that a member supports, or 0 if it has not reported one yet.
     pub(crate) fn known_by(&self, member: MemberId) -> u32 {
         self.rulesets.get(&member).copied().unwrap_or_default()
     }
 
-    /// Another member said whether it stands apart.
+    /// Records whether another member has stopped taking part in consensus, and logs a change.
     pub(crate) fn on_apart(&mut self, out: &mut Sink, member: MemberId, apart: bool) {
         let changed = if apart { self.apart.insert(member) } else { self.apart.remove(&member) };
         if changed {
@@ -68,20 +68,21 @@ impl Peers {
         }
     }
 
-    /// Whether a member was not heard for so long that nobody waits for it.
+    /// Returns whether a member has been silent for too long to wait for it.
     pub(crate) fn is_silent(&self, cx: &Context, member: MemberId) -> bool {
         let silence = cx.timing().observer_silence;
         self.heard.get(&member).is_none_or(|at| cx.now.since(*at) > silence)
     }
 
-    /// A member of which this process has never heard, though it was up for long enough.
+    /// Returns whether this process has received nothing from a member, despite having run for long
+    /// enough.
     pub(crate) fn never_heard(&self, cx: &Context, id: MemberId) -> bool {
         id != cx.me
             && !self.heard.contains_key(&id)
             && cx.now.since(cx.started) > cx.timing().observer_silence
     }
 
-    /// Sends a frame to the members that know the ruleset which introduced it.
+    /// Sends a frame to the members that support `ruleset`, which introduced that frame.
     pub(crate) fn broadcast_since(
         &self,
         cx: &Context,

@@ -1,4 +1,4 @@
-//! How long entries take from their proposal, and from their commit, until they are applied.
+//! Measures the latency from an entry's proposal, and from its commit, until it is applied.
 
 use std::collections::VecDeque;
 use std::time::Duration;
@@ -8,27 +8,28 @@ use biplane_wire::{Decode, Encode};
 use crate::kernel::controller::limits;
 use crate::kernel::domain::Moment;
 
-/// What a leader proposed in its term and has not applied. Entries are applied in the order of their proposals.
+/// The entries that a leader has proposed in its term and not yet applied. They are applied in the
+/// order of their proposals.
 #[derive(Clone, Debug, Default, Encode, Decode)]
 pub(crate) struct Proposals {
     made: u64,
     applied: u64,
-    /// By number, when: not of all, where too many are under way.
+    /// The number and time of each pending proposal. Bounded, so some may be missing.
     times: VecDeque<(u64, Moment)>,
 }
 
 impl Proposals {
-    /// How many are under way and are measured.
+    /// Returns the number of pending proposals that are being measured.
     pub(crate) fn measured(&self) -> usize {
         self.times.len()
     }
 
-    /// When the oldest of them was made.
+    /// Returns the time of the oldest measured proposal.
     pub(crate) fn oldest(&self) -> Option<Moment> {
         self.times.front().map(|(_, at)| *at)
     }
 
-    /// One more was made.
+    /// Records a proposal.
     pub(crate) fn made(&mut self, now: Moment) {
         self.made += 1;
         if self.times.len() < limits::PROPOSED {
@@ -36,7 +37,7 @@ impl Proposals {
         }
     }
 
-    /// One more was applied; how long it took, if that was measured.
+    /// Records that the next proposal was applied. Returns its latency, if it was measured.
     pub(crate) fn applied(&mut self, now: Moment) -> Option<Duration> {
         self.applied += 1;
         let (_, at) = self.times.pop_front_if(|(number, _)| *number == self.applied)?;
@@ -44,16 +45,17 @@ impl Proposals {
     }
 }
 
-/// What a node knows to be committed and has not applied.
+/// The entries that a node knows to be committed and has not yet applied.
 #[derive(Clone, Debug, Default, Encode, Decode)]
 pub(crate) struct Committed {
     known: u64,
-    /// Up to which index since when: not of all, where too many are under way.
+    /// Commit indexes, each with the time at which it became known. Bounded, so some may be
+    /// missing.
     times: VecDeque<(u64, Moment)>,
 }
 
 impl Committed {
-    /// Everything up to this index is known to be committed.
+    /// Records that the log is committed up to `index`.
     pub(crate) fn known(&mut self, index: u64, now: Moment) {
         if index > self.known {
             self.known = index;
@@ -63,7 +65,8 @@ impl Committed {
         }
     }
 
-    /// Everything up to this index is applied; how long the oldest of it took.
+    /// Records that the log is applied up to `index`. Returns how long the oldest commit that this
+    /// completes has waited.
     pub(crate) fn applied(&mut self, index: u64, now: Moment) -> Option<Duration> {
         let mut first = None;
         while let Some((_, at)) = self.times.pop_front_if(|(until, _)| *until <= index) {
@@ -78,7 +81,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn so_many_are_measured_and_after_one_more_the_times_are_still_their_own() {
+    fn latencies_stay_matched_to_proposals_after_overflow() {
         let most = limits::PROPOSED as u64;
         let mut proposals = Proposals::default();
         for at in 1..=most + 1 {
@@ -95,7 +98,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_committed_is_measured_until_all_of_it_is_applied() {
+    fn commit_is_measured_until_fully_applied() {
         let [one, two, three] = [1, 2, 3].map(Moment::from_micros);
         let mut committed = Committed::default();
         committed.known(4, one);

@@ -1,7 +1,8 @@
-//! When a newer ruleset comes into force. After that no older version can run, so a cluster waits: for a time, or for a person.
+//! Decides when a newer ruleset is activated (raised). Older versions cannot run after that, so a
+//! cluster may wait for a set time or for an operator.
 //!
-//! The wait is not in the log, whose bytes older members must understand. Each member counts for itself, and a restart counts
-//! from the beginning. So the wait can only be longer than it was set.
+//! The wait is not in the log, whose entries older members must understand. Each member times it
+//! locally and starts over after a restart, so the wait can only be longer than configured.
 
 use biplane_wire::{Decode, Encode};
 
@@ -18,22 +19,24 @@ pub(crate) const fn newest_ruleset() -> u32 {
     RULESET
 }
 
-/// This member's setting, and what it has seen of the versions of all.
+/// This member's raise setting, and what it has seen of all members' versions.
 #[derive(Clone, Debug, Default, Encode, Decode)]
 pub(crate) struct Raising {
     raise: Raise,
-    /// A ruleset above the one in force that every member knows, and since when.
+    /// A ruleset newer than the active one that all members support, and the time since which they
+    /// have.
     ready: Option<(u32, Moment)>,
-    /// Since when the members have known different rulesets.
+    /// The time since which members have supported different rulesets.
     mixed: Option<Moment>,
 }
 
-/// The newest ruleset of each member; 0 for one that has not said it.
+/// Returns the newest ruleset of each member, or 0 for one that has not reported it.
 fn known(cx: &Context, peers: &Peers, own: u32) -> impl Iterator<Item = (MemberId, u32)> {
     cx.others().map(|id| (id, peers.known_by(id))).chain([(cx.me, own)])
 }
 
-/// A cluster that has never raised its ruleset is new: it has no older version to go back to.
+/// Returns whether the cluster is new. One that has never raised its ruleset has no older version
+/// to roll back to.
 fn is_new(cx: &Context) -> bool {
     cx.ledger.config().is_none() || cx.ledger.ruleset() == 1
 }
@@ -43,7 +46,8 @@ impl Raising {
         Self { raise, ..Self::default() }
     }
 
-    /// Notes what the members know now. `own`: the newest ruleset of this one.
+    /// Updates the state from the members' reported rulesets. `own` is this member's newest
+    /// ruleset.
     pub(crate) fn watch(&mut self, cx: &Context, out: &mut Sink, peers: &Peers, own: u32) {
         let rulesets = || known(cx, peers, own).map(|(_, ruleset)| ruleset);
         let common = rulesets().min().filter(|common| *common > cx.ledger.ruleset() && !is_new(cx));
@@ -55,10 +59,11 @@ impl Raising {
         self.mixed = mixed.then(|| self.mixed.unwrap_or(cx.now));
     }
 
-    /// Whether the wait is over. A member that is silent now may be about to start its old version again.
+    /// Returns whether the ruleset may be raised. A timed raise also waits while any member is
+    /// silent, because that member may be about to restart on its old version.
     pub(crate) fn is_due(&self, cx: &Context, peers: &Peers) -> bool {
         match self.raise {
-            // The new controller has no say yet in which rulesets all know.
+            // During a replacement, the new controller's ruleset is not yet taken into account.
             _ if cx.ledger.members().change.is_some() => false,
             Raise::AtOnce => true,
             _ if is_new(cx) => true,
@@ -83,7 +88,8 @@ impl Raising {
     }
 }
 
-/// Why a request to finish an upgrade is refused, if `action` is one. `own`: the newest ruleset of this member.
+/// Returns a refusal if `action` is a request to finish an upgrade that cannot be granted. `own` is
+/// this member's newest ruleset.
 pub(crate) fn against_finish(
     cx: &Context,
     peers: &Peers,

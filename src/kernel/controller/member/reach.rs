@@ -1,5 +1,6 @@
-//! Members that are heard and take no part in consensus: nothing that the leader sends gets to them, or they stay behind the log.
-//! They look alive, and the loss of one more member may end the quorum.
+//! Detects members that send heartbeats but take no part in consensus, because the leader's
+//! messages do not reach them or they stay behind the log. They look alive, yet losing one more
+//! member may end the quorum.
 
 use biplane_wire::{Decode, Encode};
 
@@ -7,28 +8,29 @@ use super::peers::Peers;
 use crate::kernel::controller::{Context, limits};
 use crate::kernel::domain::{MemberId, Moment, Reason, SortedMap, reasons};
 
-/// What the leader remembers of a member that it hears.
+/// The leader's record of one member's progress.
 #[derive(Clone, Copy, Debug, Encode, Decode)]
 struct Reached {
-    /// When it last answered a message of consensus.
+    /// When the member last responded to a Raft message.
     answered: Moment,
-    /// An index of the log that it has still to apply, and since when this leader had applied it.
+    /// A log index that the member has yet to apply, and when this leader set that mark.
     mark: (u64, Moment),
 }
 
-/// The progress of each member that the leader hears.
+/// The progress of each member from which the leader receives heartbeats.
 #[derive(Clone, Debug, Default, Encode, Decode)]
 pub(crate) struct Reach(SortedMap<MemberId, Reached>);
 
 impl Reach {
-    /// A member answered this leader.
+    /// Records a member's Raft response.
     pub(crate) fn answered(&mut self, member: MemberId, now: Moment) {
         if let Some(reached) = self.0.get_mut(&member) {
             reached.answered = now;
         }
     }
 
-    /// Looks how far each member is that is heard. One that is silent, or says that it stands apart, is told of as that.
+    /// Updates each member's progress. Members that are silent or report that they left consensus
+    /// are skipped, as they have their own alarms.
     pub(crate) fn watch(&mut self, cx: &Context, peers: &Peers) {
         let (now, index) = (cx.now, cx.ledger.index());
         self.0.retain(|id, _| cx.roster().get(*id).is_some());
@@ -47,7 +49,8 @@ impl Reach {
         }
     }
 
-    /// What is wrong with a member that is heard and takes no part, in words.
+    /// Returns an alarm text if the member sends heartbeats but does not respond to Raft or catch
+    /// up.
     pub(crate) fn out_of_touch(
         &self,
         cx: &Context,
@@ -76,7 +79,7 @@ mod tests {
     use crate::kernel::controller::tests::fixture::*;
 
     #[test]
-    fn a_member_that_is_heard_must_also_answer_and_catch_up() {
+    fn live_member_must_also_respond_and_catch_up() {
         let (mut f, member) = (Fixture::new(shared()), MemberId(2));
         let (mut reach, mut peers) = (Reach::default(), Peers::default());
         peers.hear(member, f.cx.now);

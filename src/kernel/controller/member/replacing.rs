@@ -1,4 +1,5 @@
-//! The leader takes a replacement from step to step. Everything that matters is in the ledger, so any leader can go on.
+//! Drives the replacement of a controller. All essential state is in the ledger, so any leader can
+//! continue it.
 
 use biplane_wire::{Decode, Encode};
 
@@ -12,7 +13,8 @@ use crate::kernel::ledger::{
 };
 use crate::kernel::mutants::{self, Mutant};
 
-/// What one controller knows of the others beside the ledger. All send heartbeats to all, so each can say what a replacement waits for.
+/// One controller's knowledge of the others from their heartbeats. Heartbeats go to all members, so
+/// each can report what a replacement is waiting for.
 pub(crate) struct Heard<'a> {
     pub(crate) me: MemberId,
     pub(crate) now: Moment,
@@ -44,7 +46,7 @@ impl<'a> Heard<'a> {
         applied.is_some_and(|applied| applied >= index)
     }
 
-    /// What keeps the replacement from its next step for as long as it lasts.
+    /// Returns the reason why the replacement cannot take its next step, if any.
     fn obstacle(&self, ledger: &Ledger, config: &Cluster, change: &Replacement) -> Option<Reason> {
         let new = &change.new;
         if matches!(change.step, Step::Joint | Step::Cancelling) {
@@ -59,7 +61,8 @@ impl<'a> Heard<'a> {
         if !self.has_applied(ledger, new.id, change.since) {
             return Some(reasons::waits_for_log(&new.name));
         }
-        // The new controller may die in the next moment.
+        // The remaining members must form a majority alone, because the new controller may fail at
+        // any moment.
         let staying = config.members.values().filter(|it| it.id != change.old);
         let (running, away): (Vec<_>, Vec<_>) = staying.partition(|it| self.runs(it.id));
         if let Some(away) = away.first().filter(|_| !config.voting().reached(running.len())) {
@@ -73,7 +76,7 @@ impl<'a> Heard<'a> {
         warning.map(|why| reasons::waits_for_warning(&why, &new.name))
     }
 
-    /// What the replacement waits for, in words.
+    /// Describes what the replacement is waiting for.
     pub(crate) fn waits_for(&self, ledger: &Ledger, change: &Replacement) -> Reason {
         let obstacle = ledger.config().and_then(|config| self.obstacle(ledger, config, change));
         let busy = || change.step == Step::Learner && !change.promoted && is_busy(ledger);
@@ -82,46 +85,47 @@ impl<'a> Heard<'a> {
     }
 }
 
-/// The last step closes the votes on health, which would delay a failover.
+/// Returns whether a confirmation round or switchover is running. A replacement's last step closes
+/// open rounds, which would delay a failover.
 fn is_busy(ledger: &Ledger) -> bool {
     ledger.open_questions().next().is_some()
         || ledger.switchovers().values().any(|switchover| !switchover.state.ended())
 }
 
-/// What the leader is to do for a replacement.
+/// The leader's next action in a replacement.
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) enum Due {
-    /// Log this step of this plan as a change that leads to these members.
+    /// Log this step of this plan as a change to the given membership.
     Step(u64, Transition, Membership),
-    /// This leader is the controller that leaves. Handing over saves an election timeout.
+    /// Transfer leadership, because this leader is being replaced. This saves an election timeout.
     HandOver,
 }
 
-/// How the learner keeps up, as this leader sees it.
+/// The leader's record of how steadily the learner keeps up.
 #[derive(Clone, Copy, Debug, Encode, Decode)]
 struct Steady {
     plan: u64,
     since: Moment,
-    /// An index that the learner has yet to report, and since when.
+    /// A log index that the learner has yet to report, and when that mark was set.
     mark: (u64, Moment),
 }
 
 #[derive(Clone, Debug, Default, Encode, Decode)]
 pub(crate) struct Replacing {
     steady: Option<Steady>,
-    /// Since when this leader has tried to hand over.
+    /// When this leader began trying to hand over.
     leaving: Option<Moment>,
-    /// When a release may be proposed again.
+    /// When the release of a replaced controller may be proposed again.
     release_at: Moment,
 }
 
 impl Replacing {
-    /// No replacement is under way.
+    /// Resets the state while no replacement is running.
     pub(crate) const fn rest(&mut self) {
         (self.steady, self.leaving) = (None, None);
     }
 
-    /// The next step of the replacement, if it is due.
+    /// Returns the next action of the replacement, if one is due.
     pub(crate) fn due(&mut self, cx: &Context, heard: &Heard<'_>) -> Option<Due> {
         let (config, change) = cx.ledger.config().zip(cx.ledger.members().change.as_ref())?;
         let hasty = mutants::active(Mutant::M93VotesBeforeCaughtUp) && change.step == Step::Learner;
@@ -147,7 +151,8 @@ impl Replacing {
         Some(Due::Step(change.plan, step, members))
     }
 
-    /// Whether the learner has kept up for long enough, and this is a good moment.
+    /// Returns whether the learner may get its vote: an operator promoted it, or it has kept up for
+    /// long enough. Waits a bounded time longer while the cluster is busy.
     fn has_settled(&mut self, cx: &Context, heard: &Heard<'_>, change: &Replacement) -> bool {
         let fresh = Steady { plan: change.plan, since: cx.now, mark: (cx.ledger.index(), cx.now) };
         let mut steady = self.steady.filter(|it| it.plan == change.plan).unwrap_or(fresh);
@@ -163,12 +168,14 @@ impl Replacing {
             || (lasted >= limits::LEARNER_STEADY && !is_busy(&cx.ledger))
     }
 
-    /// If nobody takes over within an election, this leader ends the joint membership itself, and steps down.
+    /// Returns whether to keep trying to hand over. If no member takes over within an election
+    /// timeout, this leader ends the joint membership itself and steps down.
     fn hands_over(&mut self, cx: &Context) -> bool {
         cx.now.since(*self.leaving.get_or_insert(cx.now)) < cx.timing().election_min
     }
 
-    /// Lets a replaced controller stop once every controller knows that it has left. One that does not know needs its vote.
+    /// Lets a replaced controller stop once every controller knows that it has left. A controller
+    /// that does not know this yet still needs its vote.
     pub(crate) fn release(&mut self, cx: &Context, out: &mut Sink, peers: &Peers) {
         let Some(config) = cx.ledger.config().filter(|_| cx.now >= self.release_at) else { return };
         for (member, retired) in cx.ledger.members().retired.iter().filter(|(_, it)| !it.released) {
@@ -189,7 +196,7 @@ mod tests {
     use crate::kernel::controller::tests::fixture::*;
     use crate::kernel::ledger::{MemberWish, NewFile};
 
-    /// Member 4 is to replace this one.
+    /// Returns a fixture in which member 4 is planned to replace member `old`.
     fn planned(old: u64) -> Fixture {
         let (mut f, mut cluster) = (Fixture::new(shared()), Box::new(shared()));
         let mut member = cluster.members.remove(&MemberId(old)).unwrap();
@@ -202,7 +209,7 @@ mod tests {
         f
     }
 
-    /// These members run, and have applied the whole log.
+    /// Returns peers in which the `running` members are alive and have applied the whole log.
     fn peers(f: &Fixture, running: &[u64]) -> Peers {
         let mut peers = Peers::default();
         for id in running.iter().copied().map(MemberId) {
@@ -212,7 +219,7 @@ mod tests {
         peers
     }
 
-    /// Logs the step that is due, and names it.
+    /// Logs the step that is due and returns its name.
     fn turn(part: &mut Replacing, f: &mut Fixture, running: &[u64]) -> String {
         match part.due(&f.cx, &Heard::by(&f.cx, &peers(f, running), &SortedMap::new())) {
             Some(Due::Step(plan, step, _)) => {
@@ -225,7 +232,7 @@ mod tests {
     }
 
     #[test]
-    fn a_learner_votes_after_it_has_kept_up_beside_a_majority() {
+    fn learner_is_promoted_after_keeping_up_while_majority_runs() {
         let (part, f) = (&mut Replacing::default(), &mut planned(3));
         assert_eq!(turn(part, f, &[2]), "wait");
         assert_eq!(turn(part, f, &[2, 4]), "Admit");
@@ -244,7 +251,7 @@ mod tests {
     }
 
     #[test]
-    fn a_leader_that_is_replaced_tries_to_hand_over_for_one_election() {
+    fn replaced_leader_tries_handover_for_one_election_timeout() {
         let (part, f, all) = (&mut Replacing::default(), &mut planned(1), &[2, 3, 4]);
         assert_eq!([turn(part, f, all), turn(part, f, all)], ["Admit", "wait"]);
         f.pass(limits::LEARNER_STEADY);

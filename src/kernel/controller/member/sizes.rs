@@ -1,18 +1,19 @@
-//! How much a controller keeps, beside its limits: for who watches that nothing grows.
+//! Reports the sizes of a controller's tables with their limits, to check that nothing grows
+//! without bound.
 
 use crate::kernel::consensus::limits as consensus;
 use crate::kernel::controller::{Controller, limits};
 use crate::kernel::domain::SortedMap;
 use crate::kernel::ledger::{AlarmKind, limits as ledger};
 
-/// How many of one thing are kept.
+/// The size and limit of one table.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Size {
-    /// What, in a few words.
+    /// A short name of the table's contents.
     pub of: &'static str,
-    /// How many there are.
+    /// The current number of items.
     pub is: usize,
-    /// How many there may be.
+    /// The maximum number of items.
     pub at_most: usize,
 }
 
@@ -21,7 +22,7 @@ const fn size(of: &'static str, is: usize, at_most: usize) -> Size {
 }
 
 impl Controller {
-    /// The sizes of everything that has a limit, after a turn.
+    /// Returns the sizes of all bounded tables. Call it between turns.
     pub fn sizes(&self) -> Vec<Size> {
         let mut sizes = Vec::new();
         self.own_sizes(|size| sizes.push(size));
@@ -29,7 +30,8 @@ impl Controller {
         sizes
     }
 
-    /// Tells those of what may have grown in any turn. Who wants to know of what is too large alone has no list made of them.
+    /// Calls `tell` with the size of each table that can grow in any turn. The callback lets a
+    /// caller check limits without allocating a list.
     pub fn own_sizes(&self, mut tell: impl FnMut(Size)) {
         let groups = self.cx.ledger.groups().len();
         let members = self.cx.everybody();
@@ -39,7 +41,8 @@ impl Controller {
         let groups_waited = seats + state.tenures().len();
         let (requests, keys) = self.requests.sizes();
         let (readies, messages) = self.consensus.waiting();
-        // A receipt may begin a compaction, and no more than so many receipts come before the oldest of these is done.
+        // Each receipt may start a compaction, and at most `PERSISTS` receipts arrive before the
+        // oldest compaction ends.
         let writes = 2 * consensus::PERSISTS + 1;
         let (lost, counted) = self.soft.losses.sizes();
         let counts = 2 + (limits::LOSSES_BEFORE.as_secs() / limits::LOSSES_STEP.as_secs()) as usize;
@@ -65,7 +68,7 @@ impl Controller {
         tell(size("digests", self.soft.agreement.size(), digests));
     }
 
-    /// Those of the ledger: they are as they were until another entry is applied.
+    /// Returns the sizes of the ledger's tables, which only change when an entry is applied.
     pub fn ledger_sizes(&self) -> [Size; 14] {
         let state = &self.cx.ledger;
         let groups = state.groups().len();

@@ -1,4 +1,5 @@
-//! Alarms about backups and restores. Only the leader raises alarms, so each controller sends its report to the others.
+//! Alarms about backups and restores. Only the leader raises alarms, so each controller sends its
+//! report to the others.
 
 use biplane_wire::{Decode, Encode};
 
@@ -19,7 +20,8 @@ pub(crate) struct Upkeep {
 }
 
 impl Upkeep {
-    /// Tells the others at once. If that frame is lost, the next one follows with the card, or the old report lapses.
+    /// Stores this controller's report and sends it at once. If that frame is lost, the report is
+    /// repeated with the next card, or the old one expires.
     pub(crate) fn on_own(
         &mut self,
         cx: &Context,
@@ -57,12 +59,12 @@ impl Upkeep {
         others.map(|(id, (_, report))| (*id, report)).chain([(cx.me, &self.own)])
     }
 
-    /// Whether any controller has heard one from before a restore lately.
+    /// Returns whether a controller from before a restore has recently contacted any controller.
     pub(crate) fn hears_old_controller(&self, cx: &Context) -> bool {
         self.reports(cx).any(|(_, report)| !report.old_controllers.is_empty())
     }
 
-    /// Each trouble with the kind and the subject of its alarm.
+    /// Returns each reported problem as (alarm kind, subject, text).
     fn troubles(&self, cx: &Context) -> Vec<(AlarmKind, String, Reason)> {
         let mut all = Vec::new();
         for (id, report) in self.reports(cx) {
@@ -82,7 +84,7 @@ impl Upkeep {
         all
     }
 
-    /// What `status` says under a ruleset that has no such alarms.
+    /// Returns the problems as warnings for `status`, under a ruleset that lacks these alarms.
     pub(crate) fn warnings(&self, cx: &Context) -> Vec<String> {
         if cx.ledger.ruleset() >= RESTORE_SINCE {
             return Vec::new();
@@ -94,7 +96,7 @@ impl Upkeep {
         for (kind, subject, text) in self.troubles(cx) {
             all.add(kind, &subject, text);
         }
-        // The restore raised it. It stands until a person has acknowledged it.
+        // The restore raised this alarm. It stays open until an operator acknowledges it.
         let tokens = cx.ledger.alarms_kept().about(AlarmKind::Restore, TOKENS_RESTORED);
         if tokens.is_some_and(|alarm| alarm.acknowledged.is_none()) {
             all.add(AlarmKind::Restore, TOKENS_RESTORED, reasons::tokens_restored());
@@ -108,7 +110,7 @@ mod tests {
     use crate::kernel::controller::tests::fixture::*;
 
     #[test]
-    fn the_report_of_another_controller_makes_alarms_until_it_lapses() {
+    fn peer_report_raises_alarms_until_it_expires() {
         let (mut f, mut upkeep) = (Fixture::new(shared()), Upkeep::default());
         let old_controllers = (0..=limits::OLD_CONTROLLERS).map(|it| it.to_string()).collect();
         let backup = Some(BackupTrouble::Overdue(60_000));

@@ -1,5 +1,5 @@
-//! Explaining a group: what every observer has seen of its services. The others are asked; who does not answer in time is
-//! left out.
+//! Collects every observer's recent check results to explain a group. Observers that do not respond
+//! in time are omitted.
 
 use std::sync::Arc;
 
@@ -13,7 +13,7 @@ use crate::kernel::domain::{GroupName, MemberId, Moment, SortedMap, SortedSet};
 use crate::kernel::health::Seen;
 use crate::kernel::ledger::{ALARMS_SINCE, votes_on_health};
 
-/// One group that is being explained.
+/// An explain request that is waiting for observers.
 #[derive(Clone, Debug, Encode, Decode)]
 struct Wanted {
     request: RequestId,
@@ -23,7 +23,7 @@ struct Wanted {
     until: Moment,
 }
 
-/// Requests for an explanation that wait for other observers.
+/// The explain requests that are waiting for other observers.
 #[derive(Clone, Debug, Default, Encode, Decode)]
 pub(crate) struct Explaining {
     counter: u64,
@@ -35,7 +35,8 @@ impl Explaining {
         self.wanted.values().map(|wanted| wanted.until).min().unwrap_or(Moment::NEVER)
     }
 
-    /// The state is as fresh as the request demands: ask the others what they have seen.
+    /// Requests the other observers' check results. Called once the local state is as fresh as the
+    /// request demands.
     pub(crate) fn begin(
         &mut self,
         cx: &Context,
@@ -65,19 +66,19 @@ impl Explaining {
         self.wanted.insert(ask, Wanted { request, waiting, seen, until });
     }
 
-    /// Another observer answers.
+    /// Handles another observer's response.
     pub(crate) fn on_seen(&mut self, from: MemberId, ask: u64, seen: &str) {
         let Some(wanted) = self.wanted.get_mut(&ask) else { return };
         if !wanted.waiting.remove(&from) {
             return;
         }
-        // A newer version may tell more than this one reads; what it cannot read at all is left out.
+        // Extra fields from a newer version are ignored, and an unreadable response is dropped.
         if let Ok(seen) = json::from_str::<Seen>(seen) {
             wanted.seen.insert(from, Arc::new(seen));
         }
     }
 
-    /// Takes the oldest request that every observer has answered, or that has waited long enough.
+    /// Removes and returns the oldest request that has all its responses or has timed out.
     pub(crate) fn take_ready(
         &mut self,
         now: Moment,

@@ -1,4 +1,4 @@
-//! What an observer's failed checks saw, sent with the reports and ballots that rest on them.
+//! Builds the details of failed checks that accompany an observer's reports and health votes.
 
 use crate::kernel::domain::{
     CheckName, HealthState, MemberId, Moment, ServiceName, SortedMap, SortedSet,
@@ -6,7 +6,7 @@ use crate::kernel::domain::{
 use crate::kernel::health::{CheckSeen, Prober};
 use crate::kernel::ledger::{Command, Fault, SharedFault, limits};
 
-/// The command that explains every unhealthy state in `commands`, if there is one.
+/// Returns a `Faults` command that explains the unhealthy states in `commands`, if there are any.
 pub(super) fn explain(
     observer: MemberId,
     prober: &Prober,
@@ -31,12 +31,13 @@ pub(super) fn explain(
     (!faults.is_empty()).then_some(Command::Faults { observer, faults })
 }
 
-/// The newest error of the first check that is down, or else the limit of the first that is slow.
+/// Returns the newest error of the first check that is down, or else the latency limit of the first
+/// that is slow.
 fn worst(checks: &SortedMap<CheckName, CheckSeen>) -> Option<Fault> {
     let in_state = |state| checks.iter().filter(move |(_, seen)| seen.state == state);
     let failed = in_state("down").find_map(|(name, seen)| {
         let mut errors = seen.samples.iter().filter_map(|sample| sample.error.as_deref());
-        // A probe that could not be made says nothing about the service.
+        // A check that could not be run says nothing about the service.
         let error = errors.find(|error| !error.starts_with("not probed"))?;
         Some(Fault::new(Some(name.clone()), error))
     });
@@ -46,8 +47,9 @@ fn worst(checks: &SortedMap<CheckName, CheckSeen>) -> Option<Fault> {
     })
 }
 
-/// Lists each fault once. Beyond [`limits::FAULTS_IN_FULL`], only the class before the colon remains: thousands of services
-/// that each quote their own address must not fill the log.
+/// Groups services by fault. Beyond [`limits::FAULTS_IN_FULL`] distinct faults, only the class
+/// before the colon is kept, so that thousands of services that each quote their own address do not
+/// fill the log.
 fn share<'a>(all: impl Iterator<Item = (&'a ServiceName, usize, Fault)>) -> Vec<SharedFault> {
     let mut shared: SortedMap<(usize, Fault), Vec<ServiceName>> = SortedMap::new();
     for (service, plane, fault) in all {
@@ -82,7 +84,7 @@ mod tests {
     }
 
     #[test]
-    fn the_newest_real_failure_is_reported_before_a_slow_check() {
+    fn newest_real_failure_takes_precedence_over_slow_check() {
         let unmade = Some(ProbeFault::NotProbed("no sockets".to_owned()));
         let down =
             check("down", &[unmade, None, Some(ProbeFault::TimedOut), Some(ProbeFault::Refused)]);
@@ -94,7 +96,7 @@ mod tests {
     }
 
     #[test]
-    fn ten_thousand_different_faults_take_little_more_room_than_the_names_of_their_services() {
+    fn many_distinct_faults_take_little_more_space_than_service_names() {
         let services: Vec<ServiceName> =
             (0..10_000).map(|n| ServiceName::new(&format!("service-{n}")).unwrap()).collect();
         let faults = share(services.iter().map(|service| {

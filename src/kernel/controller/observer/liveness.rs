@@ -1,4 +1,4 @@
-//! The leader takes the votes from observers that fall silent.
+//! The leader marks silent observers as lost, so that their votes stop counting.
 
 use biplane_wire::{Decode, Encode};
 
@@ -9,7 +9,8 @@ use crate::kernel::ledger::Command;
 #[derive(Clone, Debug, Default, Encode, Decode)]
 pub(crate) struct Liveness {
     heard: SortedMap<MemberId, Moment>,
-    /// At this log index, no observer can fall silent before this time.
+    /// A cached (log index, time): while the index is unchanged, no observer can become silent
+    /// before that time.
     none_silent: (u64, Moment),
 }
 
@@ -18,14 +19,14 @@ impl Liveness {
         self.heard.insert(member, at);
     }
 
-    /// A new leader gives every observer the full time to speak.
+    /// Resets the timers, so that a new leader gives every observer the full timeout.
     pub(crate) fn restart(&mut self, cx: &Context) {
         let observers = cx.ledger.config().into_iter().flat_map(|config| config.observers.keys());
         self.heard.extend(cx.others().chain(observers.copied()).map(|id| (id, cx.now)));
         self.none_silent = (0, Moment::ZERO);
     }
 
-    /// A silent observer loses its votes.
+    /// Proposes `ObserverLost` for each observer that has been silent for too long.
     pub(crate) fn watch(&mut self, cx: &Context, out: &mut Sink) {
         let index = cx.ledger.index();
         let (of, until) = self.none_silent;
@@ -52,7 +53,8 @@ impl Liveness {
             })
             .filter(|command| !out.commands().contains(command))
             .collect();
-        // Proposed once a silence: the clock starts anew, and is asked again if the entry was lost.
+        // Restart the observer's timer, so that a lost proposal is repeated after another full
+        // timeout.
         for command in lost {
             if let Command::ObserverLost { observer, .. } = &command {
                 self.heard.insert(*observer, cx.now);
@@ -68,7 +70,7 @@ mod tests {
     use crate::kernel::controller::tests::fixture::*;
 
     #[test]
-    fn only_the_silent_observer_loses_its_votes() {
+    fn only_silent_observer_is_marked_lost() {
         let (mut f, mut liveness) = (Fixture::new(shared()), Liveness::default());
         liveness.restart(&f.cx);
         f.pass(f.cx.timing().observer_silence);

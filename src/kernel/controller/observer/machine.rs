@@ -1,8 +1,9 @@
-//! The machine of `biplane observer`: probes, reports and answers questions as a controller does, and has no ledger. What
-//! the ledger holds of it, it is told by the members; whoever of them leads takes its words.
+//! The state machine of `biplane observer`. It runs checks, reports and votes like a controller,
+//! but has no ledger. The members send it briefs with the state that it needs, and the leader logs
+//! its commands.
 //!
-//! Grammar: as the controller's. `handle(now, input)`, then `poll()` until it returns `None`; the last output is
-//! [`ObserverOutput::WaitUntil`].
+//! It is driven like the controller: `handle(now, input)`, then `poll()` until that returns `None`.
+//! The last output is [`ObserverOutput::WaitUntil`].
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -22,75 +23,73 @@ use crate::kernel::domain::{
 use crate::kernel::health::{Changes, Prober};
 use crate::kernel::ledger::{Ballot, Cluster, Member, ObserverState};
 
-/// What an observer is started with.
+/// The start-up parameters of a standalone observer.
 #[derive(Clone, Debug)]
 pub struct ObserverBoot {
-    /// Who it is.
+    /// The observer's id.
     pub me: MemberId,
-    /// Its cluster file: where the members are.
+    /// The observer's cluster file, which gives the members' addresses.
     pub cluster: Arc<Cluster>,
-    /// Raised durably at each start.
+    /// The process number, incremented durably at each start.
     pub incarnation: Incarnation,
-    /// Until when its certificate is good, if that is known.
+    /// The expiry of the observer's certificate, if known.
     pub certificate_until: Option<WallTime>,
-    /// Spreads probe times. Equal seeds give equal runs.
+    /// The seed for spreading check times. Equal seeds give equal runs.
     pub seed: u64,
 }
 
-/// One event.
+/// An input to the observer.
 #[derive(Clone, Debug)]
 pub enum ObserverInput {
-    /// Time passed: the moment of the last `WaitUntil` has come.
+    /// The time of the last `WaitUntil` has been reached.
     TimePassed,
     /// A frame from an authenticated member.
     Told {
-        /// Which member.
+        /// The sender.
         from: MemberId,
-        /// The bytes.
         frame: Bytes,
     },
-    /// A probe ended.
+    /// A health check has finished.
     Probed(ProbeResult),
-    /// What the wall clock says.
+    /// A reading of the wall clock.
     WallClock(WallTime),
-    /// It uses another certificate, which expires then.
+    /// The observer uses a new certificate, with this expiry.
     Certificate(Option<WallTime>),
 }
 
-/// One wish.
+/// An action for the runtime to perform.
 #[derive(Clone, Debug)]
 pub enum ObserverOutput {
     /// Send a frame to a member. It may be lost.
     Send {
-        /// The receiver.
+        /// The recipient.
         to: MemberId,
-        /// The bytes.
         frame: Bytes,
     },
-    /// The controllers are these from now on.
+    /// The new list of controllers.
     Members(Vec<Member>),
-    /// Start a probe.
+    /// Start a health check.
     Probe(ProbeOrder),
-    /// Something worth telling.
+    /// An event to log.
     Event(Event),
-    /// End this process: what it says cannot count. Why, and what to do.
+    /// Exit, because this process's reports cannot count. The text gives the reason and the remedy.
     Leave(String),
-    /// Nothing to do until then. Always the last output.
+    /// Nothing is due before this time. Always the last output.
     WaitUntil(Moment),
 }
 
-/// An open question, as it was told.
+/// An open confirmation round (question), as described by the last brief.
 #[derive(Clone, Debug)]
 struct Open {
     services: SortedSet<ServiceName>,
     ballot: Option<Ballot>,
 }
 
-/// The machine.
+/// The state machine of a standalone observer.
 #[derive(Debug)]
 pub struct Observer {
     me: MemberId,
-    /// The controllers, at the addresses where it reaches them.
+    /// The controllers, with the addresses at which this observer reaches them.
     members: SortedMap<MemberId, Member>,
     incarnation: Incarnation,
     certificate_until: u64,
@@ -98,9 +97,9 @@ pub struct Observer {
     wall: (WallTime, Moment),
     prober: Prober,
     observing: OwnReports,
-    /// The configuration that it works by, and its number.
+    /// The configuration in use, with its version.
     config: Option<(u64, Cluster)>,
-    /// It knows what briefs up to this log index said.
+    /// The log index of the newest brief applied.
     taken: u64,
     held: Option<ObserverState>,
     questions: SortedMap<QuestionId, Open>,
@@ -111,7 +110,7 @@ pub struct Observer {
 }
 
 impl Observer {
-    /// Starts; it probes nothing until a member has told it what.
+    /// Creates an observer. It runs no checks until a member has sent it the configuration.
     pub fn start(now: Moment, boot: ObserverBoot) -> Self {
         let ObserverBoot { me, cluster, incarnation, certificate_until, seed } = boot;
         Self {
@@ -134,7 +133,7 @@ impl Observer {
         }
     }
 
-    /// Takes one input, then runs one turn.
+    /// Handles one input, then runs one turn.
     pub fn handle(&mut self, now: Moment, input: ObserverInput) {
         assert!(now >= self.now, "one process's clock never goes back");
         self.now = now;
@@ -154,7 +153,7 @@ impl Observer {
         self.outputs.push_back(ObserverOutput::WaitUntil(wake));
     }
 
-    /// The next output; `None` after the `WaitUntil` that ends a turn.
+    /// Returns the next output, or `None` after the `WaitUntil` that ends a turn.
     pub fn poll(&mut self) -> Option<ObserverOutput> {
         self.outputs.pop_front()
     }
@@ -178,7 +177,7 @@ impl Observer {
         let questions = &self.questions;
         let ballot = |id: QuestionId| questions.get(&id).map(|open| open.ballot.as_ref());
         let commands = self.observing.commands(&eye, self.held.as_ref(), ballot);
-        // Whoever leads takes them; who does not, leaves them.
+        // Send to all members. The leader accepts the commands and the others ignore them.
         for message in PeerMessage::forward(&commands) {
             self.send_all(&message);
         }
@@ -254,7 +253,8 @@ impl Observer {
         }
     }
 
-    /// Members may be behind each other: only what is not older than what is known counts.
+    /// Applies a brief. Members may lag behind each other, so a brief older than the last one is
+    /// ignored.
     fn on_brief(&mut self, from: MemberId, brief: Brief) {
         let Brief { index, config, settings, held, questions } = brief;
         if index < self.taken || self.left {
@@ -262,7 +262,7 @@ impl Observer {
         }
         let known = self.config.as_ref().is_some_and(|(version, _)| *version == config);
         if !known && !settings.is_some_and(|json| self.configure(from, config, &json)) {
-            // Without its settings it cannot be used; they are sent again.
+            // The brief is unusable without its configuration, which the member will resend.
             return;
         }
         if self.taken == 0 && held.is_none() {
@@ -283,7 +283,7 @@ impl Observer {
         self.taken = index;
     }
 
-    /// Works by these settings from now on. Whether they can be read.
+    /// Adopts a configuration. Returns false if it is unreadable or does not list this observer.
     fn configure(&mut self, from: MemberId, version: u64, json: &[u8]) -> bool {
         let Ok(cluster) = read_json::<Cluster>(json) else {
             let text = format!(
@@ -310,7 +310,8 @@ impl Observer {
         true
     }
 
-    /// The address in its own file stays until the controller is replaced, or the log gets another address for it.
+    /// Updates the controllers' addresses. One from the local file is used until that controller is
+    /// replaced or its address in the log changes.
     fn follow_members(&mut self, cluster: &Cluster) {
         let before = self.config.as_ref().map(|(_, config)| &config.members);
         let reached = |(id, logged): (&MemberId, &Member)| {
@@ -325,7 +326,8 @@ impl Observer {
         }
     }
 
-    /// Another process has this observer's name and a greater number: this one's words are old news for ever.
+    /// Returns true and requests an exit if the ledger has a newer incarnation of this observer,
+    /// because this process's reports would be rejected for ever.
     fn is_superseded(&mut self) -> bool {
         let newest = self.held.as_ref().map(|held| held.incarnation);
         let Some(newest) = newest.filter(|newest| *newest > self.incarnation) else { return false };
@@ -364,7 +366,7 @@ impl Observer {
     }
 }
 
-/// The services of which the ledger holds something else now.
+/// Returns the services whose reported state in the ledger has changed.
 fn changed(was: Option<&ObserverState>, is: Option<&ObserverState>) -> Vec<ServiceName> {
     let empty = SortedMap::new();
     let [was, is] = [was, is].map(|state| state.map_or(&empty, |state| &*state.states));

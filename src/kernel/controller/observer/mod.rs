@@ -1,4 +1,4 @@
-//! What one observer sees, says and is asked.
+//! The observer role: health checks, reports and health votes.
 
 pub(super) mod collect;
 mod faults;

@@ -1,5 +1,6 @@
-//! What one observer has to say, and what of it the ledger lacks. The same for a controller, which compares with its own
-//! ledger, and for an observer beside the members, which compares with what they tell it.
+//! Tracks which of an observer's reports and health votes (ballots) the ledger still lacks. A
+//! controller compares with its own ledger, and a standalone observer with the briefs that members
+//! send it.
 
 use biplane_wire::{Decode, Encode};
 
@@ -11,7 +12,7 @@ use crate::kernel::health::{Changes, Prober};
 use crate::kernel::ledger::{Ballot, Command, ObserverState};
 use crate::kernel::mutants::{self, Mutant};
 
-/// Who looks, when, and what it sees.
+/// An observer's identity and check results at one moment.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct ObserverView<'a> {
     pub(crate) me: MemberId,
@@ -21,12 +22,12 @@ pub(crate) struct ObserverView<'a> {
 }
 
 impl ObserverView<'_> {
-    /// Whether the ledger holds this process as one that is there.
+    /// Returns whether the ledger records this process as a live observer.
     fn is_held(&self, held: Option<&ObserverState>) -> bool {
         held.is_some_and(|state| state.incarnation == self.incarnation && !state.lost)
     }
 
-    /// What is seen of a service, if the ledger holds something else.
+    /// Returns the observed state of a service if it differs from the one in the ledger.
     fn differs(&self, held: Option<&ObserverState>, service: &ServiceName) -> Option<StatePair> {
         let seen = self.prober.reports().get(service).copied().unwrap_or_default();
         let held = held
@@ -37,23 +38,24 @@ impl ObserverView<'_> {
     }
 }
 
-/// One open question at this observer.
+/// This observer's state for one open confirmation round (question).
 #[derive(Clone, Debug, Encode, Decode)]
 struct Asked {
-    /// When this process learned of it: probes begun later answer it.
+    /// When this process learned of the round. Only checks begun later count for it.
     seen: Moment,
-    /// Its ballot, as far as the ledger lacks it.
+    /// The part of the observer's vote that the ledger lacks.
     ballot: Outgoing,
 }
 
-/// What an observer remembers.
+/// An observer's reports and votes that are still to be sent.
 #[derive(Clone, Debug, Default, Encode, Decode)]
 pub(crate) struct OwnReports {
     seq: u64,
     asked: SortedMap<QuestionId, Asked>,
-    /// Its reports, as far as the ledger lacks them.
+    /// The reports that the ledger lacks.
     reports: Outgoing,
-    /// Whether the ledger must hear of this process even if nothing differs.
+    /// Whether to send a report even if no state differs, so that the ledger learns of this
+    /// process.
     announce: bool,
     due: Option<Moment>,
 }
@@ -63,12 +65,12 @@ impl OwnReports {
         self.due.unwrap_or(Moment::NEVER)
     }
 
-    /// How many questions are answered.
+    /// Returns the number of open rounds.
     pub(crate) fn size(&self) -> usize {
         self.asked.len()
     }
 
-    /// What to wait for is found anew.
+    /// Clears the wake-up time, so that this turn computes it again.
     pub(crate) const fn wake_anew(&mut self) {
         self.due = None;
     }
@@ -77,13 +79,14 @@ impl OwnReports {
         self.due = Some(self.due.map_or(at, |due| due.min(at)));
     }
 
-    /// Makes sure that the ledger hears of everything that is seen.
+    /// Queues all observed states for reporting, and announces this process.
     pub(crate) fn announce(&mut self, prober: &Prober) {
         self.announce = true;
         self.reports.add_all(prober.reports().keys().cloned());
     }
 
-    /// A probe changed this. A group has one open question at most, so the cost is that of these services.
+    /// Queues the changes from a check result. A group has at most one open round, so the cost is
+    /// proportional to the changed services.
     pub(crate) fn on_changes(
         &mut self,
         changes: &Changes,
@@ -97,7 +100,8 @@ impl OwnReports {
                 asked.ballot.fresh = true;
             }
         }
-        // One target may speak for hundreds of services, several times a second: only what is news to somebody is looked at.
+        // One target may cover hundreds of services and be checked several times a second, so skip
+        // results that are not new to any round.
         let is_news = |asked: &Asked| changes.no_news_since.is_none_or(|began| began < asked.seen);
         if !self.asked.values().any(is_news) {
             return;
@@ -111,7 +115,7 @@ impl OwnReports {
         }
     }
 
-    /// A question was seen: probes begun from now on answer it.
+    /// Registers a new round. Only checks begun after `now` count for it.
     pub(crate) fn on_asked(&mut self, now: Moment, id: QuestionId) {
         let ever = mutants::active(Mutant::M27OldProbesCounted);
         let seen = if ever { Moment::ZERO } else { now };
@@ -122,13 +126,14 @@ impl OwnReports {
         self.asked.remove(&id);
     }
 
-    /// Forgets every question but those that are open.
+    /// Forgets the rounds that are not open.
     pub(crate) fn keep_open(&mut self, open: impl Fn(QuestionId) -> bool) {
         self.asked.retain(|id, _| open(*id));
     }
 
-    /// The ledger now holds this of this observer. What differs is sent again: it became untrue on its way, and while
-    /// it was on its way nothing seemed to differ.
+    /// Called when the ledger has recorded this observer's states for `services`. Those that differ
+    /// are queued again: they changed while the report was in flight, when no difference was
+    /// visible.
     pub(crate) fn on_reported(
         &mut self,
         eye: &ObserverView<'_>,
@@ -148,7 +153,7 @@ impl OwnReports {
         }
     }
 
-    /// The ledger now holds a ballot with these services: the same, for the ballots of this observer.
+    /// Like `on_reported`, for this observer's vote in round `id`.
     pub(crate) fn on_voted(
         &mut self,
         eye: &ObserverView<'_>,
@@ -169,15 +174,15 @@ impl OwnReports {
         }
     }
 
-    /// The announcement was heard: see `on_reported`.
+    /// Stops announcing once the ledger records this process. See `on_reported`.
     pub(crate) fn on_announced(&mut self, incarnation: Incarnation, held: Option<&ObserverState>) {
         if held.is_some_and(|state| state.incarnation == incarnation && !state.lost) {
             self.announce = false;
         }
     }
 
-    /// All that the ledger lacks now. `ballot` gives this observer's ballot, as the ledger holds it, of a question that
-    /// the ledger knows.
+    /// Returns the commands for everything that the ledger lacks. `ballot` looks up this observer's
+    /// vote in the ledger; its outer `None` means that the round is unknown.
     pub(crate) fn commands<'a>(
         &mut self,
         eye: &ObserverView<'_>,
@@ -198,7 +203,8 @@ impl OwnReports {
                 commands.push(ballot);
             }
         }
-        // First, so that the ledger has the cause when the report or ballot changes a verdict.
+        // Faults go first, so that the ledger has the cause when the report or vote changes a
+        // verdict.
         let faults = super::faults::explain(eye.me, eye.prober, eye.now, &commands);
         faults.into_iter().chain(commands).collect()
     }
@@ -234,8 +240,8 @@ impl OwnReports {
         Some(Command::Report { observer, incarnation, seq, isolated, states })
     }
 
-    /// What the ledger lacks of this observer's ballot. Nothing is said before isolation is known, by probes
-    /// begun after the question.
+    /// Returns the part of this observer's vote that the ledger lacks. Nothing is sent until checks
+    /// begun after the round opened show whether the observer is isolated.
     fn next_ballot(
         &mut self,
         eye: &ObserverView<'_>,

@@ -1,8 +1,10 @@
-//! Observers beside the members, as a controller sees them: what they may say, and what they are told.
+//! A controller's side of standalone observers: accepts their reports and votes, and sends them
+//! briefs (state updates).
 //!
-//! Every member tells them what it applied, so that they outlive the death of any. A brief is whole in itself but for what
-//! the ledger holds of the observer's reports, which may be large and is left out while the observer knows it. Briefs
-//! that were lost are sent again: an observer says in every sign of life what it has taken.
+//! Every member sends briefs, so that observers survive the failure of any one member. A brief is
+//! self-contained, except that the observer's reports in the ledger, which may be large, are
+//! omitted while it already has them. Each of the observer's heartbeats names the last brief that
+//! it applied, so lost briefs are resent.
 
 use biplane_wire::{Decode, Encode, json};
 use bytes::Bytes;
@@ -17,22 +19,22 @@ use crate::kernel::ledger::{Command, Ledger};
 /// One standalone observer.
 #[derive(Clone, Debug, Default, Encode, Decode)]
 struct RemoteObserver {
-    /// What it last said of itself.
+    /// The observer's last heartbeat.
     present: Option<Present>,
-    /// The entry that last changed anything that it is told.
+    /// The log index of the last change to the content of its briefs.
     changed: u64,
-    /// The entry that last changed what the ledger holds of its reports.
+    /// The log index of the last change to its reports in the ledger.
     reported: u64,
-    /// Up to which entry it was last told, and when.
+    /// The log index and time of the last brief sent.
     sent: Option<(u64, Moment)>,
-    /// When it was last sent the settings of which configuration.
+    /// The version and time of the last configuration sent.
     settings_sent: Option<(u64, Moment)>,
-    /// Whether people were told that it said what it may not.
+    /// Whether a warning about a rejected message from this process has been emitted.
     turned_away: bool,
 }
 
 impl RemoteObserver {
-    /// Whether there may be anything that it does not know.
+    /// Returns whether the observer may need a brief.
     fn may_lack(&self) -> bool {
         let sent = self.sent.map_or(0, |(index, _)| index);
         self.present.is_some_and(|present| {
@@ -52,7 +54,8 @@ impl Briefs {
         self.visitors.contains_key(&observer)
     }
 
-    /// The ledger or its configuration was replaced: nobody has been told of it.
+    /// Schedules a full brief for every observer, after the ledger or its configuration was
+    /// replaced.
     pub(crate) fn brief_anew(&mut self, ledger: &Ledger) {
         let index = ledger.index();
         let visitors = &mut self.visitors;
@@ -64,7 +67,7 @@ impl Briefs {
         }
     }
 
-    /// A question or a ballot changed.
+    /// Schedules a brief for every observer, after a confirmation round or a vote has changed.
     pub(crate) fn brief_all(&mut self, ledger: &Ledger) {
         let index = ledger.index();
         for visitor in self.visitors.values_mut() {
@@ -72,7 +75,7 @@ impl Briefs {
         }
     }
 
-    /// What the ledger holds of an observer's reports changed.
+    /// Schedules a brief for one observer, after its reports in the ledger have changed.
     pub(crate) fn brief_reported(&mut self, ledger: &Ledger, observer: MemberId) {
         let index = ledger.index();
         if let Some(visitor) = self.visitors.get_mut(&observer) {
@@ -90,7 +93,7 @@ impl Briefs {
         visitor.present = Some(present);
     }
 
-    /// It may report and vote, for itself.
+    /// Accepts an observer's commands. It may only send its own reports, votes and faults.
     pub(crate) fn on_words(&mut self, out: &mut Sink, from: MemberId, commands: &[Bytes]) {
         for bytes in commands {
             match read_json::<Command>(bytes) {
@@ -102,13 +105,13 @@ impl Briefs {
                 Ok(_) => {
                     self.turn_away(out, from, "it sent a command that it is not allowed to send")
                 }
-                // One of a later version, perhaps.
+                // The command may come from a newer version.
                 Err(_) => {}
             }
         }
     }
 
-    /// What it said is not done, and people hear of it once for each of its processes.
+    /// Warns about a rejected message, once per observer process.
     pub(crate) fn turn_away(&mut self, out: &mut Sink, from: MemberId, why: &str) {
         let Some(visitor) = self.visitors.get_mut(&from) else { return };
         if !std::mem::replace(&mut visitor.turned_away, true) {
@@ -119,7 +122,7 @@ impl Briefs {
         }
     }
 
-    /// Tells each observer what it may not know yet.
+    /// Sends a brief to each observer that needs one.
     pub(crate) fn send(&mut self, cx: &Context, out: &mut Sink, peers: &Peers) {
         if self.visitors.is_empty() {
             return;

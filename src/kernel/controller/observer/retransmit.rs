@@ -1,5 +1,5 @@
-//! What an observer has yet to make the ledger hold: sent once, and again only when it may have been lost. What
-//! is on its way is not sent a second time, or a slow leader would be buried under repetitions.
+//! Retransmission of an observer's states. Each is sent once, and again only when it may have been
+//! lost. States in flight are not repeated, or they would overload a slow leader.
 
 use std::time::Duration;
 
@@ -8,40 +8,40 @@ use biplane_wire::{Decode, Encode};
 use crate::kernel::controller::limits;
 use crate::kernel::domain::{Moment, ServiceName, SortedMap, SortedSet, StatePair};
 
-/// States on their way to the ledger.
+/// Service states that have yet to reach the ledger.
 #[derive(Clone, Debug, Default, Encode, Decode)]
 pub(crate) struct Outgoing {
-    /// Services that may differ from what the ledger holds.
+    /// Services whose state may differ from the ledger's.
     pub(crate) pending: SortedSet<ServiceName>,
-    /// Of them, those that were added since the last message.
+    /// The pending services that were added since the last message.
     added: SortedSet<ServiceName>,
-    /// Whether anything new came since the last message.
+    /// Whether anything was added since the last message.
     pub(crate) fresh: bool,
-    /// What was said last of a service that the ledger does not hold yet, and when.
+    /// The last state sent for each service that the ledger does not have yet, and when.
     sent: SortedMap<ServiceName, (StatePair, Moment)>,
     last: Option<Moment>,
-    /// When everything that is pending was last looked at.
+    /// When all pending services were last scanned.
     searched: Option<Moment>,
-    /// How often in a row something had to be said again.
+    /// The number of consecutive retransmissions.
     repeats: u32,
 }
 
 impl Outgoing {
-    /// Something may differ now.
+    /// Marks a service as possibly changed.
     pub(crate) fn add(&mut self, service: ServiceName) {
         self.added.insert(service.clone());
         self.pending.insert(service);
         self.fresh = true;
     }
 
-    /// All of these may differ now, whatever was said of them.
+    /// Marks all these services as possibly changed, and forces a full scan.
     pub(crate) fn add_all(&mut self, services: impl Iterator<Item = ServiceName>) {
         self.pending.extend(services);
         self.searched = None;
         self.fresh = true;
     }
 
-    /// The ledger heard of these services.
+    /// Records that the ledger has received states for these services.
     pub(crate) fn heard(&mut self, services: &[ServiceName]) {
         self.repeats = 0;
         for service in services {
@@ -49,7 +49,8 @@ impl Outgoing {
         }
     }
 
-    /// Until when to wait before anything is sent: large news are gathered, repetitions are spaced.
+    /// Returns the earliest time for the next message, or `None` for at once. Large updates are
+    /// batched and retransmissions are spaced out.
     pub(crate) fn wait(&self) -> Option<Moment> {
         let last = self.last?;
         if !self.fresh {
@@ -61,12 +62,13 @@ impl Outgoing {
         }
     }
 
-    /// How long a message may be on its way before it counts as lost: doubles with each repetition.
+    /// Returns the retransmission timeout, which doubles with each retransmission.
     pub(crate) fn patience(&self) -> Duration {
         limits::RESEND * 2_u32.pow(self.repeats.min(limits::RESEND_DOUBLINGS))
     }
 
-    /// Takes what is to be said now. `differs` gives what the ledger lacks of a service.
+    /// Returns the states to send and marks them as in flight. `differs` returns a service's state
+    /// if the ledger lacks it.
     pub(crate) fn take(
         &mut self,
         now: Moment,
@@ -74,7 +76,7 @@ impl Outgoing {
     ) -> SortedMap<ServiceName, StatePair> {
         let patience = self.patience();
         let added = std::mem::take(&mut self.added);
-        // What was not added since is as it was, unless it may be lost by now.
+        // Scan only the newly added services, unless earlier ones may have been lost.
         let all = !self.fresh || self.searched.is_none_or(|at| at + patience <= now);
         let services = if all { self.pending.clone() } else { added };
         self.searched = if all { Some(now) } else { self.searched };
@@ -102,7 +104,7 @@ impl Outgoing {
         states
     }
 
-    /// A message left.
+    /// Records that a message was sent.
     pub(crate) fn left(&mut self, now: Moment) {
         self.last = Some(now);
     }
@@ -126,7 +128,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_on_its_way_is_not_said_again_until_it_may_be_lost() {
+    fn state_in_flight_is_not_resent_before_timeout() {
         let mut outgoing = Outgoing::default();
         let down = |_: &ServiceName| Some(pair(HealthState::Down));
         outgoing.add(service("a"));
@@ -143,7 +145,7 @@ mod tests {
     }
 
     #[test]
-    fn another_state_is_said_at_once() {
+    fn changed_state_is_sent_at_once() {
         let mut outgoing = Outgoing::default();
         outgoing.add(service("a"));
         assert_eq!(outgoing.take(at(0), |_| Some(pair(HealthState::Down))).len(), 1);

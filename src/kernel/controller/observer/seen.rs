@@ -1,4 +1,4 @@
-//! What an observer has seen of services, to be told to others.
+//! Summarises an observer's recent check results for other members.
 
 use biplane_wire::json;
 use bytes::Bytes;
@@ -9,7 +9,7 @@ use crate::kernel::domain::{GroupName, HealthState, Moment, ServiceName};
 use crate::kernel::health::{CheckSeen, Prober, Seen};
 use crate::kernel::ledger::Cluster;
 
-/// The checks that an observer cannot make, as many as it tells.
+/// Returns the checks that this observer cannot run, at most `UNMADE_TOLD`.
 pub(crate) fn unmade_of(prober: &Prober, config: &Cluster, now: Moment) -> Seen {
     let mut seen = Seen::new();
     for (service, plane, check, what) in prober.unmade(now, limits::UNMADE_TOLD) {
@@ -21,7 +21,8 @@ pub(crate) fn unmade_of(prober: &Prober, config: &Cluster, now: Moment) -> Seen 
     seen
 }
 
-/// What a prober has seen of a group's services, as many as one answer holds: first those that are not well.
+/// Returns the recent results for up to `EXPLAINED_SERVICES` of a group's services, unhealthy ones
+/// first.
 pub(crate) fn seen_of(prober: &Prober, config: &Cluster, group: &GroupName, now: Moment) -> Seen {
     let Some(settings) = config.groups.get(group) else { return Seen::new() };
     let planes = config.planes.each_ref().map(|plane| &plane.name);
@@ -40,7 +41,7 @@ pub(crate) fn seen_of(prober: &Prober, config: &Cluster, group: &GroupName, now:
         .collect()
 }
 
-/// The answer to a member that wants to know.
+/// Encodes the response to a `WantSeen` request.
 pub(crate) fn seen_frame(ask: u64, seen: &Seen) -> Bytes {
     let seen = json::to_string(seen).expect("names, numbers and words are all JSON");
     PeerMessage::Seen { ask, seen }.encode()

@@ -1,5 +1,5 @@
-//! Observing: probes, reports and ballots. What the ledger holds of this observer is compared with what it
-//! sees; the difference is sent, and sent again until the ledger holds it.
+//! The controller's own observer: health checks, reports and health votes (ballots). It compares
+//! its results with the ledger, and resends the difference until the ledger has it.
 
 use std::sync::Arc;
 
@@ -16,7 +16,7 @@ use crate::kernel::health::{Changes, Prober, Seen};
 use crate::kernel::ledger::{Cluster, Command, Ledger, Member};
 use crate::kernel::mutants::{self, Mutant};
 
-/// This member as an observer: its health checks, and what the ledger lacks of their results.
+/// This member as an observer: its health checks, and the results that the ledger still lacks.
 #[derive(Clone, Debug, Encode, Decode)]
 pub(crate) struct LocalObserver {
     prober: Prober,
@@ -32,7 +32,7 @@ impl LocalObserver {
         &self.prober
     }
 
-    /// How many questions it answers.
+    /// Returns the number of open confirmation rounds.
     pub(crate) fn size(&self) -> usize {
         self.reports.size()
     }
@@ -45,7 +45,7 @@ impl LocalObserver {
         self.prober.hasten(now, services);
     }
 
-    /// The settings changed, or the process started with a ledger: probe what they say.
+    /// Sets up the checks from the active configuration, after a change or at start-up.
     pub(crate) fn configure(&mut self, cx: &Context) {
         let Some(config) = cx.ledger.config().cloned() else { return };
         let planes: [PlaneName; 2] = [config.planes[0].name.clone(), config.planes[1].name.clone()];
@@ -67,7 +67,7 @@ impl LocalObserver {
         self.announce();
     }
 
-    /// Makes sure that the ledger hears of everything this observer sees.
+    /// Queues all observed states for reporting.
     pub(crate) fn announce(&mut self) {
         self.reports.announce(&self.prober);
     }
@@ -77,7 +77,7 @@ impl LocalObserver {
         self.on_changes(&cx.ledger, changes)
     }
 
-    /// Orders the probes that are due.
+    /// Starts the checks that are due.
     pub(crate) fn probe(&mut self, cx: &Context, out: &mut Sink) -> Suspects {
         while let Some(order) = self.prober.poll(cx.now) {
             out.push(Output::Probe(order));
@@ -93,7 +93,7 @@ impl LocalObserver {
         changes.suspects
     }
 
-    /// A question was applied here: answer it with probes begun from now on.
+    /// Handles a new confirmation round (question). Only checks begun after this call count for it.
     pub(crate) fn on_asked(&mut self, cx: &Context, id: QuestionId) {
         let Some(question) = cx.ledger.questions().get(&id) else { return };
         let services = services_of(&cx.ledger, &question.groups);
@@ -105,13 +105,14 @@ impl LocalObserver {
         self.reports.on_closed(id);
     }
 
-    /// The ledger was replaced as a whole: questions may have closed in what was skipped.
+    /// Forgets closed rounds after the ledger was replaced by a snapshot, which may have skipped
+    /// their closing entries.
     pub(crate) fn forget_closed(&mut self, ledger: &Ledger) {
         let questions = ledger.questions();
         self.reports.keep_open(|id| questions.get(&id).is_some_and(|question| question.open));
     }
 
-    /// The ledger now holds this of `observer`.
+    /// Called when the ledger has recorded a report of `observer` for `services`.
     pub(crate) fn on_reported(
         &mut self,
         cx: &Context,
@@ -126,17 +127,17 @@ impl LocalObserver {
         self.reports.on_announced(cx.incarnation, cx.ledger.observers().get(&cx.me));
     }
 
-    /// The ledger now holds a ballot with these services.
+    /// Called when the ledger has recorded a vote for `services` in round `id`.
     pub(crate) fn on_voted(&mut self, cx: &Context, id: QuestionId, services: &[ServiceName]) {
         let Some(question) = cx.ledger.questions().get(&id) else { return };
         let eye = eye(cx, &self.prober);
         self.reports.on_voted(&eye, id, question.ballots.get(&cx.me).map(Arc::as_ref), services);
     }
 
-    /// What the ledger lacks of this observer.
+    /// Returns the commands for the reports and votes that the ledger lacks.
     pub(crate) fn own_words(&mut self, cx: &Context, apart: bool) -> Vec<Command> {
         self.reports.wake_anew();
-        // Apart, it would compare what it sees with a ledger that stands still.
+        // Outside consensus the local ledger does not advance, so comparing with it is pointless.
         if apart {
             return Vec::new();
         }
@@ -149,7 +150,8 @@ impl LocalObserver {
         self.reports.commands(&eye, ledger.observers().get(&cx.me), ballot)
     }
 
-    /// What this observer has seen of a group's services, as many as one answer holds.
+    /// Returns this observer's recent results for a group's services, as many as fit in one
+    /// response.
     pub(crate) fn seen(&self, cx: &Context, group: &GroupName) -> Seen {
         let config = cx.ledger.config();
         config.map(|config| seen_of(&self.prober, config, group, cx.now)).unwrap_or_default()
@@ -163,8 +165,9 @@ const fn eye<'a>(cx: &Context, prober: &'a Prober) -> ObserverView<'a> {
     ObserverView { me: cx.me, incarnation: cx.incarnation, now: cx.now, prober }
 }
 
-/// For each plane, the members and reference targets at its site, as an observer at `site` probes them. If the plane's site has
-/// none, those of all other sites stand in for it.
+/// Returns, for each plane, the members and reference targets at its site, for an observer at
+/// `site` to check. If the plane's site has none, those of all sites other than `site` are used.
+/// Empty for a plane at `site` itself.
 pub(crate) fn landmarks_of(
     config: &Cluster,
     site: &SiteName,
@@ -181,8 +184,8 @@ pub(crate) fn landmarks_of(
     })
 }
 
-/// Members and reference targets of other sites than this one: an observer that reaches none of them is isolated. `address`
-/// says where a member is reached.
+/// Returns the members and reference targets outside `site`. An observer that reaches none of them
+/// is isolated. `address` gives a member's endpoint.
 pub(crate) fn references_of(
     config: &Cluster,
     site: &SiteName,
@@ -194,7 +197,7 @@ pub(crate) fn references_of(
     members.chain(others.flat_map(|(_, targets)| targets.iter().cloned())).collect()
 }
 
-/// The services of these groups.
+/// Returns the services of these groups.
 pub(crate) fn services_of(
     ledger: &Ledger,
     groups: &SortedSet<GroupName>,

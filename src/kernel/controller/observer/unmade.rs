@@ -1,5 +1,6 @@
-//! Checks that cannot be made. Each observer tells the members which of its own they are, and why: the ledger holds only that it says
-//! nothing of a service. Nothing is decided by it.
+//! Health checks that an observer cannot run ("unmade" checks). Each observer reports them to the
+//! members with the cause, because the ledger only shows that it has no result for a service. They
+//! feed alarms and warnings, but no decision.
 
 use std::sync::Arc;
 
@@ -18,19 +19,21 @@ use crate::kernel::domain::{
 use crate::kernel::health::{CheckSeen, Prober, Seen};
 use crate::kernel::ledger::{ALARMS_SINCE, AlarmKind, Cluster, Ledger};
 
-/// The number of an answer that nobody has asked for. Questions count from 1, so versions that do not know this one pass over it.
+/// Request id of an unsolicited `Seen` message. Real requests count from 1, so older versions
+/// ignore it.
 pub(crate) const UNASKED: u64 = 0;
 
-/// When an observer tells it.
+/// The schedule on which an observer reports its unrunnable checks.
 #[derive(Clone, Copy, Debug, Default, Encode, Decode)]
 pub(crate) struct Telling {
     due: Moment,
-    /// Whether something could not be made when it was told last.
+    /// Whether the last report listed any check.
     some: bool,
 }
 
 impl Telling {
-    /// What is to be told now: again and again while there is something, and once that there is nothing any more.
+    /// Returns the report if one is due: periodically while some checks cannot run, and once when
+    /// all can run again.
     pub(crate) fn frame(
         &mut self,
         now: Moment,
@@ -50,16 +53,16 @@ impl Telling {
 /// One check on one plane.
 type Which = (ServiceName, PlaneName, CheckName);
 
-/// Who cannot make what.
+/// The unrunnable checks of all observers.
 #[derive(Default)]
 struct Gathered {
-    /// By check: who, and why, as the first of them says.
+    /// For each check, the observers that cannot run it and the first one's reason.
     checks: SortedMap<Which, (Vec<MemberName>, Reason)>,
-    /// Observers that can make hardly any, and why not the first.
+    /// The observers with too many unrunnable checks to list, each with the reason for its first.
     blind: Vec<(MemberName, Reason)>,
 }
 
-/// What the observers told.
+/// The other observers' reports of unrunnable checks.
 #[derive(Clone, Debug, Default, Encode, Decode)]
 pub(crate) struct Unmade {
     #[serde(with = "crate::kernel::domain::as_text")]
@@ -68,7 +71,7 @@ pub(crate) struct Unmade {
 }
 
 impl Unmade {
-    /// Tells the other members.
+    /// Sends this member's report to the others when due.
     pub(crate) fn report_to_members(
         &mut self,
         cx: &Context,
@@ -81,7 +84,7 @@ impl Unmade {
         peers.broadcast_since(cx, out, ALARMS_SINCE, &frame);
     }
 
-    /// Another observer tells which of its checks it cannot make.
+    /// Stores another observer's report of unrunnable checks.
     pub(crate) fn on_member_report(
         &mut self,
         cx: &Context,
@@ -89,7 +92,7 @@ impl Unmade {
         from: MemberId,
         seen: &str,
     ) {
-        // What a newer version tells and this one cannot read is left out.
+        // Ignore a report from a newer version that this one cannot parse.
         let Ok(seen) = json::from_str::<Seen>(seen) else { return };
         out.view_changed();
         if seen.is_empty() {
@@ -132,7 +135,8 @@ impl Unmade {
         all
     }
 
-    /// One alarm for each check, and one for an observer that can make hardly any.
+    /// Adds a condition for each unrunnable check, or a single one for an observer that has too
+    /// many to list.
     pub(crate) fn conditions(&self, cx: &Context, local: &LocalObserver, all: &mut Conditions) {
         let Gathered { checks, blind } = self.gather(cx, local);
         for (which, (who, why)) in checks {
@@ -148,7 +152,7 @@ impl Unmade {
         }
     }
 
-    /// The same for `status`: the first ones, and how many more there are.
+    /// Returns the same problems as warnings for `status`: the first few, and a count of the rest.
     pub(crate) fn warnings(&self, cx: &Context, local: &LocalObserver) -> Vec<String> {
         if self.told.is_empty() && local.prober().unmade(cx.now, 1).is_empty() {
             return Vec::new();

@@ -11,17 +11,19 @@ use crate::kernel::ledger::AlarmKind;
 
 const KINDS: [AlarmKind; 2] = [AlarmKind::NotReady, AlarmKind::PathBroken];
 
-/// The leader's findings. It inspects a few groups in each look, so that ten thousand delay no decision.
+/// The leader's findings for these alarms. It inspects a few groups per check, so that ten thousand
+/// groups delay no decision.
 #[derive(Clone, Debug, Default, Encode, Decode)]
 pub(crate) struct PathAlarms {
-    /// The last group that was inspected in turn.
+    /// The last group inspected in the rotation.
     cursor: Option<GroupName>,
     not_ready: SortedMap<GroupName, Reason>,
     broken: SortedMap<GroupName, Reason>,
 }
 
 impl PathAlarms {
-    /// Inspects the next groups, and those with an open alarm: a new leader must not clear these.
+    /// Inspects the next groups in the rotation, and all with an open alarm, which a new leader
+    /// would otherwise clear.
     pub(crate) fn inspect(&mut self, inspector: &Inspector<'_>) {
         let ledger = inspector.survey.ledger;
         let groups = ledger.groups();
@@ -46,7 +48,8 @@ impl PathAlarms {
                 self.not_ready
                     .insert(group.clone(), reasons::group_not_ready(group, &standby, &why));
             }
-            // A switchover that is under way or stuck says so itself, and so does an exclusive group that nobody runs.
+            // A running or stuck switchover is reported separately, as is an exclusive group that
+            // no agent runs.
             let settled = ledger
                 .last_switchover(group)
                 .is_none_or(|it| it.state.ended() && it.stuck_in.is_none());

@@ -22,10 +22,10 @@ const OPEN_THE_PATH: &str =
 pub(super) struct Carrier<'a> {
     pub(super) name: &'a GatewayName,
     pub(super) kind: CarrierKind,
-    /// The epoch that it follows.
+    /// The epoch that the carrier follows.
     pub(super) epoch: Epoch,
     pub(super) silent: bool,
-    /// None for an older version, and until its first report.
+    /// The carrier's path report. `None` for an older version, and until its first report.
     pub(super) report: Option<&'a CarrierReport>,
 }
 
@@ -38,7 +38,7 @@ impl Carrier<'_> {
         }
     }
 
-    /// How messages name it.
+    /// Returns the carrier's name for use in messages.
     pub(super) fn label(&self) -> Reason {
         label(self.kind, self.name)
     }
@@ -70,7 +70,8 @@ impl Survey<'_> {
         })
     }
 
-    /// The gateways of the group that accept users again after they had signed off, and do not report.
+    /// Returns a text for each of the group's gateways that signed off and accepts users again
+    /// without reporting.
     pub(super) fn unreported(&self, target: Target<'_>) -> Vec<Reason> {
         let carried = |report: &&CarrierReport| {
             target.wiring.routes.iter().any(|it| report.routes.contains_key(it))
@@ -86,7 +87,8 @@ impl Survey<'_> {
         self.reports.departed(&self.gateways).filter(carried).filter_map(text).collect()
     }
 
-    /// The listeners and targets that name a route which does not exist. Any group may be meant.
+    /// Returns a finding for each listener or target that names an unknown route. Such a finding
+    /// may concern any group.
     pub(super) fn without_route(&self) -> Vec<Finding> {
         let mut findings = Vec::new();
         for report in self.reports.carriers(self.now) {
@@ -103,7 +105,8 @@ impl Survey<'_> {
         findings
     }
 
-    /// Whether some carrier follows this route. One that has sent no path report may follow any route of its groups.
+    /// Returns whether some carrier follows this route. One without a path report may follow any
+    /// route of its groups.
     pub(super) fn is_carried(&self, target: Target<'_>, route: &ServiceName) -> bool {
         self.carriers(target).any(|carrier| {
             self.reports.last_of(carrier.name).is_none_or(|report| {
@@ -112,7 +115,8 @@ impl Survey<'_> {
         })
     }
 
-    /// Whether each carrier that still reports reaches the plane. After a switchover, only those that follow it are asked.
+    /// Judges whether each reporting carrier reaches the plane. After a switchover, only carriers
+    /// that follow the new route are included.
     pub(super) fn carrier_paths(&self, target: Target<'_>) -> Vec<Finding> {
         let mut findings = Vec::new();
         for carrier in self.carriers(target).filter(|it| !it.silent && target.is_current(it.epoch))
@@ -175,7 +179,7 @@ impl Survey<'_> {
         }
     }
 
-    /// Where the upstream of the target plane leads, by its address.
+    /// Determines from its address which plane the target plane's upstream leads to.
     fn locate_upstream(
         &self,
         target: Target<'_>,
@@ -199,7 +203,8 @@ impl Survey<'_> {
             }
             Some(location) => location,
             None => match locator.host(target.plane, &upstream.host) {
-                // The other plane is checked at its upstream, and this one is not: the port may be another service's.
+                // The other plane's upstream has a health check and this one has none, so the port
+                // may belong to another service.
                 Location::Own
                     if other.is_some_and(|it| locator.endpoint(target.other, it).is_some()) =>
                 {
@@ -232,8 +237,9 @@ impl Survey<'_> {
             PathResult::Failed(_) => reasons::path_check_fails(&path, plane, leg.upstream, &why),
             _ => reasons::path_unreachable(&path, plane, leg.upstream, &why),
         };
-        // A plane may bar its health page to gateways, and a driver may be barred where its proxy is not. A gateway without users
-        // may only be there to tell a proxy the route.
+        // A failure may be harmless: a plane may deny gateways its health page, a driver may be
+        // blocked where its proxy is not, and a gateway without users may only exist to tell a
+        // proxy the route.
         let users = leg.carrier.report.and_then(|report| report.users.get(target.group));
         let may_be_barred = match failure {
             _ if leg.carrier.kind != CarrierKind::Gateway => true,
@@ -255,8 +261,9 @@ impl Survey<'_> {
         Finding::unproven(topic, reasons::check_not_possible(&path, plane, &why), advice)
     }
 
-    /// Whether a failure is what the standby of an exclusive group is expected to show: its service is stopped, or a packet filter
-    /// keeps users away. That does not apply to an upstream that passes the controllers' health checks.
+    /// Returns whether a failure is expected on the standby plane of an exclusive group, where the
+    /// service is stopped or a packet filter blocks users. This does not apply to an upstream that
+    /// the controllers' health checks cover.
     fn is_stopped(&self, target: Target<'_>, leg: &Leg<'_>, failure: &PathResult) -> bool {
         let exclusive = self.config.groups.get(target.group).and_then(|group| group.exclusive);
         let Some(exclusive) = exclusive.filter(|_| self.is_standby(target)) else { return false };

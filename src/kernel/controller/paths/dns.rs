@@ -15,7 +15,7 @@ const OPEN_THE_ADDRESS: &str =
 const CHECK_SECONDARY: &str = "check that it lists every controller as a primary, with the same key, and may transfer the zone";
 
 impl Survey<'_> {
-    /// Whether each address in the group's DNS answers leads to the plane.
+    /// Judges whether each address in the group's DNS answers leads to the plane.
     pub(super) fn address_paths(&self, target: Target<'_>) -> Vec<Finding> {
         let hosts = target.wiring.addresses.get(target.plane).into_iter().flatten();
         hosts.map(|host| self.judge_address(target, host)).collect()
@@ -51,7 +51,8 @@ impl Survey<'_> {
             return Finding::no(Address, wrong_plane, CORRECT_ADDRESS);
         }
         if results.contains(&&PathResult::OtherPlane) {
-            // A proxy that follows the route rightly answers as the active plane. Biplane knows the addresses of some proxies only.
+            // A proxy that follows the route correctly responds as the active plane, and Biplane
+            // does not know the address of every proxy.
             let unknown_proxies = self.controllers.iter().any(|(_, it)| it.serves_pull)
                 || self.carriers(target).any(|it| it.kind == CarrierKind::RemoteTarget);
             let may_follow = target.since.is_none() && unknown_proxies;
@@ -88,7 +89,8 @@ impl Survey<'_> {
                 .pending_if(coming);
         };
         let text = reasons::address_unreachable(&host, target.plane, &why);
-        // Controllers often cannot reach public addresses. Silence counts only if they reach, or have reached, one of this group.
+        // Controllers often cannot reach public addresses. A failure counts only if they reach, or
+        // have reached, another address of this group.
         let locator = self.locator(target.group);
         let mut published = target.wiring.addresses.iter();
         let covered = published
@@ -110,7 +112,8 @@ impl Survey<'_> {
             .flatten()
     }
 
-    /// Users at such an address follow the route, and the gateway or the public endpoint is judged by itself.
+    /// Returns whether `host` belongs to a gateway, proxy or public endpoint. Those follow the
+    /// route and are judged separately.
     fn is_gateway_address(&self, target: Target<'_>, host: &str) -> bool {
         let routes = target.wiring.routes.iter().filter_map(|name| self.config.routes.get(name));
         let public = routes.filter_map(|route| route.front_door.as_ref());
@@ -121,7 +124,7 @@ impl Survey<'_> {
             || reports().flat_map(|it| &it.addresses).any(|ip| is_host(&ip.to_string()))
     }
 
-    /// Whether the name servers answer other hosts than their own.
+    /// Judges whether each name server responds to queries from other hosts.
     pub(super) fn name_servers(&self) -> Vec<Finding> {
         let mut faults: SortedMap<&String, Option<&String>> = SortedMap::new();
         for (id, report) in &self.controllers {
@@ -168,7 +171,7 @@ impl Survey<'_> {
             .map(|it| it.id)
     }
 
-    /// What the controllers know of each secondary of the group's zones, by its name and zone.
+    /// Returns the controllers' results for each secondary of the group's zones, by name and zone.
     fn secondaries<'s>(
         &'s self,
         target: Target<'s>,
@@ -186,7 +189,8 @@ impl Survey<'_> {
         all
     }
 
-    /// Whether each secondary would follow the next change, whichever controller is left to announce it.
+    /// Judges whether each secondary would follow the next change, no matter which controller is
+    /// left to announce it.
     pub(super) fn secondaries_ready(&self, target: Target<'_>) -> Vec<Finding> {
         let judge = |((name, zone), checks): ((&str, &str), Vec<(MemberId, &SecondaryChecked)>)| {
             if let Some(serial) = checks.iter().find_map(|(_, it)| it.serial.filter(|_| it.stale)) {
@@ -210,7 +214,8 @@ impl Survey<'_> {
         self.secondaries(target).into_iter().map(judge).collect()
     }
 
-    /// Whether each secondary has at least these serials. If they are `overdue`, one that lacks them is broken.
+    /// Judges whether each secondary has at least these serials. If `overdue` is set, one that
+    /// lacks them counts as broken.
     pub(super) fn secondaries_following(
         &self,
         target: Target<'_>,

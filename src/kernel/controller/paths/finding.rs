@@ -1,4 +1,4 @@
-//! One statement about one path, or about another precondition of a failover.
+//! A finding: the result of judging one path, or another precondition of a failover.
 
 use biplane_wire::{Decode, Encode};
 
@@ -6,7 +6,7 @@ use crate::kernel::domain::{Reason, named};
 use crate::kernel::schema::JsonSchema;
 
 named! {
-    /// What a readiness check is about.
+    /// The subject of a readiness check.
     #[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
     pub enum ReadinessTopic {
         /// The health of the standby plane.
@@ -17,7 +17,7 @@ named! {
         Policy = "policy",
         /// The agents and the replication of an exclusive group.
         Agents = "agents",
-        /// Whether anything sends users by the group's route.
+        /// Whether any gateway, driver or DNS name follows the group's route.
         Route = "route",
         /// A gateway.
         Gateway = "gateway",
@@ -33,7 +33,7 @@ named! {
         Endpoint = "endpoint",
         /// The delivery of alarms.
         Alarms = "alarms",
-        /// What users get.
+        /// The responses that users receive.
         Users = "users",
     }
 }
@@ -42,28 +42,29 @@ named! {
     /// The result of a readiness check, from the worst to the best.
     #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Encode, Decode, JsonSchema)]
     pub enum ReadinessResult {
-        /// It would prevent or spoil a failover.
+        /// The problem would prevent or spoil a failover.
         No = "no",
         /// Biplane has no evidence either way.
         Unproven = "unproven",
-        /// Worth knowing, and no obstacle.
+        /// Information that does not prevent a failover.
         Note = "note",
         /// The check passed.
         Ok = "ok",
     }
 }
 
-/// What is known about one path.
+/// The result of judging one path or precondition.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Finding {
     pub(crate) topic: ReadinessTopic,
     pub(crate) result: ReadinessResult,
     pub(crate) text: Reason,
-    /// What an operator can do. Empty if nothing needs doing.
+    /// The remedy for an operator. Empty if none is needed.
     pub(crate) advice: &'static str,
-    /// Whether evidence is on its way, so that a verification should wait for it.
+    /// Whether more evidence is expected, so that a verification should wait for it.
     pub(crate) pending: bool,
-    /// Whether it stays out of the alarm `not-ready`, because it has an alarm of its own or is what an operator wants.
+    /// Whether to omit the finding from the `not-ready` alarm, because it has its own alarm or an
+    /// operator intends it.
     pub(crate) quiet: bool,
 }
 

@@ -1,4 +1,5 @@
-//! Tells which plane an address belongs to, by comparing it with the endpoints of the group's health checks.
+//! Tells which plane an address belongs to, by comparing it with the endpoints of the group's
+//! health checks.
 
 use std::net::IpAddr;
 
@@ -6,14 +7,14 @@ use crate::kernel::domain::{Endpoint, GroupName, PlaneName, ProbeKind, SortedMap
 use crate::kernel::health::Check;
 use crate::kernel::ledger::Cluster;
 
-/// Where an address that is meant for one plane leads.
+/// The plane that an address leads to, relative to the plane that it is meant for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Location {
-    /// Only this plane's checks go there.
+    /// Only this plane's health checks use the address.
     Own,
-    /// Only the other plane's checks go there.
+    /// Only the other plane's health checks use the address.
     Other,
-    /// The checks of both planes go there, or of neither.
+    /// The health checks of both planes use the address, or those of neither.
     Unknown,
 }
 
@@ -27,7 +28,7 @@ pub(super) struct Locator<'a> {
 }
 
 impl Locator<'_> {
-    /// The location of a host, whatever the port.
+    /// Returns the location of a host, on any port.
     pub(super) fn host(&self, plane: &PlaneName, host: &str) -> Location {
         let by_name = self.by(plane, |it| it.host.eq_ignore_ascii_case(host));
         by_name
@@ -35,7 +36,7 @@ impl Locator<'_> {
             .unwrap_or(Location::Unknown)
     }
 
-    /// The location of exactly this host and port. None if no check goes there.
+    /// Returns the location of exactly this host and port, or `None` if no check uses it.
     pub(super) fn endpoint(&self, plane: &PlaneName, endpoint: &Endpoint) -> Option<Location> {
         self.by(plane, |it| it.port == endpoint.port && self.same_host(&it.host, &endpoint.host))
     }
@@ -56,7 +57,7 @@ impl Locator<'_> {
         }
     }
 
-    /// Whether two names or addresses are equal, or share an address.
+    /// Returns whether two names or addresses are equal, or resolve to a common address.
     pub(super) fn same_host(&self, one: &str, other: &str) -> bool {
         one.eq_ignore_ascii_case(other)
             || self.ips(one).any(|ip| self.ips(other).any(|known| known == ip))
@@ -68,7 +69,8 @@ impl Locator<'_> {
     }
 }
 
-/// The health checks of a group that connect to its planes. A Prometheus server is at neither.
+/// Returns the health checks of a group that connect to its planes. Prometheus checks are excluded,
+/// since that server belongs to neither plane.
 pub(super) fn checks_of<'a>(
     config: &'a Cluster,
     group: &GroupName,

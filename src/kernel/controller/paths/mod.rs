@@ -1,19 +1,20 @@
-//! The paths by which users reach a plane, and what is known of each.
+//! The paths by which users reach a plane, and the evidence about each.
 //!
-//! Health checks show that a plane is up. They do not show that users get there: a gateway may have a wrong port or a firewall in
-//! its way, and a DNS answer may have a wrong address. So gateways, drivers and controllers check their own paths and report the
-//! results. Verification, the precheck of a planned switchover and readiness all judge the same reports. No automatic failover waits
+//! Health checks show that a plane is up. They do not show that users get there: a gateway may have
+//! a wrong port or a firewall in its way, and a DNS answer may have a wrong address. So gateways,
+//! drivers and controllers check their own paths and report the results. Verification, the precheck
+//! of a planned switchover and readiness all judge the same reports. No automatic failover waits
 //! for them.
 //!
 //! | file | job |
 //! |---|---|
-//! | `report` | what gateways, drivers and controllers report, and which checks they run |
+//! | `report` | the reports of gateways, drivers and controllers, and the checks that they run |
 //! | `wiring` | the routes and addresses of each group, from the configuration |
 //! | `registry`, `received` | the newest report of each sender |
 //! | `survey` | the findings about one group and plane; `carriers` and `dns` judge each kind of path |
 //! | `verdict` | the result of a verification |
 //! | `readiness` | whether a group could fail over now |
-//! | `alarms` | the alarms about both |
+//! | `alarms` | the alarms `not-ready` and `path-broken` |
 
 pub(crate) mod alarms;
 mod carriers;

@@ -1,4 +1,5 @@
-//! Whether a group could fail over right now. It moves nobody, and no decision about a failover reads it.
+//! Judges whether a group could fail over at present. This moves no users, and no failover decision
+//! depends on it.
 
 use biplane_wire::{Decode, Encode};
 
@@ -25,15 +26,15 @@ use crate::kernel::switchover::FailedCheck;
 /// Whether a group could fail over now: `GET /v1/readiness/{name}`.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
 pub struct Readiness {
-    /// The group.
+    /// The name of the group.
     pub group: GroupName,
-    /// The plane that serves it.
+    /// The active plane.
     pub active: PlaneName,
-    /// The plane to which it would fail over.
+    /// The plane to which the group would fail over.
     pub standby: PlaneName,
     /// Whether no check has the result `no`.
     pub ready: bool,
-    /// When gateways last counted users that the standby plane answered.
+    /// When gateways last counted users served by the standby plane.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub last_served: Option<WallTime>,
     /// The checks, the worst results first.
@@ -43,13 +44,13 @@ pub struct Readiness {
 /// One precondition of a failover.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
 pub struct ReadinessCheck {
-    /// What it is about.
+    /// The subject of the check.
     pub topic: ReadinessTopic,
-    /// Its result.
+    /// The result of the check.
     pub result: ReadinessResult,
-    /// What was found.
+    /// A description of the finding.
     pub text: String,
-    /// What to do about it.
+    /// The recommended action.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub next: String,
     /// The structured form of the text fields.
@@ -62,7 +63,7 @@ pub struct ReadinessCheck {
 pub struct ReadinessSummary {
     /// Whether no check has the result `no`.
     pub ready: bool,
-    /// The first check with that result.
+    /// The text of the first check with the result `no`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub because: Option<String>,
     /// The number of checks for which Biplane has no evidence.
@@ -75,21 +76,21 @@ pub(crate) struct Inspector<'a> {
     pub(super) survey: Survey<'a>,
     agents: Listener<'a>,
     wall: WallTime,
-    /// Whether the controller that judges is in touch with a quorum.
+    /// Whether this controller is in contact with a quorum.
     in_quorum: bool,
     /// The findings that are the same for every group.
     of_cluster: Vec<Finding>,
     name_servers: Vec<Finding>,
 }
 
-/// The group that is judged.
+/// The group being judged.
 #[derive(Clone, Copy)]
 struct Subject<'a> {
     name: &'a GroupName,
     settings: &'a Group,
     active: &'a PlaneName,
     standby: &'a PlaneName,
-    /// The place of the standby plane in the configuration.
+    /// The index of the standby plane in the configuration.
     standby_index: usize,
     /// The site whose loss the group must survive.
     active_site: &'a SiteName,
@@ -147,7 +148,8 @@ impl<'a> Inspector<'a> {
         ReadinessSummary { ready: because.is_none(), because, unproven }
     }
 
-    /// Why a group is not ready, without what an operator has chosen and what has an alarm of its own.
+    /// Returns why a group is not ready, omitting causes that an operator chose or that have their
+    /// own alarm.
     pub(crate) fn faults(&self, name: &GroupName) -> Vec<Reason> {
         texts(self.findings(name).iter().filter(|it| it.is_no() && !it.quiet))
     }
@@ -217,7 +219,8 @@ impl<'a> Inspector<'a> {
             let checks = &config.services.get(service).filter(|it| it.critical)?.checks;
             let same = |check: &crate::kernel::health::Check| {
                 let [one, other] = [group.active, standby].map(|plane| check.targets.get(plane));
-                // A program is told which plane it checks only by the endpoint, so that counts too.
+                // A program check learns its plane only from the endpoint, so equal endpoints are
+                // wrong there too.
                 one.filter(|it| one == other && !matches!(it.kind, ProbeKind::Prometheus(_)))
                     .cloned()
             };
@@ -232,7 +235,8 @@ impl<'a> Inspector<'a> {
         }
     }
 
-    /// Whether enough controllers and health votes would remain if the active plane took its whole site down.
+    /// Judges whether enough controllers and health votes would remain if the active plane's whole
+    /// site failed.
     fn quorum(&self, group: Subject<'_>, healthy: bool) -> Option<Finding> {
         let Survey { ledger, config, .. } = self.survey;
         if !self.in_quorum {
@@ -286,7 +290,8 @@ impl<'a> Inspector<'a> {
         healthy.then(|| Finding::ok(Quorum, format!("a majority would remain without site {site}")))
     }
 
-    /// A link between two of these controllers that does not work. While a third one leads, nothing else shows that.
+    /// Returns a finding for a broken link between two of these controllers. While a third one
+    /// leads, nothing else reveals it.
     fn cut_link(&self, among: &[MemberId]) -> Option<Finding> {
         let Survey { ledger, config, controllers, .. } = &self.survey;
         let mut links = controllers.iter().flat_map(|(from, report)| {
@@ -346,7 +351,8 @@ impl<'a> Inspector<'a> {
         findings
     }
 
-    /// Most holds are chosen, pass by themselves, or have their own alarm. A freeze or an exclusion without an end may be forgotten.
+    /// Returns whether a hold is an old freeze or exclusion without an end, which operators may
+    /// have forgotten. Other holds are intended, temporary, or have their own alarm.
     fn is_forgotten(&self, group: Subject<'_>, hold: &Hold) -> bool {
         let ledger = self.survey.ledger;
         let placed = match hold {
@@ -392,7 +398,7 @@ impl<'a> Inspector<'a> {
         findings
     }
 
-    /// Whether a gateway or driver would learn of a new route, and follow it.
+    /// Returns a finding if a gateway or driver would not learn of a new route or not follow it.
     fn carrier(&self, group: Subject<'_>, carrier: &Carrier<'_>) -> Option<Finding> {
         let (topic, path) = (carrier.topic(), carrier.label());
         if carrier.silent {
@@ -434,7 +440,8 @@ impl<'a> Inspector<'a> {
         })
     }
 
-    /// Whether a route's public endpoint works, and whether anything follows a route without one.
+    /// Judges a route's public endpoint or, if it has none, whether any gateway or driver follows
+    /// the route.
     fn route(&self, group: Subject<'_>, target: Target<'_>, name: &ServiceName) -> Option<Finding> {
         let Some(endpoint) = &self.survey.config.routes.get(name)?.front_door else {
             let uncarried = !self.survey.is_carried(target, name);
@@ -455,7 +462,9 @@ impl<'a> Inspector<'a> {
         Some(Finding::no(Endpoint, reasons::public_endpoint_fails(endpoint, why), advice))
     }
 
-    /// Hooks, agents and the clients of pull interfaces may move users in ways that Biplane cannot see.
+    /// Returns the finding for a group or route that nothing is known to carry. It is only
+    /// `unproven` where hooks, agents or clients of pull interfaces may move users in ways that
+    /// Biplane cannot see.
     fn not_carried(&self, group: Subject<'_>, text: Reason, advice: &'static str) -> Finding {
         let pulled = self.survey.controllers.iter().any(|(_, report)| report.serves_pull);
         let has_routes = self.survey.wiring.group(group.name).is_some();
@@ -501,7 +510,7 @@ const ADD_CARRIER: &str =
 const ADD_LISTENER: &str = "add a [[listen]] table for it to gateway.toml, or a target to driver.toml; if there is one, check the log, \
                             token and `controllers` of that process";
 
-/// Whether each controller could deliver alarms, if it became the leader.
+/// Judges whether each controller could deliver alarms if it became the leader.
 fn receivers(survey: &Survey<'_>) -> Vec<Finding> {
     if survey.config.notify.is_empty() {
         return vec![Finding::note(Alarms, "no receiver is configured, so alarms reach nobody")];
@@ -538,7 +547,8 @@ fn receivers(survey: &Survey<'_>) -> Vec<Finding> {
     findings
 }
 
-/// Gateways and drivers that cannot be assigned to a group, and so may be missing from any.
+/// Returns findings for gateways and drivers that cannot be assigned to a group, and so may affect
+/// any.
 fn strays(survey: &Survey<'_>) -> Vec<Finding> {
     let mut findings = survey.without_route();
     let alarms = survey.ledger.alarms_kept();

@@ -1,4 +1,4 @@
-//! The path reports that a controller has received, as views show them.
+//! The path reports that a controller has received. Views share them.
 
 use std::sync::Arc;
 
@@ -23,12 +23,12 @@ pub(crate) struct Received<T> {
 pub struct PathReports {
     pub(super) carriers: SortedMap<GatewayName, Received<CarrierReport>>,
     pub(super) controllers: SortedMap<MemberId, Received<ControllerReport>>,
-    /// When gateways last counted users that a plane answered, as far as this process has seen.
+    /// When this process last saw gateways count users served by each plane.
     pub(super) served: SortedMap<GroupName, SortedMap<PlaneName, WallTime>>,
 }
 
 impl PathReports {
-    /// The reports of gateways and drivers that still count.
+    /// Returns the unexpired reports of gateways and drivers.
     pub(super) fn carriers(&self, now: Moment) -> impl Iterator<Item = &CarrierReport> {
         self.carriers.values().filter_map(move |it| it.current(now))
     }
@@ -37,12 +37,12 @@ impl PathReports {
         self.carriers.get(name)?.current(now)
     }
 
-    /// The last report of a gateway or driver, however old.
+    /// Returns the last report of a gateway or driver, however old.
     pub(crate) fn last_of(&self, name: &GatewayName) -> Option<&CarrierReport> {
         Some(&self.carriers.get(name)?.report)
     }
 
-    /// The last reports of the gateways that have signed off.
+    /// Returns the last reports of the gateways that have signed off.
     pub(crate) fn departed<'a>(
         &'a self,
         present: &'a GatewaysShown,
@@ -51,7 +51,7 @@ impl PathReports {
         reports.filter(|it| it.kind == CarrierKind::Gateway && !present.contains_key(&it.gateway))
     }
 
-    /// The reports of controllers that still count.
+    /// Returns the unexpired reports of controllers.
     pub(super) fn controllers(
         &self,
         now: Moment,

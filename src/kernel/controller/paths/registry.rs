@@ -1,4 +1,5 @@
-//! The newest path report of each gateway, driver and controller. Every controller keeps them, because any of them may lead next.
+//! The newest path report of each gateway, driver and controller. Every controller keeps them,
+//! because any of them may lead next.
 
 use std::sync::Arc;
 
@@ -30,7 +31,7 @@ impl Paths {
         self.reports.carriers.len()
     }
 
-    /// The wiring of the configuration in force.
+    /// Returns the wiring of the active configuration.
     pub(crate) fn wiring(&self, ledger: &Ledger) -> Arc<Wiring> {
         let version = ledger.config_version();
         match ledger.config() {
@@ -41,7 +42,7 @@ impl Paths {
         }
     }
 
-    /// Keeps the wiring for later calls. A checkpoint of the journal does not hold it.
+    /// Caches the wiring for later calls. The cache is not part of a journal checkpoint.
     pub(crate) fn cache_wiring(&mut self, ledger: &Ledger) {
         if self.wiring.version != ledger.config_version() {
             self.wiring = self.wiring(ledger);
@@ -60,7 +61,8 @@ impl Paths {
         Arc::make_mut(&mut self.reports).carriers.remove(name);
     }
 
-    /// Takes the report of a gateway or driver. Returns it as it is kept, unless a newer one is known.
+    /// Stores the report of a gateway or driver and returns its sanitised form. Returns `None` if
+    /// it is not stored, for example because it is outdated or the table is full.
     pub(crate) fn on_carrier(
         &mut self,
         cx: &Context,
@@ -93,7 +95,7 @@ impl Paths {
         Some(report)
     }
 
-    /// Takes the report of this controller or another one.
+    /// Stores the report of this controller or another one.
     pub(crate) fn on_controller(
         &mut self,
         cx: &Context,
@@ -102,7 +104,8 @@ impl Paths {
         report: Arc<ControllerReport>,
     ) {
         let known = self.reports.controllers.get(&from);
-        // The controller's own report comes regularly, so published views never hold only expired reports.
+        // The controller's own report comes regularly, so published views never hold only expired
+        // reports.
         if from == cx.me || known.is_none_or(|known| known.report != report) {
             out.view_changed();
         }
@@ -111,7 +114,8 @@ impl Paths {
     }
 }
 
-/// Sends a report to the other controllers. It travels as JSON, so that later versions can add fields.
+/// Sends a report to the other controllers. It travels as JSON, so that later versions can add
+/// fields.
 pub(in super::super) fn pass_on(
     cx: &Context,
     out: &mut Sink,
@@ -123,8 +127,9 @@ pub(in super::super) fn pass_on(
     peers.broadcast_since(cx, out, EVIDENCE_SINCE, &message(bytes).encode());
 }
 
-/// Reports arrive directly and through other controllers, in any order. An incarnation comes from a wall clock, which may have
-/// stepped back: so a newer report wins only while its sender still reports.
+/// Returns whether `known` supersedes `report`. Reports arrive directly and through other
+/// controllers, in any order. An incarnation comes from a wall clock, which may have stepped back,
+/// so a newer one wins only while its sender still reports.
 fn is_outdated(report: &CarrierReport, known: &Received<CarrierReport>, now: Moment) -> bool {
     if report.incarnation == known.report.incarnation {
         return report.sequence <= known.report.sequence;
@@ -132,7 +137,8 @@ fn is_outdated(report: &CarrierReport, known: &Received<CarrierReport>, now: Mom
     report.incarnation < known.report.incarnation && known.current(now).is_some()
 }
 
-/// A report comes from outside the cluster: it is cut to the limits, and to the planes and groups that exist.
+/// Sanitises a report from outside the cluster: cuts it to the limits, and to the planes and groups
+/// that exist.
 fn bounded(mut report: CarrierReport, config: &Cluster) -> CarrierReport {
     let is_plane = |plane: &PlaneName| config.plane_index(plane).is_some();
     report.routes = report.routes.into_iter().take(limits::ROUTES_CHECKED).collect();
@@ -160,7 +166,7 @@ fn shorten(text: &mut String) {
     *text = text.chars().filter(|c| !c.is_control()).take(limits::PATH_FAULT_CHARS).collect();
 }
 
-/// Notes the planes that have answered users between two reports of one gateway.
+/// Records the planes that have served users between two reports of one gateway.
 fn note_served(
     cx: &Context,
     wiring: &Wiring,
@@ -186,7 +192,8 @@ fn note_served(
     }
 }
 
-/// How many requests at a gateway may be the controllers' checks of a public endpoint, and not users.
+/// Returns how many requests at a gateway may be the controllers' own checks of a public endpoint
+/// rather than users.
 pub(super) fn own_requests(config: &Cluster, wiring: &Wiring, group: &GroupName) -> u64 {
     let routes = wiring.group(group).into_iter().flat_map(|it| &it.routes);
     let checked =

@@ -1,4 +1,5 @@
-//! What gateways, drivers and controllers report about the paths to the planes, and which checks they run for it.
+//! The path reports of gateways, drivers and controllers, and the checks that they run to produce
+//! them.
 
 use std::fmt;
 use std::net::IpAddr;
@@ -11,31 +12,33 @@ use crate::kernel::domain::{
 };
 use crate::kernel::schema::JsonSchema;
 
-/// An HTTP health check as it is run along a path. It has no secrets and does not judge certificates.
+/// An HTTP health check as it is run along a path. It has no secrets and does not judge
+/// certificates.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Encode, Decode, JsonSchema)]
 pub struct HttpCheck {
     /// Path and query.
     pub path: String,
-    /// The `Host` header; the address that is checked when empty.
+    /// The `Host` header. If empty, the checked address is used.
     pub host: String,
     /// Whether the plane speaks TLS.
     pub tls: bool,
-    /// Whether to use HTTP/2; the server chooses when absent.
+    /// Whether to use HTTP/2. If absent, the server chooses.
     pub http2: Option<bool>,
     /// The lowest and highest status of each range that passes.
     pub statuses: Vec<(u16, u16)>,
     /// A text that the body must contain.
     pub body_contains: String,
-    /// A header that must be there, with its value unless that is empty.
+    /// A header that must be present, and its required value unless that is empty.
     pub header: Option<(String, String)>,
 }
 
-/// How one plane is checked along a path.
+/// The check of one plane along a path.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Encode, Decode, JsonSchema)]
 pub struct PathCheck {
     /// The request. Without one, a connection is enough.
     pub http: Option<HttpCheck>,
-    /// The other plane's check, if its answer differs: a path that passes it leads to the wrong plane.
+    /// The other plane's check, if it expects a different response. A path that passes it leads to
+    /// the wrong plane.
     pub other_plane: Option<HttpCheck>,
 }
 
@@ -43,24 +46,24 @@ pub struct PathCheck {
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
 #[serde(rename_all = "kebab-case")]
 pub enum PathResult {
-    /// The check passed, and its answer named the plane.
+    /// The check passed, and the response identified the plane.
     Identified,
     /// The check passed.
     Passed,
-    /// The answer named the other plane.
+    /// The response identified the other plane.
     OtherPlane,
     /// The connection was accepted, and the check failed.
     Failed(String),
     /// The connection was refused.
     Refused,
-    /// There was no connection, or its TLS handshake failed.
+    /// No connection was established, or the TLS handshake failed.
     Unreachable(String),
     /// The sender could not run the check, which says nothing about the path.
     Skipped(String),
 }
 
 impl PathResult {
-    /// Whether the check passed.
+    /// Returns whether the check passed.
     pub const fn passed(&self) -> bool {
         matches!(self, Self::Identified | Self::Passed)
     }
@@ -82,7 +85,7 @@ impl fmt::Display for PathResult {
 pub struct PlaneChecked {
     /// The epoch that the sender followed when the check began.
     pub epoch: Epoch,
-    /// The upstream that it checked.
+    /// The upstream that was checked.
     pub upstream: Endpoint,
     /// The address that accepted the connection.
     pub peer: Option<IpAddr>,
@@ -90,19 +93,20 @@ pub struct PlaneChecked {
     pub result: PathResult,
 }
 
-/// Users' requests or connections at one plane.
+/// Counts of users' requests or connections at one plane.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Encode, Decode, JsonSchema)]
 pub struct UserCounts {
-    /// The plane answered them.
+    /// The number that the plane served.
     pub answered: u64,
-    /// It did not accept them, broke them, or answered with status 5xx.
+    /// The number that the plane did not accept, broke off, or answered with status 5xx.
     pub failed: u64,
 }
 
-/// The users of one group at one gateway.
+/// The user counts of one group at one gateway.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
 pub struct GroupUsers {
-    /// The counts begin with this epoch, and again when the path to its plane has been repaired.
+    /// The epoch at which counting began. The counts also restart when the path to its plane has
+    /// been repaired.
     pub epoch: Epoch,
     /// Whether there were users shortly before that epoch, so that more are to be expected.
     pub busy: bool,
@@ -110,17 +114,17 @@ pub struct GroupUsers {
     pub planes: SortedMap<PlaneName, UserCounts>,
 }
 
-/// One route at one gateway or driver.
+/// The check results of one route at one gateway or driver.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Encode, Decode, JsonSchema)]
 pub struct RoutePaths {
     /// The last check of each plane. A plane is absent until its first check has ended.
     pub planes: SortedMap<PlaneName, PlaneChecked>,
-    /// Whether the check has ever passed here, on either plane. If not, its failure may only mean that the sender is not allowed
-    /// to run it.
+    /// Whether the check has ever passed here, on either plane. If not, its failure may only mean
+    /// that the sender is not allowed to run it.
     pub has_passed: bool,
 }
 
-/// What sends a [`CarrierReport`].
+/// The kind of sender of a [`CarrierReport`].
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Encode, Decode, JsonSchema)]
 #[serde(rename_all = "kebab-case")]
 pub enum CarrierKind {
@@ -133,20 +137,20 @@ pub enum CarrierKind {
     RemoteTarget,
 }
 
-/// What a gateway or a driver's target knows about its paths: the body of `PUT /v1/gateways/{name}/paths`.
+/// The path report of a gateway or a driver's target: the body of `PUT /v1/gateways/{name}/paths`.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
 pub struct CarrierReport {
     /// The sender's name.
     pub gateway: GatewayName,
-    /// The sender's process.
+    /// The number of the sender's process.
     pub incarnation: Incarnation,
-    /// Grows with each report of that process.
+    /// A number that grows with each report of that process.
     pub sequence: u64,
-    /// What the sender is.
+    /// The kind of sender.
     pub kind: CarrierKind,
-    /// The routes that it is set up for, also those that the configuration lacks.
+    /// The routes that the sender is set up for, including those that the configuration lacks.
     pub routes: SortedMap<ServiceName, RoutePaths>,
-    /// What users got, by group.
+    /// The user counts, by group.
     #[serde(default)]
     pub users: SortedMap<GroupName, GroupUsers>,
     /// The addresses at which a gateway accepts users.
@@ -155,7 +159,7 @@ pub struct CarrierReport {
     /// The addresses of a local target's host, at which its proxy may accept users.
     #[serde(default)]
     pub addresses: Vec<IpAddr>,
-    /// The controllers that accepted its last report.
+    /// The controllers that accepted the sender's last report.
     #[serde(default)]
     pub controllers: SortedSet<MemberName>,
     /// Why a driver cannot write to its target.
@@ -164,7 +168,7 @@ pub struct CarrierReport {
 }
 
 impl CarrierReport {
-    /// A report that says only who sends it.
+    /// Returns an empty report from this sender.
     pub fn new(gateway: GatewayName, incarnation: Incarnation, kind: CarrierKind) -> Self {
         Self {
             gateway,
@@ -181,12 +185,12 @@ impl CarrierReport {
     }
 }
 
-/// The answer to a [`CarrierReport`].
+/// The response to a [`CarrierReport`].
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
 pub struct CarrierChecks {
-    /// The controller that answers.
+    /// The responding controller.
     pub controller: MemberName,
-    /// The number of the configuration from which the checks come.
+    /// The version of the configuration from which the checks come.
     pub config: u64,
     /// The checks to run, by route and plane.
     pub routes: SortedMap<ServiceName, SortedMap<PlaneName, PathCheck>>,
@@ -195,15 +199,14 @@ pub struct CarrierChecks {
 /// An address in a DNS answer that controllers check, because no health check does.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct AddressCheck {
-    /// The group of the name.
+    /// The group that the DNS name belongs to.
     pub group: GroupName,
     /// The plane for which the address is published.
     pub plane: PlaneName,
-    /// The address, or the name of a CNAME.
+    /// The address, or the target of a CNAME.
     pub host: String,
-    /// A DNS answer has no port. These are the ones at which users may connect.
+    /// The ports at which users may connect, since a DNS answer has none.
     pub ports: Vec<u16>,
-    /// The check.
     pub check: PathCheck,
 }
 
@@ -212,53 +215,51 @@ pub struct AddressCheck {
 pub struct AddressChecked {
     /// The plane for which the address is published.
     pub plane: PlaneName,
-    /// The address.
     pub host: String,
     /// The group's epoch when the check began.
     pub epoch: Epoch,
-    /// The result.
     pub result: PathResult,
     /// Whether this controller has ever reached the address.
     pub has_passed: bool,
 }
 
-/// One zone at one address of a secondary.
+/// The check result for one zone at one address of a secondary name server.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 pub struct SecondaryChecked {
     /// The secondary's name and address.
     pub name: String,
     /// The zone's origin.
     pub zone: String,
-    /// The serial that it answered with.
+    /// The serial that the secondary returned.
     pub serial: Option<u32>,
-    /// Why there is no serial.
+    /// The error of the query, if it returned no serial.
     pub query_fault: Option<String>,
-    /// Why it did not confirm the last NOTIFY.
+    /// The error, if the secondary did not confirm the last NOTIFY.
     pub notify_fault: Option<String>,
-    /// Whether its serial has been behind for longer than a transfer takes.
+    /// Whether the serial has been behind for longer than a zone transfer takes.
     pub stale: bool,
 }
 
-/// What one controller has checked beside the planes' health.
+/// The results of one controller's checks other than the planes' health checks.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Encode, Decode)]
 #[serde(default)]
 pub struct ControllerReport {
-    /// The addresses in DNS answers, by group.
+    /// The results for the addresses in DNS answers, by group.
     pub addresses: SortedMap<GroupName, Vec<AddressChecked>>,
     /// The addresses of the host names in endpoints, upstreams and CNAMEs.
     pub resolved: SortedMap<String, Vec<IpAddr>>,
-    /// The public endpoint of each route: why it fails, if it does.
+    /// The result for each route's public endpoint: the error, or `None` if it passed.
     pub public_endpoints: SortedMap<ServiceName, Option<String>>,
-    /// Each name server, by its address: why it does not answer, if it does not.
+    /// The result for each name server, by address: the error, or `None` if it responds.
     pub name_servers: SortedMap<String, Option<String>>,
-    /// The secondaries in its `node.toml`.
+    /// The results for the secondaries in the controller's `node.toml`.
     pub secondaries: Vec<SecondaryChecked>,
-    /// Each receiver of alarms: why this controller could not deliver to it, if it could not.
+    /// The result for each alarm receiver: why this controller could not deliver to it, or `None`.
     pub receivers: SortedMap<NotifyName, Option<String>>,
-    /// Each other controller: why this one cannot connect to its member address, if it cannot.
+    /// The result of connecting to each other controller's member address: the error, or `None`.
     pub controllers: SortedMap<MemberId, Option<String>>,
     /// The gateways that have signed off, and whose address accepts connections again.
     pub unreported: SortedMap<GatewayName, Endpoint>,
-    /// Whether it serves pull interfaces, whose clients Biplane does not know.
+    /// Whether the controller serves pull interfaces, whose clients Biplane does not know.
     pub serves_pull: bool,
 }

@@ -1,4 +1,4 @@
-//! Everything that is known about the paths of groups at one moment.
+//! A survey: all evidence about the paths of groups at one moment.
 
 use std::sync::Arc;
 
@@ -24,14 +24,14 @@ pub(crate) struct Survey<'a> {
     pub(super) now: Moment,
 }
 
-/// The plane that a survey asks about.
+/// The group and plane whose paths are being judged.
 #[derive(Clone, Copy)]
 pub(super) struct Target<'a> {
     pub(super) group: &'a GroupName,
     pub(super) plane: &'a PlaneName,
     pub(super) other: &'a PlaneName,
     pub(super) wiring: &'a GroupWiring,
-    /// After a switchover, only checks that began at its epoch count.
+    /// After a switchover, its epoch. Only checks that began at that epoch or later count.
     pub(super) since: Option<Epoch>,
 }
 
@@ -42,7 +42,7 @@ impl Target<'_> {
 }
 
 impl<'a> Survey<'a> {
-    /// None until there is a configuration.
+    /// Returns `None` until there is a configuration.
     pub(crate) fn new(
         cx: &'a Context,
         paths: &'a super::registry::Paths,
@@ -68,7 +68,8 @@ impl<'a> Survey<'a> {
         Locator { config: self.config, group, resolved: &self.resolved }
     }
 
-    /// None for a group without a route and without a DNS name.
+    /// Returns the target for a group and plane, or `None` if the group has neither a route nor a
+    /// DNS name.
     pub(super) fn target<'s>(
         &'s self,
         group: &'s GroupName,
@@ -78,20 +79,20 @@ impl<'a> Survey<'a> {
         Some(Target { group, plane, other, wiring, since: None })
     }
 
-    /// Whether each gateway, driver's target and DNS address leads to the plane.
+    /// Judges whether each gateway, driver's target and DNS address leads to the plane.
     pub(super) fn paths(&self, target: Target<'_>) -> Vec<Finding> {
         let mut findings = self.carrier_paths(target);
         findings.extend(self.address_paths(target));
         findings
     }
 
-    /// Whether a majority of the observers reports every critical service as up.
+    /// Returns whether a majority of the observers reports every critical service as up.
     pub(super) fn is_healthy(&self, group: &GroupName, plane: &PlaneName) -> bool {
         let plane = self.config.plane_index(plane);
         plane.is_some_and(|plane| self.ledger.sum(group, plane, Evidence::Reports).good())
     }
 
-    /// The finding about a path that leads to the endpoints of the plane's health checks.
+    /// Judges by the plane's health a path that leads to the endpoints of its health checks.
     pub(super) fn by_health(
         &self,
         target: Target<'_>,
@@ -112,7 +113,8 @@ impl<'a> Survey<'a> {
         }
     }
 
-    /// The broken paths to a plane that is healthy. An unhealthy one is left to the health checks.
+    /// Returns the broken paths to a healthy plane. An unhealthy plane is left to the health
+    /// checks.
     pub(super) fn broken_paths(&self, group: &GroupName, plane: &PlaneName) -> Vec<Finding> {
         let target = self.target(group, plane).filter(|_| self.is_healthy(group, plane));
         let mut paths = target.map(|target| self.paths(target)).unwrap_or_default();
@@ -120,7 +122,8 @@ impl<'a> Survey<'a> {
         paths
     }
 
-    /// Why a planned move must not send users to this plane. None if nothing is known against it.
+    /// Returns why a planned switchover must not send users to this plane, or `None` if no path is
+    /// known to be broken.
     pub(crate) fn unreachable(&self, group: &GroupName, plane: &PlaneName) -> Option<Reason> {
         if self.ledger.ruleset() < EVIDENCE_SINCE {
             return None;
@@ -130,7 +133,7 @@ impl<'a> Survey<'a> {
     }
 }
 
-/// The texts of the first few findings, each once, and the number of the others.
+/// Returns the first few distinct texts of the findings, followed by a count of the rest.
 pub(super) fn texts<'f>(findings: impl Iterator<Item = &'f Finding>) -> Vec<Reason> {
     let (mut named, mut more) = (Vec::new(), 0_usize);
     for Finding { text, .. } in findings {

@@ -1,4 +1,4 @@
-//! Verification and readiness, from reports as gateways and controllers send them.
+//! Tests of verification and readiness, driven by reports as gateways and controllers send them.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -25,7 +25,7 @@ fn endpoint(text: &str) -> Endpoint {
     Endpoint { host: host.to_owned(), port: port.parse().unwrap() }
 }
 
-/// A cluster without a DNS name, whose route has this upstream for west.
+/// Returns a cluster without a DNS name, whose route has this upstream for west.
 fn routed(west: &str) -> Cluster {
     let route = GatewayRoute {
         group: shop(),
@@ -40,7 +40,7 @@ fn routed(west: &str) -> Cluster {
     Cluster { routes: SortedMap::from([(web(), route)]), zones: SortedMap::new(), ..shared() }
 }
 
-/// A cluster without a route, whose DNS name has this address for west.
+/// Returns a cluster without a route, whose DNS name has this address for west.
 fn named(west: &str) -> Cluster {
     let mut cluster = shared();
     for name in cluster.zones.values_mut().flat_map(|zone| &mut zone.names) {
@@ -53,7 +53,8 @@ fn epoch(f: &Fixture) -> Epoch {
     f.cx.ledger.routes()[&shop()].epoch
 }
 
-/// The gateway `front` follows the route, passes its check of east, and has this result for west.
+/// Delivers reports from the gateway `front`: it follows the route, its check of east passes, and
+/// its check of west has this result.
 fn gateway_reports(f: &mut Fixture, west: PathResult, users: &[(&str, UserCounts)]) {
     let (name, epoch) = (GatewayName::new("front").unwrap(), epoch(f));
     let follows = GatewayReport {
@@ -132,7 +133,7 @@ const fn users(answered: u64, failed: u64) -> UserCounts {
 }
 
 #[test]
-fn a_gateway_without_users_proves_its_path_by_its_own_check() {
+fn gateway_without_users_proves_path_by_own_check() {
     let mut f = on_west(routed(WEST));
     gateway_reports(&mut f, PathResult::Passed, &[]);
     let verification = judged(&f, false).verification;
@@ -142,7 +143,7 @@ fn a_gateway_without_users_proves_its_path_by_its_own_check() {
 }
 
 #[test]
-fn a_check_from_before_the_route_changed_proves_nothing() {
+fn check_from_before_route_change_does_not_verify() {
     let mut f = Fixture::new(routed(WEST));
     gateway_reports(&mut f, PathResult::Passed, &[]);
     f.switch(Kind::Forced, State::Verifying);
@@ -150,7 +151,7 @@ fn a_check_from_before_the_route_changed_proves_nothing() {
 }
 
 #[test]
-fn a_gateway_that_cannot_connect_breaks_the_route_and_is_named() {
+fn gateway_that_cannot_connect_breaks_route_and_is_named() {
     let mut f = on_west(routed("10.0.0.2:8"));
     gateway_reports(&mut f, PathResult::Refused, &[]);
     let Judged { verification, cut_off, .. } = judged(&f, false);
@@ -162,7 +163,7 @@ fn a_gateway_that_cannot_connect_breaks_the_route_and_is_named() {
 }
 
 #[test]
-fn an_upstream_is_proven_by_its_address_or_by_the_answer_and_not_by_any_answer() {
+fn upstream_is_verified_only_by_address_or_identifying_response() {
     for (upstream, check, result) in [
         (EAST, PathResult::Passed, Broken),
         ("10.0.0.9:80", PathResult::Passed, Unverified),
@@ -182,7 +183,7 @@ fn an_upstream_is_proven_by_its_address_or_by_the_answer_and_not_by_any_answer()
 }
 
 #[test]
-fn one_fallback_counts_against_a_drill_and_a_majority_against_any_switchover() {
+fn single_fallback_breaks_drill_and_majority_breaks_any_switchover() {
     let mut f = on_west(routed(WEST));
     gateway_reports(&mut f, PathResult::Passed, &[("west", users(50, 0)), ("east", users(1, 0))]);
     assert_eq!(
@@ -195,7 +196,7 @@ fn one_fallback_counts_against_a_drill_and_a_majority_against_any_switchover() {
 }
 
 #[test]
-fn users_who_get_errors_outweigh_a_check_that_passes() {
+fn user_errors_outweigh_passing_check() {
     let mut f = on_west(routed(WEST));
     gateway_reports(&mut f, PathResult::Passed, &[("west", users(0, limits::USERS_FAILED))]);
     let Judged { verification, cut_off, .. } = judged(&f, false);
@@ -205,7 +206,7 @@ fn users_who_get_errors_outweigh_a_check_that_passes() {
 }
 
 #[test]
-fn a_route_to_a_plane_whose_health_checks_fail_is_not_verified() {
+fn route_to_unhealthy_plane_is_broken() {
     let mut f = on_west(routed(WEST));
     gateway_reports(&mut f, PathResult::Passed, &[]);
     f.report([Up, Down]);
@@ -214,7 +215,7 @@ fn a_route_to_a_plane_whose_health_checks_fail_is_not_verified() {
 }
 
 #[test]
-fn a_group_that_nothing_carries_is_neither_verified_nor_ready() {
+fn group_without_carrier_is_neither_verified_nor_ready() {
     for cluster in [Cluster { zones: SortedMap::new(), ..shared() }, routed(WEST)] {
         assert!(!readiness(&Fixture::new(cluster.clone())).ready);
         let verification = judged(&on_west(cluster), true).verification;
@@ -227,7 +228,7 @@ fn a_group_that_nothing_carries_is_neither_verified_nor_ready() {
 }
 
 #[test]
-fn a_dns_address_that_no_health_check_covers_needs_a_check_by_a_controller() {
+fn dns_address_without_health_check_needs_controller_check() {
     assert_eq!(judged(&on_west(named("10.0.0.2")), false).verification.result, Verified);
     assert_eq!(judged(&on_west(named("10.0.0.1")), false).verification.result, Broken);
     for (check, result) in [
@@ -243,7 +244,7 @@ fn a_dns_address_that_no_health_check_covers_needs_a_check_by_a_controller() {
 }
 
 #[test]
-fn readiness_follows_the_reports_and_each_no_says_what_to_do() {
+fn readiness_follows_reports_and_failure_gives_advice() {
     let mut f = Fixture::new(routed(WEST));
     gateway_reports(&mut f, PathResult::Passed, &[]);
     assert!(readiness(&f).ready && survey(&f).unreachable(&shop(), &plane("west")).is_none());
@@ -258,7 +259,7 @@ fn readiness_follows_the_reports_and_each_no_says_what_to_do() {
 }
 
 #[test]
-fn an_expired_report_neither_proves_a_path_nor_blocks_a_switchover() {
+fn expired_report_neither_proves_path_nor_blocks_switchover() {
     let mut f = Fixture::new(routed(WEST));
     gateway_reports(&mut f, PathResult::Refused, &[]);
     f.pass(limits::PATH_REPORT_LIFE + MS);
@@ -273,7 +274,7 @@ fn an_expired_report_neither_proves_a_path_nor_blocks_a_switchover() {
 }
 
 #[test]
-fn a_report_loses_control_characters_and_is_cut_to_its_limit() {
+fn report_text_is_stripped_of_control_characters_and_truncated() {
     let mut f = Fixture::new(routed(WEST));
     gateway_reports(&mut f, PathResult::Unreachable("\u{1b}[2J\n".repeat(1_000)), &[]);
     let text = &readiness(&f).checks[0].text;
@@ -284,7 +285,7 @@ fn a_report_loses_control_characters_and_is_cut_to_its_limit() {
 }
 
 #[test]
-fn a_cut_link_between_the_two_controllers_that_would_remain_is_a_no() {
+fn broken_link_between_surviving_controllers_fails_readiness() {
     for (to, ready) in [(1, true), (3, false)] {
         let mut f = Fixture::new(shared());
         let controllers = SortedMap::from([(MemberId(to), Some("timed out".to_owned()))]);
@@ -302,7 +303,7 @@ fn a_cut_link_between_the_two_controllers_that_would_remain_is_a_no() {
 }
 
 #[test]
-fn a_dns_address_that_answers_as_the_other_plane_is_a_no() {
+fn dns_address_leading_to_other_plane_fails_readiness() {
     let mut f = Fixture::new(named("10.0.0.9"));
     controller_reports(&mut f, "10.0.0.9", PathResult::OtherPlane);
     assert_eq!(readiness(&f).checks[0].text, "the DNS address 10.0.0.9 of west leads to east");

@@ -24,24 +24,25 @@ pub(crate) struct NewRoute<'a> {
     pub(crate) serials: &'a SortedMap<String, u32>,
     /// The controllers whose DNS servers may still answer with the old route.
     pub(crate) late_dns_servers: Vec<&'a MemberName>,
-    /// For how long evidence has been awaited.
+    /// How long the verification has been waiting for evidence.
     pub(crate) age: Duration,
-    /// Whether a drill made it. A drill is to show that the new plane serves everybody, so users who stay on the old plane count
-    /// against it. In an outage they are merely not verified.
+    /// Whether a drill made the route. A drill must show that the new plane serves all users, so
+    /// any who stay on the old plane make it broken. Otherwise a minority of them only leaves it
+    /// unverified.
     pub(crate) drill: bool,
 }
 
-/// The result so far.
+/// The interim result of a verification.
 pub(crate) struct Judged {
     pub(crate) verification: Verification,
-    /// The paths whose evidence is on its way.
+    /// The paths for which evidence is still expected.
     pub(crate) awaited: Vec<Reason>,
-    /// Whether the plane is healthy and no path leads there: only a person can mend that.
+    /// Whether the plane is healthy but no path leads there, which only an operator can repair.
     pub(crate) cut_off: bool,
 }
 
 impl Survey<'_> {
-    /// Judges a route that the public endpoints and enough DNS servers have shown.
+    /// Judges a route that the public endpoints and enough DNS servers already follow.
     pub(crate) fn verify(&self, route: &NewRoute<'_>) -> Judged {
         let NewRoute { group, plane, epoch, .. } = *route;
         let target = self.target(group, plane).map(|it| Target { since: Some(epoch), ..it });
@@ -63,7 +64,8 @@ impl Survey<'_> {
         };
         let proven = u32::try_from(with(ReadinessResult::Ok).count()).unwrap_or(u32::MAX);
         let other = self.config.other_plane(plane);
-        // A gateway counts users by the upstream that it chose, so its counts prove nothing unless that upstream is the plane's.
+        // A gateway counts users by the upstream that it chose, so its counts prove nothing unless
+        // that upstream is the plane's.
         let mut gateways = findings.iter().filter(|it| it.topic == ReadinessTopic::Gateway);
         let arrives = gateways.all(|it| it.result == ReadinessResult::Ok);
         let verification = Verification {
@@ -82,7 +84,8 @@ impl Survey<'_> {
         Judged { verification, awaited: texts(findings.iter().filter(|it| it.pending)), cut_off }
     }
 
-    /// What speaks against a plane on which a drill keeps a group: broken paths, and users that it did not serve.
+    /// Returns why a drill should not keep a group on `plane`: broken paths, or users that the
+    /// plane did not serve.
     pub(crate) fn against_stay(
         &self,
         group: &GroupName,
@@ -119,7 +122,8 @@ impl Survey<'_> {
         }
         findings.extend(through_carriers);
         if !self.is_healthy(target.group, target.plane) {
-            // A path that leads to the plane is of no use while another critical service is down there.
+            // A path that leads to the plane is of no use while another critical service is down
+            // there.
             findings.push(self.by_health(target, ReadinessTopic::Standby, &"the route"));
         }
         findings.extend(self.uncarried_routes(target));
@@ -135,7 +139,8 @@ impl Survey<'_> {
         findings
     }
 
-    /// The routes that no gateway or driver reports on. Their public endpoint has passed its check, if they have one.
+    /// Judges the routes that no gateway or driver reports on. Their public endpoint, if any, has
+    /// already passed its check.
     fn uncarried_routes(&self, target: Target<'_>) -> Vec<Finding> {
         let uncarried = target.wiring.routes.iter().filter(|name| !self.is_carried(target, name));
         let judge = |name: &ServiceName| {
@@ -158,8 +163,8 @@ impl Survey<'_> {
         uncarried.filter_map(judge).collect()
     }
 
-    /// Whether only the target plane can have passed the check of a public endpoint: the check names the plane, or the other plane
-    /// fails it.
+    /// Returns whether only the target plane can have passed the check of a public endpoint: either
+    /// the check names the plane, or the other plane is dead.
     fn endpoint_shows_plane(&self, target: Target<'_>, route: &GatewayRoute) -> bool {
         let [own, other] =
             [target.plane, target.other].map(|plane| self.config.door_checks(route, plane));
@@ -170,7 +175,8 @@ impl Survey<'_> {
         names_plane || (source_is_dead && route.door_check.is_none())
     }
 
-    /// The users that the target plane has answered since the route changed, at all gateways.
+    /// Returns the number of users that the target plane has served since the route changed, across
+    /// all gateways.
     fn answered(&self, target: Target<'_>) -> u64 {
         let users = self.carriers(target).filter_map(|carrier| users_since(target, &carrier));
         users.fold(0, |sum, users| sum.saturating_add(counts(users, target.plane).answered))
@@ -197,7 +203,8 @@ fn counts(users: &GroupUsers, plane: &PlaneName) -> UserCounts {
     users.planes.get(plane).copied().unwrap_or_default()
 }
 
-/// What real users got at one gateway since the route changed. None if nothing speaks against the plane.
+/// Judges the responses that users got at one gateway since the route changed. Returns `None` if
+/// there is no problem and nothing to wait for.
 fn judge_users(
     target: Target<'_>,
     carrier: &Carrier<'_>,

@@ -1,4 +1,5 @@
-//! The routes and addresses of each group, and how they are checked. All of it follows from the configuration.
+//! The routes and addresses of each group, and how they are checked. All of it follows from the
+//! configuration.
 
 use super::location::{Location, Locator, checks_of};
 use super::report::{AddressCheck, HttpCheck, PathCheck};
@@ -10,22 +11,23 @@ use crate::kernel::domain::{
 use crate::kernel::health::Check;
 use crate::kernel::ledger::{Cluster, GatewayRoute};
 
-/// How users reach one group.
+/// The routes and DNS addresses by which users reach one group.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct GroupWiring {
     pub(crate) routes: Vec<ServiceName>,
-    /// The origins of the zones that have a name for it.
+    /// The origins of the zones that have a name for the group.
     pub(crate) zones: SortedSet<String>,
-    /// The addresses and CNAME targets of those names, by plane.
+    /// The addresses and CNAME targets of the group's DNS names, by plane.
     pub(crate) addresses: SortedMap<PlaneName, SortedSet<String>>,
-    /// Whether controllers check those of its addresses that no health check covers. Beyond a limit they do not.
+    /// Whether controllers check the group's addresses that no health check covers. False once the
+    /// limit on such checks is reached.
     pub(crate) addresses_checked: bool,
 }
 
-/// How users reach each group. Made once for each configuration.
+/// The routes and DNS addresses of all groups. Built once for each configuration.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Wiring {
-    /// The number of that configuration.
+    /// The version of that configuration.
     pub(crate) version: u64,
     groups: SortedMap<GroupName, GroupWiring>,
     address_checks: Vec<AddressCheck>,
@@ -68,12 +70,12 @@ impl Wiring {
         self.groups.get(name)
     }
 
-    /// The addresses in DNS answers that controllers check.
+    /// Returns the addresses in DNS answers that controllers check.
     pub fn address_checks(&self) -> &[AddressCheck] {
         &self.address_checks
     }
 
-    /// The host names that controllers resolve, to tell which plane an address belongs to.
+    /// Returns the host names that controllers resolve, to tell which plane an address belongs to.
     pub const fn host_names(&self) -> &SortedSet<String> {
         &self.host_names
     }
@@ -92,7 +94,8 @@ fn host_names<'a>(
     hosts.filter(|host| host.parse::<std::net::IpAddr>().is_err())
 }
 
-/// A check that sends credentials cannot be run by a gateway, and must not be sent to an address that may be wrong.
+/// Returns the HTTP check if it can be run along a path. One that sends credentials cannot be run
+/// by a gateway, and must not be sent to an address that may be wrong.
 fn portable(target: &ProbeTarget) -> Option<&HttpProbe> {
     match &target.kind {
         ProbeKind::Http(http) if http.fields.is_none() => Some(http),
@@ -100,7 +103,8 @@ fn portable(target: &ProbeTarget) -> Option<&HttpProbe> {
     }
 }
 
-/// Whether a check expects another answer from each plane, as with `${plane}` in `body_contains` or `header`.
+/// Returns whether a check expects a different response from each plane, as with `${plane}` in
+/// `body_contains` or `header`.
 pub(super) fn names_plane(check: &Check) -> bool {
     let mut planes = check.targets.values().filter(|target| portable(target).is_some());
     planes
@@ -131,10 +135,11 @@ fn path_check(check: Option<&Check>, plane: &PlaneName) -> PathCheck {
     }
 }
 
-/// How gateways check each plane of a route.
+/// Returns the check that gateways run for each plane of a route.
 ///
-/// A health check at the upstream of either plane tells the protocol of both, also if the other upstream has a typo. Failing that,
-/// a check that names the plane is the only way to learn where the upstream leads.
+/// A health check at the upstream of either plane reveals the protocol of both, even if the other
+/// upstream has a typo. Failing that, a check that names the plane is the only way to learn where
+/// the upstream leads.
 pub(crate) fn route_checks(
     config: &Cluster,
     route: &GatewayRoute,
@@ -169,7 +174,7 @@ fn address_checks(config: &Cluster, name: &GroupName, group: &GroupWiring) -> Ve
     all
 }
 
-/// The ports at which users may connect to an address in a DNS answer.
+/// Returns the ports at which users may connect to an address in a DNS answer.
 fn user_ports(
     config: &Cluster,
     name: &GroupName,

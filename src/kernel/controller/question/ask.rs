@@ -1,4 +1,5 @@
-//! When the leader asks: while anything speaks against a route and no question is open for its group.
+//! Opens confirmation rounds (questions). The leader proposes one while there is evidence against a
+//! group's active plane and no round is open for that group.
 
 use std::time::Duration;
 
@@ -11,23 +12,24 @@ use crate::kernel::domain::{
 };
 use crate::kernel::ledger::{self, Command, Evidence, Ledger};
 
-/// Pauses between questions about one group.
+/// The backoff between one group's confirmation rounds.
 #[derive(Clone, Copy, Debug, Encode, Decode)]
 pub(crate) struct Backoff {
-    /// When the last question closed.
+    /// When the last round closed.
     closed: Moment,
     not_before: Moment,
     step: Duration,
 }
 
-/// Which groups the leader asks the observers about, and when.
+/// The leader's schedule of confirmation rounds.
 #[derive(Clone, Debug, Default, Encode, Decode)]
 pub(crate) struct Questions {
     ask_at: AskTimes,
     backoff: SortedMap<GroupName, Backoff>,
-    /// The last failed probe or hint against each group's route. The ledger holds neither.
+    /// The last failed check or gateway hint against each group's active plane. Neither is in the
+    /// ledger.
     suspected: SortedMap<GroupName, (Moment, Reason)>,
-    /// Groups in a question that was proposed and is not applied.
+    /// The groups in a round that is proposed and not yet applied.
     asking: SortedSet<GroupName>,
 }
 
@@ -49,12 +51,13 @@ impl Questions {
         self.asking.contains(group)
     }
 
-    /// Groups whose last question ended without a move.
+    /// Returns the groups whose last round ended without a move.
     pub(crate) const fn paused(&self) -> &SortedMap<GroupName, Backoff> {
         &self.backoff
     }
 
-    /// Something speaks against a service on a plane. Only the plane that serves it matters.
+    /// Records a suspicion against a service on a plane. It is ignored unless the service is
+    /// critical and the plane is active.
     pub(crate) fn suspect(
         &mut self,
         cx: &Context,
@@ -70,7 +73,8 @@ impl Questions {
         }
     }
 
-    /// Reports of an observer changed: see whether they speak against a route. Returns the groups of these services.
+    /// Handles changed reports of an observer, and schedules rounds for groups that they make
+    /// suspect. Returns the groups of these services.
     pub(crate) fn on_reported(
         &mut self,
         cx: &Context,
@@ -94,8 +98,8 @@ impl Questions {
         seen
     }
 
-    /// Something new speaks against a group's route: the pause that old, inconclusive words have earned is not
-    /// for it.
+    /// Shortens the backoff to its minimum. New evidence must not be delayed because earlier rounds
+    /// were inconclusive.
     fn cut_backoff(&mut self, group: &GroupName) {
         if let Some(backoff) = self.backoff.get_mut(group) {
             backoff.not_before = backoff.not_before.min(backoff.closed + limits::ASK_BACKOFF_MIN);
@@ -107,7 +111,7 @@ impl Questions {
         self.ask_at.add(group, not_before.max(cx.now));
     }
 
-    /// What speaks against a group's route now; nothing if nothing does.
+    /// Returns the current evidence against a group's active plane, if any.
     pub(crate) fn evidence_against_route(&self, cx: &Context, group: &GroupName) -> Option<Reason> {
         let window = cx.ledger.config()?.timing.question_window;
         if let Some((at, why)) = self.suspected.get(group)
@@ -121,9 +125,10 @@ impl Questions {
         is_reported(&cx.ledger, group).then(reasons::suspected_by_report)
     }
 
-    /// Asks about every group that is due, in as few questions as the batch allows.
+    /// Proposes rounds for all groups that are due, batched into as few commands as possible.
     pub(crate) fn propose_due_questions(&mut self, cx: &Context, out: &mut Sink) {
-        // The key orders the questions, so it is the legacy sentence and not the wording.
+        // The key determines the order of the rounds, so it uses the legacy sentence, which never
+        // changes.
         let mut by_reason: SortedMap<String, (Reason, SortedSet<GroupName>)> = SortedMap::new();
         while let Some(group) = self.ask_at.take_due(cx.now) {
             let open = cx.ledger.groups().get(&group).is_none_or(|g| g.question.is_some());
@@ -171,7 +176,7 @@ impl Questions {
         }
     }
 
-    /// Asks without a pause, unless a question is proposed already.
+    /// Proposes a round at once, ignoring the backoff, unless one is already proposed.
     pub(crate) fn ask_now(
         &mut self,
         ledger: &Ledger,
@@ -194,13 +199,13 @@ impl Questions {
         self.asking.clear();
     }
 
-    /// The group has left the plane that was suspected.
+    /// Drops the suspicion after the group has left the suspected plane.
     pub(crate) fn on_routed(&mut self, group: &GroupName) {
         self.suspected.remove(group);
     }
 
-    /// A question was closed without a switch: ask again, ever more slowly, while something still speaks
-    /// against the route.
+    /// Handles a closed round. If evidence against the active plane remains, schedules another with
+    /// exponential backoff.
     pub(crate) fn on_closed(&mut self, cx: &Context, group: &GroupName) {
         self.asking.remove(group);
         if self.evidence_against_route(cx, group).is_none() {
@@ -228,7 +233,8 @@ fn carries_users(ledger: &Ledger, group: &GroupName, service: &ServiceName, plan
     active == Some(plane) && config.services.get(service).is_some_and(|s| s.critical)
 }
 
-/// Whether a standing report speaks against the plane that serves a group.
+/// Returns whether any observer reports a critical service as down or degraded on the group's
+/// active plane.
 fn is_reported(ledger: &Ledger, group: &GroupName) -> bool {
     let Some(config) = ledger.config() else { return false };
     let Some(settings) = config.groups.get(group) else { return false };
@@ -251,7 +257,7 @@ mod tests {
     use crate::kernel::controller::tests::fixture::*;
 
     #[test]
-    fn only_a_suspicion_of_the_active_plane_is_asked_about_and_only_once() {
+    fn only_suspect_active_plane_opens_round_and_only_once() {
         let (mut f, mut questions) = (Fixture::new(shared()), Questions::default());
         for (plane, asked) in [(1, 0), (0, 1), (0, 1)] {
             questions.suspect(&f.cx, &web(), plane, reasons::suspected_by_leader());
@@ -261,7 +267,7 @@ mod tests {
     }
 
     #[test]
-    fn the_pause_doubles_after_each_question_without_a_move() {
+    fn backoff_doubles_after_each_round_without_move() {
         let (mut f, mut questions) = (Fixture::new(shared()), Questions::default());
         f.report([Down, Down]);
         for pause in [limits::ASK_BACKOFF_MIN, limits::ASK_BACKOFF_MIN * 2] {
@@ -273,7 +279,7 @@ mod tests {
     }
 
     #[test]
-    fn a_question_is_about_so_many_groups_and_one_more_is_asked_about_in_another() {
+    fn groups_beyond_entry_limit_go_into_second_round() {
         let mut out = Sink::default();
         let groups = (0..=limits::ENTRY_WEIGHT).map(|at| group(&format!("g-{at}"))).collect();
         Questions::default().ask_about(&Ledger::default(), &mut out, groups, &"a test".into());

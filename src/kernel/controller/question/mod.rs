@@ -1,4 +1,4 @@
-//! When observers are asked about a group.
+//! Schedules confirmation rounds (questions), in which the observers check a group again.
 
 pub(super) mod ask;
 pub(super) mod standby;

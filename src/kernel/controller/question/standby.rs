@@ -1,4 +1,4 @@
-//! Groups that could not fail over now, because their other plane is down.
+//! Tracks the groups that could not fail over, because their standby plane is down.
 
 use biplane_wire::{Decode, Encode};
 
@@ -14,7 +14,7 @@ impl Standby {
         &self.0
     }
 
-    /// Notes whether an outage would find the group nowhere to go: by the quorum's word on its other plane.
+    /// Updates whether the group's standby plane is down, according to the quorum's verdicts.
     pub(crate) fn review(&mut self, ledger: &Ledger, group: &GroupName) {
         if standby_in_words(ledger, group).is_some() {
             self.0.insert(group.clone());
@@ -28,7 +28,8 @@ impl Standby {
     }
 }
 
-/// What is not well on the plane to which a group would go; nothing while the group is not well where it is: then it is held.
+/// Returns an alarm text if the group's standby plane is down and not excluded. Returns `None`
+/// while the active plane is unhealthy too, since the group is then reported as held.
 pub(crate) fn standby_in_words(ledger: &Ledger, group: &GroupName) -> Option<Reason> {
     let config = ledger.config()?;
     let active = config.plane_index(&ledger.routes().get(group)?.plane)?;
@@ -54,7 +55,7 @@ mod tests {
     use crate::kernel::controller::tests::fixture::*;
 
     #[test]
-    fn a_standby_is_missed_only_while_the_active_plane_is_up() {
+    fn standby_is_reported_down_only_while_active_plane_is_up() {
         let (mut f, mut standby) = (Fixture::new(shared()), Standby::default());
         for (planes, missed) in [([Up, Up], false), ([Up, Down], true), ([Down, Down], false)] {
             f.report(planes);

@@ -1,11 +1,11 @@
-//! Groups to be asked about, and when: looked up by name, and taken in the order of time. A leader looks for what is due in
-//! every turn, and ten thousand groups may wait.
+//! A queue of groups by the time of their next confirmation round, indexed by both name and time.
+//! The leader polls it in every turn, and ten thousand groups may be waiting.
 
 use biplane_wire::{Decode, Encode};
 
 use crate::kernel::domain::{GroupName, Moment, SortedMap, SortedSet};
 
-/// Each group stands in both, with the same time.
+/// The queue. Each group is in both collections, with the same time.
 #[derive(Clone, Debug, Default, Encode, Decode)]
 pub(crate) struct AskTimes {
     of: SortedMap<GroupName, Moment>,
@@ -17,12 +17,12 @@ impl AskTimes {
         self.of.len()
     }
 
-    /// The first time; [`Moment::NEVER`] if nothing is to be asked.
+    /// Returns the earliest time, or [`Moment::NEVER`] if the queue is empty.
     pub(crate) fn next(&self) -> Moment {
         self.order.first().map_or(Moment::NEVER, |(at, _)| *at)
     }
 
-    /// The group is asked about then, or earlier if that stands already.
+    /// Schedules `group` for `at`, unless it is already scheduled earlier.
     pub(crate) fn add(&mut self, group: &GroupName, at: Moment) {
         match self.of.get(group) {
             Some(known) if *known <= at => return,
@@ -44,7 +44,7 @@ impl AskTimes {
         self.order.retain(|(_, group)| stays(group));
     }
 
-    /// Takes the first group that is due.
+    /// Removes and returns the first group that is due.
     pub(crate) fn take_due(&mut self, now: Moment) -> Option<GroupName> {
         if self.next() > now {
             return None;
@@ -68,7 +68,7 @@ mod tests {
     }
 
     #[test]
-    fn groups_come_in_the_order_of_their_times_and_the_earlier_of_two_counts() {
+    fn groups_are_due_in_time_order_and_earlier_time_wins() {
         let mut times = AskTimes::default();
         times.add(&group("a"), at(30));
         times.add(&group("b"), at(20));
@@ -82,7 +82,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_removed_does_not_come() {
+    fn removed_group_is_never_due() {
         let mut times = AskTimes::default();
         ["a", "b", "c"].iter().for_each(|name| times.add(&group(name), at(1)));
         times.remove(&group("a"));

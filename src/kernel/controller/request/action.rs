@@ -1,4 +1,4 @@
-//! Of each request: what every member has to know for it, and where to see what became of it.
+//! Properties of each request: the ruleset that it needs, and the URL that reports its outcome.
 
 use crate::kernel::controller::{Action, DrillRequest, ShiftRequest, SwitchRequest};
 use crate::kernel::ledger::{
@@ -6,7 +6,7 @@ use crate::kernel::ledger::{
     MONTHS_SINCE, PROPOSER_SINCE, RequestKey, ShiftCommand, TOKENS_SINCE, WATCHED_SINCE,
 };
 
-/// The ruleset that every member must know before this can be logged.
+/// Returns the ruleset that every member must support before this action can be logged.
 pub(crate) fn needs(action: &Action) -> u32 {
     match action {
         Action::Token { change, .. } if change.creates_proposer() => PROPOSER_SINCE,
@@ -41,7 +41,7 @@ pub(crate) fn needs(action: &Action) -> u32 {
 }
 
 impl Action {
-    /// The path that tells what became of this request.
+    /// Returns the API path that reports the outcome of this request.
     pub fn settled_by(&self) -> String {
         match self {
             Self::Switch(SwitchRequest { proposed: true, .. }) => "/v1/asks".to_owned(),
@@ -75,7 +75,7 @@ impl Action {
 }
 
 impl ShiftRequest {
-    /// What is logged for it.
+    /// Converts the request into its log command.
     pub(crate) fn command(self, request: RequestKey, by: String) -> ShiftCommand {
         let Self { group, steps, bake_ms, answers, admit_permille, trial, reason } = self;
         ShiftCommand { request, by, group, steps, bake_ms, answers, admit_permille, trial, reason }
@@ -83,7 +83,7 @@ impl ShiftRequest {
 }
 
 impl DrillRequest {
-    /// The same.
+    /// Converts the request into its log command.
     pub(crate) fn command(self, request: RequestKey, by: String) -> DrillCommand {
         let Self { group, kind, goal_ms, stay_ms, overrides, reason } = self;
         DrillCommand { request, by, kind, group, goal_ms, stay_ms, overrides, reason }

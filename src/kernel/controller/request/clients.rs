@@ -1,5 +1,6 @@
-//! Clients' requests: read, or become a command that is sent to the leader until it is settled. A request whose
-//! command may have been logged is never answered "failed": it is *unknown*, with the URL that settles it.
+//! Tracks client requests. Each is either a read, or becomes a command that is resent to the leader
+//! until its outcome is known. A request whose command may have been logged never gets the response
+//! "failed": it gets *unknown*, with the URL that reports the outcome.
 
 use std::ops::ControlFlow;
 
@@ -24,7 +25,7 @@ use crate::kernel::ledger::{
 };
 use crate::kernel::switchover::Kind;
 
-/// One request under way.
+/// A request that awaits its response.
 #[derive(Clone, Debug, Encode, Decode)]
 struct Pending {
     principal: String,
@@ -32,13 +33,14 @@ struct Pending {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     client: Option<ClientKey>,
     deadline: Moment,
-    /// Once it has become a command: its key, the command, and when to send it again.
+    /// Once the request has become a command: its key, the command, and the time to resend it.
     sent: Option<(RequestKey, Command, Moment)>,
-    /// Whether it ever left this node's hands: from then on its outcome is unknown until settled.
+    /// Whether the command was ever submitted to a leader. If so, a timeout means that the outcome
+    /// is unknown.
     risked: bool,
 }
 
-/// The requests that wait for their answer.
+/// The requests that await their response.
 #[derive(Clone, Debug, Default, Encode, Decode)]
 pub(crate) struct Requests {
     counter: u64,
@@ -48,13 +50,14 @@ pub(crate) struct Requests {
 }
 
 impl Requests {
-    /// Of a process that starts. Its numbers begin anywhere: a data directory that is put back from a copy gives the same incarnation
-    /// again, and a request with a known name would be taken for one that was answered.
+    /// Returns the state of a new process. The counter starts at a random value: a data directory
+    /// restored from a copy repeats an incarnation, and a request with a reused key would be
+    /// mistaken for a completed one.
     pub(crate) fn beginning(seed: u64) -> Self {
         Self { counter: seed >> 16, ..Self::default() }
     }
 
-    /// How many requests there are, and how many of their keys.
+    /// Returns the number of pending requests and of their keys.
     pub(crate) fn sizes(&self) -> (usize, usize) {
         (self.pending.len(), self.by_key.len())
     }
@@ -66,12 +69,12 @@ impl Requests {
         self.pending.values().map(due).min().unwrap_or(Moment::NEVER)
     }
 
-    /// What a client asked for, while it waits for the answer.
+    /// Returns the action of a pending request.
     pub(crate) fn action(&self, id: RequestId) -> Option<&Action> {
         self.pending.get(&id).map(|pending| &pending.action)
     }
 
-    /// Takes an admitted request: submits its command, or queues it for a read.
+    /// Accepts an admitted request: submits its command, or queues it for a read.
     pub(crate) fn accept(
         &mut self,
         cx: &Context,
@@ -92,7 +95,7 @@ impl Requests {
         }
     }
 
-    /// The command that a request becomes at once; nothing where the state is read first.
+    /// Returns the request's key and command, or `None` if it needs a read first.
     fn command_of(
         &mut self,
         cx: &Context,
@@ -211,7 +214,8 @@ impl Requests {
         }
     }
 
-    /// A request of some node was settled by an applied command.
+    /// Handles the outcome of an applied command, and responds if its request is pending on this
+    /// node.
     pub(crate) fn on_settled(
         &mut self,
         ledger: &Ledger,
@@ -223,7 +227,8 @@ impl Requests {
         self.reply(out, id, response_to(ledger, outcome));
     }
 
-    /// The ledger came as a snapshot: requests may have been settled in what was skipped.
+    /// Responds to the requests whose outcome is in the ledger. Called after a snapshot, which may
+    /// have skipped their entries.
     pub(crate) fn settle_from_ledger(&mut self, ledger: &Ledger, out: &mut Sink) {
         let keys: Vec<RequestKey> = self.by_key.keys().copied().collect();
         for key in keys {
@@ -233,7 +238,7 @@ impl Requests {
         }
     }
 
-    /// Sends the commands again that were not settled in time.
+    /// Resends the commands that have had no outcome in time.
     pub(crate) fn resend(&mut self, cx: &Context, out: &mut Sink, leader_at: LeaderAt) {
         for pending in self.pending.values_mut() {
             if let Some((_, command, at)) = &mut pending.sent
@@ -245,7 +250,7 @@ impl Requests {
         }
     }
 
-    /// Answers the requests whose deadline has passed.
+    /// Responds to the requests whose deadline has passed.
     pub(crate) fn expire(&mut self, cx: &Context, out: &mut Sink, reads: &mut Reads) {
         if self.pending.is_empty() {
             return;
@@ -279,13 +284,14 @@ impl Requests {
     }
 }
 
-/// The answer to a request that repeats one which this member has seen done.
+/// Returns the stored response if the request's idempotency key matches a completed request.
 pub(crate) fn repeated(ledger: &Ledger, request: &ClientRequest) -> Option<Response> {
     let outcome = outcome_of_key(ledger, client_key(ledger, request)?)?;
     Some(response_to(ledger, &outcome))
 }
 
-/// Older rulesets ignore the key, and so do reads and dry runs.
+/// Returns the request's idempotency key, bound to its principal and body. Older rulesets, reads
+/// and dry runs ignore the key, and a switch has its own.
 fn client_key(ledger: &Ledger, request: &ClientRequest) -> Option<ClientKey> {
     let key = request.key.as_ref().filter(|_| ledger.ruleset() >= KEYS_SINCE)?;
     let body = match &request.action {
@@ -293,7 +299,7 @@ fn client_key(ledger: &Ledger, request: &ClientRequest) -> Option<ClientKey> {
             return None;
         }
         Action::Configure(wish) if wish.dry_run => return None,
-        // As for a switch, what a request is based on is not what it asks for.
+        // As for a switch, the base version is not part of the request's identity.
         Action::Configure(wish) => json::to_vec(&(&wish.text, &wish.reason)),
         action => json::to_vec(action),
     };
@@ -316,7 +322,7 @@ fn response_to(ledger: &Ledger, outcome: &Outcome) -> Response {
     }
 }
 
-/// The command of an action that needs no read first.
+/// Returns the command for an action that needs no read first.
 fn direct_command(request: RequestKey, by: String, action: &Action) -> Option<Command> {
     Some(match action.clone() {
         Action::Token { name, change } => Command::Token { request, by, name, change },
@@ -382,9 +388,10 @@ fn direct_command(request: RequestKey, by: String, action: &Action) -> Option<Co
     })
 }
 
-/// What makes two requests the same: everything that is asked for.
+/// Hashes the fields that make two switch requests identical.
 fn body_hash(switch: &SwitchRequest) -> String {
-    // The epoch is what the request is based on, not what it asks: who repeats it may have read another meanwhile.
+    // The epoch is left out, because a client that retries may have read a newer one in the
+    // meantime.
     let SwitchRequest { group, to, kind, reason, accept_loss, overrides, .. } = switch;
     let overrides = overrides.as_ref();
     let body = match (accept_loss, overrides.is_empty()) {

@@ -11,7 +11,7 @@ use crate::kernel::ledger::{
     self, Cluster, Command, ConfigCommand, Ledger, RECONFIGURE_SINCE, RequestKey, changes,
 };
 
-/// The command that replaces `config`, or the answer if nothing has to be logged.
+/// Returns the command that replaces `config`, or the response if nothing has to be logged.
 pub(crate) fn configure_command(
     ledger: &Ledger,
     config: &Cluster,
@@ -34,7 +34,8 @@ pub(crate) fn configure_command(
     let against = against_config(ledger, base, &wish.cluster, &command);
     if wish.dry_run {
         let (changes, all) = changes(config, &wish.cluster);
-        // Sent again, it is answered and not refused.
+        // A repeat of the request that made the active configuration succeeds, so it has no
+        // obstacle.
         let by = if let Command::Reconfigure(it) = &command { it.by.as_str() } else { "" };
         let in_force = same || ledger::is_repeated_config(ledger, base, &wish.text, by);
         let obstacle = against.filter(|_| !in_force).map(|refusal| refusal.why);
@@ -47,8 +48,8 @@ pub(crate) fn configure_command(
         };
         return ControlFlow::Break(Response::ConfigPlan(plan));
     }
-    // What is stale may be a request whose answer was lost: the log knows. Anything else need not be logged to be
-    // refused.
+    // A stale request may be a retry whose response was lost, which only the log can tell. Other
+    // refusals need no log entry.
     if let Some(refusal) = against.filter(|it| it.kind != RefusalKind::StaleConfiguration) {
         return ControlFlow::Break(Response::Refused(refusal));
     }
@@ -58,7 +59,8 @@ pub(crate) fn configure_command(
     ControlFlow::Continue(command)
 }
 
-/// Why a configuration is not taken as things are: the request is refused with it, and its dry run tells it.
+/// Returns why a configuration would be refused in the current state. Used by both the request and
+/// its dry run.
 fn against_config(ledger: &Ledger, base: u64, new: &Cluster, command: &Command) -> Option<Refusal> {
     let needed = RECONFIGURE_SINCE.max(new.needs_ruleset());
     let judged = all_know(ledger, needed).and_then(|()| {
@@ -83,7 +85,8 @@ fn against_config(ledger: &Ledger, base: u64, new: &Cluster, command: &Command) 
     stale
 }
 
-/// How long to wait until a command is sent again: a configuration takes longer on its way than others.
+/// Returns the delay before a command is resent. It is longer for a configuration, which takes
+/// longer to transfer.
 pub(crate) const fn resend_after(command: &Command) -> std::time::Duration {
     match command {
         Command::Reconfigure(_) => limits::RESEND_CONFIG,

@@ -1,5 +1,5 @@
-//! Failed logins: each node tells the leader how many its API turned away, now and then, so that they stand in the audit
-//! chain and wake somebody.
+//! Failed logins. Each node periodically reports to the leader how many its API has rejected, so
+//! that they appear in the audit log and raise an alarm.
 
 use biplane_wire::{Decode, Encode};
 
@@ -11,15 +11,15 @@ use crate::kernel::ledger::{self, ALARMS_SINCE, AlarmKind, Command};
 
 const DAY_MS: u64 = 86_400_000;
 
-/// What is not in the log yet.
+/// The failed logins that are not yet in the log.
 #[derive(Clone, Debug, Default, Encode, Decode)]
 pub(crate) struct Logins {
     count: u64,
     from: String,
     seq: u64,
-    /// When to say it, or to say it again.
+    /// When to send or resend the report.
     due: Option<Moment>,
-    /// What was said last and is not applied: its number, and how many it holds.
+    /// The sequence number and count of the last report that is not yet applied.
     said: (u64, u64),
 }
 
@@ -34,7 +34,7 @@ impl Logins {
         self.due.get_or_insert(cx.now);
     }
 
-    /// Says what is due.
+    /// Sends the report if it is due.
     pub(crate) fn report_to_leader(&mut self, cx: &Context, out: &mut Sink, leader_at: LeaderAt) {
         if self.due.is_none_or(|due| due > cx.now) {
             return;
@@ -45,7 +45,8 @@ impl Logins {
         }
         self.due = Some(cx.now + limits::LOGINS_TOLD);
         if cx.ledger.ruleset() < ALARMS_SINCE {
-            // A young cluster's members have not all been heard yet, and it would be told to nobody.
+            // A new cluster's ruleset stays too low for this command until all members have
+            // reported in. Retry later.
             return;
         }
         self.seq += 1;
@@ -60,7 +61,8 @@ impl Logins {
         out.submit(leader_at, vec![command]);
     }
 
-    /// What some member said stands in the log.
+    /// Called when a member's report has been applied. If it is this member's last one, subtracts
+    /// its count.
     pub(crate) fn on_logged(&mut self, cx: &Context, member: MemberId) {
         let held = ledger::logins_told(&cx.ledger, member);
         let (seq, count) = self.said;
@@ -71,7 +73,8 @@ impl Logins {
     }
 }
 
-/// Tokens that were made to last and end soon: who goes by one is let in no more, and an agent stops what it holds.
+/// Adds a condition for each long-lived token that expires soon. Its clients would be locked out,
+/// and an agent would stop its service.
 pub(crate) fn conditions_of_tokens(cx: &Context, all: &mut Conditions) {
     let (now, soon) = (cx.wall_now(), limits::CERTIFICATE_DAYS.unsigned_abs() * DAY_MS);
     for (name, token) in cx.ledger.tokens().iter() {

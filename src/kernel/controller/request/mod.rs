@@ -1,4 +1,4 @@
-//! Requests of clients, from their arrival to their answer.
+//! Handles client requests, from arrival to response.
 
 pub(super) mod action;
 pub(super) mod clients;
