@@ -1,4 +1,4 @@
-//! The admin port: what this gateway does, for people, load balancers and Prometheus.
+//! The admin port: the gateway's status for operators, load balancers and Prometheus.
 
 use std::convert::Infallible;
 use std::sync::Arc;
@@ -23,33 +23,35 @@ use crate::kernel::domain::{Epoch, GatewayName, GroupName, PlaneName, ServiceNam
 use crate::kernel::ledger::OnSwitch;
 use crate::kernel::shift::Tally;
 
-/// `GET /routes`.
+/// The response to `GET /routes`.
 #[derive(Encode)]
 struct RoutesShown<'a> {
     gateway: &'a GatewayName,
-    /// While no controller confirms the routes: since how many seconds.
+    /// Seconds since a controller last confirmed the routes. Absent while one confirms them.
     #[serde(skip_serializing_if = "Option::is_none")]
     unconfirmed_s: Option<u64>,
-    /// Who told them, where it is the disk.
+    /// `disk` if the routes were read from the disk, otherwise absent.
     #[serde(skip_serializing_if = "Option::is_none")]
     from: Option<&'static str>,
     routes: SortedMap<&'a ServiceName, RouteShown>,
 }
 
-/// One route; without a plane while no table has come.
+/// The status of one route. It has no plane until the first route table arrives.
 #[derive(Encode)]
 struct RouteShown {
     group: Option<GroupName>,
     plane: Option<PlaneName>,
     epoch: Option<Epoch>,
     on_switch: Option<OnSwitch>,
-    /// Of an exclusive group: whether this gateway holds the lease there, so that connections pass.
+    /// For an exclusive group: whether this gateway holds the lease on the active plane, so that
+    /// connections pass.
     #[serde(skip_serializing_if = "Option::is_none")]
     lease: Option<bool>,
-    /// What the kernel gate does with the group's packets to this plane: `open`, `closed` or `failed`; absent without one.
+    /// The state of the packet-filter fence (kernel gate) for this group and plane: `open`,
+    /// `closed` or `failed`. Absent without a fence.
     #[serde(skip_serializing_if = "Option::is_none")]
     kernel_gate: Option<&'static str>,
-    /// While the group is shifted: of a hundred clients so many are sent to the other plane.
+    /// During a gradual shift: the percentage of clients that are sent to the other plane.
     #[serde(skip_serializing_if = "Option::is_none")]
     share: Option<u8>,
     /// Open connections by plane.
@@ -64,9 +66,10 @@ struct RouteShown {
 struct RequestsShown {
     total: u64,
     failed: u64,
-    /// Rounded down.
+    /// The percentage of successful requests, rounded down.
     success_percent: u64,
-    /// Time until the head of a good answer: the median, and that of 99 in 100.
+    /// Time until the head of a successful response, in microseconds: the median and the 99th
+    /// percentile.
     p50_us: Option<u64>,
     p99_us: Option<u64>,
 }
@@ -83,7 +86,7 @@ impl From<Tally> for RequestsShown {
     }
 }
 
-/// Answers until the gateway stops.
+/// Serves the admin port until the gateway stops.
 pub(super) async fn serve(shared: Arc<Shared>, listener: Arc<TcpListener>) {
     let silent = shared.silent.clone();
     silent
@@ -91,20 +94,21 @@ pub(super) async fn serve(shared: Arc<Shared>, listener: Arc<TcpListener>) {
         .await;
 }
 
-/// An answer of another process's admin port.
+/// A response of another process's admin port.
 #[derive(Debug)]
 pub enum Page {
-    /// 200, with plain text.
+    /// Status 200, with plain text.
     Text(String),
-    /// 200, with JSON.
+    /// Status 200, with JSON.
     Json(String),
-    /// 503.
+    /// Status 503.
     Unavailable(String),
-    /// 404.
+    /// Status 404.
     NotFound(&'static str),
 }
 
-/// Serves the admin port of another process, with the limits of a gateway's. `page` gets the path. Runs until it is dropped.
+/// Serves the admin port of another process, with the same limits as a gateway's. `page` maps a
+/// path to its response. Runs until the future is dropped.
 pub async fn serve_pages(
     listener: TcpListener,
     page: impl Fn(&str) -> Page + Send + Sync + 'static,
@@ -121,7 +125,7 @@ pub async fn serve_pages(
     .await;
 }
 
-/// The response for a path.
+/// A function that maps a path to its response.
 type Pages = dyn Fn(&str) -> Response<Full<Bytes>> + Send + Sync;
 
 async fn accept(listener: &TcpListener, answer: Arc<Pages>) {
@@ -142,12 +146,12 @@ async fn accept(listener: &TcpListener, answer: Arc<Pages>) {
                 .timer(TokioTimer::new())
                 .header_read_timeout(limits::ADMIN_PATIENCE)
                 .max_buf_size(limits::ADMIN_HEADER_BYTES)
-                // A buffer may grow beyond what is asked of it.
+                // The read buffer may grow beyond `max_buf_size`, so limit the header too.
                 .max_header_size(limits::ADMIN_HEADER_BYTES)
-                // One request a connection: nobody holds one of the few for longer than it takes.
+                // One request per connection, so that no idle client holds one of the few slots.
                 .keep_alive(false)
                 .serve_connection(TokioIo::new(stream), service);
-            // What a client did wrong is the client's to find out.
+            // Protocol errors are visible to the client, so they are not logged.
             let _ = tokio::time::timeout(limits::ADMIN_PATIENCE * 2, connection).await;
             drop(permit);
         });
@@ -179,7 +183,8 @@ fn answer(shared: &Shared, path: &str) -> Response<Full<Bytes>> {
     }
 }
 
-/// Whether a route leads to a plane: the health check of a load balancer that follows it.
+/// Serves `/routes/ROUTE/PLANE`: 200 if the route leads to the plane, otherwise 503. A load
+/// balancer can use it as a health check to follow the route.
 fn leads_to(shared: &Shared, route: &str, plane: &str) -> Response<Full<Bytes>> {
     let routes = Arc::clone(&shared.routes.borrow());
     let Some(carried) = routes.get(route) else {
@@ -211,7 +216,7 @@ fn typed(status: StatusCode, kind: &'static str, body: String) -> Response<Full<
     response
 }
 
-/// Ready when every listener knows where to.
+/// Serves `/readyz`: the gateway is ready once every listener has a route.
 fn ready(shared: &Shared) -> Response<Full<Bytes>> {
     let waiting = shared.unknown_routes();
     let waiting: Vec<&str> = waiting.iter().map(ServiceName::as_str).collect();

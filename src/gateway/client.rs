@@ -1,4 +1,4 @@
-//! Whose connection it is.
+//! Determines the client of an accepted connection, from the socket or a PROXY header.
 
 use std::net::{IpAddr, SocketAddr};
 use std::sync::{Mutex, PoisonError};
@@ -16,36 +16,38 @@ use crate::kernel::ledger::ProxyProtocol;
 #[derive(Debug)]
 pub(super) struct Accepted {
     pub(super) stream: TcpStream,
-    /// The address of its other end.
+    /// The remote address of the socket.
     pub(super) peer: SocketAddr,
 }
 
-/// A client, as planes are told of it.
+/// A client, as it is reported to the planes.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Client {
-    /// As the proxy before the listener tells, or else as the socket does.
+    /// The source and destination addresses: from the PROXY header if there is one, otherwise from
+    /// the socket.
     pub(super) ends: Ends,
-    /// What its listener says of telling; else the route does.
+    /// The listener's setting for sending a PROXY header upstream. If `None`, the route's setting
+    /// applies.
     pub(super) proxy_protocol: Option<ProxyProtocol>,
 }
 
 impl Client {
-    /// Its own address.
+    /// Returns the client's IP address.
     pub(super) const fn address(&self) -> IpAddr {
         self.ends.source.ip()
     }
 }
 
-/// This connection is not carried.
+/// The connection was refused.
 #[derive(Debug)]
 pub(super) struct Refused;
 
-/// When a refusal was logged last, by route there is one.
+/// Rate-limits the log of refusals. Each route has one.
 #[derive(Debug, Default)]
 pub(super) struct Told(Mutex<Option<Instant>>);
 
 impl Told {
-    /// Whether it is time to say it again.
+    /// Returns whether a refusal may be logged again, and records the time if so.
     pub(super) fn again(&self) -> bool {
         let mut told = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         let again = told.is_none_or(|at| at.elapsed() >= limits::REFUSED_AGAIN);
@@ -56,7 +58,7 @@ impl Told {
     }
 }
 
-/// Finds out whose connection this is. Reads the PROXY header, if the listener expects one.
+/// Identifies the client of a connection. Reads the PROXY header if the listener expects one.
 pub(super) async fn identify(
     Accepted { stream, peer }: &mut Accepted,
     route: &CarriedRoute,
@@ -67,7 +69,7 @@ pub(super) async fn identify(
         listen.proxy_protocol.is_some()
             || route.entry.borrow().as_ref().is_none_or(|it| it.proxy_protocol.is_some())
     };
-    // The system call is saved where no plane will learn its result.
+    // Skip the system call if no plane will receive the local address.
     let needed = !listen.proxies.is_empty() || listen.http.is_some() || told();
     let local = needed.then(|| stream.local_addr().ok()).flatten();
     let own = Ends::new(*peer, local.unwrap_or(listen.address));
@@ -89,7 +91,7 @@ pub(super) async fn identify(
     }
     match Box::pin(proxy::read(stream, limits::PROXY_HEADER)).await {
         Ok(told) => Ok(client(told.unwrap_or(own))),
-        // Whoever looks whether the port is open says nothing.
+        // Port checks connect and close without sending anything, so do not log this.
         Err(ProxyFault::Ended(_)) => {
             route.refused("no-header");
             Err(Refused)

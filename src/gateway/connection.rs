@@ -1,4 +1,4 @@
-//! One connection of a `tcp` listener, from a client to a plane.
+//! Proxies one connection of a `tcp` listener from a client to a plane.
 
 use std::future::poll_fn;
 use std::pin::{Pin, pin};
@@ -20,13 +20,13 @@ use super::when_woken::WhenWoken;
 use super::{limits, upstream};
 use crate::kernel::domain::Epoch;
 
-/// A link, and what is known of it.
+/// An open upstream connection, with its lane and route epoch.
 struct Opened {
     link: Link,
     lane: Arc<Lane>,
-    /// Of the route that led there.
+    /// The epoch of the route that chose this plane.
     epoch: Epoch,
-    /// Until the plane has answered.
+    /// Measures the connection for the traffic counts. Taken when the plane first responds.
     counter: Option<Counter>,
 }
 
@@ -37,13 +37,13 @@ enum End {
     Cut,
 }
 
-/// Carries a client's connection until it ends or is cut.
+/// Proxies a client's connection until it ends or is cut.
 pub(super) async fn carry(
     shared: &Shared,
     (route, listen): (&CarriedRoute, &Listen),
     mut client: Accepted,
 ) {
-    // On the heap, so that an open connection does not keep the memory for connecting.
+    // Box the future, so that an open connection does not retain the memory needed for connecting.
     let Some(mut opened) = Box::pin(open(shared, (route, listen), &mut client)).await else {
         return upstream::abort(client.stream);
     };
@@ -75,11 +75,13 @@ pub(super) async fn carry(
         upstream::abort(stream);
         upstream::abort(client.stream);
     }
-    // Both connections have ended by now: whoever shuts the gate may say so.
+    // Release the right only after both connections are closed, because a caller that shuts the
+    // gate waits for it and then reports the traffic as stopped.
     drop(right);
 }
 
-/// Connects to the route's plane, or else to the other one. Begins anew when the route moves meanwhile.
+/// Connects to the route's plane, or else to the other one. Starts over if the route changes
+/// meanwhile.
 async fn open(
     shared: &Shared,
     (route, listen): (&CarriedRoute, &Listen),

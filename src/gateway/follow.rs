@@ -1,4 +1,4 @@
-//! Following the route table, forward only.
+//! Follows the route table without ever returning to an older epoch.
 
 use std::sync::Arc;
 
@@ -6,29 +6,30 @@ use super::limits;
 use crate::kernel::controller::{RouteEntry, RouteTable};
 use crate::kernel::domain::{Epoch, GroupName, PlaneName, ServiceName, SortedMap, SortedSet};
 
-/// What a gateway follows: for each of its routes the entry with the highest epoch seen.
+/// The gateway's view of the route table: for each of its routes, the entry with the highest epoch
+/// seen.
 #[derive(Debug, Default)]
 pub(super) struct Followed {
-    /// The routes it carries.
+    /// The routes that this gateway serves.
     mine: SortedSet<ServiceName>,
     entries: SortedMap<ServiceName, Arc<RouteEntry>>,
     epochs: SortedMap<GroupName, Epoch>,
-    /// Routes of its own that the last table lacked.
+    /// The served routes that were missing from the last table.
     lacked: SortedSet<ServiceName>,
 }
 
-/// What a table changed.
+/// The changes that applying a route table caused.
 #[derive(Debug, Default)]
 pub(super) struct News {
-    /// Carried routes that are other than before.
+    /// The new entries of served routes that changed.
     pub(super) entries: Vec<Arc<RouteEntry>>,
-    /// Their names, in the same order.
+    /// The names of those routes, in the same order.
     pub(super) names: Vec<ServiceName>,
     /// Whether the epoch of a group rose.
     pub(super) epochs: bool,
-    /// Entries with an older epoch than one seen before, which were ignored.
+    /// The number of entries that were ignored because their epoch was outdated.
     pub(super) older: usize,
-    /// Routes that it listens for and the table lacks, which is news.
+    /// Served routes that this table lacks and that were not reported as missing before.
     pub(super) lacking: Vec<ServiceName>,
 }
 
@@ -38,22 +39,22 @@ impl Followed {
         Self { mine, ..Self::default() }
     }
 
-    /// Carries these routes from now on. What is known of one that it carried before stays.
+    /// Sets the served routes. Routes that remain keep their entries.
     pub(super) fn carry<'a>(&mut self, mine: impl Iterator<Item = &'a ServiceName>) {
         self.mine = mine.cloned().collect();
         self.entries.retain(|name, _| self.mine.contains(name));
         self.lacked.retain(|name| self.mine.contains(name));
     }
 
-    /// The highest epoch seen of each group that it carries.
+    /// Returns the highest epoch seen for each served group.
     pub(super) fn carried(&self) -> SortedMap<GroupName, Epoch> {
         let groups = self.entries.values().map(|entry| &entry.group);
         let epoch = |group: &GroupName| Some((group.clone(), *self.epochs.get(group)?));
         groups.filter_map(epoch).collect()
     }
 
-    /// Takes a table. Entries with an older epoch are ignored; routes that it does not name stay as they
-    /// are: an empty table is that of a controller that knows nothing yet.
+    /// Applies a route table. Entries with an older epoch are ignored. Routes that the table omits
+    /// stay unchanged, because a controller that has no state yet sends an empty table.
     pub(super) fn take(&mut self, table: &RouteTable) -> News {
         let mut news = News::default();
         for (name, entry) in &table.routes {
@@ -73,7 +74,7 @@ impl Followed {
                 news.names.push(name.clone());
             }
         }
-        // An empty table is that of a controller that knows nothing yet.
+        // Revision 0 comes from a controller that has no state yet.
         if table.revision > 0 {
             let lacked: SortedSet<ServiceName> = self
                 .mine
@@ -96,7 +97,8 @@ impl Followed {
         news
     }
 
-    /// An epoch names one plane: a second opinion at the same epoch is not followed.
+    /// Returns whether `entry` should replace the stored one. An epoch determines the plane and
+    /// share, so a conflicting entry with the same epoch is ignored.
     fn differs(&self, name: &ServiceName, entry: &RouteEntry) -> bool {
         let Some(known) = self.entries.get(name) else { return true };
         let contradicts = known.group == entry.group
@@ -150,7 +152,7 @@ mod tests {
     }
 
     #[test]
-    fn an_older_epoch_and_an_empty_table_change_nothing() {
+    fn older_epoch_and_empty_table_change_nothing() {
         let mut followed = Followed::new([web()].into());
         assert_eq!(followed.take(&table(2, "west")).entries.len(), 1);
         assert_eq!(followed.take(&table(1, "east")).older, 1);
@@ -163,7 +165,7 @@ mod tests {
     }
 
     #[test]
-    fn a_route_that_no_table_names_is_told_once_and_again_when_it_goes() {
+    fn missing_route_is_reported_once_and_keeps_last_plane() {
         let other = ServiceName::new("wbe").expect("a good name");
         let mut followed = Followed::new([web(), other.clone()].into());
         assert_eq!(followed.take(&RouteTable::default()).lacking, []);
@@ -175,13 +177,13 @@ mod tests {
     }
 
     #[test]
-    fn only_groups_that_it_carries_are_reported() {
+    fn only_served_groups_are_reported() {
         let mut followed = Followed::new([ServiceName::new("other").expect("a good name")].into());
         followed.take(&table(2, "west"));
         assert!(followed.carried().is_empty());
     }
 
-    /// A table of one route for each of these groups.
+    /// Returns a table with one route for each of these groups.
     fn crowd(groups: std::ops::Range<usize>, epoch: u64) -> RouteTable {
         let entry = |number: usize| {
             let entry = RouteEntry {
@@ -201,7 +203,7 @@ mod tests {
     }
 
     #[test]
-    fn so_many_groups_are_remembered_and_with_one_more_those_that_matter() {
+    fn epochs_over_limit_are_pruned_to_served_and_current_groups() {
         let mut followed = Followed::new([web()].into());
         followed.take(&table(2, "west"));
         let last = limits::GROUPS - 1;
@@ -217,7 +219,7 @@ mod tests {
     }
 
     #[test]
-    fn a_new_upstream_is_followed_without_a_new_epoch() {
+    fn new_upstream_is_followed_without_new_epoch() {
         let mut followed = Followed::new([web()].into());
         followed.take(&table(2, "west"));
         let mut moved = table(2, "west");
@@ -231,7 +233,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn the_highest_epoch_wins_in_whatever_order_tables_come(
+        fn highest_epoch_wins_in_any_order(
             mut epochs in prop::collection::vec(1u64..50, 1..30),
         ) {
             let plane_of = |epoch: u64| if epoch.is_multiple_of(2) { "east" } else { "west" };

@@ -1,5 +1,6 @@
-//! The way to one plane for an exclusive group. It is open while this gateway holds the lease, and what is open says until when:
-//! that is looked at, on a clock that was just read, before each piece is passed on.
+//! The gate that fences an exclusive group's traffic to one plane. It is open while this gateway
+//! holds the lease. The lease's expiry is compared with a fresh clock reading before each chunk is
+//! forwarded.
 
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
@@ -9,18 +10,18 @@ use tokio::sync::watch;
 
 use crate::kernel::domain::{GroupName, Moment, PlaneName, SortedMap};
 
-/// Reads the clock that leases go by.
+/// Reads the clock on which leases are measured.
 pub(super) type Clock = Arc<dyn Fn() -> Moment + Send + Sync>;
 
-/// One way.
+/// The gate for one group and plane.
 #[derive(Debug)]
 pub(super) struct Gate {
-    /// In microseconds of the clock that leases go by; 0 while it is shut.
+    /// The lease's expiry, in microseconds on the lease clock. 0 while the gate is shut.
     until: AtomicU64,
-    /// Counts its openings and shuttings; it is open at odd numbers.
+    /// Incremented on each opening and shutting. Odd while the gate is open.
     turns: watch::Sender<u64>,
     inside: watch::Sender<usize>,
-    /// Those that pass while the group is shared: they need no leave.
+    /// The number of connections admitted while the group was shared. They need no lease.
     guests: watch::Sender<usize>,
 }
 
@@ -30,7 +31,7 @@ impl Gate {
         Self { until: AtomicU64::new(0), turns, inside, guests: watch::Sender::new(0) }
     }
 
-    /// Whether somebody may pass at this moment.
+    /// Returns whether traffic may pass at `now`.
     pub(super) fn is_open(&self, now: Moment) -> bool {
         now.as_micros() < self.until.load(Ordering::SeqCst)
     }
@@ -39,13 +40,13 @@ impl Gate {
         turn % 2 == 1
     }
 
-    /// Open until then.
+    /// Opens the gate, or extends the opening, until `until`.
     pub(super) fn open(&self, until: Moment) {
         self.until.store(until.as_micros(), Ordering::SeqCst);
         self.turn(true);
     }
 
-    /// Nobody passes any more.
+    /// Shuts the gate and revokes all passes.
     pub(super) fn shut(&self) {
         self.until.store(0, Ordering::SeqCst);
         self.turn(false);
@@ -59,27 +60,28 @@ impl Gate {
         });
     }
 
-    /// Waits until nobody is inside: of a group that is exclusive now no guest either, who came when it was shared.
+    /// Waits until all passes are dropped. With `guests`, which is for a group that has become
+    /// exclusive, also waits for the connections admitted while it was shared.
     pub(super) async fn empty(&self, guests: bool) {
-        // The senders live as long as the gate.
+        // Waiting cannot fail, because the senders live as long as the gate.
         let _ = self.inside.subscribe().wait_for(|inside| *inside == 0).await;
         if guests {
             let _ = self.guests.subscribe().wait_for(|guests| *guests == 0).await;
         }
     }
 
-    /// Lets one in while the group is shared.
+    /// Registers a connection of a shared group.
     pub(super) fn welcome(self: Arc<Self>) -> Guest {
         self.guests.send_modify(|guests| *guests += 1);
         Guest(self)
     }
 
-    /// Lets one in when it is open, or opens within this time.
+    /// Admits a connection if the gate is open or opens within `patience`.
     pub(super) async fn enter(self: &Arc<Self>, patience: Duration) -> Option<Pass> {
         let mut turns = self.turns.subscribe();
         let opened = turns.wait_for(|turn| Self::opens(*turn));
         tokio::time::timeout(patience, opened).await.ok()?.ok()?;
-        // Counted before it is looked at: whoever shuts the gate afterwards waits for this one.
+        // Count the connection before checking the gate, so that a later shutting waits for it.
         self.inside.send_modify(|inside| *inside += 1);
         let turn = *self.turns.borrow();
         let pass = Pass { gate: Arc::clone(self), turn };
@@ -87,7 +89,7 @@ impl Gate {
     }
 }
 
-/// Somebody who passes while the group is shared.
+/// A guard that counts a connection admitted while the group is shared.
 #[derive(Debug)]
 pub(super) struct Guest(Arc<Gate>);
 
@@ -97,7 +99,7 @@ impl Drop for Guest {
     }
 }
 
-/// Somebody who is inside.
+/// A guard for a connection admitted under the lease. It is valid until the gate is next shut.
 #[derive(Debug)]
 pub(super) struct Pass {
     gate: Arc<Gate>,
@@ -105,12 +107,12 @@ pub(super) struct Pass {
 }
 
 impl Pass {
-    /// Whether something may be passed on at this moment.
+    /// Returns whether data may be forwarded at `now`.
     pub(super) fn allows(&self, now: Moment) -> bool {
         self.gate.is_open(now) && *self.gate.turns.borrow() == self.turn
     }
 
-    /// Ends when the gate is shut, though it may have been opened again.
+    /// Completes once the gate has been shut, even if it has reopened since.
     pub(super) async fn shut(&self) {
         let mut turns = self.gate.turns.subscribe();
         let _ = turns.wait_for(|turn| *turn != self.turn).await;
@@ -123,12 +125,12 @@ impl Drop for Pass {
     }
 }
 
-/// All ways of a gateway: as many as it has exclusive groups and planes.
+/// All gates of a gateway, one for each group and plane.
 #[derive(Debug, Default)]
 pub(super) struct Gates(Mutex<SortedMap<(GroupName, PlaneName), Arc<Gate>>>);
 
 impl Gates {
-    /// The way of a group to a plane; shut, where nobody has opened it.
+    /// Returns the gate of a group and plane. A new gate is shut.
     pub(super) fn of(&self, group: &GroupName, plane: &PlaneName) -> Arc<Gate> {
         let mut gates = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         let gate = gates.entry((group.clone(), plane.clone()));
@@ -147,7 +149,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn one_is_let_in_while_it_is_open_and_passes_nothing_after_its_time_nor_after_it_was_shut()
+    async fn pass_is_valid_until_expiry_or_gate_is_shut()
      {
         let gate = Arc::new(Gate::new());
         assert!(gate.enter(SOON).await.is_none(), "it is shut in the beginning");
@@ -164,7 +166,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn whoever_shuts_it_can_wait_until_all_are_out() {
+    async fn shut_gate_can_be_awaited_until_empty() {
         let gate = Arc::new(Gate::new());
         gate.open(at(100));
         let pass = gate.enter(SOON).await.expect("it is open");
@@ -172,7 +174,7 @@ mod tests {
         assert!(tokio::time::timeout(SOON, gate.empty(false)).await.is_err(), "one is inside");
         drop(pass);
         tokio::time::timeout(SOON, gate.empty(true)).await.expect("nobody is inside");
-        // Who came while the group was shared counts as soon as it is exclusive.
+        // A connection admitted while the group was shared counts once the group is exclusive.
         let guest = Arc::clone(&gate).welcome();
         tokio::time::timeout(SOON, gate.empty(false)).await.expect("guests may stay");
         assert!(tokio::time::timeout(SOON, gate.empty(true)).await.is_err(), "a guest is there");

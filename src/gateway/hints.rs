@@ -1,4 +1,4 @@
-//! Hints to the controllers: few, and never waited for.
+//! Sends hints about failing planes to the controllers, rate-limited and without blocking.
 
 use std::sync::{Mutex, PoisonError};
 use std::time::Instant;
@@ -9,12 +9,13 @@ use super::limits;
 use crate::kernel::controller::DataPlaneHint;
 use crate::kernel::domain::{GatewayName, PlaneName, ServiceName, SortedMap};
 
-/// Sends at most one hint per route and plane in [`limits::HINT_EVERY`]; what the queue does not take is lost.
+/// Sends at most one hint per route and plane in [`limits::HINT_EVERY`]. A hint is dropped if the
+/// queue is full.
 #[derive(Debug)]
 pub(super) struct Hints {
     gateway: GatewayName,
     queue: mpsc::Sender<DataPlaneHint>,
-    /// When the last one left; as many as there are routes and planes.
+    /// When the last hint was sent for each route and plane.
     last: Mutex<SortedMap<(ServiceName, PlaneName), Instant>>,
 }
 
@@ -23,7 +24,7 @@ impl Hints {
         Self { gateway, queue, last: Mutex::default() }
     }
 
-    /// Says that something speaks against a plane on the way to a route.
+    /// Hints that `plane` may be failing for `route`.
     pub(super) fn send(&self, route: &ServiceName, plane: &PlaneName) {
         let now = Instant::now();
         let key = (route.clone(), plane.clone());
@@ -40,7 +41,7 @@ impl Hints {
             route: route.clone(),
             plane: plane.clone(),
         };
-        // Full: the controllers have enough to think about. Closed: nobody listens.
+        // Drop the hint if the queue is full (the controllers have enough hints) or closed.
         let _ = self.queue.try_send(hint);
     }
 }
@@ -50,7 +51,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_hint_that_finds_no_room_is_lost_and_nobody_waits() {
+    fn hint_is_dropped_when_queue_is_full() {
         let gateway = GatewayName::new("edge-1").expect("a good name");
         let (queue, mut taken) = mpsc::channel(2);
         let hints = Hints::new(gateway, queue);

@@ -1,13 +1,14 @@
-//! The gateway: carries TCP connections or HTTP requests to the plane that the route table names, and tells the controllers
-//! what it sees.
+//! The gateway: proxies TCP connections or HTTP requests to the plane that the route table names,
+//! and reports what it observes to the controllers.
 //!
-//! It follows the table and never goes back: of each group it keeps the highest epoch it has seen. While
-//! nobody tells it anything it stays with the last route. When a connect fails it tries the other plane:
+//! It keeps the highest epoch that it has seen for each group, and never returns to an older route.
+//! Without updates it keeps the last route. If connecting fails, it tries the other plane, because
 //! both planes of a shared group may serve.
 //!
-//! Of an exclusive group it carries to the route's plane alone, and only while it holds the group's lease there: whoever runs it
-//! opens and shuts [`Gateway::open`] and [`Gateway::shut`]. An open way has an end, which is looked at before each piece of
-//! [`limits::COPY_BYTES`] is passed on; nothing is spliced.
+//! For an exclusive group it connects only to the route's plane, and only while it holds the
+//! group's lease there. The runtime controls this with [`Gateway::open`] and [`Gateway::shut`]. The
+//! lease's expiry is checked before each chunk of [`limits::COPY_BYTES`] is forwarded, so these
+//! connections are never spliced.
 
 #![allow(
     clippy::disallowed_types,

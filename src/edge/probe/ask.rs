@@ -1,4 +1,5 @@
-//! One probe from its start to its result.
+//! Runs a single probe: resolves the name, connects, does the TLS handshake and hands over to the
+//! protocol's module.
 
 use std::net::SocketAddr;
 
@@ -18,7 +19,7 @@ use crate::kernel::domain::{
     ProbeTimings,
 };
 
-/// What every probe needs.
+/// The clock, resolver, TLS settings, programs and files that all probes share.
 pub(super) struct Senses {
     pub(super) now: Box<dyn Fn() -> Moment + Send + Sync>,
     pub(super) names: Names,
@@ -27,16 +28,17 @@ pub(super) struct Senses {
     pub(super) files: Files,
 }
 
-/// What a connection that is taken says.
+/// The condition under which a TCP probe passes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Taken {
-    /// Somebody is there.
+    /// The target accepts the connection.
     IsEnough,
-    /// Little: a proxy takes connections before it knows whether somebody is behind it, and closes them if not.
+    /// The connection must also stay open. A proxy accepts connections before it knows whether it
+    /// has a backend, and closes them if it has none.
     MustStay,
 }
 
-/// A result before anything took time.
+/// Returns a result with all timings zero.
 pub(super) const fn finished(
     id: ProbeId,
     began: Moment,
@@ -61,7 +63,8 @@ impl Senses {
         self.run(id, target, taken, &mut Progress::new((self.now)())).await
     }
 
-    /// The samples of a query of Prometheus, each with these two labels.
+    /// Runs a Prometheus query and returns its samples, each with the values of the two given
+    /// labels.
     pub(super) async fn query(
         &self,
         target: &ProbeTarget,
@@ -126,7 +129,8 @@ impl Senses {
             && target.kind == ProbeKind::Tcp
             && matches!(outcome, Err(ProbeFault::Broken(_)))
         {
-            // A web server may hang up on a silent client. To a request, a proxy without a backend hangs up or says 5xx.
+            // A web server may close the connection of a silent client, so retry with an HTTP
+            // request. A proxy without a backend then closes again or replies 5xx.
             let page =
                 HttpProbe { path: "/".to_owned(), status: (100, 499), ..HttpProbe::default() };
             let target = &ProbeTarget { kind: ProbeKind::Http(page), ..target.clone() };
@@ -135,7 +139,7 @@ impl Senses {
         if !progress.in_http2 {
             return outcome;
         }
-        // It speaks HTTP/2 and nothing else.
+        // The server speaks only HTTP/2. Retry with it, unless the check forbids that.
         if speaks(&target.kind) == Some(false) {
             let what = "it supports only HTTP/2, but the check has http2 = false".to_owned();
             return Err(ProbeFault::WrongAnswer(what));
@@ -143,7 +147,7 @@ impl Senses {
         self.call(&call, taken, true, progress).await
     }
 
-    /// One connection, and what is said over it.
+    /// Opens one connection and runs the probe's protocol over it.
     async fn call(
         &self,
         call: &Call<'_>,
@@ -156,7 +160,7 @@ impl Senses {
         let connecting = Instant::now();
         let stream = names::connect(addresses, deadline + progress.travel.allowance()).await;
         let stream = stream.map_err(|error| fault::of_socket(&error))?;
-        // Only costs time where it fails; the probe itself does not depend on it.
+        // A failure only adds latency; the probe does not depend on this option.
         let _ = stream.set_nodelay(true);
         progress.timings.connect = connecting.elapsed();
         progress.travel.connected(progress.timings.connect, target.kind.round_trips());
@@ -180,7 +184,7 @@ impl Senses {
     }
 }
 
-/// Whom one probe calls, and until when.
+/// The target, trusted authorities, resolved addresses and deadline of one probe.
 struct Call<'a> {
     target: &'a ProbeTarget,
     trust: Option<&'a Trust>,
@@ -188,7 +192,7 @@ struct Call<'a> {
     deadline: Instant,
 }
 
-/// Whether a check wants HTTP/2 or does not; nothing when the target may choose.
+/// Returns whether the check requires or forbids HTTP/2, or `None` if the target may choose.
 fn speaks(kind: &ProbeKind) -> Option<bool> {
     match kind {
         ProbeKind::Http(probe) => probe.http2,
@@ -196,7 +200,7 @@ fn speaks(kind: &ProbeKind) -> Option<bool> {
     }
 }
 
-/// What is said over a connection, with TLS or without.
+/// Runs the probe's application protocol over an established connection, plain or TLS.
 async fn converse(
     stream: Stream,
     target: &ProbeTarget,
@@ -214,12 +218,12 @@ async fn converse(
         ProbeKind::Prometheus(probe) => {
             prometheus::ask(stream, endpoint, probe, how, progress).await
         }
-        // To be connected is all.
+        // These kinds exchange nothing over the connection.
         ProbeKind::Tcp | ProbeKind::Tls(_) | ProbeKind::Dns(_) | ProbeKind::Exec(_) => Ok(()),
     }
 }
 
-/// Whether a connection is still open after a while, or something was said over it.
+/// Passes if the connection is still open after a short wait, or if the server sends data.
 async fn stays(mut stream: tokio::net::TcpStream, target: &ProbeTarget) -> Result<(), ProbeFault> {
     let patience = limits::CONNECTION_STAYS.min(target.timeout / 2);
     match tokio::time::timeout(patience, stream.read(&mut [0])).await {
@@ -229,11 +233,11 @@ async fn stays(mut stream: tokio::net::TcpStream, target: &ProbeTarget) -> Resul
     }
 }
 
-/// How a kind speaks TLS.
+/// The TLS settings of a probe.
 struct OverTls<'a> {
-    /// Of the check.
+    /// The host name that the check configures, or empty for the endpoint's host.
     host: &'a str,
-    /// Whether the certificate must be good.
+    /// Whether the server's certificate is verified.
     verify: bool,
     protocol: Protocol,
 }

@@ -1,4 +1,4 @@
-//! How long a server's certificate is still good.
+//! Checks the validity period of a server's certificate.
 
 use std::time::{SystemTime, UNIX_EPOCH};
 
@@ -12,8 +12,8 @@ use crate::kernel::domain::{ProbeFault, TlsProbe};
 
 const DAY: i64 = 86_400;
 
-/// Judges the server's own certificate. Those of its authorities are not looked at: servers send some that
-/// nobody needs.
+/// Checks the leaf certificate. The rest of the chain is ignored, because servers often send
+/// intermediates that no client needs.
 pub(super) fn judge(stream: &TlsStream<TcpStream>, probe: &TlsProbe) -> Result<(), ProbeFault> {
     let own = stream.get_ref().1.peer_certificates().and_then(<[_]>::first);
     let Some(own) = own else { return Err(ProbeFault::Tls("no certificate came".to_owned())) };
@@ -23,7 +23,7 @@ pub(super) fn judge(stream: &TlsStream<TcpStream>, probe: &TlsProbe) -> Result<(
     judge_times(own, i64::try_from(now.as_secs()).unwrap_or(i64::MAX), probe.days)
 }
 
-/// `now` is in seconds since 1970.
+/// Checks that the certificate is valid at `now` (Unix seconds) and for `days` more days.
 fn judge_times(own: &CertificateDer<'_>, now: i64, days: u32) -> Result<(), ProbeFault> {
     let wrong = |what: String| Err(ProbeFault::WrongAnswer(short(what)));
     let Ok((_, own)) = x509_parser::parse_x509_certificate(own) else {
@@ -56,7 +56,7 @@ fn day_of(time: ASN1Time) -> String {
 mod tests {
     use super::*;
 
-    /// Good on the first ten days of 2030.
+    /// Returns a certificate that is valid for the first ten days of 2030.
     fn certificate() -> CertificateDer<'static> {
         let key = rcgen::KeyPair::generate().expect("a key");
         let names = vec!["shop.test".to_owned()];
@@ -66,11 +66,11 @@ mod tests {
         wanted.self_signed(&key).expect("signs").der().clone()
     }
 
-    /// 2030-01-01.
+    /// Midnight of 2030-01-01, in Unix seconds.
     const FIRST: i64 = 1_893_456_000;
 
     #[test]
-    fn days_are_counted_to_the_second() {
+    fn remaining_validity_is_computed_to_the_second() {
         let own = certificate();
         let words = |now: i64, days: u32| match judge_times(&own, now, days) {
             Ok(()) => "good".to_owned(),
@@ -91,7 +91,7 @@ mod tests {
     }
 
     #[test]
-    fn garbage_is_no_certificate() {
+    fn unparsable_certificate_fails_check() {
         let garbage = CertificateDer::from(vec![0x30, 0x82, 0xff, 0xff]);
         assert!(matches!(judge_times(&garbage, FIRST, 0), Err(ProbeFault::WrongAnswer(_))));
     }

@@ -1,4 +1,4 @@
-//! One DNS question, and what its answer must say.
+//! The DNS probe: sends one query and checks the response.
 
 use std::io;
 use std::net::SocketAddr;
@@ -14,7 +14,8 @@ use super::limits;
 use crate::edge::names::{self, Octets};
 use crate::kernel::domain::{DnsProbe, DnsType, ProbeFault, ProbeTimings};
 
-/// Asks the addresses until one answers, and judges. A lost question is repeated at half of the time that is left.
+/// Queries the addresses until one responds, and checks the response. An unanswered query is resent
+/// after half of the remaining time.
 pub(super) async fn ask(
     addresses: &[SocketAddr],
     probe: &DnsProbe,
@@ -55,7 +56,7 @@ const fn rtype(record: DnsType) -> Rtype {
     }
 }
 
-/// The question, with an id that nobody can guess: an answer to it is none that was made beforehand.
+/// Builds the query. Its id is random, so a response cannot have been prepared in advance.
 fn query(probe: &DnsProbe) -> Result<Octets, ProbeFault> {
     let cannot = |why: &dyn std::fmt::Display| {
         ProbeFault::NotProbed(short(format_args!("cannot ask for `{}`: {why}", probe.name)))
@@ -65,7 +66,7 @@ fn query(probe: &DnsProbe) -> Result<Octets, ProbeFault> {
     getrandom::fill(&mut id).map_err(|error| cannot(&error))?;
     let mut builder = MessageBuilder::new_vec();
     builder.header_mut().set_id(u16::from_be_bytes(id));
-    // So that a resolver may be asked too; who has authority does not care.
+    // Recursion lets the check target a resolver. Authoritative servers ignore the flag.
     builder.header_mut().set_rd(true);
     let mut question = builder.question();
     let pushed = question.push((name, rtype(probe.record), Class::IN));
@@ -108,7 +109,8 @@ fn judge(probe: &DnsProbe, answer: &Octets) -> Result<(), ProbeFault> {
     wrong(format!("{asked} of {name} is `{first}`{more}, without `{contains}`"))
 }
 
-/// The records of the type in the answer, as a zone file shows them. Those of an alias on the way count.
+/// Returns the data of the answer records of the requested type, in zone-file notation. Records
+/// reached through a CNAME are included.
 fn records(probe: &DnsProbe, answer: &Octets) -> Result<Vec<String>, String> {
     let wanted = rtype(probe.record);
     let mut shown = Vec::new();

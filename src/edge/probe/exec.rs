@@ -1,4 +1,5 @@
-//! Runs a program as a check: only where the node allows it, so many at once, and killed as a group.
+//! Runs programs for exec checks and hooks. Only programs in allowed directories run, their number
+//! is limited, and each is killed with its process group.
 
 use std::fs;
 use std::io;
@@ -19,7 +20,7 @@ use crate::edge::program::{Group, command, describe};
 use crate::edge::task;
 use crate::kernel::domain::{Endpoint, ExecProbe, ProbeFault};
 
-/// What may be run, and how many at once.
+/// The directories from which programs may run, and the limit on concurrent programs.
 #[derive(Clone, Debug)]
 pub struct Programs {
     dirs: Arc<[PathBuf]>,
@@ -27,17 +28,17 @@ pub struct Programs {
 }
 
 impl Programs {
-    /// Those in these directories and below them.
+    /// Allows the programs in `dirs` and their subdirectories.
     pub fn new(dirs: Vec<PathBuf>) -> Self {
         Self { dirs: dirs.into(), room: Arc::new(Semaphore::new(limits::PROGRAMS)) }
     }
 
-    /// Whether this program lies where it may be run.
+    /// Returns whether `program` is in an allowed directory.
     pub fn allows(&self, program: &str) -> bool {
         allowed(&self.dirs, program).is_ok()
     }
 
-    /// Runs a program to its end and judges it. Dropping this future kills it and all that it started.
+    /// Runs an exec check to completion. Dropping the future kills the program's process group.
     pub(super) async fn run(
         &self,
         endpoint: &Endpoint,
@@ -61,11 +62,11 @@ impl Programs {
         self.start(words, environment, room).await?.run().await.map(|_| ())
     }
 
-    /// Runs a program of a switchover to its end: what it wrote on its standard output, as far as it is kept. Dropping this future
-    /// kills it and all that it started.
+    /// Runs a switchover hook to completion and returns the retained start of its standard output.
+    /// Dropping the future kills the program's process group.
     ///
     /// # Errors
-    /// In words, when it may not run on this node, or did not end well.
+    /// Returns a message if the program may not run on this node or does not succeed.
     pub async fn hook(
         &self,
         program: &[String],
@@ -87,8 +88,9 @@ impl Programs {
         started.run().await.map_err(words_of)
     }
 
-    /// Looking at files and starting a program may wait for a disk. Where nobody waits for the result any more, it is dropped, and so
-    /// the group is killed.
+    /// Starts the program on a blocking thread, because resolving its path and spawning it may wait
+    /// for a disk. If the caller is gone by then, the result is dropped, which kills the process
+    /// group.
     async fn start(
         &self,
         (program, args): (String, Vec<String>),
@@ -114,7 +116,8 @@ fn words_of(fault: ProbeFault) -> String {
     }
 }
 
-/// The program's real path, if it lies in an allowed directory: links are followed before that is looked at.
+/// Returns the program's canonical path if it is in an allowed directory. Symbolic links are
+/// resolved before the check.
 fn allowed(dirs: &[PathBuf], program: &str) -> Result<PathBuf, ProbeFault> {
     let real = fs::canonicalize(program).map_err(|error| {
         ProbeFault::NotProbed(short(format_args!("cannot run {program} on this node: {error}")))
@@ -130,7 +133,7 @@ fn allowed(dirs: &[PathBuf], program: &str) -> Result<PathBuf, ProbeFault> {
     Err(ProbeFault::NotProbed(short(why)))
 }
 
-/// A program that counts against the limit.
+/// A running program with its permit from the concurrency limit.
 struct Running {
     group: Group,
     _room: OwnedSemaphorePermit,
@@ -144,7 +147,7 @@ impl Running {
         said.listen(&ended).await?;
         self.group.kill();
         let status = self.group.child.wait().await.map_err(failed)?;
-        // What is left in the pipes. One that left its group may keep them open.
+        // Drain the pipes, with a timeout: a child that left the process group may keep them open.
         let _ = tokio::time::timeout(limits::PIPE_GRACE, said.rest()).await;
         said.judge(status)
     }
@@ -154,7 +157,7 @@ fn cannot_run(program: &str, error: &io::Error) -> ProbeFault {
     ProbeFault::NotProbed(short(format_args!("cannot run {program} on this node: {error}")))
 }
 
-/// One of a program's pipes: the beginning of what came through it.
+/// An output pipe of a program, with the first bytes read from it.
 struct Pipe<R> {
     source: Option<R>,
     kept: Vec<u8>,
@@ -165,7 +168,7 @@ impl<R: AsyncRead + Unpin> Pipe<R> {
         Self { source, kept: Vec::new() }
     }
 
-    /// Reads once; waits for ever when nothing more will come.
+    /// Reads once and returns the number of bytes. Never completes once the pipe is closed.
     async fn read(&mut self) -> usize {
         let mut buffer = [0; 4096];
         let Some(source) = &mut self.source else { return std::future::pending().await };
@@ -183,7 +186,7 @@ impl<R: AsyncRead + Unpin> Pipe<R> {
     }
 }
 
-/// What a program said.
+/// The captured standard output and standard error of a program.
 struct Said {
     out: Pipe<tokio::process::ChildStdout>,
     err: Pipe<tokio::process::ChildStderr>,
@@ -200,7 +203,7 @@ impl Said {
         self.bytes > limits::PROGRAM_BYTES
     }
 
-    /// Reads until the program has ended, or has said too much.
+    /// Reads until the program exits or exceeds the output limit.
     async fn listen(&mut self, ended: &AsyncFd<OwnedFd>) -> Result<(), ProbeFault> {
         while !self.is_too_much() {
             tokio::select! {
@@ -216,7 +219,7 @@ impl Said {
         Ok(())
     }
 
-    /// Reads to the end of both pipes, or until it is too much.
+    /// Reads until both pipes are closed or the output limit is exceeded.
     async fn rest(&mut self) {
         while !self.is_too_much() && (self.out.source.is_some() || self.err.source.is_some()) {
             tokio::select! {

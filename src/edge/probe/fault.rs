@@ -1,4 +1,4 @@
-//! From errors to faults: what speaks against the target, and what against this node.
+//! Maps errors to probe faults, separating failures of the target from failures of this node.
 
 use std::io;
 
@@ -8,8 +8,8 @@ use super::limits;
 use crate::edge::names::{self, NameFault};
 use crate::kernel::domain::ProbeFault;
 
-/// Cuts a text and takes control characters out of it, so that a hostile target can neither fill the log nor
-/// steer a terminal.
+/// Truncates a text and replaces its control characters, so that a hostile target can neither flood
+/// the log nor control a terminal.
 pub(super) fn short(text: impl ToString) -> String {
     let text = text.to_string();
     let shown = text.chars().map(|c| if c.is_control() { ' ' } else { c });
@@ -20,7 +20,8 @@ pub(super) fn short(text: impl ToString) -> String {
     kept
 }
 
-/// What a name without an address says: only a name server's "there is none" speaks against the target.
+/// Maps a resolution error. Only a name server's reply that the name has no address counts against
+/// the target.
 pub(super) fn of_name(fault: NameFault) -> ProbeFault {
     match fault {
         NameFault::None(why) => ProbeFault::Unresolved(short(why)),
@@ -28,7 +29,7 @@ pub(super) fn of_name(fault: NameFault) -> ProbeFault {
     }
 }
 
-/// What an error of a socket says.
+/// Maps a socket error. Errors caused by this node become `NotProbed`.
 pub(super) fn of_socket(error: &io::Error) -> ProbeFault {
     match error.raw_os_error() {
         Some(code) if code == Errno::AFNOSUPPORT.raw_os_error() => ProbeFault::NotProbed(short(
@@ -45,13 +46,13 @@ pub(super) fn of_socket(error: &io::Error) -> ProbeFault {
     }
 }
 
-/// What an error of HTTP/2 says.
+/// Maps an HTTP/2 error.
 pub(super) fn of_http2(error: &h2::Error) -> ProbeFault {
     if let Some(error) = error.get_io() {
         return of_socket(error);
     }
     if error.is_library() {
-        // Found by this side: what came breaks the protocol.
+        // The `h2` library detected a protocol violation by the server.
         return ProbeFault::WrongAnswer(short(format_args!("no HTTP/2 answer: {error}")));
     }
     let reason = error.reason().map_or_else(|| error.to_string(), |reason| reason.to_string());
@@ -64,7 +65,7 @@ pub(super) fn of_http2(error: &h2::Error) -> ProbeFault {
     ProbeFault::Broken(short(error))
 }
 
-/// What an error of a TLS handshake says.
+/// Maps a TLS handshake error.
 pub(super) fn of_handshake(error: &io::Error) -> ProbeFault {
     let inner = error.get_ref().and_then(|inner| inner.downcast_ref::<rustls::Error>());
     match inner {
@@ -73,7 +74,7 @@ pub(super) fn of_handshake(error: &io::Error) -> ProbeFault {
     }
 }
 
-/// A class of outcome, for metrics.
+/// Returns the metric label for an outcome.
 pub(super) const fn class(outcome: &Result<(), ProbeFault>) -> &'static str {
     match outcome {
         Ok(()) => "passed",

@@ -1,4 +1,5 @@
-//! Files of this node that checks name: secrets and authorities. One that changes is read again.
+//! A cache of the local files that checks refer to: secrets and CA certificates. A file that
+//! changes is read again.
 
 use std::fs::{self, File};
 use std::io::{self, Read as _};
@@ -13,16 +14,16 @@ use super::limits;
 use crate::edge::task;
 use crate::kernel::domain::{ProbeFault, SortedMap};
 
-/// What a file is read for.
+/// The purpose for which a file is read.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Use {
-    /// It is sent to a target: only files of some directories may be.
+    /// A secret that is sent to a target. It must be in an allowed directory.
     Secret,
-    /// Its certificates are trusted.
+    /// CA certificates to trust.
     Authority,
 }
 
-/// Which content a file had: another one has another stamp.
+/// File metadata that changes whenever the content changes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 struct Stamp {
     device: u64,
@@ -38,7 +39,7 @@ impl Stamp {
     }
 }
 
-/// What was read of a file, or why it was not.
+/// A cache entry: a file's content, or the error from reading it.
 #[derive(Debug, Default)]
 struct Known {
     looked: Option<Instant>,
@@ -48,21 +49,22 @@ struct Known {
 
 type Shelf = SortedMap<(Use, String), Arc<tokio::sync::Mutex<Known>>>;
 
-/// The files that were read so far.
+/// The file cache.
 #[derive(Debug)]
 pub(super) struct Files {
-    /// Where secrets may lie.
+    /// The directories from which secrets may be read.
     dirs: Arc<[PathBuf]>,
     known: Mutex<Shelf>,
 }
 
 impl Files {
-    /// Secrets are read from these directories and those below them.
+    /// Creates a cache that reads secrets only from `dirs` and their subdirectories.
     pub(super) fn new(dirs: Vec<PathBuf>) -> Self {
         Self { dirs: dirs.into(), known: Mutex::default() }
     }
 
-    /// What a file holds. The same content is the same allocation.
+    /// Returns a file's content. While the file is unchanged, every call returns the same
+    /// allocation.
     pub(super) async fn read(&self, kind: Use, path: &str) -> Result<Arc<[u8]>, ProbeFault> {
         let known = self.entry(kind, path);
         let mut known = known.lock().await;
@@ -91,7 +93,7 @@ impl Files {
     fn entry(&self, kind: Use, path: &str) -> Arc<tokio::sync::Mutex<Known>> {
         let mut known = self.known.lock().unwrap_or_else(PoisonError::into_inner);
         if known.len() >= limits::FILES && !known.contains_key(&(kind, path.to_owned())) {
-            // Those that are still in use are read again.
+            // Files that are still in use will be read again.
             known.clear();
         }
         Arc::clone(known.entry((kind, path.to_owned())).or_default())
@@ -103,7 +105,7 @@ impl Files {
     }
 }
 
-/// The content of a file whose stamp is not this one.
+/// Reads a file, or returns `None` if its stamp still equals `stamp`.
 fn look(
     kind: Use,
     dirs: &[PathBuf],
@@ -137,7 +139,8 @@ fn in_words(error: io::Error) -> String {
     }
 }
 
-/// The real path of a file that lies in one of these directories: links are followed before that is looked at.
+/// Returns the file's canonical path if it is in one of `dirs`. Symbolic links are resolved before
+/// the check.
 fn may_be_sent(dirs: &[PathBuf], path: &Path) -> Result<PathBuf, String> {
     let real = fs::canonicalize(path).map_err(in_words)?;
     let holds = |dir: &PathBuf| fs::canonicalize(dir).is_ok_and(|dir| real.starts_with(dir));
@@ -162,7 +165,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_secret_is_read_again_when_it_changes_and_only_from_its_directory() {
+    async fn secret_is_reloaded_on_change_and_confined_to_its_directory() {
         let home = tempfile::tempdir().expect("a directory");
         let (secrets, token) = (home.path().join("secrets"), home.path().join("secrets/token"));
         fs::create_dir(&secrets).expect("made");
@@ -177,7 +180,7 @@ mod tests {
         assert_eq!(&*one, b"one");
         later().await;
         assert!(Arc::ptr_eq(&one, &read().await.expect("it is there")), "nothing has changed");
-        // As Kubernetes does it: a link that leads elsewhere, within the directory.
+        // Kubernetes updates a secret like this: by a link to another file in the directory.
         fs::write(secrets.join("next"), "two").expect("written");
         fs::remove_file(&token).expect("removed");
         std::os::unix::fs::symlink("next", &token).expect("linked");
@@ -193,7 +196,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_file_of_the_limit_is_read_and_one_byte_more_is_not() {
+    async fn file_over_size_limit_is_refused() {
         let home = tempfile::tempdir().expect("a directory");
         let files = Files::new(vec![home.path().to_owned()]);
         for (kind, most) in
@@ -209,7 +212,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn so_many_files_are_known_and_with_one_more_all_are_read_anew() {
+    async fn full_file_cache_is_cleared_for_new_entry() {
         let files = Files::new(Vec::new());
         for count in 1..=limits::FILES {
             let _ = files.entry(Use::Authority, &format!("/{count}"));

@@ -1,6 +1,8 @@
-//! One call of the standard health service of gRPC, `grpc.health.v1.Health/Check`, over HTTP/2.
+//! The gRPC probe: one call of the standard health service, `grpc.health.v1.Health/Check`, over
+//! HTTP/2.
 //!
-//! The two messages have one field each, so they are written and read here, within bounds.
+//! The request and the response have one field each, so this module encodes and decodes them
+//! itself, with size limits.
 
 use bytes::{BufMut as _, Bytes, BytesMut};
 use h2::{RecvStream, client};
@@ -15,11 +17,11 @@ use super::limits;
 use crate::kernel::domain::{Endpoint, GrpcProbe, ProbeFault, ProbeTimings};
 
 const METHOD: &str = "/grpc.health.v1.Health/Check";
-/// Of every message: whether it is compressed, and its length.
+/// Length of the prefix of a gRPC message, in bytes: the compression flag and the message length.
 const PREFIX: usize = 5;
 
-/// Asks and judges the answer. The connection is driven here, not in a task of its own: dropping this
-/// future closes the socket.
+/// Calls the health service and checks the response. The connection is driven by this future, not
+/// by a task, so dropping the future closes the socket.
 pub(super) async fn ask<S>(
     stream: S,
     endpoint: &Endpoint,
@@ -57,7 +59,7 @@ where
         tokio::select! {
             biased;
             outcome = &mut exchange => return outcome,
-            // What ended the connection reaches the exchange too, in its own words.
+            // A connection error also fails the exchange, which reports it.
             _ = &mut connection, if !closed => closed = true,
         }
     }
@@ -86,7 +88,7 @@ fn request(
     Ok(request)
 }
 
-/// A `HealthCheckRequest`: field 1 is the service.
+/// Encodes a framed `HealthCheckRequest`. Field 1 is the service name.
 fn question(service: &str) -> Bytes {
     let mut message = BytesMut::new();
     if !service.is_empty() {
@@ -119,7 +121,7 @@ fn judge_head(status: StatusCode, head: &HeaderMap) -> Result<(), ProbeFault> {
         let content = String::from_utf8_lossy(content);
         return wrong(format_args!("no gRPC answer: content-type is `{content}`"));
     }
-    // An error may come without a body: its status stands in the head then.
+    // An error response may have no body. Its status is then in the headers.
     if head.contains_key("grpc-status") { judge_status(head) } else { Ok(()) }
 }
 
@@ -132,7 +134,7 @@ async fn judge_body(probe: &GrpcProbe, mut body: RecvStream) -> Result<(), Probe
             return wrong(format_args!("an answer of more than {most} bytes"));
         }
         message.extend_from_slice(&data);
-        // Fails only on more than what came.
+        // Fails only if more is released than was received.
         let _ = body.flow_control().release_capacity(data.len());
     }
     match body.trailers().await.map_err(|error| fault::of_http2(&error))? {
@@ -153,7 +155,7 @@ async fn judge_body(probe: &GrpcProbe, mut body: RecvStream) -> Result<(), Probe
     wrong(format_args!("{of} is {name}, not SERVING"))
 }
 
-/// Whether the call itself went well.
+/// Checks the `grpc-status` of the call.
 fn judge_status(head: &HeaderMap) -> Result<(), ProbeFault> {
     let text = |key: &str| {
         let value = head.get(key).map_or(&b""[..], |value| value.as_bytes());
@@ -176,7 +178,8 @@ fn judge_status(head: &HeaderMap) -> Result<(), ProbeFault> {
     }
 }
 
-/// The one message of an answer, if it is whole and not compressed.
+/// Returns the single message in a response body, or `None` if it is compressed or its length does
+/// not match.
 fn unframed(body: &[u8]) -> Option<&[u8]> {
     let (prefix, message) = body.split_at_checked(PREFIX)?;
     let [0, length @ ..] = prefix else { return None };
@@ -184,7 +187,8 @@ fn unframed(body: &[u8]) -> Option<&[u8]> {
     (u32::try_from(message.len()) == Ok(length)).then_some(message)
 }
 
-/// Field 1 of a `HealthCheckResponse`; zero where it is not written. Fields that are not known are passed over.
+/// Decodes field 1 of a `HealthCheckResponse`, which defaults to zero. Skips unknown fields.
+/// Returns `None` if the message is malformed.
 fn serving_status(mut message: &[u8]) -> Option<u64> {
     let mut status = 0;
     while !message.is_empty() {
@@ -208,7 +212,7 @@ fn serving_status(mut message: &[u8]) -> Option<u64> {
     Some(status)
 }
 
-/// Seven bits a byte, the lowest first, at most ten bytes; and what comes after it.
+/// Decodes a protobuf varint of at most ten bytes, and returns it with the remaining input.
 fn varint(bytes: &[u8]) -> Option<(u64, &[u8])> {
     let mut value = 0_u64;
     for (place, byte) in bytes.iter().enumerate().take(10) {
@@ -232,7 +236,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_question_names_the_service_with_its_length() {
+    fn request_encodes_length_prefixed_service_name() {
         assert_eq!(question(""), Bytes::from_static(&[0, 0, 0, 0, 0]));
         assert_eq!(question("ab"), Bytes::from_static(&[0, 0, 0, 0, 4, 0x0a, 2, b'a', b'b']));
         let long = question(&"x".repeat(300));
@@ -240,7 +244,7 @@ mod tests {
     }
 
     #[test]
-    fn the_status_is_found_among_fields_that_are_not_known() {
+    fn status_decoding_skips_unknown_fields_and_rejects_malformed_input() {
         assert_eq!(serving_status(&[]), Some(0));
         assert_eq!(serving_status(&[0x08, 1]), Some(1));
         assert_eq!(serving_status(&[0x12, 2, 7, 7, 0x18, 0x80, 1, 0x08, 2]), Some(2));
@@ -259,7 +263,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn no_message_panics(bytes in prop::collection::vec(any::<u8>(), 0..64)) {
+        fn decoding_arbitrary_bytes_never_panics(bytes in prop::collection::vec(any::<u8>(), 0..64)) {
             let _ = unframed(&bytes).and_then(serving_status);
             let _ = serving_status(&bytes);
         }

@@ -1,4 +1,4 @@
-//! Range queries of a Prometheus (`/api/v1/query_range`), for `biplane backtest`.
+//! Prometheus range queries (`/api/v1/query_range`), for `biplane backtest`.
 
 use std::ops::RangeInclusive;
 use std::sync::Arc;
@@ -22,20 +22,20 @@ use crate::edge::names::Names;
 use crate::edge::stream::Stream;
 use crate::kernel::domain::{Endpoint, SortedMap, read_json};
 
-/// Maximum size of Prometheus' answer to one page of a backtest, in bytes.
+/// Maximum size of Prometheus' response for one page of a backtest, in bytes.
 const PAGE_BYTES: usize = 64 << 20;
 const CONNECT: Duration = Duration::from_secs(10);
-/// A little longer than Prometheus' own default limit for a query.
+/// Timeout for one range query. It is slightly longer than Prometheus' own default query timeout.
 const ANSWER: Duration = Duration::from_secs(130);
 const AGENT: &str = concat!("biplane-backtest/", env!("CARGO_PKG_VERSION"));
 
-/// One series of an answer.
+/// One time series in the result of a range query.
 #[derive(Clone, Debug, PartialEq, Decode)]
 pub struct RangeSeries {
-    /// Its labels.
+    /// The labels of the series.
     #[serde(default)]
     pub metric: SortedMap<String, String>,
-    /// Seconds since 1970, each with its value as text. Full for a native histogram.
+    /// Pairs of Unix seconds and the value as text. Empty for a native histogram.
     #[serde(default)]
     pub values: Vec<(f64, String)>,
 }
@@ -52,12 +52,12 @@ struct Data {
     result: Vec<RangeSeries>,
 }
 
-/// A Prometheus, or a server with the same query API.
+/// A client for Prometheus or a server with the same query API.
 #[derive(Clone)]
 pub struct History {
     endpoint: Endpoint,
     https: bool,
-    /// What comes before `/api/v1`.
+    /// The URL path before `/api/v1`.
     prefix: String,
     tls: Option<Arc<ClientConfig>>,
     token: Option<String>,
@@ -71,10 +71,12 @@ impl std::fmt::Debug for History {
 }
 
 impl History {
-    /// For `http[s]://HOST[:PORT][/PREFIX]`. `tls` says whom to trust, and `token` is sent as a bearer token.
+    /// Creates a client for `http[s]://HOST[:PORT][/PREFIX]`. `tls` holds the trusted authorities,
+    /// and `token` is sent as a bearer token.
     ///
     /// # Errors
-    /// With what is wrong with the URL. The text does not repeat it, since it may hold a password.
+    /// Returns the reason why the URL is invalid. The message omits the URL, which may contain a
+    /// password.
     pub fn new(
         url: &str,
         tls: Option<Arc<ClientConfig>>,
@@ -101,10 +103,10 @@ impl History {
         Ok(Self { endpoint, https, prefix, tls, token, names: Names::of_system() })
     }
 
-    /// The series of a query over these seconds since 1970, with a value every `step` seconds.
+    /// Runs a query over a range of Unix seconds, with one value every `step` seconds.
     ///
     /// # Errors
-    /// With what went wrong, in words: Prometheus' own, where it refuses the query.
+    /// Returns a message. If Prometheus rejects the query, the message is Prometheus' own.
     pub async fn range(
         &self,
         query: &str,
@@ -161,7 +163,7 @@ impl History {
                 Err(error) => Err(broke(&error)),
             }
         };
-        // What ends the connection reaches the exchange too, in its own words.
+        // A connection error also fails the exchange, which reports it.
         let drive = async {
             let _ = connection.await;
             std::future::pending().await

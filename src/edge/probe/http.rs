@@ -1,5 +1,5 @@
-//! One HTTP GET over a connection that is used for nothing else: what is asked, and whether the answer is good. `http1` and
-//! `http2` carry it.
+//! The HTTP probe: builds one GET request for a dedicated connection and checks the response.
+//! `http1` and `http2` implement the transport.
 
 use hyper::Request;
 use hyper::header::{
@@ -12,45 +12,45 @@ use super::progress::Progress;
 use super::{http1, http2};
 use crate::kernel::domain::{Endpoint, HttpProbe, ProbeFault};
 
-/// Who asks, in the target's logs.
+/// The `User-Agent` that identifies probes in the target's logs.
 pub(super) const AGENT: &str = concat!("biplane-probe/", env!("CARGO_PKG_VERSION"));
 
-/// What is asked for, and how.
+/// The parameters of a probe's GET request.
 #[derive(Clone, Copy)]
 pub(super) struct Question<'a> {
     /// Path and query.
     pub(super) target: &'a str,
     pub(super) authority: &'a str,
     pub(super) tls: bool,
-    /// Whether in HTTP/2.
+    /// Whether the request is sent over HTTP/2.
     pub(super) http2: bool,
-    /// Header fields of the check; they win over usual ones.
+    /// The headers that the check configures. They override the defaults.
     pub(super) headers: &'a HeaderMap,
 }
 
-/// How an answer begins.
+/// The status and headers of a response.
 pub(super) struct Head {
     pub(super) status: u16,
     pub(super) headers: HeaderMap,
 }
 
-/// The part of an answer's body that was read.
+/// The part of a response body that was read.
 #[derive(Default)]
 pub(super) struct Body {
-    /// What it says; empty unless it was to be kept.
+    /// The bytes of the body. Empty unless the caller asked to keep them.
     pub(super) text: Vec<u8>,
-    /// Bytes read.
+    /// The number of bytes read.
     pub(super) length: usize,
     cut: bool,
 }
 
 impl Body {
-    /// Whether there may be more of it.
+    /// Returns whether reading stopped at the size limit, so that the body may be incomplete.
     pub(super) const fn is_cut(&self) -> bool {
         self.cut
     }
 
-    /// Takes what came, as far as there is room.
+    /// Counts received data up to the size limit, and stores it if `keep` is set.
     pub(super) fn take(&mut self, data: &[u8], keep: bool, progress: &mut Progress) {
         let room = (progress.body_limit() - self.length).min(data.len());
         self.length += room;
@@ -63,7 +63,7 @@ impl Body {
 }
 
 impl Question<'_> {
-    /// As a request without a body.
+    /// Builds the GET request. `body` is the transport's empty body.
     pub(super) fn request<B>(&self, body: B) -> Result<Request<B>, ProbeFault> {
         let Self { target, authority, tls, http2, headers } = *self;
         let cannot = |why: &dyn std::fmt::Display| {
@@ -80,7 +80,7 @@ impl Question<'_> {
         }
         usual.insert(USER_AGENT, HeaderValue::from_static(AGENT));
         usual.insert(ACCEPT, HeaderValue::from_static("*/*"));
-        // A server may compress when nothing is said of it (RFC 9110, section 12.5.3).
+        // A server may compress if this header is absent (RFC 9110, section 12.5.3).
         usual.insert(ACCEPT_ENCODING, HeaderValue::from_static("identity"));
         for (name, value) in headers {
             usual.insert(name, value.clone());
@@ -89,7 +89,7 @@ impl Question<'_> {
     }
 }
 
-/// Asks and judges the answer.
+/// Sends the probe's request and checks the response.
 pub(super) async fn ask<S>(
     stream: S,
     endpoint: &Endpoint,
@@ -122,8 +122,9 @@ where
     Err(ProbeFault::WrongAnswer(short(what)))
 }
 
-/// Sends a request and reads the answer; an answer whose head is not as it should be is not read on. The
-/// connection is driven here, not in a task of its own: dropping this future closes the socket.
+/// Sends a request and reads the response. If `judge_head` rejects the head, the body is not read.
+/// The connection is driven by this future, not by a task, so dropping the future closes the
+/// socket.
 pub(super) async fn fetch<S>(
     stream: S,
     question: Question<'_>,
@@ -140,10 +141,12 @@ where
     http1::fetch(stream, question, judge_head, keep, progress).await
 }
 
-/// Who is asked: as the check says, or the endpoint, without the port that goes without saying.
+/// Returns the request's authority: `host` if it is set, otherwise the endpoint without a default
+/// port.
 pub(super) fn authority(endpoint: &Endpoint, host: &str, tls: bool) -> String {
     let authority = if host.is_empty() { endpoint.authority(tls) } else { host.to_owned() };
-    // A last dot is for resolvers alone: few servers know themselves by it.
+    // Strip a trailing dot. It is meant for resolvers, and few servers recognise their name with
+    // it.
     match authority.split_once(".:") {
         Some((host, port)) => format!("{host}:{port}"),
         None => authority.strip_suffix('.').unwrap_or(&authority).to_owned(),

@@ -1,5 +1,9 @@
-//! One GET in HTTP/1.1 (RFC 9112), its answer read as `curl` reads it. Libraries are stricter, and would call a server down that
-//! serves its users: this reader takes bare line feeds, odd lengths and an answer that ends with its connection.
+//! A minimal HTTP/1.1 client (RFC 9112) for one GET, which parses the response as leniently as
+//! `curl`.
+//!
+//! HTTP libraries are stricter, and would report a server as down although it serves its users.
+//! This parser accepts bare line feeds, unusual `Content-Length` values and a response that ends
+//! when the connection closes.
 
 use bytes::{Buf as _, BytesMut};
 use hyper::header::{CONTENT_LENGTH, HeaderMap, HeaderName, HeaderValue, TRANSFER_ENCODING};
@@ -12,14 +16,15 @@ use super::limits;
 use super::progress::{Progress, Stage};
 use crate::kernel::domain::ProbeFault;
 
-/// How HTTP/1.1 begins.
+/// The first bytes of an HTTP/1 response.
 const VERSION: &[u8] = b"HTTP/";
-/// How HTTP/2 begins: the head of a SETTINGS frame, after its length (RFC 9113, section 3.4).
+/// The first bytes from an HTTP/2 server, after the frame length: the header of a SETTINGS frame
+/// (RFC 9113, section 3.4).
 const SETTINGS: [u8; 6] = [4, 0, 0, 0, 0, 0];
-/// Bytes of that length.
+/// Size of the length field of an HTTP/2 frame, in bytes.
 const FRAME_LENGTH: usize = 3;
 
-/// Sends a request and reads the answer; an answer whose head is not as it should be is not read on.
+/// Sends a request and reads the response. If `judge_head` rejects the head, the body is not read.
 pub(super) async fn fetch<S>(
     mut stream: S,
     question: Question<'_>,
@@ -60,7 +65,7 @@ where
     Ok(body)
 }
 
-/// The request as it goes over the wire.
+/// Serialises the request.
 fn written(question: Question<'_>) -> Result<Vec<u8>, ProbeFault> {
     let request = question.request(())?;
     let mut written = format!("GET {} HTTP/1.1\r\n", request.uri()).into_bytes();
@@ -79,19 +84,19 @@ fn broke_off() -> ProbeFault {
     ProbeFault::Broken("the connection was closed before the answer had ended".to_owned())
 }
 
-/// What the first bytes are.
+/// The protocol version that the first bytes of a response indicate.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Begin {
     Http1,
     Http2,
 }
 
-/// Where a body ends (RFC 9112, section 6.3).
+/// How the end of a body is determined (RFC 9112, section 6.3).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Extent {
     Bytes(u64),
     Chunks,
-    /// With the connection.
+    /// The body ends when the connection closes.
     Connection,
 }
 
@@ -105,7 +110,7 @@ impl Extent {
         if codings.any(|coding| coding.trim_ascii().eq_ignore_ascii_case(b"chunked")) {
             return Ok(Self::Chunks);
         }
-        // The last of several counts, and of `2, 2` the first number.
+        // Use the last of several headers, and the first number of a list such as `2, 2`.
         let Some(length) = head.headers.get_all(CONTENT_LENGTH).iter().next_back() else {
             return Ok(Self::Connection);
         };
@@ -116,22 +121,24 @@ impl Extent {
             return Err(no_answer(format_args!("its Content-Length is `{length}`")));
         }
         let number = std::str::from_utf8(&text[..digits]).ok().and_then(|text| text.parse().ok());
-        // A number beyond all bodies says nothing.
+        // Ignore a length that overflows `u64`.
         Ok(number.map_or(Self::Connection, Self::Bytes))
     }
 }
 
-/// An answer on its way.
+/// A buffered reader for one response.
 struct Answer<S> {
     stream: S,
-    /// What came and was not read yet.
+    /// Bytes received but not yet parsed.
     came: BytesMut,
     ended: bool,
 }
 
 impl<S: AsyncRead + Unpin> Answer<S> {
-    /// Waits for more bytes; false at the end. Much software closes a TLS connection without saying so (`close_notify`): that is the
-    /// end of what it had to say, and the length of the answer tells whether something is missing.
+    /// Reads more bytes into the buffer. Returns `false` at the end of the stream.
+    ///
+    /// Many servers close a TLS connection without `close_notify`. This counts as a normal end,
+    /// because the response's framing shows whether data is missing.
     async fn reads(&mut self) -> Result<bool, ProbeFault> {
         if !self.ended {
             self.ended = match self.stream.read_buf(&mut self.came).await {
@@ -143,12 +150,13 @@ impl<S: AsyncRead + Unpin> Answer<S> {
         Ok(!self.ended)
     }
 
-    /// Whether there are bytes to read; waits until that is known.
+    /// Returns whether unparsed bytes are available, reading more if the buffer is empty.
     async fn has_more(&mut self) -> Result<bool, ProbeFault> {
         Ok(!self.came.is_empty() || self.reads().await?)
     }
 
-    /// Fails as soon as it is clear that no HTTP comes: a server of something else may wait for more words.
+    /// Detects the HTTP version from the first bytes. Fails as soon as they cannot be HTTP, because
+    /// a server of another protocol may wait for more input.
     async fn begins(&mut self) -> Result<Begin, ProbeFault> {
         loop {
             let known = self.came.len().min(VERSION.len());
@@ -171,7 +179,8 @@ impl<S: AsyncRead + Unpin> Answer<S> {
         }
     }
 
-    /// One line without its end; nothing when the connection ended before it. Room is what is left for lines.
+    /// Reads one line without its terminator, or returns `None` if the connection closes first. The
+    /// line's length is deducted from the byte budget `room`.
     async fn line(&mut self, room: &mut usize) -> Result<Option<BytesMut>, ProbeFault> {
         let mut seen = 0;
         loop {
@@ -194,7 +203,7 @@ impl<S: AsyncRead + Unpin> Answer<S> {
         }
     }
 
-    /// The head of the answer; what comes before it (100 Continue, 103 Early Hints) is passed over.
+    /// Reads the final response head, skipping interim responses (100 Continue, 103 Early Hints).
     async fn final_head(&mut self) -> Result<Head, ProbeFault> {
         let mut room = limits::HEADER_BYTES;
         loop {
@@ -209,14 +218,14 @@ impl<S: AsyncRead + Unpin> Answer<S> {
         }
     }
 
-    /// Header fields up to an empty line, or to the end of the connection.
+    /// Reads header fields up to an empty line or the end of the connection.
     async fn headers(&mut self, room: &mut usize) -> Result<HeaderMap, ProbeFault> {
         let mut headers = HeaderMap::new();
         let mut field = BytesMut::new();
         loop {
             let line = self.line(room).await?.unwrap_or_default();
             if line.first().is_some_and(|byte| matches!(byte, b' ' | b'\t')) {
-                // The field goes on (RFC 9112, section 5.2).
+                // A folded line continues the previous field (RFC 9112, section 5.2).
                 field.extend([b" ", line.trim_ascii_start()].concat());
                 continue;
             }
@@ -228,7 +237,7 @@ impl<S: AsyncRead + Unpin> Answer<S> {
         }
     }
 
-    /// So many bytes of a body.
+    /// Reads `length` bytes of the body, or stops at the body limit.
     async fn bytes(
         &mut self,
         mut length: u64,
@@ -247,7 +256,7 @@ impl<S: AsyncRead + Unpin> Answer<S> {
         Ok(())
     }
 
-    /// A body in chunks (RFC 9112, section 7.1).
+    /// Reads a chunked body (RFC 9112, section 7.1).
     async fn chunks(
         &mut self,
         body: &mut Body,
@@ -261,7 +270,7 @@ impl<S: AsyncRead + Unpin> Answer<S> {
                 no_answer(format_args!("a chunk begins with `{line}`, not with its length"))
             })?;
             if length == 0 {
-                // What follows the last chunk is headers again.
+                // Skip the trailers after the last chunk.
                 let mut room = limits::HEADER_BYTES;
                 while !self.line(&mut room).await?.ok_or_else(broke_off)?.is_empty() {}
                 return Ok(());
@@ -274,7 +283,7 @@ impl<S: AsyncRead + Unpin> Answer<S> {
         Ok(())
     }
 
-    /// The end of the line after a chunk.
+    /// Consumes the CRLF or bare LF after a chunk.
     async fn ends_chunk(&mut self) -> Result<(), ProbeFault> {
         for due in [b'\r', b'\n'] {
             if !self.has_more().await? {
@@ -294,7 +303,8 @@ fn too_long() -> ProbeFault {
     no_answer("its headers, or the line before a chunk, are too long")
 }
 
-/// The status of a first line: `HTTP/1.1 200 OK`, or less.
+/// Parses the status code from a status line such as `HTTP/1.1 200 OK`. The reason phrase is
+/// optional.
 fn status(line: &[u8]) -> Option<u16> {
     let (protocol, rest) = line.split_at_checked(VERSION.len())?;
     let (version, rest) = rest.split_once_at(b' ')?;
@@ -306,13 +316,13 @@ fn status(line: &[u8]) -> Option<u16> {
     Some(number).filter(|number| known && digits == 3 && *number >= 100)
 }
 
-/// The length of a chunk, in hexadecimal digits; what follows them is for others.
+/// Parses the hexadecimal size of a chunk, ignoring any extensions after it.
 fn chunk_length(line: &[u8]) -> Option<u64> {
     let digits = line.iter().take_while(|byte| byte.is_ascii_hexdigit()).count();
     u64::from_str_radix(std::str::from_utf8(&line[..digits]).ok()?, 16).ok()
 }
 
-/// Keeps a header field, if it is one; others are passed over.
+/// Adds a header field to `headers`. Skips a malformed field, and all fields beyond the limit.
 fn put(field: &[u8], headers: &mut HeaderMap) {
     let Some((name, value)) = field.split_once_at(b':') else { return };
     let name = HeaderName::from_bytes(name.trim_ascii_end());

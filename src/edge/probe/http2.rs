@@ -1,4 +1,4 @@
-//! One GET in HTTP/2 (RFC 9113).
+//! Sends one GET request over HTTP/2 (RFC 9113).
 
 use bytes::Bytes;
 use h2::client;
@@ -11,8 +11,9 @@ use super::limits;
 use super::progress::{Progress, Stage};
 use crate::kernel::domain::ProbeFault;
 
-/// Sends a request and reads the answer; an answer whose head is not as it should be is not read on. The
-/// connection is driven here, not in a task of its own: dropping this future closes the socket.
+/// Sends a request and reads the response. If `judge_head` rejects the head, the body is not read.
+/// The connection is driven by this future, not by a task, so dropping the future closes the
+/// socket.
 pub(super) async fn fetch<S>(
     stream: S,
     question: Question<'_>,
@@ -48,7 +49,7 @@ where
             let Some(data) = body.data().await else { break };
             let data = data.map_err(|error| fault::of_http2(&error))?;
             read.take(&data, keep, progress);
-            // Fails only on more than what came.
+            // Fails only if more is released than was received.
             let _ = body.flow_control().release_capacity(data.len());
         }
         Ok(read)
@@ -59,7 +60,7 @@ where
         tokio::select! {
             biased;
             outcome = &mut exchange => return outcome,
-            // What ended the connection reaches the exchange too, in its own words.
+            // A connection error also fails the exchange, which reports it.
             _ = &mut connection, if !closed => closed = true,
         }
     }

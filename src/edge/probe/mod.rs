@@ -1,7 +1,8 @@
-//! Probing: carries out a [`crate::kernel::domain::ProbeOrder`] on real sockets and says what came of it.
+//! Health checks (probes): runs a [`crate::kernel::domain::ProbeOrder`] on real sockets and reports
+//! the result.
 //!
-//! What fails for reasons of this node (out of sockets, no name server, not scheduled in time) is
-//! `NotProbed`, so that a sick observer does not call its targets sick.
+//! A failure caused by this node (out of sockets, no name server, not scheduled in time) is
+//! `NotProbed`, so that an unhealthy observer does not report its targets as unhealthy.
 
 mod ask;
 mod certificate;

@@ -1,5 +1,6 @@
-//! Certificates that `openssl` makes, that `curl` takes, and that the library does not read: of version 1 (`openssl x509 -req` without
-//! extensions), of a server that calls itself an authority (`openssl req -x509 -CA`), or with policies that must be understood.
+//! Fallback verification for certificates that `openssl` generates and `curl` accepts, but that
+//! `webpki` cannot parse: X.509 version 1 (`openssl x509 -req` without extensions), server
+//! certificates marked as a CA (`openssl req -x509 -CA`), and certificates with critical policies.
 
 use std::net::IpAddr;
 
@@ -16,7 +17,7 @@ use x509_parser::oid_registry as oid;
 use x509_parser::parse_x509_certificate;
 use x509_parser::x509::X509Version;
 
-/// Whether the key of this certificate made a signature.
+/// Returns whether the key of the certificate `by` produced the signature.
 fn signed(
     by: &X509Certificate<'_>,
     algorithms: &[&dyn SignatureVerificationAlgorithm],
@@ -31,10 +32,11 @@ fn signed(
     })
 }
 
-/// Whether a server that shows this certificate has its key.
+/// Verifies the handshake signature, which proves that the server has the certificate's private
+/// key.
 ///
 /// # Errors
-/// When it has not.
+/// Returns `BadSignature` if the signature does not verify.
 pub(super) fn has_key(
     known: &WebPkiSupportedAlgorithms,
     message: &[u8],
@@ -51,7 +53,8 @@ pub(super) fn has_key(
     }
 }
 
-/// Whether one of the authorities itself signed this certificate, and it is good now, for this server.
+/// Returns whether one of `authorities` directly signed the certificate, and the certificate is
+/// valid for `server` at `now`.
 pub(super) fn is_good(
     certificate: &CertificateDer<'_>,
     authorities: &[CertificateDer<'_>],
@@ -66,7 +69,7 @@ pub(super) fn is_good(
                 && (authority.is_ca() || authority.version() == X509Version::V1)
                 && is_in_force(&authority, now)
                 && is_understood(&authority)
-                // For which names it may sign is not judged here.
+                // Name constraints are not evaluated here, so reject an authority that has any.
                 && matches!(authority.name_constraints(), Ok(None))
                 && signed(&authority, known.all, issued)
         })
@@ -83,7 +86,8 @@ fn is_in_force(read: &X509Certificate<'_>, now: UnixTime) -> bool {
     (validity.not_before.timestamp()..=validity.not_after.timestamp()).contains(&now)
 }
 
-/// Whether nothing in it that must be understood is unknown here, and it is for a server.
+/// Returns whether the certificate allows server authentication and has no unknown critical
+/// extension.
 fn is_understood(read: &X509Certificate<'_>) -> bool {
     let known = [
         oid::OID_X509_EXT_BASIC_CONSTRAINTS,
@@ -99,7 +103,8 @@ fn is_understood(read: &X509Certificate<'_>) -> bool {
     serves && read.extensions().iter().all(|it| !it.critical || known.contains(&it.oid))
 }
 
-/// Whether it is for this server: by its alternative names, or where it has none by its common name (RFC 6125, section 6.4.4).
+/// Returns whether the certificate matches `server`: by its subject alternative names or, if it has
+/// none, by its common name (RFC 6125, section 6.4.4).
 pub(super) fn is_for(read: &X509Certificate<'_>, server: &ServerName<'_>) -> bool {
     let name = server.to_str();
     let names = match read.subject_alternative_name() {
@@ -122,7 +127,7 @@ pub(super) fn is_for(read: &X509Certificate<'_>, server: &ServerName<'_>) -> boo
     })
 }
 
-/// Whether a name in a certificate, which may begin with `*.`, is this one.
+/// Returns whether the certificate name `own`, which may be a `*.` wildcard, matches `name`.
 fn fits(own: &str, name: &str) -> bool {
     let own = own.strip_suffix('.').unwrap_or(own);
     let below = || {

@@ -1,4 +1,5 @@
-//! Checks one path to a plane: from a gateway or driver to an upstream, or from a controller to an address in a DNS answer.
+//! Checks one path to a plane: from a gateway or driver to an upstream, or from a controller to an
+//! address in a DNS response.
 
 use std::io;
 use std::net::IpAddr;
@@ -18,23 +19,22 @@ use crate::edge::stream::Stream;
 use crate::kernel::controller::{HttpCheck, PathCheck, PathResult};
 use crate::kernel::domain::{Endpoint, HttpProbe, Moment, ProbeFault};
 
-/// A connection on which a check is to run.
+/// An open connection on which a path check runs.
 #[derive(Debug)]
 pub enum PathConnection {
-    /// The check chooses TLS and the HTTP version, as a client of a TCP proxy does.
+    /// A bare TCP connection. The check chooses TLS and the HTTP version, as a client of a TCP
+    /// proxy does.
     Raw(TcpStream),
-    /// An HTTP proxy has chosen plain HTTP.
+    /// A plain HTTP connection that an HTTP proxy opened.
     Plain {
-        /// The connection.
         stream: TcpStream,
-        /// Whether it speaks HTTP/2.
+        /// Whether the connection uses HTTP/2.
         http2: bool,
     },
-    /// An HTTP proxy has completed its TLS handshake.
+    /// A TLS connection on which an HTTP proxy has completed the handshake.
     Tls {
-        /// The connection.
         stream: Box<TlsStream<TcpStream>>,
-        /// Whether it speaks HTTP/2.
+        /// Whether the connection uses HTTP/2.
         http2: bool,
     },
 }
@@ -92,7 +92,8 @@ impl PathProber {
         match (self.ask(endpoint, own, &connect).await, &check.other_plane) {
             (PathResult::Passed, Some(_)) => PathResult::Identified,
             (failed @ PathResult::Failed(_), Some(other)) => {
-                // Only the expected answer may differ. With the other plane's `Host`, a shared proxy would answer as that plane.
+                // Keep this plane's `Host` and change only the expected response. With the other
+                // plane's `Host`, a shared proxy would respond as that plane.
                 let other = HttpCheck { host: own.host.clone(), ..other.clone() };
                 if self.ask(endpoint, &other, &connect).await.passed() {
                     PathResult::OtherPlane
@@ -150,7 +151,8 @@ impl PathProber {
                 let protocol = wants_http2.map_or(Protocol::Http, |it| {
                     if it { Protocol::Http2 } else { Protocol::Http1 }
                 });
-                // The controllers' health checks judge the certificate. This host may not have their authorities.
+                // Do not verify the certificate: the controllers' health checks do, and this host
+                // may lack their CA certificates.
                 let trust = self.tls.trust(&self.files, false, "").await?;
                 let stream =
                     self.tls.handshake(stream, endpoint, &check.host, &trust, protocol).await?;
@@ -177,7 +179,7 @@ impl PathProber {
     }
 }
 
-/// What a failed connection says about a path.
+/// Maps a connection error to the result of a path check.
 pub fn unconnected(error: &Unconnected) -> PathResult {
     match error {
         Unconnected::Socket(error) if error.kind() == io::ErrorKind::ConnectionRefused => {
@@ -191,7 +193,8 @@ pub fn unconnected(error: &Unconnected) -> PathResult {
     }
 }
 
-/// The addresses of this host's interfaces, at which a listener on an unspecified address accepts connections.
+/// Returns the addresses of this host's interfaces. A listener on an unspecified address accepts
+/// connections on all of them.
 pub fn local_addresses() -> Vec<IpAddr> {
     let interfaces = nix::ifaddrs::getifaddrs().into_iter().flatten();
     let ip = |address: nix::sys::socket::SockaddrStorage| {

@@ -1,4 +1,5 @@
-//! How far a probe has come. It outlives the probe's steps, so that one that runs out of time can say where.
+//! The progress of a probe. It outlives the probe's future, so that a timeout can be attributed to
+//! a stage.
 
 use std::time::Duration;
 
@@ -8,44 +9,45 @@ use super::sent::Sent;
 use super::travel::Travel;
 use crate::kernel::domain::{MetricSample, Moment, ProbeFault, ProbeTarget, ProbeTimings};
 
-/// What a probe waits for.
+/// The step that a probe is waiting for.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(super) enum Stage {
-    /// Files of this node.
+    /// Reading local files.
     #[default]
     Files,
-    /// Where the target is.
+    /// Resolving the target's name.
     Names,
-    /// The target.
+    /// Waiting for the target.
     Target,
-    /// The end of an answer that began well.
+    /// Reading the body of a response whose head was accepted.
     Answered {
-        /// Of the answer.
+        /// The HTTP status of the response.
         status: u16,
-        /// That came of its body.
+        /// The number of body bytes received so far.
         bytes: usize,
     },
 }
 
-/// The samples of a query, with two of their labels.
+/// The samples of a query, and the names of the two labels to extract from each.
 #[derive(Debug)]
 pub(super) struct Collected {
     pub(super) labels: [String; 2],
     pub(super) samples: Vec<MetricSample>,
 }
 
-/// How far it has come.
+/// The mutable state of a running probe.
 #[derive(Debug)]
 pub(super) struct Progress {
     pub(super) began: Moment,
     pub(super) timings: ProbeTimings,
     pub(super) stage: Stage,
     pub(super) travel: Travel,
-    /// What is sent, and so may come back.
+    /// The headers to send, and the secrets to redact if the target echoes them.
     pub(super) sent: Sent,
-    /// Whether the target speaks HTTP/2 and was asked in HTTP/1.1.
+    /// Set if the target responded in HTTP/2 to an HTTP/1.1 request.
     pub(super) in_http2: bool,
-    /// Of a query for the comparison of the planes: its samples are collected here instead of judged.
+    /// Set for a query of the plane comparison, whose samples are collected here instead of
+    /// checked.
     pub(super) collected: Option<Collected>,
 }
 
@@ -56,12 +58,12 @@ impl Progress {
         Self { began, timings, stage, travel, sent, in_http2: false, collected: None }
     }
 
-    /// The most bytes of a body that are read.
+    /// Returns the maximum number of body bytes to read.
     pub(super) const fn body_limit(&self) -> usize {
         if self.collected.is_some() { limits::QUERY_BYTES } else { limits::BODY_BYTES }
     }
 
-    /// So much of the body has come.
+    /// Records that `length` bytes of the body have arrived in total.
     pub(super) fn body_of(&mut self, length: usize) {
         self.travel.received(length);
         if let Stage::Answered { bytes, .. } = &mut self.stage {
@@ -69,7 +71,7 @@ impl Progress {
         }
     }
 
-    /// Whose fault it was that the time ran out.
+    /// Returns the fault for a timeout, blaming this node or the target according to the stage.
     pub(super) fn overdue(&self, target: &ProbeTarget, took: Duration) -> ProbeFault {
         let timeout = target.timeout + self.travel.allowance();
         if took > timeout + limits::PAUSED {

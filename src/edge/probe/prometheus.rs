@@ -1,4 +1,5 @@
-//! One instant query of a Prometheus: each sample is held against the bounds.
+//! The Prometheus probe: runs one instant query and compares each sample with the configured
+//! bounds.
 
 use std::fmt::Write as _;
 
@@ -13,7 +14,7 @@ use super::http::{Head, Question};
 use super::progress::Progress;
 use crate::kernel::domain::{Endpoint, MetricSample, ProbeFault, PrometheusProbe, SortedMap};
 
-/// What it answers, as far as it is of use.
+/// The fields of a Prometheus response that the probe uses.
 #[derive(Deserialize)]
 #[serde(rename_all = "camelCase")]
 struct Answer {
@@ -32,12 +33,12 @@ struct Data {
     result: Value,
 }
 
-/// One of a vector.
+/// One sample of an instant vector.
 #[derive(biplane_wire::Decode)]
 struct Sample {
     #[serde(default)]
     metric: SortedMap<String, String>,
-    /// When, and what as a text. One of a native histogram has none.
+    /// The timestamp and the value as text. `None` for a native histogram.
     value: Option<(Value, String)>,
 }
 
@@ -47,7 +48,7 @@ impl Sample {
     }
 }
 
-/// Asks and judges the answer.
+/// Runs the query, then checks its samples or collects them in `progress`.
 pub(super) async fn ask<S>(
     stream: S,
     endpoint: &Endpoint,
@@ -86,14 +87,15 @@ where
     Ok(())
 }
 
-/// None for NaN, which is the median of no requests.
+/// Parses a value into millionths. Returns `None` if it is negative or not finite; the median of
+/// zero requests, for example, is NaN.
 #[expect(clippy::float_arithmetic, reason = "Prometheus knows no other numbers")]
 fn millionths(text: &str) -> Option<u64> {
     let value = text.parse::<f64>().ok().filter(|it| it.is_finite() && *it >= 0.0)?;
     Some((value * 1e6).round() as u64)
 }
 
-/// Every byte that is not a letter, a digit or one of `-._~` by its number (RFC 3986, section 2.1).
+/// Percent-encodes every byte except letters, digits and `-._~` (RFC 3986, section 2.1).
 pub(super) fn escaped(text: &str) -> String {
     let mut escaped = String::with_capacity(text.len() * 3);
     for byte in text.bytes() {
@@ -117,7 +119,7 @@ fn read(status: u16, body: &[u8]) -> Result<Vec<Sample>, ProbeFault> {
         Err(error) => return wrong(format_args!("no answer of a Prometheus: {error}")),
     };
     if status == 400 && answer.error_type == "bad_data" {
-        // The cluster file's mistake: it says nothing about the target.
+        // A mistake in the cluster file does not count against the target.
         let why = format_args!("Prometheus cannot read the query: {}", answer.error);
         return Err(ProbeFault::NotProbed(short(why)));
     }
@@ -176,7 +178,7 @@ fn judge_samples(probe: &PrometheusProbe, samples: &[Sample]) -> Result<(), Prob
     wrong(format_args!("{name} is {value}, not {demanded}{of}"))
 }
 
-/// What is no number fits no bound.
+/// Returns whether a value is within the bounds. A value that is not a number never is.
 fn fits(probe: &PrometheusProbe, value: &str) -> bool {
     let number = |text: &str| text.parse::<f64>().ok();
     let Some(value) = number(value) else { return false };

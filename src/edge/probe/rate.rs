@@ -1,28 +1,28 @@
-//! How many probes one node starts in a second.
+//! Limits the number of probes that a node starts per second.
 
 use std::sync::Mutex;
 use std::time::Duration;
 
 use crate::kernel::domain::Moment;
 
-/// Lets so many through in a second, and as many at once after a quiet one.
+/// A rate limiter that allows a burst of one second's quota after an idle second.
 #[derive(Debug)]
 pub(super) struct Rate {
-    /// Nanoseconds that one of them takes up.
+    /// Nanoseconds of quota that one probe uses.
     each: u64,
-    /// Until when, in nanoseconds, those that were let through take up the time.
+    /// The time, in nanoseconds, up to which admitted probes have used the quota.
     taken: Mutex<u64>,
 }
 
 const SECOND: u64 = Duration::from_secs(1).as_nanos() as u64;
 
 impl Rate {
-    /// At least one.
+    /// Allows `a_second` probes per second, and at least one.
     pub(super) fn new(a_second: u32) -> Self {
         Self { each: SECOND / u64::from(a_second.max(1)), taken: Mutex::new(0) }
     }
 
-    /// Whether one more may start now.
+    /// Returns whether another probe may start at `now`, and counts it if so.
     pub(super) fn lets(&self, now: Moment) -> bool {
         let now = now.as_micros().saturating_mul(1000);
         let mut taken = self.taken.lock().unwrap_or_else(std::sync::PoisonError::into_inner);
@@ -40,7 +40,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn as_many_as_allowed_and_not_one_more() {
+    fn rate_limit_is_exact_and_bursts_one_second_at_most() {
         let rate = Rate::new(20_000);
         let at = |millis: u64| Moment::from_micros(millis * 1000);
         let lets = |now: Moment| (0..50_000).filter(|_| rate.lets(now)).count();

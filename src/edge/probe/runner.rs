@@ -1,4 +1,4 @@
-//! Runs probes, a bounded number at once.
+//! Runs probes, with limits on their concurrency and rate.
 
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -22,16 +22,16 @@ use crate::kernel::domain::{
     MetricSample, Moment, ProbeFault, ProbeId, ProbeOrder, ProbeResult, ProbeTarget, ProbeTimings,
 };
 
-/// How much a runner may do, and what.
+/// The limits and permissions of a probe runner.
 #[derive(Clone, Debug)]
 pub struct ProbeSettings {
-    /// Probes in flight at once.
+    /// Maximum number of concurrent probes.
     pub in_flight: usize,
-    /// Probes that start in one second.
+    /// Maximum number of probes started per second.
     pub a_second: u32,
-    /// Directories from which checks may run programs; none: no program runs.
+    /// Directories from which checks may run programs. If empty, no program runs.
     pub exec: Vec<PathBuf>,
-    /// Directories from which checks may send what a file holds.
+    /// Directories from which checks may read secrets to send.
     pub secrets: Vec<PathBuf>,
 }
 
@@ -42,7 +42,8 @@ impl Default for ProbeSettings {
     }
 }
 
-/// Starts probes on a tokio runtime and sends their results. Probes end when it is dropped.
+/// Starts probes on a tokio runtime and sends their results to a channel. Dropping the runner
+/// cancels its probes.
 pub struct ProbeRunner {
     world: Arc<World>,
     runtime: Handle,
@@ -50,7 +51,7 @@ pub struct ProbeRunner {
     _stop_on_drop: DropGuard,
 }
 
-/// What every probe shares.
+/// State shared by the runner and its probe tasks.
 struct World {
     senses: Arc<Senses>,
     results: mpsc::Sender<ProbeResult>,
@@ -66,11 +67,11 @@ impl std::fmt::Debug for ProbeRunner {
 }
 
 impl ProbeRunner {
-    /// Probes within `settings`, timed by `now`; results go to `results`. Names are resolved by `names`, and certificates are
-    /// held against the system's roots.
+    /// Creates a runner that reads the time from `now`, resolves names with `names` and sends
+    /// results to `results`. Certificates are verified against the system's roots.
     ///
     /// # Panics
-    /// Outside of a tokio runtime; probes run on the one it is called in.
+    /// Panics outside a tokio runtime. Probes run on the runtime of the caller.
     pub fn new(
         settings: ProbeSettings,
         now: impl Fn() -> Moment + Send + Sync + 'static,
@@ -80,10 +81,10 @@ impl ProbeRunner {
         Self::build(settings, Box::new(now), results, names, Tls::new(None))
     }
 
-    /// The same with these roots instead of the system's.
+    /// Like `new`, but trusts `roots` instead of the system's roots.
     ///
     /// # Panics
-    /// Outside of a tokio runtime.
+    /// Panics outside a tokio runtime.
     pub fn with_roots(
         settings: ProbeSettings,
         now: impl Fn() -> Moment + Send + Sync + 'static,
@@ -116,8 +117,8 @@ impl ProbeRunner {
         }
     }
 
-    /// Starts a probe and returns at once; may be called from any thread. Its result comes within the
-    /// target's timeout plus the travel time, unless results are not taken from the channel.
+    /// Starts a probe and returns immediately. May be called from any thread. The result arrives
+    /// within the target's timeout plus the travel allowance, unless the result channel is full.
     pub fn start(&self, order: ProbeOrder) {
         let Ok(permit) = Arc::clone(&self.world.room).try_acquire_owned() else {
             return self.refuse(&order, "too many probes in flight on this node");
@@ -131,7 +132,7 @@ impl ProbeRunner {
             let probe = async {
                 let result = world.senses.probe(order.id, &order.target, Taken::IsEnough).await;
                 count(&order.target, &result);
-                // Fails only when nobody wants results any more.
+                // Fails only if the receiver was dropped.
                 let _ = world.results.send(result).await;
             };
             stop.run_until_cancelled(probe).await;
@@ -139,7 +140,7 @@ impl ProbeRunner {
         }));
     }
 
-    /// What runs a check by itself.
+    /// Returns a handle that runs single checks outside the runner's concurrency and rate limits.
     pub fn checks(&self) -> Checks {
         Checks(Arc::clone(&self.world.senses))
     }
@@ -148,12 +149,12 @@ impl ProbeRunner {
         let began = (self.world.senses.now)();
         let result = finished(order.id, began, Err(ProbeFault::NotProbed(why.to_owned())));
         count(&order.target, &result);
-        // A full channel loses it; the prober gives the probe up in its own time.
+        // If the channel is full, the result is lost, and the kernel's prober times the probe out.
         let _ = self.world.results.try_send(result);
     }
 }
 
-/// Runs checks one by one, for whoever waits for what comes of one.
+/// Runs a single check for a caller that awaits its outcome.
 #[derive(Clone)]
 pub struct Checks(Arc<Senses>);
 
@@ -164,18 +165,19 @@ impl std::fmt::Debug for Checks {
 }
 
 impl Checks {
-    /// Ends within the target's timeout plus the travel time.
+    /// Runs a check. Completes within the target's timeout plus the travel allowance.
     ///
     /// # Errors
-    /// Why it does not pass, in words.
+    /// Returns the reason why the check failed.
     pub async fn check(self, target: ProbeTarget) -> Result<(), String> {
         self.run(&target, Taken::IsEnough).await.map_err(|fault| fault.to_string())
     }
 
-    /// The samples of a query of Prometheus, each with these two labels. Ends within the target's timeout plus the travel time.
+    /// Runs a Prometheus query and returns its samples, each with the values of the two given
+    /// labels. Completes within the target's timeout plus the travel allowance.
     ///
     /// # Errors
-    /// Why there is no result, in words.
+    /// Returns the reason why the query failed.
     pub async fn query(
         self,
         target: ProbeTarget,
@@ -184,16 +186,17 @@ impl Checks {
         self.0.query(&target, labels).await.map_err(|fault| fault.to_string())
     }
 
-    /// Whether a front door is open: one that takes a connection and closes it at once is not.
+    /// Checks a public endpoint (front door). An endpoint that accepts a connection and closes it
+    /// at once fails.
     ///
     /// # Errors
-    /// Why it is not, in words.
+    /// Returns the reason why the check failed.
     pub async fn front_door(self, target: ProbeTarget) -> Result<(), String> {
         let outcome = self.run(&target, Taken::MustStay).await;
         let Err(ProbeFault::NotProbed(why)) = outcome else {
             return outcome.map_err(|fault| fault.to_string());
         };
-        // What this node lacks says nothing of the door.
+        // A problem of this node does not count against the endpoint.
         let endpoint = &target.endpoint;
         tracing::warn!(
             %endpoint,
@@ -219,7 +222,7 @@ fn count(target: &ProbeTarget, result: &ProbeResult) {
         .record(result.timings.total.as_secs_f64());
     let ProbeTimings { connect, tls, first_byte, .. } = result.timings;
     for (stage, took) in [("connect", connect), ("tls", tls), ("first_byte", first_byte)] {
-        // Zero: the probe did not come through this stage.
+        // Zero means that the probe skipped or did not complete this stage.
         if !took.is_zero() {
             metrics::histogram!("biplane_probe_stage_seconds", "kind" => kind, "stage" => stage)
                 .record(took.as_secs_f64());

@@ -1,4 +1,4 @@
-//! What a check sends beside its question. Its secrets are kept out of everything that is said of it.
+//! Builds the configured request headers of a check, and redacts their secrets from fault messages.
 
 use hyper::header::{AUTHORIZATION, HeaderMap, HeaderName, HeaderValue};
 
@@ -6,7 +6,7 @@ use super::fault::short;
 use super::files::{Files, Use};
 use crate::kernel::domain::{BasicAuth, FieldValue, ProbeFault, RequestFields, base64};
 
-/// Header fields with their values, and what may not be told.
+/// The configured headers of a request, and the secrets in them.
 #[derive(Debug, Default)]
 pub(super) struct Sent {
     pub(super) headers: HeaderMap,
@@ -14,7 +14,7 @@ pub(super) struct Sent {
 }
 
 impl Sent {
-    /// Reads the files that hold the secrets.
+    /// Builds the headers, reading secrets from their files.
     pub(super) async fn read(
         files: &Files,
         fields: Option<&RequestFields>,
@@ -65,7 +65,7 @@ impl Sent {
         Ok(())
     }
 
-    /// The same fault without the secrets, which a target may repeat in its answer.
+    /// Redacts the secrets from a fault, because a target may echo them in its response.
     pub(super) fn hide(&self, fault: ProbeFault) -> ProbeFault {
         let hide =
             |text: String| self.secrets.iter().fold(text, |text, secret| without(text, secret));
@@ -80,7 +80,7 @@ impl Sent {
     }
 }
 
-/// A text with `***` in the place of a secret, also where the text was cut within it.
+/// Replaces `secret` with `***`, also where the text was truncated in the middle of it.
 fn without(text: String, secret: &str) -> String {
     let text = if text.contains(secret) { text.replace(secret, "***") } else { text };
     let Some(cut) = text.strip_suffix('…') else { return text };
@@ -91,7 +91,8 @@ fn without(text: String, secret: &str) -> String {
     }
 }
 
-/// The same as it stands in an address (RFC 3986, section 2.1), with digits of both cases; nothing where it stands there as it is.
+/// Returns the percent-encoded forms of `text` (RFC 3986, section 2.1), with upper-case and
+/// lower-case digits. Returns none if `text` needs no encoding.
 fn in_a_query(text: &str) -> Vec<String> {
     let plain = |byte: u8| byte.is_ascii_alphanumeric() || b"-._~".contains(&byte);
     if text.bytes().all(plain) {
@@ -112,7 +113,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn secrets_are_taken_out_of_what_is_said_also_where_it_was_cut() {
+    fn secrets_are_redacted_even_when_truncated() {
         let hidden = |text: &str| without(text.to_owned(), "s3cr3t");
         assert_eq!(hidden("token s3cr3t is not known, s3cr3t!"), "token *** is not known, ***!");
         assert_eq!(hidden("nothing"), "nothing");

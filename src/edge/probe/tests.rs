@@ -1,4 +1,5 @@
-//! Probes against targets that answer, refuse, stall and lie.
+//! Tests of probes against targets that respond, refuse, stall or send garbage, and helpers for the
+//! submodules.
 
 mod bounds;
 mod certificate;
@@ -112,7 +113,7 @@ async fn read_request(stream: &mut TcpStream) -> String {
     String::from_utf8_lossy(&text).into_owned()
 }
 
-/// A server that answers each connection with these bytes and closes it.
+/// Starts a server that responds to each request with these bytes and closes the connection.
 async fn server(answer: impl Into<Vec<u8>>) -> SocketAddr {
     let (listener, address) = listen().await;
     let answer = answer.into();
@@ -138,7 +139,7 @@ fn wrong(outcome: Result<(), ProbeFault>) -> String {
 }
 
 #[tokio::test]
-async fn a_listening_port_passes_and_says_when_it_was_asked() {
+async fn listening_port_passes_and_reports_timings() {
     let (listener, address) = listen().await;
     let mut probing = probing();
     let before = probing.start.elapsed();
@@ -154,7 +155,7 @@ async fn a_listening_port_passes_and_says_when_it_was_asked() {
 }
 
 #[tokio::test]
-async fn a_port_whose_queue_is_full_times_out() {
+async fn port_with_full_accept_queue_times_out() {
     let socket =
         socket2::Socket::new(socket2::Domain::IPV4, socket2::Type::STREAM, None).expect("a socket");
     let any: SocketAddr = "127.0.0.1:0".parse().expect("an address");
@@ -175,7 +176,7 @@ async fn a_port_whose_queue_is_full_times_out() {
 }
 
 #[tokio::test]
-async fn a_good_answer_passes_with_every_demand() {
+async fn response_meeting_status_body_and_header_expectations_passes() {
     let address = server(ok_with("all is well")).await;
     let mut probe = get();
     probe.body_contains = "is well".to_owned();
@@ -189,7 +190,7 @@ async fn a_good_answer_passes_with_every_demand() {
 }
 
 #[tokio::test]
-async fn the_request_names_its_host_and_its_asker() {
+async fn request_carries_host_and_user_agent() {
     let (listener, address) = listen().await;
     let mut probing = probing();
     for (host, line) in
@@ -209,7 +210,7 @@ async fn the_request_names_its_host_and_its_asker() {
 }
 
 #[tokio::test]
-async fn each_demand_that_is_not_met_is_named() {
+async fn fault_names_the_unmet_expectation() {
     let mut probing = probing();
     let sick = server("HTTP/1.1 503 Sick\r\ncontent-length: 0\r\n\r\n").await;
     assert_eq!(wrong(probing.http(sick, get()).await), "status 503, not 200 to 299");
@@ -245,7 +246,7 @@ async fn only_the_first_64_kib_of_a_huge_body_are_read() {
 }
 
 #[tokio::test]
-async fn silence_and_dripping_run_out_of_time() {
+async fn silent_and_slow_servers_time_out() {
     let (listener, address) = listen().await;
     let mut probing = probing();
     probing.start(at(address), ProbeKind::Http(get()));
@@ -273,7 +274,7 @@ async fn silence_and_dripping_run_out_of_time() {
 }
 
 #[tokio::test]
-async fn garbage_and_broken_answers_are_told_apart() {
+async fn malformed_response_and_broken_connection_are_different_faults() {
     let mut probing = probing();
     let garbage = server("SSH-2.0-OpenSSH_9.9\r\n\r\n").await;
     assert!(wrong(probing.http(garbage, get()).await).starts_with("no HTTP answer: "));
@@ -288,14 +289,15 @@ async fn garbage_and_broken_answers_are_told_apart() {
 }
 
 #[tokio::test]
-async fn a_senseless_path_is_not_the_targets_fault() {
+async fn invalid_request_path_does_not_count_against_target() {
     let (_listener, address) = listen().await;
     let probe = HttpProbe { path: "/a b".to_owned(), ..get() };
     let outcome = probing().http(address, probe).await;
     assert!(matches!(outcome, Err(ProbeFault::NotProbed(_))), "{outcome:?}");
 }
 
-/// A certificate for `shop.test` that is good from yesterday until then.
+/// Returns the parameters of a certificate for `shop.test` that is valid from 90 days ago until
+/// `days` from today.
 fn good_for(days: i64) -> CertificateParams {
     let now = std::time::SystemTime::now();
     let day = |days: i64| {
@@ -303,13 +305,13 @@ fn good_for(days: i64) -> CertificateParams {
         if days < 0 { now - span } else { now + span }
     };
     let mut wanted = CertificateParams::new(vec!["shop.test".to_owned()]).expect("good names");
-    // An hour more: days are counted in whole ones.
+    // The validity ends an hour late, because the check counts only whole days.
     wanted.not_before = (day(-90)).into();
     wanted.not_after = (day(days) + Duration::from_secs(3600)).into();
     wanted
 }
 
-/// What shakes hands with such a certificate, signed by itself, and the roots that know it.
+/// Returns a TLS acceptor with a self-signed certificate, and a root store that trusts it.
 fn tls_acceptor(wanted: CertificateParams, protocol: &[u8]) -> (TlsAcceptor, RootCertStore) {
     let pair = rcgen::KeyPair::generate().expect("a key");
     let own = wanted.self_signed(&pair).expect("a certificate");
@@ -330,7 +332,7 @@ fn tls_acceptor(wanted: CertificateParams, protocol: &[u8]) -> (TlsAcceptor, Roo
     (TlsAcceptor::from(Arc::new(config)), roots)
 }
 
-/// A TLS server with a certificate for `shop.test` that it signed itself.
+/// Starts a TLS server with a self-signed certificate for `shop.test`.
 async fn tls_server() -> (SocketAddr, RootCertStore) {
     let (acceptor, roots) = tls_acceptor(good_for(365), b"");
     let (listener, address) = listen().await;
@@ -347,7 +349,7 @@ async fn tls_server() -> (SocketAddr, RootCertStore) {
 }
 
 #[tokio::test]
-async fn a_certificate_is_held_against_roots_and_name_only_if_asked() {
+async fn certificate_is_verified_only_with_tls_verify() {
     let (address, roots) = tls_server().await;
     let shop = |verify: bool, host: &str| HttpProbe {
         tls: true,
@@ -372,7 +374,7 @@ async fn a_certificate_is_held_against_roots_and_name_only_if_asked() {
 }
 
 #[tokio::test]
-async fn tls_on_a_plain_port_is_a_fault_of_tls() {
+async fn tls_probe_of_plain_port_fails_handshake_or_times_out() {
     let address = server("HTTP/1.1 400 Bad Request\r\n\r\n").await;
     let (listener, deaf) = listen().await;
     let mut probing = probing();
@@ -382,13 +384,13 @@ async fn tls_on_a_plain_port_is_a_fault_of_tls() {
     stream.write_all(b"HTTP/1.1 400 Bad Request\r\n\r\n").await.expect("writes");
     let outcome = probing.result().await.outcome;
     assert!(matches!(outcome, Err(ProbeFault::Tls(_))), "{outcome:?}");
-    // One that waits for the end of a request never answers a handshake.
+    // A server that waits for the end of an HTTP request never responds to the handshake.
     let outcome = probing.http(address, shop).await;
     assert_eq!(outcome, Err(ProbeFault::TimedOut));
 }
 
-/// A DNS server: `plane.test` is 127.0.0.1, `silent.test` gets no answer, `sick.test` gets SERVFAIL,
-/// nothing else exists.
+/// Starts a DNS server. `plane.test` resolves to 127.0.0.1, `silent.test` gets no response,
+/// `sick.test` gets SERVFAIL, and all other names get NXDOMAIN.
 async fn dns_server() -> SocketAddr {
     let socket = UdpSocket::bind("127.0.0.1:0").await.expect("a port");
     let address = socket.local_addr().expect("an address");
@@ -421,7 +423,7 @@ async fn dns_server() -> SocketAddr {
 }
 
 #[tokio::test]
-async fn names_are_resolved_and_only_a_clear_no_speaks_against_the_target() {
+async fn nxdomain_counts_against_target_but_resolver_failure_does_not() {
     let dns = dns_server().await;
     let (_listener, address) = listen().await;
     let mut probing = probing_with(4, &[dns], RootCertStore::empty());
@@ -439,7 +441,7 @@ async fn names_are_resolved_and_only_a_clear_no_speaks_against_the_target() {
 }
 
 #[tokio::test]
-async fn dropping_the_runner_ends_its_probes() {
+async fn dropping_runner_cancels_its_probes() {
     let (listener, address) = listen().await;
     let probing = probing();
     probing.start(at(address), ProbeKind::Http(get()));

@@ -1,4 +1,4 @@
-//! TLS for probes: with a certificate that must be good, or with any.
+//! TLS client configurations for probes, with or without certificate verification.
 
 use std::sync::{Arc, Mutex, PoisonError};
 
@@ -16,7 +16,7 @@ use super::limits;
 use super::verify::{Anybody, Authorities};
 use crate::kernel::domain::{Endpoint, ProbeFault, SortedMap};
 
-/// Where systems keep the certificates they trust, in one file.
+/// The locations of the system's CA bundle on common distributions.
 const SYSTEM_ROOTS: [&str; 4] = [
     "/etc/ssl/certs/ca-certificates.crt",
     "/etc/pki/tls/certs/ca-bundle.crt",
@@ -24,30 +24,28 @@ const SYSTEM_ROOTS: [&str; 4] = [
     "/etc/ssl/cert.pem",
 ];
 
-/// What is to be spoken over TLS (RFC 7301).
+/// The application protocols to offer by ALPN (RFC 7301).
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Protocol {
-    /// Whatever the server speaks: only the handshake matters.
+    /// No ALPN: only the handshake matters.
     Any,
-    /// HTTP/1.1.
     Http1,
-    /// HTTP/2.
     Http2,
-    /// What the server chooses of the two.
+    /// HTTP/2 and HTTP/1.1, of which the server chooses one.
     Http,
 }
 
-/// Whose certificates are good.
+/// The source of the trusted certificate authorities.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum Whose {
     Anybodys,
-    /// Those of the system's authorities.
+    /// The system's authorities.
     Systems,
-    /// Those of an authority that a check names.
+    /// The authorities in a check's `ca`: a file path or inline PEM.
     Of(String),
 }
 
-/// Who is trusted in one handshake.
+/// The authorities that one handshake trusts.
 #[derive(Clone, Debug)]
 pub(super) struct Trust {
     whose: Whose,
@@ -55,13 +53,13 @@ pub(super) struct Trust {
     pem: Option<Arc<[u8]>>,
 }
 
-/// Settings for whom they trust, and the authorities of which they were made.
+/// A cached client configuration, and the PEM from which it was built.
 struct Made {
     pem: Option<Arc<[u8]>>,
     config: Arc<ClientConfig>,
 }
 
-/// Client settings for every kind of probe, made when first needed.
+/// A cache of TLS client configurations, each built on first use.
 #[derive(Default)]
 pub(super) struct Tls {
     given: Option<Arc<RootCertStore>>,
@@ -69,12 +67,13 @@ pub(super) struct Tls {
 }
 
 impl Tls {
-    /// Trusts these roots; those of the system when none are given.
+    /// Creates a cache that trusts `roots` by default, or the system's roots if `None`.
     pub(super) fn new(roots: Option<Arc<RootCertStore>>) -> Self {
         Self { given: roots, ..Self::default() }
     }
 
-    /// Whom a check trusts: `ca` is as [`crate::kernel::domain::HttpProbe`] has it.
+    /// Loads the authorities that a check trusts. `ca` has the same meaning as in
+    /// [`crate::kernel::domain::HttpProbe`].
     pub(super) async fn trust(
         &self,
         files: &Files,
@@ -138,7 +137,8 @@ impl Tls {
         Ok(speaking(protocol, judged.with_no_client_auth()))
     }
 
-    /// Shakes hands over a connection. `host` is that of the check, the endpoint's when empty.
+    /// Performs the TLS handshake. The server name is `host`, or the endpoint's host if `host` is
+    /// empty.
     pub(super) async fn handshake(
         &self,
         stream: TcpStream,
@@ -158,7 +158,7 @@ impl Tls {
     }
 }
 
-/// The same, for what is to be spoken.
+/// Sets the ALPN protocols of `config` and disables session resumption.
 fn speaking(protocol: Protocol, mut config: ClientConfig) -> Arc<ClientConfig> {
     let (http1, http2) = (b"http/1.1".to_vec(), b"h2".to_vec());
     config.alpn_protocols = match protocol {
@@ -167,12 +167,13 @@ fn speaking(protocol: Protocol, mut config: ClientConfig) -> Arc<ClientConfig> {
         Protocol::Http2 => vec![http2],
         Protocol::Http => vec![http2, http1],
     };
-    // Every probe is a whole handshake: a resumed one would not look at the certificate.
+    // Every probe needs a full handshake, because a resumed session skips the certificate.
     config.resumption = rustls::client::Resumption::disabled();
     Arc::new(config)
 }
 
-/// The name that the certificate must be for: that of the check, without its port and without a last dot.
+/// Returns the name to verify the certificate against: the check's host or else the endpoint's,
+/// without port or trailing dot.
 fn server_name(endpoint: &Endpoint, host: &str) -> Result<ServerName<'static>, ProbeFault> {
     let host = match Endpoint::try_from(host.to_owned()) {
         Ok(with_port) => with_port.host,
@@ -186,7 +187,7 @@ fn server_name(endpoint: &Endpoint, host: &str) -> Result<ServerName<'static>, P
     })
 }
 
-/// The file that the environment names (as for OpenSSL), or the system's.
+/// Reads the CA bundle from `SSL_CERT_FILE`, as OpenSSL does, or else from the system's location.
 async fn system_roots(files: &Files) -> Result<Arc<[u8]>, ProbeFault> {
     if let Some(path) = std::env::var("SSL_CERT_FILE").ok().filter(|path| !path.is_empty()) {
         return files.read(Use::Authority, &path).await;
@@ -208,7 +209,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn settings_of_so_many_authorities_are_kept_and_with_one_more_all_are_made_anew() {
+    fn full_tls_config_cache_is_cleared_for_new_entry() {
         let tls = Tls::new(None);
         let pem = |count: usize| {
             let pair = rcgen::KeyPair::generate().expect("a key");
@@ -231,7 +232,7 @@ mod tests {
     }
 
     #[test]
-    fn a_last_dot_is_no_part_of_a_certificates_name() {
+    fn server_name_drops_trailing_dot_port_and_brackets() {
         let endpoint = Endpoint { host: "www.shop.test.".to_owned(), port: 443 };
         for (host, name) in [
             ("", "www.shop.test"),

@@ -1,8 +1,10 @@
-//! The time that a probe spends on the network, which does not count against its timeout.
+//! The travel allowance: the time that a probe spends on the network, which does not count against
+//! its timeout.
 //!
-//! The target's operating system answers a TCP handshake without the service, so the handshake measures the distance. Each probe
-//! measures its own, which also covers the first probe and a changed route. A target that does not answer at all gets no
-//! allowance, and is detected as fast as on a LAN.
+//! The target's operating system completes a TCP handshake without the service, so the handshake
+//! measures the round-trip time. Each probe measures its own, which also covers the first probe and
+//! a changed route. A target that does not respond at all gets no allowance, and is detected as
+//! fast as on a LAN.
 
 use std::pin::pin;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -14,16 +16,16 @@ use super::limits::FIRST_FLIGHT_BYTES;
 use crate::kernel::domain::RoundTrip;
 use crate::kernel::health::limits::TRAVEL;
 
-/// Shared by the steps of a probe, which extend it, and by its timer.
+/// The travel allowance of one probe. The probe's steps extend it, and its timer reads it.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Travel(Arc<Mutex<Allowed>>);
 
 #[derive(Debug, Default)]
 struct Allowed {
     round_trip: Duration,
-    /// For name resolution, handshakes and the request.
+    /// The allowance for name resolution, handshakes and the request.
     setup: Duration,
-    /// For a body that needs several flights.
+    /// The allowance for a body that needs several round trips.
     body: Duration,
 }
 
@@ -32,32 +34,35 @@ impl Travel {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// A name was resolved in this time. The name server may be at another site.
+    /// Records the duration of name resolution. The name server may be at another site.
     pub(super) fn resolved(&self, took: Duration) {
         self.allowed().setup += RoundTrip::allowance(took);
     }
 
-    /// A TCP handshake took this time, and the probe needs `round_trips` on this connection, including the handshake.
+    /// Records the duration of the TCP handshake. The probe needs `round_trips` on this connection,
+    /// including the handshake.
     pub(super) fn connected(&self, took: Duration, round_trips: u32) {
         let mut allowed = self.allowed();
         allowed.round_trip = RoundTrip::allowance(took);
         allowed.setup += RoundTrip::allowance(took) * round_trips;
     }
 
-    /// So many bytes of the body have arrived. TCP's slow start needs one more round trip for each doubling.
+    /// Records that `bytes` of the body have arrived. TCP slow start needs one more round trip for
+    /// each doubling.
     pub(super) fn received(&self, bytes: usize) {
         let flights = (bytes / FIRST_FLIGHT_BYTES).checked_ilog2().map_or(0, |log| log + 1);
         let mut allowed = self.allowed();
         allowed.body = allowed.round_trip * flights;
     }
 
-    /// What is added to the timeout so far.
+    /// Returns the time that is currently added to the timeout.
     pub(super) fn allowance(&self) -> Duration {
         let allowed = self.allowed();
         (allowed.setup + allowed.body).min(TRAVEL)
     }
 
-    /// Runs `steps` until `deadline` plus the allowance, which may grow meanwhile.
+    /// Runs `steps` until `deadline` plus the allowance, which may grow meanwhile. Returns `None`
+    /// on timeout.
     pub(super) async fn within<T>(
         &self,
         deadline: Instant,
@@ -86,7 +91,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_handshake_extends_the_deadline_but_a_hanging_service_still_times_out() {
+    async fn handshake_extends_deadline_but_hanging_service_times_out() {
         let (travel, start) = (Travel::default(), Instant::now());
         let distant = async {
             travel.connected(ms(300), 4);
@@ -105,7 +110,7 @@ mod tests {
     }
 
     #[test]
-    fn a_near_target_gets_no_allowance() {
+    fn nearby_target_gets_no_allowance() {
         let travel = Travel::default();
         travel.resolved(ms(1));
         travel.connected(ms(1), 4);
@@ -114,7 +119,7 @@ mod tests {
     }
 
     #[test]
-    fn a_long_body_gets_a_round_trip_for_each_doubling() {
+    fn long_body_gets_one_round_trip_per_doubling() {
         let travel = Travel::default();
         travel.connected(ms(100), 2);
         let after = |bytes| {

@@ -1,4 +1,5 @@
-//! Who judges a server's certificate: as `curl` does with OpenSSL, which takes what the library's own judge does not.
+//! Server certificate verifiers. They behave like `curl` with OpenSSL, which accepts some
+//! certificates that the default verifier of `rustls` rejects.
 
 use std::sync::Arc;
 
@@ -14,17 +15,19 @@ use rustls::{CertificateError, DigitallySignedStruct, RootCertStore, SignatureSc
 
 use super::odd;
 
-/// The certificates of a PEM text, and those of them that this library takes as authorities.
+/// Returns all certificates in a PEM text, and a root store of those that `rustls` accepts as trust
+/// anchors.
 fn certificates(pem: &[u8]) -> (Vec<CertificateDer<'static>>, RootCertStore) {
     let pem = pem.strip_prefix(b"\xef\xbb\xbf").unwrap_or(pem);
-    // A bundle may hold what is no certificate; what is one is enough.
+    // Skip invalid entries in the bundle.
     let all: Vec<_> = CertificateDer::pem_slice_iter(pem).flatten().collect();
     let mut roots = RootCertStore::empty();
     roots.add_parsable_certificates(all.iter().cloned());
     (all, roots)
 }
 
-/// Takes any certificate, but wants proof that the server has its key.
+/// A verifier that accepts any certificate, but still requires proof that the server has its
+/// private key.
 #[derive(Debug)]
 pub(super) struct Anybody {
     algorithms: WebPkiSupportedAlgorithms,
@@ -73,8 +76,9 @@ impl ServerCertVerifier for Anybody {
     }
 }
 
-/// Takes what one of the authorities has signed, and a certificate that stands among them itself: a server's that nobody else
-/// signed. One without alternative names is for its common name.
+/// A verifier that accepts a certificate that one of the authorities signed, or that is itself in
+/// their list (a self-signed server certificate). A certificate without subject alternative names
+/// is matched by its common name.
 #[derive(Debug)]
 pub(super) struct Authorities {
     algorithms: WebPkiSupportedAlgorithms,
@@ -83,7 +87,8 @@ pub(super) struct Authorities {
 }
 
 impl Authorities {
-    /// Those of a PEM text. Fails, in words, when there is no certificate.
+    /// Reads the authorities from a PEM text. Returns an error message if it contains no
+    /// certificate.
     pub(super) fn read(provider: &Arc<CryptoProvider>, pem: &[u8]) -> Result<Self, String> {
         let (itself, roots) = certificates(pem);
         if roots.is_empty() {
@@ -96,7 +101,7 @@ impl Authorities {
     }
 }
 
-/// Whether a certificate is good now, for whatever it is good.
+/// Checks only that `now` is within the certificate's validity period.
 fn is_in_force(certificate: &CertificateDer<'_>, now: UnixTime) -> Result<(), CertificateError> {
     let Ok((_, read)) = x509_parser::parse_x509_certificate(certificate) else {
         return Err(CertificateError::BadEncoding);
@@ -127,12 +132,12 @@ impl ServerCertVerifier for Authorities {
             signed.verify_server_cert(end_entity, intermediates, server_name, ocsp_response, now)
         };
         let well = match &judged {
-            // The name is judged last: all else is well.
+            // The name is verified last, so all other checks have passed.
             Err(rustls::Error::InvalidCertificate(
                 CertificateError::NotValidForName | CertificateError::NotValidForNameContext { .. },
             )) => x509_parser::parse_x509_certificate(end_entity)
                 .is_ok_and(|(_, read)| odd::is_for(&read, server_name)),
-            // It could not be read.
+            // `webpki` could not parse the certificate.
             Err(rustls::Error::InvalidCertificate(CertificateError::Other(_))) => {
                 odd::is_good(end_entity, &self.itself, &self.algorithms, (server_name, now))
             }

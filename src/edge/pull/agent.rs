@@ -1,7 +1,8 @@
-//! HAProxy's `agent-check`: it sends `GROUP/PLANE`, and gets the state and weight of that server.
+//! HAProxy's `agent-check`: HAProxy sends `GROUP/PLANE` and receives the state and weight of that
+//! server.
 //!
-//! Only an agent takes back what an agent has set, so each answer names the whole state. HAProxy ignores the text after `#`:
-//! an answer with nothing before it changes nothing.
+//! Only an agent reply can undo what an earlier reply has set, so each reply states the whole
+//! state. HAProxy ignores text after `#`, so a reply that starts with `#` changes nothing.
 
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -13,7 +14,7 @@ use tokio::time::timeout;
 use super::limits::{LINE_BYTES, LINE_PAUSE, REQUEST_WAIT};
 use super::server::{Interfaces, Known, NO_ROUTES, Outcome, STALE};
 
-/// Answers one line.
+/// Serves one connection: reads a line and replies.
 pub(super) async fn converse(interfaces: Arc<Interfaces>, mut stream: TcpStream) {
     let line = read_line(&mut stream).await;
     // A TCP health check connects and sends nothing.
@@ -24,11 +25,11 @@ pub(super) async fn converse(interfaces: Arc<Interfaces>, mut stream: TcpStream)
     let known = interfaces.known().await;
     let (outcome, reply) = answer(known.as_ref(), &line, interfaces.overlap, Instant::now());
     outcome.count("agent-check");
-    // HAProxy asks again if this is lost.
+    // HAProxy polls again if the reply is lost.
     let _ = stream.write_all(format!("{reply}\n").as_bytes()).await;
 }
 
-/// The first line, or what has arrived when the client pauses.
+/// Reads the first line, or the text received so far if the client pauses.
 async fn read_line(stream: &mut TcpStream) -> String {
     let (mut line, mut len, mut wait) = ([0; LINE_BYTES], 0, REQUEST_WAIT);
     while len < LINE_BYTES
@@ -40,7 +41,7 @@ async fn read_line(stream: &mut TcpStream) -> String {
     String::from_utf8_lossy(&line[..len]).lines().next().unwrap_or_default().to_owned()
 }
 
-/// The answer to a line, without its line break.
+/// Returns the reply to a request line, without a line break.
 pub(super) fn answer(
     known: Option<&Known>,
     line: &str,
@@ -59,7 +60,8 @@ pub(super) fn answer(
     let just_moved = table.moved.get(name).is_some_and(|at| now.duration_since(*at) < overlap);
     let state = match group.weight(plane) {
         0 if group.lease.is_some() => "down".to_owned(),
-        // HAProxy asks for each server at its own time. It must not lose the old plane before it has the new one.
+        // HAProxy polls each server on its own schedule. It must not lose the old plane before it
+        // has the new one.
         0 if just_moved => "up ready 1%".to_owned(),
         0 if group.cut => "down".to_owned(),
         0 => "up drain".to_owned(),

@@ -1,7 +1,9 @@
-//! Envoy's endpoint discovery (EDS) over REST: a `DiscoveryRequest` and a `DiscoveryResponse` in JSON.
+//! Envoy's endpoint discovery (EDS) over REST: a `DiscoveryRequest` and a `DiscoveryResponse` in
+//! JSON.
 //!
-//! Envoy accepts any version, and repeats the last accepted one in each request. So the version names the epoch of each route,
-//! and a controller that has an older one refuses to answer.
+//! Envoy accepts any version, and repeats the last accepted one in each request. The version
+//! therefore contains the epoch of each route, and a controller with an older epoch refuses the
+//! request.
 
 use std::net::SocketAddr;
 
@@ -19,7 +21,8 @@ use crate::kernel::ledger::GatewayRoute;
 
 const ASSIGNMENT: &str = "type.googleapis.com/envoy.config.endpoint.v3.ClusterLoadAssignment";
 
-/// The fields of a `DiscoveryRequest` that matter. The JSON form of protobuf allows both spellings.
+/// The relevant fields of a `DiscoveryRequest`. Protobuf's JSON mapping allows both snake case and
+/// camel case.
 #[derive(Debug, Deserialize)]
 pub(super) struct Request {
     #[serde(default, alias = "versionInfo")]
@@ -40,7 +43,8 @@ impl Request {
         Ok(request)
     }
 
-    /// The epoch and the configuration that Envoy has of a route. A version is a list of `ROUTE:EPOCH:CONFIGURATION`.
+    /// Returns the epoch and configuration number that Envoy has for `route`. A version is a
+    /// comma-separated list of `ROUTE:EPOCH:CONFIGURATION`.
     fn version_of(&self, route: &str) -> Option<(Epoch, u64)> {
         self.version_info.split(',').find_map(|version| {
             let (epoch, config) =
@@ -50,7 +54,7 @@ impl Request {
     }
 }
 
-/// The `DiscoveryResponse`. It has at least one endpoint for each requested route.
+/// Builds the `DiscoveryResponse`, with at least one endpoint for each requested route.
 pub(super) async fn answer(
     table: &Table,
     request: &Request,
@@ -75,7 +79,8 @@ pub(super) async fn answer(
     )
 }
 
-/// One locality for each plane that gets users: Envoy has no weight 0.
+/// Builds a `ClusterLoadAssignment` with one locality for each plane that gets users. Envoy does
+/// not accept a weight of 0.
 async fn assignment(
     name: &str,
     route: &GatewayRoute,
@@ -94,7 +99,8 @@ async fn assignment(
     if planes.is_empty() {
         return Err(Refusal::withheld(format!("{name} has no upstream on {}", group.route.plane)));
     }
-    // Envoy uses the weights of localities only on request. Those of the endpoints give the same shares without it.
+    // Envoy uses locality weights only if configured to. Scale the endpoint weights so that they
+    // yield the same shares.
     let scale: usize = planes.iter().map(|(_, _, addresses)| addresses.len()).product();
     let locality = |(plane, share, addresses): &(_, usize, Vec<SocketAddr>)| {
         let endpoint = |address: &SocketAddr| {

@@ -1,4 +1,4 @@
-//! The health URL: 200 while a plane gets users of a group, 503 while it gets none.
+//! The health URL: returns 200 while a plane gets users of a group, and 503 otherwise.
 
 use hyper::StatusCode;
 use hyper::header::HeaderValue;
@@ -6,10 +6,12 @@ use hyper::header::HeaderValue;
 use super::http::{Answer, Refusal, text};
 use super::server::Known;
 
-/// The answer for `GROUP/PLANE`. A stale table is served too: a refusal would take both planes down.
+/// Returns the response for `GROUP/PLANE`. A stale table is served too, because a refusal would
+/// mark both planes as down.
 pub(super) fn answer(known: &Known, path: &str) -> Result<Answer, Refusal> {
     let (name, group, plane) = known.table.find(path).map_err(Refusal::unknown)?;
-    // When a lease may have run out, the other plane may have it. Then this controller must not name the old one.
+    // If the lease may have expired, the other plane may hold it, so do not report the old plane as
+    // active.
     let length = group.lease.as_ref().and_then(|lease| lease.length);
     let expired = known.stale.zip(length).is_some_and(|(age, length)| age > length);
     let weight = if expired { 0 } else { group.weight(plane) };

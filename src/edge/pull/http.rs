@@ -1,4 +1,5 @@
-//! The HTTP listener: one request on each connection, and which form answers it.
+//! The HTTP listener of the pull interfaces. It serves one request per connection and dispatches it
+//! by path.
 
 use std::convert::Infallible;
 use std::sync::Arc;
@@ -20,7 +21,8 @@ use crate::edge::task;
 
 pub(super) type Answer = Response<Full<Bytes>>;
 
-/// Why a request gets no routes. Envoy and Traefik keep theirs after any status except 200.
+/// The status and message for a request that gets no routes. Envoy and Traefik keep their routes
+/// after any status except 200.
 #[derive(Debug, PartialEq, Eq)]
 pub(super) struct Refusal(pub(super) StatusCode, pub(super) String);
 
@@ -42,21 +44,22 @@ const ENVOY: &str = "/v3/discovery:endpoints";
 const PATHS: &str =
     "not found: use /groups/GROUP/PLANE, /traefik, /v3/discovery:endpoints or /readyz";
 
-/// Answers one request.
+/// Serves one request on a connection.
 pub(super) async fn converse(interfaces: Arc<Interfaces>, stream: TcpStream) {
     let service = service_fn(|request| {
         let interfaces = Arc::clone(&interfaces);
         async move { Ok::<_, Infallible>(answer(&interfaces, request).await) }
     });
-    // The client sees what it did wrong.
+    // Protocol errors are visible to the client, so they are not logged.
     let _ = hyper::server::conn::http1::Builder::new()
         .timer(TokioTimer::new())
         .header_read_timeout(REQUEST_WAIT)
         .max_buf_size(HEADER_BYTES)
         .max_header_size(HEADER_BYTES)
-        // Simple checkers close their side after the request.
+        // Simple checkers close their sending side after the request.
         .half_close(true)
-        // A load balancer in front of the controllers can choose again for each poll.
+        // Without keep-alive, a load balancer in front of the controllers can choose one for each
+        // poll.
         .keep_alive(false)
         .serve_connection(TokioIo::new(stream), service)
         .await;
@@ -126,7 +129,7 @@ async fn endpoints(interfaces: &Interfaces, body: Incoming) -> Result<(Outcome, 
     Ok((Outcome::of(&known), json(answer.to_string().into())))
 }
 
-/// An answer that keeps its place among the large messages until it is sent.
+/// A response body that holds its large-message permit until it is sent.
 struct Large {
     json: String,
     _room: OwnedSemaphorePermit,
@@ -143,7 +146,7 @@ async fn services(interfaces: &Interfaces, query: &str) -> Result<(Outcome, Answ
     let _room = room(interfaces).await;
     let known = known(interfaces).await?;
     let outcome = Outcome::of(&known);
-    // Thousands of routes take their time, and health checks must not wait for them.
+    // Rendering thousands of routes is slow, and must not delay health checks.
     let render = move || Ok(Large { json: traefik::answer(&known, &options)?.to_string(), _room });
     let rendered = task::spawn_blocking(render).await;
     let large = rendered.unwrap_or_else(|error| Err(Refusal::withheld(error.to_string())))?;
@@ -156,7 +159,7 @@ fn wrong_method(allowed: &'static str) -> Answer {
     answer
 }
 
-/// One line of text.
+/// Builds a plain-text response of one line.
 pub(super) fn text(status: StatusCode, line: &str) -> Answer {
     typed(status, "text/plain; charset=utf-8", format!("{line}\n").into())
 }

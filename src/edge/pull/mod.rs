@@ -1,7 +1,9 @@
-//! Pull interfaces (F5): proxies and health checkers ask a controller where users go.
+//! Pull interfaces (layer F5), through which proxies and health checkers poll a controller for the
+//! routes.
 //!
-//! One [`Table`] is served in four forms: a health URL, HAProxy's `agent-check`, Envoy's endpoint discovery over REST, and
-//! Traefik's HTTP provider. Its [`Standing`] decides what a controller answers when its routes may be old:
+//! One [`Table`] is served in four forms: a health URL, HAProxy's `agent-check`, Envoy's endpoint
+//! discovery over REST, and Traefik's HTTP provider. Its freshness ([`Standing`]) determines the
+//! response when the routes may be outdated:
 //!
 //! | standing | health URL | `agent-check`, Traefik | Envoy |
 //! |---|---|---|---|
@@ -9,7 +11,7 @@
 //! | checking | waits | waits | waits |
 //! | stale | the last route | no route: the proxy keeps its own | the last route, unless Envoy has a newer one |
 //!
-//! A health URL cannot say "no change": to a checker, every answer except 200 means "down".
+//! A health URL cannot express "no change": to a checker, every status except 200 means "down".
 
 mod agent;
 mod envoy;

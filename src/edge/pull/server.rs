@@ -1,4 +1,4 @@
-//! The listeners, and the state that their answers come from.
+//! The listeners of the pull interfaces, and the state from which they respond.
 
 use std::fmt;
 use std::io;
@@ -23,31 +23,32 @@ use crate::edge::names::Names;
 use crate::edge::task;
 use crate::kernel::domain::SortedMap;
 
-/// Whether a client with this address may connect.
+/// A predicate that decides whether a client address may connect.
 pub type Allows = Box<dyn Fn(IpAddr) -> bool + Send + Sync>;
 
-/// What a controller knows at one moment. The runtime replaces it several times a second.
+/// A controller's routes and their freshness. The runtime replaces the snapshot several times a
+/// second.
 #[derive(Clone, Debug)]
 pub struct Snapshot {
-    /// The routes; none before the first configuration.
+    /// The routes, or `None` before the first configuration.
     pub table: Option<Arc<Table>>,
-    /// How far they can be trusted.
+    /// The freshness of the routes.
     pub standing: Standing,
     /// When the standing was determined. An old snapshot shows that the process was suspended.
     pub taken: Instant,
 }
 
-/// What one request is answered from.
+/// The routes from which one request is served.
 #[derive(Debug)]
 pub(super) struct Known {
     pub(super) table: Arc<Table>,
-    /// For how long nobody has confirmed the table; none if it is current.
+    /// The time since the table was last confirmed, or `None` if it is current.
     pub(super) stale: Option<Duration>,
 }
 
-/// Why a controller without a table does not answer.
+/// The refusal message of a controller without a table.
 pub(super) const NO_ROUTES: &str = "this controller has no routes yet: ask another one";
-/// Why a controller with a stale table does not answer.
+/// The refusal message of a controller with a stale table.
 pub(super) const STALE: &str =
     "this controller reaches no quorum, so its routes may be old: ask another one";
 
@@ -57,7 +58,7 @@ pub struct Interfaces {
     allows: Allows,
     pub(super) overlap: Duration,
     pub(super) names: Names,
-    /// Bounds the memory of large requests and answers.
+    /// Limits the number of large requests and responses in memory.
     pub(super) large: Arc<Semaphore>,
 }
 
@@ -68,7 +69,8 @@ impl fmt::Debug for Interfaces {
 }
 
 impl Interfaces {
-    /// `overlap`: how long HAProxy keeps the old plane of a shared group after a switchover. `names` resolves upstreams for Envoy.
+    /// Creates the interfaces. `overlap` is the time for which HAProxy keeps the old plane of a
+    /// shared group after a switchover. `names` resolves upstreams for Envoy.
     pub fn new(
         snapshots: watch::Receiver<Snapshot>,
         allows: Allows,
@@ -96,7 +98,8 @@ impl Interfaces {
     ) where
         F: Future<Output = ()> + Send + 'static,
     {
-        // Each connection holds a clone of the entry for its address.
+        // Each connection holds a clone of its address's `Arc`, so the strong count tracks the
+        // connections.
         let mut clients: SortedMap<IpAddr, Arc<()>> = SortedMap::new();
         let mut connections = JoinSet::new();
         let mut refusals = Refusals::new();
@@ -127,14 +130,15 @@ impl Interfaces {
             }
             let conversation = timeout(CONNECTION_LIFE, converse(Arc::clone(&self), stream));
             connections.spawn(task::boxed(async move {
-                // A client that is too slow sees its connection end.
+                // On timeout the connection is closed.
                 let _ = conversation.await;
                 drop(open);
             }));
         }
     }
 
-    /// The table, if there is one. After a start or a suspension, this waits for a confirmation first.
+    /// Returns the routes, or `None` if there are none yet. After a start or a suspension, first
+    /// waits for their confirmation.
     pub(super) async fn known(&self) -> Option<Known> {
         let is_settled = |snapshot: &Snapshot| {
             snapshot.standing != Standing::Checking && snapshot.taken.elapsed() < STOOD_STILL
@@ -154,10 +158,10 @@ impl Interfaces {
     }
 }
 
-/// Listens on the current runtime. `[::]` takes IPv4 too, as it does for DNS.
+/// Binds a listener on the current runtime. `[::]` also accepts IPv4, as the DNS listener does.
 ///
 /// # Errors
-/// The address is in use, is not this host's, or needs a privilege.
+/// Fails if the address is in use, is not local, or needs a privilege.
 pub fn bind(address: SocketAddr) -> io::Result<TcpListener> {
     let socket = Socket::new(Domain::for_address(address), Type::STREAM, None)?;
     socket.set_reuse_address(true)?;
@@ -173,7 +177,7 @@ pub fn bind(address: SocketAddr) -> io::Result<TcpListener> {
 const NOT_ALLOWED: &str = "not-allowed";
 const TOO_MANY: &str = "too-many";
 
-/// Counts refused connections, and logs fewer and fewer of them.
+/// Counts refused connections, and logs one whenever the count reaches a power of two.
 struct Refusals(u64);
 
 impl Refusals {
@@ -195,16 +199,16 @@ impl Refusals {
     }
 }
 
-/// What became of a request.
+/// The outcome of a request, for metrics.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Outcome {
-    /// It got current routes.
+    /// The client got current routes.
     Answered,
-    /// It got routes that may be old.
+    /// The client got routes that may be outdated.
     Stale,
-    /// It got no routes, so that the client keeps those that it has.
+    /// The client got no routes, so that it keeps its own.
     Withheld,
-    /// It was malformed, or named something that does not exist.
+    /// The request was malformed, or named something that does not exist.
     Invalid,
 }
 

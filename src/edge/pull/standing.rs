@@ -1,59 +1,63 @@
-//! Whether a controller's routes are as new as the cluster's.
+//! Tracks whether a controller's routes are up to date with the cluster's.
 
 use std::time::{Duration, Instant};
 
 use super::limits::{CONFIRM_WAIT, CONFIRMED_FOR, STOOD_STILL};
 
-/// How far a controller trusts its routes.
+/// The freshness of a controller's routes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Standing {
-    /// It is in the quorum, or has just read the routes from a controller that is.
+    /// The controller is in the quorum, or has just read the routes from one that is.
     Current,
-    /// It has just started or was suspended, and waits for a confirmation.
+    /// The controller has just started or resumed, and waits for a confirmation.
     Checking,
-    /// Nobody has confirmed the routes for this time; [`Duration::MAX`] if nobody ever has.
+    /// The routes have been unconfirmed for this long; [`Duration::MAX`] if they were never
+    /// confirmed.
     Stale(Duration),
 }
 
-/// Derives the [`Standing`] from linearizable reads. A read confirms the routes only if it began after the doubt did.
+/// Derives the [`Standing`] from linearizable reads. A read confirms the routes only if it began
+/// after the last start, suspension or loss of quorum.
 #[derive(Debug)]
 pub struct Contact {
-    /// The last call of [`Self::look`].
+    /// The time of the last call of [`Self::look`].
     looked: Instant,
     /// The start of the process, or the end of its last suspension.
     woke: Instant,
-    /// The last reason to doubt the controller's own state; none once a later read has confirmed it.
+    /// When the controller's own state last became suspect, or `None` if a later read has confirmed
+    /// it.
     doubted: Option<Instant>,
-    /// The start of the last read that another controller answered.
+    /// The start of the last read that another controller served.
     elsewhere: Option<Instant>,
     /// The last time at which the routes were current.
     current: Option<Instant>,
 }
 
 impl Contact {
-    /// For a process that starts now.
+    /// Creates the tracker for a process that starts at `now`.
     pub const fn new(now: Instant) -> Self {
         Self { looked: now, woke: now, doubted: Some(now), elsewhere: None, current: None }
     }
 
-    /// Whether the controller's own state needs a confirmation.
+    /// Returns whether the controller's own state needs a confirmation.
     pub const fn doubts(&self) -> bool {
         self.doubted.is_some()
     }
 
-    /// The controller's own kernel answered a read that began at `asked`.
+    /// Records that this controller's kernel served a read that began at `asked`.
     pub fn confirmed_here(&mut self, asked: Instant) {
         self.doubted.take_if(|doubted| *doubted <= asked);
     }
 
-    /// Another controller answered a read that began at `asked`.
+    /// Records that another controller served a read that began at `asked`.
     pub fn confirmed_elsewhere(&mut self, asked: Instant) {
         if asked >= self.woke {
             self.elsewhere = self.elsewhere.max(Some(asked));
         }
     }
 
-    /// The standing now. Call it several times a second: a gap between two calls counts as a suspension.
+    /// Returns the current standing. Call it several times a second, because a long gap between
+    /// calls counts as a suspension.
     pub fn look(&mut self, now: Instant, in_quorum: bool) -> Standing {
         if now.saturating_duration_since(self.looked) >= STOOD_STILL {
             *self = Self { current: self.current, ..Self::new(now) };
@@ -80,7 +84,7 @@ mod tests {
 
     const STEP: Duration = Duration::from_millis(100);
 
-    /// Looks once in each step for this time, and returns the last standing.
+    /// Polls `contact` every `STEP` for `span`, and returns the last standing.
     fn run(contact: &mut Contact, now: &mut Instant, span: Duration, in_quorum: bool) -> Standing {
         let end = *now + span;
         loop {
@@ -93,7 +97,7 @@ mod tests {
     }
 
     #[test]
-    fn a_quorum_alone_confirms_nothing_after_a_start() {
+    fn quorum_without_read_does_not_confirm_routes_after_start() {
         let mut now = Instant::now();
         let mut contact = Contact::new(now);
         assert_eq!(run(&mut contact, &mut now, STEP, true), Standing::Checking);
@@ -103,7 +107,7 @@ mod tests {
     }
 
     #[test]
-    fn a_read_from_before_a_suspension_confirms_nothing() {
+    fn read_begun_before_suspension_does_not_confirm_routes() {
         let before = Instant::now();
         let mut contact = Contact::new(before);
         contact.confirmed_here(before);
@@ -118,7 +122,7 @@ mod tests {
     }
 
     #[test]
-    fn a_controller_outside_the_quorum_is_current_while_another_one_answers() {
+    fn controller_outside_quorum_is_current_while_peer_confirms_routes() {
         let mut now = Instant::now();
         let mut contact = Contact::new(now);
         contact.confirmed_here(now);

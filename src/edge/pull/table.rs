@@ -1,4 +1,4 @@
-//! Where the users of each group go, as the pull interfaces serve it.
+//! The routing table that the pull interfaces serve: where the users of each group go.
 
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -10,9 +10,10 @@ use crate::kernel::ledger::GatewayRoute;
 /// The lease of an exclusive group.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Lease {
-    /// The plane that may act; none while the group is fenced.
+    /// The plane that may run the service, or `None` while the group is fenced.
     pub plane: Option<PlaneName>,
-    /// The service stops this long after the last grant; never with `on_loss = "keep"`.
+    /// The service stops this long after the last grant. `None` with `on_loss = "keep"`, where it
+    /// does not stop.
     pub length: Option<Duration>,
 }
 
@@ -22,32 +23,33 @@ impl From<&LeaseEntry> for Lease {
     }
 }
 
-/// The state of one group.
+/// The routing state of one group.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Placement {
-    /// Its plane, epoch and share.
+    /// The group's active plane, epoch and shifted share.
     pub route: Route,
-    /// Its lease, if it is exclusive.
+    /// The group's lease, if it is exclusive.
     pub lease: Option<Lease>,
-    /// Whether connections to the other plane are to be closed.
+    /// Whether connections to the standby plane must be closed.
     pub cut: bool,
 }
 
 impl Placement {
-    /// The percentage of users that the route sends to a plane. The two planes add up to 100.
+    /// Returns the percentage of users that the route sends to `plane`. The two planes add up
+    /// to 100.
     pub(super) fn share(&self, plane: &PlaneName) -> u8 {
         let shifted = self.route.share.min(100);
         if self.route.plane == *plane { 100 - shifted } else { shifted }
     }
 
-    /// The same, but 0 for a plane of an exclusive group that has no lease.
+    /// Like `share`, but returns 0 if the group is exclusive and `plane` does not hold its lease.
     pub(super) fn weight(&self, plane: &PlaneName) -> u8 {
         let may_act = self.lease.as_ref().is_none_or(|lease| lease.plane.as_ref() == Some(plane));
         if may_act { self.share(plane) } else { 0 }
     }
 }
 
-/// All groups and routes.
+/// The state of all groups, and all gateway routes.
 #[derive(Clone, Debug)]
 pub struct Table {
     pub(super) planes: [PlaneName; 2],
@@ -55,12 +57,12 @@ pub struct Table {
     pub(super) config: u64,
     pub(super) routes: Arc<SortedMap<ServiceName, GatewayRoute>>,
     pub(super) groups: SortedMap<GroupName, Placement>,
-    /// When this controller saw a group change its plane.
+    /// When this controller last saw each group change its plane.
     pub(super) moved: SortedMap<GroupName, Instant>,
 }
 
 impl Table {
-    /// `routes` are those of the configuration with the number `config`.
+    /// Creates a table. `routes` come from the configuration with the number `config`.
     pub fn new(
         planes: [PlaneName; 2],
         (config, routes): (u64, Arc<SortedMap<ServiceName, GatewayRoute>>),
@@ -69,9 +71,10 @@ impl Table {
         Self { planes, config, routes, groups, moved: SortedMap::new() }
     }
 
-    /// This table as the successor of `previous`: no group goes back to an older epoch.
+    /// Makes this table the successor of `previous`, so that no group goes back to an older epoch.
     ///
-    /// `now` is the time of the change. Pass none if the controller only catches up with changes of unknown age.
+    /// `now` is the time of the change. Pass `None` if the controller is catching up with changes
+    /// of unknown age.
     #[must_use]
     pub fn after(mut self, previous: &Self, now: Option<Instant>) -> Self {
         for (name, group) in &mut self.groups {
@@ -86,7 +89,8 @@ impl Table {
         self
     }
 
-    /// Looks up `GROUP/PLANE`, in any case. The error is a message for the client, and repeats nothing of its text.
+    /// Looks up `GROUP/PLANE`, ignoring case. The error is a message for the client, and never
+    /// echoes its input.
     pub(super) fn find(&self, path: &str) -> Result<(&GroupName, &Placement, &PlaneName), String> {
         let path = path.trim().trim_matches('/').to_ascii_lowercase();
         let (group, plane) = path.split_once('/').ok_or("expected GROUP/PLANE")?;

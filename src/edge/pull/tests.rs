@@ -1,4 +1,4 @@
-//! The four forms, for each state of a group and each standing of the controller.
+//! Tests the four pull interfaces for each group state and each freshness of the routes.
 
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -34,7 +34,7 @@ fn exclusive(on: &str, counter: u64, lease: Option<&str>) -> Placement {
     Placement { lease: Some(lease), ..shared(on, counter, 0) }
 }
 
-/// The group `shop` with the route `web`, in configuration 4.
+/// Returns a table with the group `shop` and the route `web`, in configuration 4.
 fn table_with(group: Placement, west: &str) -> Table {
     let endpoint = |text: &str| Endpoint::try_from(text.to_owned()).unwrap();
     let shop = GroupName::new("shop").unwrap();
@@ -82,7 +82,7 @@ async fn envoy_gets(table: &Table, request: Value) -> Result<Value, u16> {
 }
 
 #[test]
-fn each_state_of_a_group_has_its_status_and_its_words() {
+fn group_state_determines_health_status_and_agent_reply() {
     let cut = Placement { cut: true, ..shared("west", 7, 0) };
     for (group, status, words) in [
         (shared("east", 7, 0), [200, 503], ["up ready 100%", "up drain"]),
@@ -99,7 +99,7 @@ fn each_state_of_a_group_has_its_status_and_its_words() {
 }
 
 #[test]
-fn haproxy_keeps_the_old_plane_of_a_shared_group_until_it_has_the_new_one() {
+fn haproxy_keeps_old_plane_of_shared_group_during_overlap() {
     let now = Instant::now();
     let before = table(shared("east", 7, 0));
     let moved = table(shared("west", 8, 0)).after(&before, Some(now));
@@ -114,13 +114,13 @@ fn haproxy_keeps_the_old_plane_of_a_shared_group_until_it_has_the_new_one() {
 }
 
 #[test]
-fn a_table_never_goes_back_to_an_older_epoch() {
+fn table_never_returns_to_older_epoch() {
     let table = table(shared("east", 7, 0)).after(&table(shared("west", 8, 0)), None);
     assert_eq!(statuses(&known(table, None)), [503, 200]);
 }
 
 #[test]
-fn a_stale_controller_moves_no_proxy_and_fails_no_shared_group() {
+fn stale_controller_withholds_routes_but_keeps_health_url_up() {
     let stale = known(table(shared("east", 7, 0)), Some(Duration::MAX));
     assert_eq!(statuses(&stale), [200, 503]);
     assert!(agent_says(&stale, Instant::now()).iter().all(|words| words.starts_with('#')));
@@ -129,7 +129,7 @@ fn a_stale_controller_moves_no_proxy_and_fails_no_shared_group() {
 }
 
 #[test]
-fn a_stale_controller_names_an_exclusive_plane_only_while_its_lease_may_last() {
+fn stale_controller_reports_exclusive_plane_up_only_within_lease() {
     let mut group = exclusive("east", 7, Some("east"));
     assert_eq!(statuses(&known(table(group.clone()), Some(LEASE))), [200, 503]);
     assert_eq!(statuses(&known(table(group.clone()), Some(2 * LEASE))), [503, 503]);
@@ -171,7 +171,7 @@ async fn envoy_and_traefik_keep_one_plane_of_a_fenced_group() {
 }
 
 #[tokio::test]
-async fn envoy_never_gets_an_older_version_than_it_has() {
+async fn envoy_never_gets_older_version_than_it_has() {
     let table = table(shared("east", 10, 0));
     for (has, answered) in [
         ("", true),
@@ -193,7 +193,7 @@ async fn envoy_never_gets_an_older_version_than_it_has() {
 }
 
 #[tokio::test]
-async fn the_addresses_of_a_host_name_divide_the_share_of_their_plane() {
+async fn plane_share_is_split_among_resolved_addresses() {
     let table = table_with(shared("east", 7, 25), "west.test:443");
     let answer = envoy_gets(&table, json!({ "resource_names": ["web"] })).await.unwrap();
     let mut found = Vec::new();
@@ -234,11 +234,11 @@ async fn ask(address: SocketAddr, line: &str) -> String {
 }
 
 #[tokio::test]
-async fn a_request_after_a_suspension_waits_for_the_confirmed_route() {
+async fn request_after_suspension_waits_for_confirmed_route() {
     let suspended =
         Snapshot { taken: Instant::now() - STOOD_STILL, ..snapshot("east", Standing::Current) };
     let (sender, address) = agent_listener(suspended, true).await;
-    // Without a line break, as `agent-send` is often written.
+    // Omit the line break, as many `agent-send` settings do.
     let asked = tokio::spawn(ask(address, "shop/west"));
     for next in [snapshot("east", Standing::Checking), snapshot("west", Standing::Current)] {
         tokio::time::sleep(Duration::from_millis(100)).await;
@@ -248,7 +248,7 @@ async fn a_request_after_a_suspension_waits_for_the_confirmed_route() {
 }
 
 #[tokio::test]
-async fn a_client_outside_the_networks_or_beyond_its_limit_gets_nothing() {
+async fn disallowed_or_over_limit_client_is_disconnected() {
     let (_sender, closed) = agent_listener(snapshot("east", Standing::Current), false).await;
     assert_eq!(ask(closed, "shop/east\n").await, "");
     let (_sender, open) = agent_listener(snapshot("east", Standing::Current), true).await;
@@ -267,7 +267,7 @@ proptest! {
     })]
 
     #[test]
-    fn a_wrong_line_changes_nothing_in_haproxy(line in "(shop|east|up|[/ #%\r]|\\PC){0,8}") {
+    fn invalid_agent_line_gets_comment_only_reply(line in "(shop|east|up|[/ #%\r]|\\PC){0,8}") {
         let known = known(table(shared("east", 7, 0)), None);
         let (outcome, words) = agent::answer(Some(&known), &line, OVERLAP, Instant::now());
         prop_assert_eq!(outcome == Outcome::Invalid, words.starts_with('#'));
@@ -276,7 +276,7 @@ proptest! {
     }
 
     #[test]
-    fn any_query_is_refused_or_keeps_the_service(query in "(routes|https|stale|transport|web|true|[=&,%]|\\PC){0,8}") {
+    fn any_traefik_query_is_refused_or_includes_service(query in "(routes|https|stale|transport|web|true|[=&,%]|\\PC){0,8}") {
         if let Ok(all) = traefik_gets(&known(table(shared("east", 7, 0)), None), &query) {
             prop_assert!(all["http"]["services"]["web"].is_object());
         }

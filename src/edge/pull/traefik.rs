@@ -1,4 +1,5 @@
-//! Traefik's HTTP provider: each route as a weighted HTTP service, a weighted TCP service, and a middleware with its epoch.
+//! Traefik's HTTP provider: serves each route as a weighted HTTP service, a weighted TCP service,
+//! and a middleware that adds its epoch.
 
 use serde_json::{Map, Value, json};
 
@@ -8,23 +9,23 @@ use super::table::Placement;
 use crate::kernel::domain::{Endpoint, ServiceName, SortedSet};
 use crate::kernel::ledger::GatewayRoute;
 
-/// The parameters of the URL.
+/// The query parameters of the provider URL.
 #[derive(Debug, Default)]
 pub(super) struct Options {
-    /// Only these routes; all if it is empty.
+    /// The routes to serve. Empty means all.
     routes: SortedSet<String>,
-    /// Routes whose upstreams speak HTTPS on another port than 443.
+    /// Routes whose upstreams use HTTPS on a port other than 443.
     https: SortedSet<String>,
     /// The `serversTransport` of the HTTP services.
     transport: Option<String>,
-    /// Whether routes that may be old are better than none.
+    /// Whether to serve routes that may be outdated instead of refusing.
     stale: bool,
 }
 
 impl Options {
     pub(super) fn parse(query: &str) -> Result<Self, Refusal> {
         let mut options = Self::default();
-        // Names need no escapes, but tools escape these two separators.
+        // Names need no percent-encoding, but some tools encode these two separators.
         let query = query.replace("%2C", ",").replace("%2c", ",").replace("%40", "@");
         for parameter in query.split('&').filter(|parameter| !parameter.is_empty()) {
             let names =
@@ -50,9 +51,10 @@ impl Options {
 /// Maximum length of the name of a Traefik `serversTransport`, in bytes.
 const TRANSPORT_MAX: usize = 128;
 
-/// The dynamic configuration. It is never empty, because Traefik would drop its services.
+/// Builds Traefik's dynamic configuration. An empty one is refused, because Traefik would drop its
+/// services.
 pub(super) fn answer(known: &Known, options: &Options) -> Result<Value, Refusal> {
-    // Traefik does not say what it has, so an old route could replace a newer one.
+    // Traefik does not send its current version, so an old route could replace a newer one.
     if known.stale.is_some() && !options.stale {
         return Err(Refusal::withheld(STALE));
     }
@@ -92,7 +94,8 @@ pub(super) fn answer(known: &Known, options: &Options) -> Result<Value, Refusal>
     )
 }
 
-/// Adds `ROUTE_PLANE` for each plane, and `ROUTE` over those that get users. No route has `_` in its name.
+/// Adds a service `ROUTE_PLANE` for each plane, and a weighted service `ROUTE` over the planes that
+/// get users. Route names contain no `_`, so the names cannot collide.
 fn add_services(
     services: &mut Map<String, Value>,
     name: &str,

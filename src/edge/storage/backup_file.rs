@@ -1,4 +1,4 @@
-//! Backups on a disk.
+//! Reads backup files, and writes files atomically.
 
 use std::fs::{self, File, OpenOptions};
 use std::io::{self, Read as _, Write as _};
@@ -7,13 +7,14 @@ use std::path::{Path, PathBuf};
 
 use crate::kernel::ledger::Backup;
 
-/// Largest backup that is read, in bytes. A packed state is far smaller.
+/// Maximum size of a backup that is read, in bytes. A packed state is far smaller.
 const BACKUP_BYTES: u64 = 1 << 30;
 
 /// Reads and verifies a backup.
 ///
 /// # Errors
-/// The file cannot be read, or is no usable backup: [`io::ErrorKind::InvalidData`].
+/// Fails if the file cannot be read, or with [`io::ErrorKind::InvalidData`] if it is not a usable
+/// backup.
 pub fn read_backup(path: &Path) -> io::Result<Backup> {
     let (mut file, mut bytes) = (File::open(path)?.take(64), Vec::new());
     file.read_to_end(&mut bytes)?;
@@ -24,15 +25,16 @@ pub fn read_backup(path: &Path) -> io::Result<Backup> {
     Backup::from_bytes(&bytes).map_err(|error| io::Error::new(io::ErrorKind::InvalidData, error))
 }
 
-/// Writes a file that only its owner can read. After a crash, `path` has its old content or all of the new one.
+/// Atomically writes a file that only its owner can read. After a crash, `path` has either its old
+/// or its complete new content.
 ///
 /// # Errors
-/// The disk does not take it.
+/// Fails if the file cannot be written, synced or renamed.
 pub fn write_whole(path: &Path, bytes: &[u8]) -> io::Result<()> {
     let mut next = path.as_os_str().to_owned();
     next.push(format!(".new-{}", std::process::id()));
     let next = PathBuf::from(next);
-    // A process with this id was killed while it wrote.
+    // Remove a leftover from a killed process that had the same process id.
     let _ = fs::remove_file(&next);
     let mut file = OpenOptions::new().write(true).create_new(true).mode(0o600).open(&next)?;
     let written = file.write_all(bytes).and_then(|()| file.sync_all());

@@ -1,8 +1,11 @@
-//! A raft id belongs to one disk: `init` puts a one-time token into each data directory, the first start turns
-//! it into a store. Without token and store a node refuses to start.
+//! Creates a store from a one-time birth token, which binds a Raft id to one disk.
 //!
-//! The token also says who the members are, and so does the store that is born of it: until the first snapshot
-//! the voters are those of the cluster file, and a member whose file has lost the others would elect itself.
+//! `biplane init` puts a token into each data directory, and the first start turns it into a store.
+//! A node that has neither refuses to start.
+//!
+//! The token, and later the store, also records the founding members. Until the first snapshot the
+//! voters come from the cluster file, so a controller whose file omits the others would otherwise
+//! elect itself.
 
 use std::fmt::Write as _;
 use std::fs::{self, File, OpenOptions, Permissions, TryLockError};
@@ -15,20 +18,21 @@ use super::redb_store::{Identity, RedbStore};
 use crate::kernel::domain::MemberId;
 use crate::kernel::domain::bits::hex;
 
-/// The token's file in a data directory.
+/// The name of the birth token's file in a data directory.
 pub const BIRTH_TOKEN_FILE: &str = "birth-token";
-/// The store's file there.
+/// The name of the store's file in a data directory.
 pub const STORE_FILE: &str = "biplane.redb";
-/// A store that is being born.
+/// The temporary name of a store that is being created.
 const UNBORN_FILE: &str = "biplane.redb.new";
-/// What stands between a token's random part and the members' ids.
+/// The separator between a token's random part and the ids of the founding members.
 const MEMBERS: &str = " members=";
-/// What stands there instead in the token of a member that joins later.
+/// The separator in the token of a member that joins a running cluster.
 const JOINS: &str = " joins=";
-/// Longest token, in bytes.
+/// Maximum size of a birth token, in bytes.
 pub(super) const TOKEN_BYTES: u64 = 256;
 
-/// The text of a birth token: random bytes, at least 16, in hexadecimal digits, and the members' ids.
+/// Formats a birth token: `entropy` (at least 16 bytes) in hexadecimal, followed by the members'
+/// ids.
 pub fn birth_token(entropy: &[u8], members: impl IntoIterator<Item = MemberId>) -> String {
     let mut token = hex(entropy);
     token.push_str(MEMBERS);
@@ -38,33 +42,36 @@ pub fn birth_token(entropy: &[u8], members: impl IntoIterator<Item = MemberId>) 
     token
 }
 
-/// The birth token of a member that joins a running cluster. It names no founders: the member votes only once the log says so.
+/// Formats the birth token of a member that joins a running cluster. The token lists no founders,
+/// so the member votes only once the log makes it a voter.
 pub fn join_token(entropy: &[u8], member: MemberId) -> String {
     format!("{}{JOINS}{member}", hex(entropy))
 }
 
-/// The member that joins with this token, if one does.
+/// Returns the joining member's id, if this is a join token.
 fn joiner_of(token: &str) -> Option<MemberId> {
     let (_, rest) = token.split_once(JOINS)?;
     rest.split(' ').next()?.parse().ok().map(MemberId)
 }
 
-/// The members that a token names.
+/// Returns the founding members that a token lists.
 fn members_of(token: &str) -> Option<Vec<MemberId>> {
     let (_, members) = token.split_once(MEMBERS)?;
     members.split(',').map(|id| id.parse().ok().map(MemberId)).collect()
 }
 
-/// Opens the store of a data directory; spends the birth token if the store is not yet there.
+/// Opens the store in a data directory. If there is none yet, creates it and consumes the birth
+/// token.
 ///
-/// The store is made under another name, with the token in it, and renamed, so a crash in between leaves the token
-/// or the store or both, never neither. A store that is there is never made anew, however little is in its file.
+/// The store is created under a temporary name, with the token in it, and then renamed. A crash
+/// therefore leaves the token, the store or both, but never neither. An existing store is never
+/// recreated, even if its file is empty.
 pub fn open_dir(dir: &Path, identity: &Identity) -> Result<RedbStore, StoreError> {
     let failed = |error: io::Error| StoreError::Failed(format!("{}: {error}", dir.display()));
     if !dir.try_exists().map_err(failed)? {
         return Err(StoreError::NoBirth(dir.to_owned()));
     }
-    // Of two processes only one may give birth. The lock goes with the handle.
+    // Only one process may create the store. Closing the handle releases the lock.
     let handle = File::open(dir).map_err(failed)?;
     handle.try_lock().map_err(|error| match error {
         TryLockError::WouldBlock => StoreError::InUse,
@@ -77,7 +84,8 @@ pub fn open_dir(dir: &Path, identity: &Identity) -> Result<RedbStore, StoreError
         give_birth(dir, &path, identity, token)?;
         handle.sync_all().map_err(failed)?;
     }
-    // An earlier version left it open to others. Only the owner can close it: whoever else runs a node here goes on.
+    // Older versions left the file readable by others. Only its owner can change that, so ignore a
+    // failure.
     let _ = fs::set_permissions(&path, Permissions::from_mode(0o600));
     let store = RedbStore::open_file(&path, identity)?;
     if let Some(token) = token {
@@ -90,7 +98,8 @@ pub fn open_dir(dir: &Path, identity: &Identity) -> Result<RedbStore, StoreError
     Ok(store)
 }
 
-/// Whose store a token makes, if that is this node's.
+/// Checks the token against this node's identity, and returns the identity to record in the new
+/// store.
 fn born_as(dir: &Path, identity: &Identity, token: &str) -> Result<Identity, StoreError> {
     match joiner_of(token) {
         Some(member) if member == identity.member => {
@@ -113,7 +122,7 @@ fn give_birth(dir: &Path, path: &Path, identity: &Identity, token: &str) -> Resu
         Err(error) if error.kind() == io::ErrorKind::NotFound => {}
         Err(error) => return Err(failed(error)),
     }
-    // The store is for its owner only, whatever the umask: it holds the log.
+    // The store holds the log, so make it private regardless of the umask.
     let made = OpenOptions::new().write(true).create_new(true).mode(0o600).open(&unborn);
     drop(made.map_err(failed)?);
     drop(RedbStore::make_file(&unborn, identity, token)?);
@@ -121,7 +130,7 @@ fn give_birth(dir: &Path, path: &Path, identity: &Identity, token: &str) -> Resu
     fs::rename(&unborn, path).map_err(failed)
 }
 
-/// The token, if there is one.
+/// Reads the token, or returns `None` if its file does not exist.
 fn read_token(path: &Path) -> io::Result<Option<String>> {
     let file = match File::open(path) {
         Ok(file) => file,

@@ -1,41 +1,42 @@
-//! What can be wrong with a store, and what to do about it.
+//! Store errors. Their messages tell the operator what to do.
 
 use std::path::{Path, PathBuf};
 
 use crate::kernel::domain::MemberId;
 
-/// Why a store cannot be used.
+/// The reason why a store cannot be used.
 #[derive(Debug, thiserror::Error)]
 pub enum StoreError {
-    /// Neither a store nor a birth token: this disk has no right to the member's id.
+    /// The directory has neither a store nor a birth token, so this disk may not use the member's
+    /// id.
     #[error(
         "{0} holds neither a store nor a birth token, so it has no controller data. Check data_dir in node.toml first. If the disk was lost, leave this controller stopped, and do not start it from a copy: it must not vote again under its old id. Two of three controllers keep the cluster running; to have three again, run `biplane member replace`"
     )]
     NoBirth(PathBuf),
-    /// A birth token that does not say who the members are.
+    /// The birth token does not list the members.
     #[error(
         "the birth token in {0} was not made by `biplane init`: put back the one that init made for this \
          member, or make a new cluster with `biplane init` in another directory"
     )]
     NoToken(PathBuf),
-    /// The cluster file names other members than this member's cluster was made of.
+    /// The members in the cluster file differ from the founding members.
     #[error(
         "the cluster file names the members {file}, but this cluster was created with {born}: a node with other members could elect a second leader. Put the members back into the cluster file as they were"
     )]
     OtherMembers {
-        /// The ids that the store, or its birth token, holds.
+        /// The ids in the store or its birth token.
         born: String,
-        /// Those of the cluster file.
+        /// The ids in the cluster file.
         file: String,
     },
-    /// The birth token of a new member, and a cluster file that gives its name another id.
+    /// The join token and the cluster file give this controller different ids.
     #[error(
         "the birth token is for member {token}, but the cluster file gives this controller id {file}: use the cluster.toml that `biplane member replace` wrote"
     )]
     OtherJoiner {
         /// The id in the token.
         token: MemberId,
-        /// That in the cluster file.
+        /// The id in the cluster file.
         file: MemberId,
     },
     /// The file belongs to another cluster or member.
@@ -43,58 +44,57 @@ pub enum StoreError {
         "the store belongs to {found}, but this node is {wanted}: check `data_dir` and `cluster` in node.toml. After `biplane recover`, `restore` or `member replace`, a controller needs both the data directory and the cluster.toml that the command wrote"
     )]
     Foreign {
-        /// Whose it is.
+        /// The owner that the file records.
         found: String,
-        /// Who this is.
+        /// This node.
         wanted: String,
     },
-    /// A birth token that is not the one this store was born of.
+    /// The birth token differs from the one that created this store.
     #[error(
         "{0} holds a store and the birth token of another cluster: `biplane init` ran again over an existing member. To keep the old store, remove the file birth-token; to start over, create all members again in empty directories"
     )]
     OtherBirth(PathBuf),
-    /// A recovery has replaced its cluster by this generation.
+    /// `biplane recover` has replaced the store's cluster with this generation.
     #[error(
         "the store is sealed: `biplane recover` replaced its cluster by generation {0}. Put the new data directory of this controller in its place"
     )]
     Sealed(u32),
-    /// Written by a newer version.
+    /// A newer version wrote the store, in this format.
     #[error("the store has format {0}; this version reads up to {max}: start a newer biplane", max = super::limits::FORMAT)]
     Newer(u64),
-    /// What is written contradicts itself.
+    /// The store's content is damaged or inconsistent.
     #[error(
         "the store is corrupt: {0}. Leave this member stopped and keep the file for analysis; the other two continue without it. Do not put an older copy in its place: it lacks this member's latest votes, so the member could vote twice. To have three members again, run `biplane member replace`"
     )]
     Corrupt(String),
-    /// An observer's number cannot be read.
+    /// A standalone observer's incarnation file is damaged.
     #[error(
         "the file `incarnation` in the observer's data directory is damaged: {0}. Take the observer out of the \
          configuration and put it back (`biplane config apply`), remove the file, and start it again"
     )]
     Observer(String),
-    /// Another process holds it.
+    /// Another process has locked the store.
     #[error("the store is in use by another process: is this node running already?")]
     InUse,
-    /// The disk is full, or the file or its owner may take no more of it.
+    /// The disk is full, or a quota or file size limit was reached.
     #[error(
         "the disk is full: {0}. Please make room: a running node then exits, so that its supervisor restarts it. Without a supervisor, start the node again"
     )]
     Full(String),
-    /// The disk failed.
+    /// An I/O operation failed.
     #[error("the disk failed: {0}. Repair it (or make room) and start the node again")]
     Failed(String),
-    /// One of the others, with the path that it is about.
+    /// Another error, with the path that it concerns.
     #[error("{}: {error}", path.display())]
     At {
         /// The store's file, or an observer's data directory.
         path: PathBuf,
-        /// What is wrong with it.
         error: Box<Self>,
     },
 }
 
 impl StoreError {
-    /// Whether there was no room.
+    /// Returns whether the error was caused by lack of disk space.
     pub fn is_full(&self) -> bool {
         match self {
             Self::Full(_) => true,
@@ -103,7 +103,7 @@ impl StoreError {
         }
     }
 
-    /// The same with this path, if its words do not name one in this directory already.
+    /// Adds `path` to the error, unless its message already names that directory.
     pub fn at(self, path: &Path) -> Self {
         let dir = path.parent().unwrap_or(path).display().to_string();
         if self.to_string().contains(&dir) {
@@ -118,7 +118,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn whatever_is_wrong_its_path_is_named_once() {
+    fn error_message_names_path_exactly_once() {
         let path = Path::new("/srv/a/data/biplane.redb");
         let words = |error: StoreError| error.at(path).to_string();
         let corrupt = words(StoreError::Corrupt("no head".to_owned()));

@@ -1,4 +1,5 @@
-//! The data directory of an observer beside the members: one number, raised durably at each start.
+//! The data directory of a standalone observer. It holds only the incarnation number, which is
+//! durably incremented at each start.
 
 use std::fs::{self, File, OpenOptions, TryLockError};
 use std::io::{self, Read as _, Write as _};
@@ -8,26 +9,27 @@ use std::path::Path;
 use super::error::StoreError;
 use crate::kernel::domain::Incarnation;
 
-/// The number's file.
+/// The name of the file that holds the number.
 const FILE: &str = "incarnation";
-/// The next one, until it is durable.
+/// The temporary file for the next number.
 const NEXT: &str = "incarnation.new";
-/// Longest content, in bytes.
+/// Maximum size of an observer's incarnation file, in bytes.
 const BYTES: u64 = 256;
 
-/// The directory, as long as this process may use it.
+/// An observer's locked data directory.
 #[derive(Debug)]
 pub struct Incarnations {
-    /// The lock goes with the handle.
+    /// Closing this handle releases the lock.
     _dir: File,
-    /// This process's number.
+    /// The incarnation of this process.
     pub incarnation: Incarnation,
 }
 
-/// Raises the number of this observer. `whose` stands in the file, so that a directory is not used for another.
+/// Locks `dir` and increments the observer's incarnation. The owner `whose` is recorded in the
+/// file, so that another observer cannot reuse the directory.
 ///
 /// # Errors
-/// The directory is another's, in use, or what is in it cannot be read or written.
+/// Fails if the directory belongs to another observer, is in use, or cannot be read or written.
 pub fn raise_incarnation(dir: &Path, whose: &str) -> Result<Incarnations, StoreError> {
     let failed = |error: io::Error| StoreError::Failed(format!("{}: {error}", dir.display()));
     fs::DirBuilder::new().recursive(true).mode(0o700).create(dir).map_err(failed)?;
@@ -74,7 +76,7 @@ fn corrupt(what: &str) -> StoreError {
     StoreError::Observer(what.to_owned())
 }
 
-/// Under another name first: a crash leaves the old number or the new one, never half of it.
+/// Writes a temporary file and renames it, so that a crash leaves either the old or the new number.
 fn write(dir: &Path, handle: &File, text: &str) -> io::Result<()> {
     let next = dir.join(NEXT);
     let mut options = OpenOptions::new();
@@ -91,8 +93,8 @@ mod tests {
 
     use super::*;
 
-    /// A program that another test starts has what is open here until it is executed: so the lock may go a little later
-    /// than its holder.
+    /// Retries while the directory is locked. A child process that another test forks inherits the
+    /// lock until it calls `exec`, so the lock may briefly outlive its holder.
     fn raised(dir: &Path, whose: &str) -> Result<Incarnations, StoreError> {
         let end = Instant::now() + Duration::from_secs(20);
         loop {
@@ -104,7 +106,7 @@ mod tests {
     }
 
     #[test]
-    fn each_start_has_a_greater_number_and_a_directory_has_one_owner_and_one_process() {
+    fn incarnation_grows_and_locked_foreign_or_damaged_directory_is_refused() {
         let temp = tempfile::tempdir().unwrap();
         let dir = temp.path().join("data");
         for number in 1..=3 {
@@ -123,7 +125,7 @@ mod tests {
     }
 
     #[test]
-    fn content_of_the_limit_is_read_again_and_a_byte_more_is_neither_written_nor_read() {
+    fn oversized_incarnation_file_is_neither_written_nor_read() {
         let bytes = usize::try_from(BYTES).unwrap();
         let longest = "x".repeat(bytes - "1 \n".len());
         let temp = tempfile::tempdir().unwrap();

@@ -1,7 +1,8 @@
-//! The edge's disk (F5): consensus' records in one file, a transaction per batch.
+//! Durable storage (layer F5): the Raft log, snapshot and hard state in one file, with one
+//! transaction per batch.
 //!
-//! [`Store`] is the trait behind which the simulator puts its own disks; [`RedbStore`] is the one of production,
-//! and runs in the simulator too, over a [`redb::StorageBackend`] that loses, tears and fails.
+//! [`Store`] lets the simulator substitute its own disks. [`RedbStore`] is the production store. It
+//! also runs in the simulator, over a [`redb::StorageBackend`] that loses, tears and fails writes.
 
 mod backup_file;
 mod birth;
@@ -32,15 +33,16 @@ use crate::kernel::consensus::{PersistBatch, Recovered};
 pub mod limits {
     /// Maximum memory for the store's page cache, in bytes. The redb library enforces it.
     pub const CACHE_BYTES: usize = 16 << 20;
-    /// The format that this version writes, and the newest that it reads.
+    /// The store format that this version writes, and the newest that it reads.
     pub const FORMAT: u64 = 1;
 }
 
-/// A member's disk.
+/// The durable Raft state of one controller.
 pub trait Store: Send {
-    /// Reads everything, after it has raised the incarnation durably: called once, at the start of a process.
+    /// Durably increments the incarnation, then reads the whole state. Called once, at process
+    /// start.
     fn recover(&mut self) -> Result<Recovered, StoreError>;
 
-    /// Writes one batch, atomically and durably. After an error the store must be opened anew.
+    /// Writes one batch atomically and durably. After an error the store must be reopened.
     fn persist(&mut self, batch: &PersistBatch) -> Result<(), StoreError>;
 }

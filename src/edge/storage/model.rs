@@ -1,5 +1,5 @@
-//! The model log: what a store means, without a disk. The simulator uses it for most seeds, and the crash tests
-//! check it against redb.
+//! An in-memory reference model of the store. The simulator uses it for most seeds, and the crash
+//! tests compare it with redb.
 
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
@@ -7,7 +7,8 @@ use super::Store;
 use super::error::StoreError;
 use crate::kernel::consensus::{PersistBatch, Recovered};
 
-/// A store in memory. Clones share what is durable, so a clone is the same disk after a restart.
+/// An in-memory store. Clones share the durable state, so a clone represents the same disk after a
+/// restart.
 #[derive(Clone, Debug, Default)]
 pub struct ModelStore(Arc<Mutex<Model>>);
 
@@ -18,17 +19,17 @@ struct Model {
     off: bool,
 }
 
-/// Power goes at a write.
+/// A scheduled power loss during a write.
 #[derive(Clone, Copy, Debug)]
 struct Crash {
-    /// Writes that are still acknowledged.
+    /// The number of writes that still succeed.
     after: u64,
-    /// Whether the write at which it goes is done, though nobody is told.
+    /// Whether the interrupted write becomes durable, although it reports an error.
     kept: bool,
 }
 
 impl ModelStore {
-    /// An empty disk.
+    /// Creates an empty store.
     pub fn new() -> Self {
         Self::default()
     }
@@ -37,13 +38,13 @@ impl ModelStore {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// What is durable now.
+    /// Returns the current durable state.
     pub fn durable(&self) -> Recovered {
         self.model().durable.clone()
     }
 
-    /// The power goes after this many more writes, and fails every write until the next [`Store::recover`]. The
-    /// first of them is done all the same if `kept`.
+    /// Schedules a power loss after `writes` more writes. Every later write fails until the next
+    /// [`Store::recover`]. If `kept` is set, the first failing write still becomes durable.
     pub fn crash_after(&self, writes: u64, kept: bool) {
         self.model().crash = Some(Crash { after: writes, kept });
     }

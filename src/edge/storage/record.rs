@@ -1,5 +1,5 @@
-//! Records as they lie on disk: a format byte, a checksum, and postcard. redb guards its pages' structure, not
-//! every byte of a value against rot; the checksum does.
+//! The on-disk encoding of records: a format byte, a checksum and a postcard body. redb protects
+//! the structure of its pages, but not every byte of a value against bit rot; the checksum does.
 
 use biplane_wire::Decode;
 use biplane_wire::{Encode, binary};
@@ -7,9 +7,9 @@ use sha2::{Digest, Sha256};
 
 use super::error::StoreError;
 
-/// Format byte of records.
+/// The format byte at the start of each stored record.
 const FORMAT: u8 = 1;
-/// Bytes of the checksum: the head of a SHA-256.
+/// Size of a record's checksum, a truncated SHA-256, in bytes.
 const SUM: usize = 8;
 
 pub(super) fn encode<T: Encode>(record: &T) -> Result<Vec<u8>, StoreError> {

@@ -1,4 +1,4 @@
-//! The store over redb: one file, one transaction per batch.
+//! The redb-backed store: one file, with one transaction per batch.
 
 pub(super) mod survivor;
 
@@ -26,19 +26,17 @@ const INCARNATION: &str = "incarnation";
 const HARD_STATE: &str = "hard-state";
 const SNAPSHOT: &str = "snapshot";
 
-/// Whose store it is.
+/// The cluster and member that a store belongs to.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Identity {
-    /// The cluster's name.
     pub cluster: String,
-    /// The member's id.
     pub member: MemberId,
     /// The ids of all members, in order.
     pub members: Vec<MemberId>,
 }
 
 impl Identity {
-    /// Fails if a store of these members is not this one's.
+    /// Fails unless `members` equals the founding members `born`.
     pub fn check_members(&self, born: &[MemberId]) -> Result<(), StoreError> {
         if self.members == born {
             return Ok(());
@@ -49,7 +47,8 @@ impl Identity {
         Err(StoreError::OtherMembers { born: list(born), file: list(&self.members) })
     }
 
-    /// Fails if these members cannot have come from the founders. A replacement keeps their number, and brings a higher id.
+    /// Fails unless `members` can result from replacing founders. A replacement keeps the number of
+    /// members and adds a higher id.
     fn check_heirs(&self, founders: &[MemberId]) -> Result<(), StoreError> {
         let fits = |id: &MemberId| founders.contains(id) || Some(id) > founders.iter().max();
         let heirs = self.members.len() == founders.len() && self.members.iter().all(fits);
@@ -65,28 +64,31 @@ impl Identity {
     }
 }
 
-/// A store over redb.
+/// A store backed by redb.
 ///
-/// Each batch is one transaction in two phases, each with a sync: what is torn as power goes is the transaction that was not
-/// acknowledged, and the one before it counts. Whatever rots is refused when the file is opened, the newest transaction too,
-/// because every page is verified then; but for one bit, see `docs/development/design-decisions.md#14-two-phase-commits`.
+/// Each batch is one two-phase commit, with a sync after each phase. A power loss can therefore
+/// tear only a transaction that was not acknowledged, and the previous one stays valid. Opening the
+/// file verifies every page, so bit rot is refused even in the newest transaction. For the one bit
+/// that escapes this, see `docs/development/design-decisions.md#14-two-phase-commits`.
 #[derive(Debug)]
 pub struct RedbStore {
     database: Database,
-    /// Why nothing more is written: after a failure the state of the file is open until it is opened anew.
+    /// The first write error. After it the file's state is unknown, so all writes fail until the
+    /// store is reopened.
     broken: Option<String>,
 }
 
-/// Whether a file without a store in it may become one.
+/// The treatment of a database that contains no store.
 #[derive(Clone, Copy, Debug)]
 enum Empty<'a> {
-    /// It becomes this member's, born of this token.
+    /// Initialise it for this member, with this birth token.
     Becomes(&'a str),
-    /// It has lost what it held.
+    /// Refuse it, because it has lost its content.
     IsLost,
 }
 
-/// redb's errors: what is garbled is corrupt, everything else is a failure of the disk.
+/// Maps a redb error to `Corrupt` for damaged data, `Full` for lack of space, and otherwise
+/// `Failed`.
 fn failed(error: impl Into<redb::Error>) -> StoreError {
     match error.into() {
         redb::Error::Corrupted(why) => StoreError::Corrupt(why),
@@ -103,7 +105,7 @@ fn is_full(error: &io::Error) -> bool {
     matches!(error.kind(), Kind::StorageFull | Kind::QuotaExceeded | Kind::FileTooLarge)
 }
 
-/// redb means to return errors; where a garbled file makes it panic, that is an error too.
+/// Runs `work` and turns a panic into `Corrupt`, because a damaged file can make redb panic.
 fn guarded<T>(work: impl FnOnce() -> Result<T, StoreError>) -> Result<T, StoreError> {
     catch_unwind(AssertUnwindSafe(work))
         .unwrap_or_else(|_| Err(StoreError::Corrupt("its structure cannot be followed".to_owned())))
@@ -122,16 +124,19 @@ fn opened(result: Result<Database, DatabaseError>) -> Result<Database, StoreErro
     })
 }
 
-/// Every page is verified at each open: a file that rotted while it was closed must not be trusted with votes.
+/// Returns a builder that verifies every page on open. A file that was damaged while closed must
+/// not be trusted with votes.
 fn builder(cache: usize) -> redb::Builder {
     let mut builder = Database::builder();
     builder.set_cache_size(cache).set_check_integrity_on_open(true);
     builder
 }
 
-/// Begins a write, to be committed in two phases. A commit of one phase that is damaged when the store is opened looks
-/// like one that was torn, and the one before it counts: a vote would be forgotten. Of two phases the second is written
-/// once the first is durable, so damage is damage.
+/// Begins a write transaction with two-phase commit.
+///
+/// A damaged one-phase commit looks like a torn one, so redb would roll it back and forget a vote.
+/// The second phase is written only once the first is durable, so damage can be told from a torn
+/// write.
 fn writing(database: &Database) -> Result<WriteTransaction, StoreError> {
     let mut write = database.begin_write().map_err(failed)?;
     write.set_two_phase_commit(true);
@@ -139,7 +144,7 @@ fn writing(database: &Database) -> Result<WriteTransaction, StoreError> {
 }
 
 impl RedbStore {
-    /// Opens a store's file. A missing, an empty or a foreign one is refused.
+    /// Opens a store file. Refuses a missing or empty file, and the store of another member.
     pub fn open_file(path: &Path, identity: &Identity) -> Result<Self, StoreError> {
         guarded(|| {
             let database = opened(builder(limits::CACHE_BYTES).open(path))?;
@@ -147,7 +152,7 @@ impl RedbStore {
         })
     }
 
-    /// Makes a store's file, born of a token.
+    /// Creates a store file from a birth token.
     pub(super) fn make_file(
         path: &Path,
         identity: &Identity,
@@ -159,7 +164,8 @@ impl RedbStore {
         })
     }
 
-    /// Opens a store over any backend, or makes it: only a directory can tell a new disk from a wiped one.
+    /// Opens or creates a store on any backend. Unlike a data directory, a backend cannot tell a
+    /// new disk from a wiped one.
     pub fn open_backend(
         backend: impl StorageBackend,
         identity: &Identity,
@@ -170,7 +176,8 @@ impl RedbStore {
         })
     }
 
-    /// Checks whose store it is.
+    /// Checks that the database is an unsealed, readable store of `identity`. An empty one is
+    /// treated as `empty` specifies.
     fn claim(
         database: Database,
         identity: &Identity,
@@ -224,7 +231,8 @@ impl RedbStore {
         write.commit().map_err(failed)
     }
 
-    /// Who voted when it was made; nobody if its member joined a running cluster.
+    /// Returns the voters at the time the store was created. Empty if the member joined a running
+    /// cluster.
     pub fn founders(&self) -> Result<Vec<MemberId>, StoreError> {
         guarded(|| {
             let read = self.database.begin_read().map_err(failed)?;
@@ -234,7 +242,7 @@ impl RedbStore {
         })
     }
 
-    /// The token that it was born of.
+    /// Returns the birth token from which the store was created.
     pub(super) fn birth(&self) -> Result<String, StoreError> {
         guarded(|| {
             let read = self.database.begin_read().map_err(failed)?;

@@ -1,4 +1,5 @@
-//! The store of a restored member: it is born with a snapshot, and its birth token names its lineage.
+//! Creates the store of a restored member. It starts with a snapshot, and its birth token records
+//! its lineage (the generation of the restore).
 
 use std::path::Path;
 
@@ -10,10 +11,11 @@ use crate::kernel::consensus::{HardState, Membership, PersistBatch, SnapshotReco
 use crate::kernel::domain::Lineage;
 use crate::kernel::ledger::Ledger;
 
-/// The word of a birth token that names its lineage.
+/// The prefix of the lineage field in a birth token.
 const LINEAGE: &str = "lineage=";
 
-/// A birth token with a lineage after its first word, where older versions pass over it. Lineage 0 is left out.
+/// Inserts the lineage after the first word of a birth token, where older versions ignore it.
+/// Lineage 0 is omitted.
 pub fn with_lineage(token: &str, lineage: Lineage) -> String {
     match token.split_once(' ') {
         Some((random, rest)) if lineage != Lineage::default() => {
@@ -23,7 +25,7 @@ pub fn with_lineage(token: &str, lineage: Lineage) -> String {
     }
 }
 
-/// The lineage of a birth token; 0 if it names none.
+/// Returns the lineage in a birth token, or lineage 0 if it has none.
 pub(super) fn lineage_of(token: &str) -> Result<Lineage, StoreError> {
     let word = token.split(' ').find_map(|word| word.strip_prefix(LINEAGE));
     let lineage = word.map(str::parse).transpose();
@@ -33,13 +35,14 @@ pub(super) fn lineage_of(token: &str) -> Result<Lineage, StoreError> {
 }
 
 impl RedbStore {
-    /// The history that this store belongs to.
+    /// Returns the lineage that this store belongs to.
     pub fn lineage(&self) -> Result<Lineage, StoreError> {
         lineage_of(&self.birth()?)
     }
 }
 
-/// Spends the birth token in `dir`, and gives the new store this state. The directory must not be used if this fails.
+/// Creates a store from the birth token in `dir`, with `ledger` as its snapshot. The directory must
+/// not be used if this fails.
 pub fn restore_dir(dir: &Path, identity: &Identity, ledger: &Ledger) -> Result<(), StoreError> {
     let (index, term) = (ledger.index(), ledger.term());
     let voters = identity.members.iter().map(|member| member.0).collect();
@@ -58,7 +61,7 @@ mod tests {
     use crate::kernel::domain::MemberId;
 
     #[test]
-    fn a_restored_store_has_its_lineage_and_its_state_and_never_starts_once_it_is_sealed() {
+    fn restored_store_keeps_lineage_and_state_and_refuses_start_once_sealed() {
         let (temp, members) = (tempfile::tempdir().unwrap(), vec![MemberId(2001), MemberId(2002)]);
         let (dir, lineage) = (temp.path(), Lineage::new(2, [1; 12]));
         let token = birth_token(&[9; 16], members.clone());

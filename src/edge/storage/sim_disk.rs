@@ -1,5 +1,5 @@
-//! A disk for the simulator, below the real store: it loses, keeps and tears what was not synced, fails, lies,
-//! and rots, all from one seed.
+//! A simulated disk below the real store. Driven by one seed, it loses or tears unsynced writes,
+//! fails operations, fakes syncs and flips bits.
 
 use std::io;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -8,34 +8,34 @@ use redb::StorageBackend;
 
 use crate::kernel::domain::bits::next_splitmix;
 
-/// What a crash may tear apart: nothing smaller than this is written in part.
+/// Size of a simulated sector, in bytes. A crash tears writes only at sector boundaries.
 const SECTOR: usize = 512;
 
-/// What a disk does wrong, in parts of a thousand.
+/// Fault rates of a simulated disk, per thousand operations.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct DiskFaults {
     /// Syncs that fail.
     pub failed_syncs: u32,
-    /// Syncs that say "done" and do nothing. Beyond the model that must be survived.
+    /// Syncs that report success and do nothing. The store is not required to survive them.
     pub lying_syncs: u32,
     /// Writes that fail.
     pub failed_writes: u32,
 }
 
-/// What a disk did.
+/// Counters of what happened on a simulated disk.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct DiskCounts {
-    /// Syncs that were kept.
+    /// Syncs that made writes durable.
     pub syncs: u64,
-    /// Unsynced writes that a crash lost whole.
+    /// Unsynced writes that a crash lost completely.
     pub lost_tails: u64,
-    /// Unsynced writes that a crash wrote in part.
+    /// Unsynced writes that a crash tore.
     pub torn_pages: u64,
     /// Syncs that failed.
     pub failed_syncs: u64,
-    /// Syncs that lied.
+    /// Syncs that reported success and did nothing.
     pub lying_syncs: u64,
-    /// Crashes.
+    /// Power cycles.
     pub crashes: u64,
 }
 
@@ -47,14 +47,14 @@ enum Unsynced {
 
 #[derive(Debug)]
 struct Platter {
-    /// What survives a crash.
+    /// The content that survives a crash.
     durable: Vec<u8>,
-    /// What reads see.
+    /// The content that reads return.
     live: Vec<u8>,
     unsynced: Vec<Unsynced>,
     random: u64,
     faults: DiskFaults,
-    /// Reads that fail, in a thousand.
+    /// Failing reads per thousand.
     failed_reads: u32,
     counts: DiskCounts,
     operations: u64,
@@ -62,12 +62,12 @@ struct Platter {
     off: bool,
 }
 
-/// The disk. Clones are the same disk: one goes into a store, one stays with the simulator.
+/// A simulated disk. Clones share it, so the store can own one handle and the simulator another.
 #[derive(Clone, Debug)]
 pub struct SimDisk(Arc<Mutex<Platter>>);
 
 impl SimDisk {
-    /// An empty disk whose misfortunes follow from `seed`.
+    /// Creates an empty disk whose faults are derived from `seed`.
     pub fn new(seed: u64) -> Self {
         Self(Arc::new(Mutex::new(Platter {
             durable: Vec::new(),
@@ -87,18 +87,19 @@ impl SimDisk {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// From now on it does this wrong.
+    /// Sets the fault rates for later operations.
     pub fn set_faults(&self, faults: DiskFaults) {
         self.platter().faults = faults;
     }
 
-    /// The power goes off after this many more operations.
+    /// Schedules a power loss after this many more operations.
     pub fn crash_after(&self, operations: u64) {
         let mut platter = self.platter();
         platter.crash_at = Some(platter.operations + operations);
     }
 
-    /// Power off and on: what was synced is there; of the rest all, nothing, some writes, or some sectors.
+    /// Simulates a crash and restart. Synced data survives. Unsynced writes are all kept, all lost,
+    /// lost at random, or torn by sector.
     pub fn power_cycle(&self) {
         let mut platter = self.platter();
         let platter = &mut *platter;
@@ -119,12 +120,12 @@ impl SimDisk {
         platter.crash_at = None;
     }
 
-    /// From now on, of a thousand reads so many fail.
+    /// Sets the number of reads per thousand that fail.
     pub fn fail_reads(&self, in_a_thousand: u32) {
         self.platter().failed_reads = in_a_thousand;
     }
 
-    /// One bit of what is durable changes.
+    /// Flips a random bit of the durable content.
     pub fn rot(&self) {
         let mut platter = self.platter();
         let bits = platter.durable.len() * 8;
@@ -134,24 +135,24 @@ impl SimDisk {
         }
     }
 
-    /// This bit of what is durable changes, counted from the file's beginning; none beyond its end.
+    /// Flips the bit at this offset from the start of the file. Does nothing beyond its end.
     pub fn rot_at(&self, bit: usize) {
         self.platter().flip(bit);
     }
 
-    /// What it did so far.
+    /// Returns the counters so far.
     pub fn counts(&self) -> DiskCounts {
         self.platter().counts
     }
 
-    /// How many operations it has carried out.
+    /// Returns the number of writes, syncs and resizes attempted so far.
     pub fn operations(&self) -> u64 {
         self.platter().operations
     }
 }
 
 impl Platter {
-    /// A number below `bound` (SplitMix64).
+    /// Returns a pseudo-random number below `bound` (SplitMix64).
     fn draw(&mut self, bound: u64) -> u64 {
         next_splitmix(&mut self.random) % bound.max(1)
     }

@@ -1,4 +1,5 @@
-//! The same crash tests over both stores, and what the file store does with foreign and garbled files.
+//! Storage tests: the same crash tests for both stores, and the file store's handling of foreign
+//! and damaged files.
 
 mod crash;
 mod files;

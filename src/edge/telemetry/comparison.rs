@@ -1,4 +1,4 @@
-//! The comparison of the planes as gauges.
+//! Exports the plane comparison as gauges.
 
 use super::names::{
     COMPARISON_CAPACITY, COMPARISON_CULPRIT, COMPARISON_FAILURES, COMPARISON_LATENCY,
@@ -7,10 +7,11 @@ use super::names::{
 use super::status::number;
 use crate::kernel::controller::{ComparisonResult, GroupComparison, ServiceMeasured};
 
-/// Rows of measurements that have their own gauges; further ones are visible only through the API.
+/// Maximum number of measurement rows that get their own gauges. Further rows are visible only
+/// through the API.
 pub const LABELLED_SERVICES: usize = 200;
 
-/// Sets the gauges of these groups.
+/// Sets the comparison gauges for these groups.
 pub fn record_comparison(groups: impl Iterator<Item = GroupComparison>) {
     let mut room = LABELLED_SERVICES;
     for compared in groups {
@@ -48,7 +49,7 @@ fn record_service(compared: &GroupComparison, measured: &ServiceMeasured) {
     }
 }
 
-/// As the metric's help says.
+/// Returns the gauge value that the metric's help text documents.
 const fn result(result: ComparisonResult) -> u32 {
     match result {
         ComparisonResult::Learning => 0,

@@ -1,9 +1,9 @@
-//! Kernel events as log lines and counts.
+//! Logs and counts kernel events.
 
 use super::names::{EVENTS, SWITCHOVERS};
 use crate::kernel::controller::{Event, Level};
 
-/// Events of these kinds end a switchover: what follows the dash is its result.
+/// The event kinds that end a switchover. The part after the dash is the `result` label.
 const SWITCHOVER_ENDED: [&str; 4] =
     ["switchover-done", "switchover-undone", "switchover-stuck", "switchover-overtaken"];
 

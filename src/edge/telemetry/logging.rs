@@ -1,4 +1,4 @@
-//! The log: one line an event, on standard error.
+//! Sets up logging: one line per event, on standard error.
 
 use std::ffi::OsStr;
 
@@ -7,37 +7,37 @@ use tracing_subscriber::EnvFilter;
 use tracing_subscriber::layer::SubscriberExt as _;
 use tracing_subscriber::util::SubscriberInitExt as _;
 
-/// How log lines look.
+/// The format of log lines.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum LogFormat {
-    /// For people.
+    /// Human-readable text.
     #[default]
     Text,
-    /// One JSON object a line, fields at the top.
+    /// One JSON object per line, with the event's fields at the top level.
     Json,
 }
 
-/// Why there is no log.
+/// An error in setting up logging.
 #[derive(Debug, thiserror::Error)]
 pub enum LoggingError {
-    /// The filter cannot be read.
+    /// The filter is invalid.
     #[error(
         "`{filter}` is not a log filter: {why}; write a level, for example `info`, or `info,raft=debug`"
     )]
     Filter {
-        /// As given.
+        /// The filter as given.
         filter: String,
-        /// What is wrong.
+        /// The parse error.
         why: String,
     },
-    /// There is one already.
+    /// A logger is already installed.
     #[error("logging is already set up: {0}")]
     Twice(String),
 }
 
-/// Installs the log of this process, once. `filter` is a level (`error`, `warn`, `info`, `debug`, `trace`),
-/// or levels by target: `info,raft=debug`.
+/// Installs the process's logger. Call it once. `filter` is a level (`error`, `warn`, `info`,
+/// `debug`, `trace`), or levels by target, such as `info,raft=debug`.
 pub fn init_logging(format: LogFormat, filter: &str) -> Result<(), LoggingError> {
     let filter = parse(filter)?;
     let registry = tracing_subscriber::registry().with(filter);
@@ -55,7 +55,8 @@ fn parse(filter: &str) -> Result<EnvFilter, LoggingError> {
             .iter()
             .any(|known| level.eq_ignore_ascii_case(known))
     };
-    // A lone word would be read as a target with everything on: a mistyped level must not do that.
+    // `EnvFilter` would read a mistyped level as a target with all levels enabled, so reject it
+    // here.
     for part in filter.split(',') {
         let level = part.rsplit_once('=').map_or(part, |(_, level)| level).trim();
         if !known(level) {
@@ -77,7 +78,7 @@ where
     tracing_subscriber::fmt::layer().with_ansi(colours).with_writer(writer)
 }
 
-/// Whether a terminal is sent colours: not with `NO_COLOR` (no-color.org), and not where `TERM` says that it knows none.
+/// Returns whether to use colours: not if `NO_COLOR` is set (no-color.org) or `TERM` is `dumb`.
 fn takes_colours(no_color: &OsStr, term: &OsStr) -> bool {
     no_color.is_empty() && term != "dumb"
 }
@@ -96,14 +97,14 @@ where
 
 #[cfg(test)]
 pub(super) mod capture {
-    //! A log that tests can read.
+    //! Captures log output for tests.
 
     use std::io;
     use std::sync::{Arc, Mutex};
 
     use super::*;
 
-    /// What was logged so far.
+    /// A buffer of log output.
     #[derive(Clone, Default)]
     pub(in super::super) struct Captured(Arc<Mutex<Vec<u8>>>);
 
@@ -120,14 +121,14 @@ pub(super) mod capture {
     }
 
     impl Captured {
-        /// Each line, as JSON.
+        /// Parses each captured line as JSON.
         pub(in super::super) fn lines(&self) -> Vec<serde_json::Value> {
             let text = String::from_utf8(self.0.lock().unwrap().clone()).unwrap();
             text.lines().map(|line| serde_json::from_str(line).unwrap()).collect()
         }
     }
 
-    /// Runs with a JSON log of its own and gives what it said.
+    /// Runs `run` with its own JSON logger, and returns the logged lines.
     pub(in super::super) fn logged(filter: &str, run: impl FnOnce()) -> Vec<serde_json::Value> {
         let captured = Captured::default();
         let writer = captured.clone();
@@ -144,14 +145,14 @@ mod tests {
     use super::*;
 
     #[test]
-    fn colours_are_for_terminals_that_want_them() {
+    fn no_color_and_dumb_terminal_disable_colours() {
         let takes = |no_color: &str, term: &str| takes_colours(no_color.as_ref(), term.as_ref());
         assert!(takes("", "xterm") && takes("", ""));
         assert!(!takes("1", "xterm") && !takes("", "dumb"));
     }
 
     #[test]
-    fn a_json_line_has_its_fields_at_the_top() {
+    fn json_line_has_fields_at_top_level() {
         let lines = capture::logged("info", || {
             tracing::info!(group = "shop", epoch = %"1.7", "routed");
             tracing::debug!("not shown");
@@ -164,7 +165,7 @@ mod tests {
     }
 
     #[test]
-    fn a_mistyped_level_is_refused_with_what_to_write() {
+    fn mistyped_level_is_refused_with_example() {
         for bad in ["inf", "info,raft=loud", "", "info,,raft=debug", "raft[{=debug"] {
             let error = parse(bad).expect_err(bad).to_string();
             assert!(error.contains("for example `info`"), "{bad}: {error}");

@@ -6,24 +6,25 @@ use metrics_exporter_prometheus::{Matcher, PrometheusBuilder, PrometheusHandle};
 
 use super::names::{BUILD_INFO, describe_all};
 
-/// Call [`Metrics::run_upkeep`] this often: it empties what histograms have gathered.
+/// Interval for calling [`Metrics::run_upkeep`], which drains the buffered histogram samples.
 pub const UPKEEP_INTERVAL: Duration = Duration::from_secs(5);
 
-/// Upper bounds of every histogram of seconds: from 50 µs (an answer from memory) to 30 s (given up).
+/// Bucket bounds for all histograms of seconds: from 50 µs (a response from memory) to 30 s (a
+/// timeout).
 const BUCKETS: &[f64] = &[
     0.000_05, 0.000_1, 0.000_25, 0.000_5, 0.001, 0.002_5, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5,
     1.0, 2.5, 5.0, 10.0, 30.0,
 ];
 
-/// Why there are no metrics.
+/// An error in setting up metrics.
 #[derive(Debug, thiserror::Error)]
 pub enum MetricsError {
-    /// There is a recorder already.
+    /// A recorder is already installed.
     #[error("the metrics are set up already: {0}")]
     Twice(String),
 }
 
-/// Reads what the process has recorded.
+/// A handle for reading the process's metrics.
 #[derive(Clone)]
 pub struct Metrics {
     handle: PrometheusHandle,
@@ -36,7 +37,7 @@ impl std::fmt::Debug for Metrics {
 }
 
 impl Metrics {
-    /// Installs the recorder of this process, once, and describes every metric.
+    /// Installs the process's recorder and describes every metric. Call it once.
     pub fn install() -> Result<Self, MetricsError> {
         let twice =
             |error: metrics_exporter_prometheus::BuildError| MetricsError::Twice(error.to_string());
@@ -46,12 +47,12 @@ impl Metrics {
         Ok(Self { handle })
     }
 
-    /// The Prometheus text format.
+    /// Renders all metrics in the Prometheus text format.
     pub fn render(&self) -> String {
         self.handle.render()
     }
 
-    /// Empties what histograms have gathered. Every [`UPKEEP_INTERVAL`].
+    /// Drains the buffered histogram samples. Call it every [`UPKEEP_INTERVAL`].
     pub fn run_upkeep(&self) {
         self.handle.run_upkeep();
     }

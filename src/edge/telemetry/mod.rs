@@ -1,9 +1,10 @@
-//! What a process tells of itself: structured logs on standard error, and metrics.
+//! Telemetry of a process: structured logs on standard error, and metrics.
 //!
-//! - [`init_logging`] installs the log once; [`raft_logger`] carries raft's own log into it.
-//! - [`Metrics`] holds the recorder; [`names`] is the table of every metric there is.
-//! - [`record_status`] sets the gauges of the cluster's state, before each rendering.
-//! - [`record_event`] turns a kernel event into a log line and a count.
+//! - [`init_logging`] installs the logger once; [`raft_logger`] forwards the `raft` crate's log to
+//!   it.
+//! - [`Metrics`] holds the recorder; [`names`] is the table of all metrics.
+//! - [`record_status`] sets the gauges of the cluster's state before each scrape.
+//! - [`record_event`] logs and counts a kernel event.
 
 mod comparison;
 mod event;

@@ -1,31 +1,28 @@
-//! The one table of metrics. Every metric of the program stands here; a test reads the sources and
-//! refuses one that does not. Names once published are a contract.
+//! The table of all metrics. A test scans the sources and fails on a metric that is missing here.
+//! Published names must not change.
 
 use std::fmt::Write as _;
 
 /// Metric types of Prometheus.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum MetricKind {
-    /// Only grows.
     Counter,
-    /// Goes up and down.
     Gauge,
-    /// Counts by size; in seconds.
+    /// A distribution of durations, in seconds.
     Histogram,
 }
 
-/// One row of the table.
+/// The definition of one metric.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct MetricName {
-    /// As scraped.
+    /// The name that scrapers see.
     pub name: &'static str,
-    /// Counter, gauge or histogram.
     pub kind: MetricKind,
-    /// `seconds`, `bytes`, or what is counted.
+    /// `seconds`, `bytes`, or the thing that is counted.
     pub unit: &'static str,
-    /// Labels and their values; every one of them takes few values.
+    /// The label names, separated by commas. Each label has low cardinality.
     pub labels: &'static str,
-    /// What it says.
+    /// The help text.
     pub help: &'static str,
 }
 
@@ -33,7 +30,7 @@ macro_rules! metrics_table {
     ($($constant:ident = $name:literal, $kind:ident, $unit:literal, $labels:literal, $help:literal;)*) => {
         $(#[doc = $help] pub const $constant: &str = $name;)*
 
-        /// Every metric, by name.
+        /// All metrics.
         pub const METRICS: &[MetricName] = &[$(MetricName {
             name: $name,
             kind: MetricKind::$kind,
@@ -217,7 +214,7 @@ metrics_table! {
         "Watchers of the route table that this node serves.";
 }
 
-/// Tells the installed recorder what each metric means.
+/// Registers each metric's help text with the installed recorder.
 pub fn describe_all() {
     for row in METRICS {
         match row.kind {
@@ -228,7 +225,8 @@ pub fn describe_all() {
     }
 }
 
-/// Lets the counters that a node shows begin at nothing: a first time is seen only by who has scraped a zero before.
+/// Initialises a controller's counters to zero. A scraper sees the first increase only if it has
+/// scraped a zero before.
 pub fn begin_counters() {
     for name in [API_CONNECTIONS_REFUSED, API_LOGINS_FAILED, MEMBER_REFUSALS] {
         metrics::counter!(name).increment(0);
@@ -241,7 +239,7 @@ pub fn begin_counters() {
     }
 }
 
-/// The table as Markdown, for `docs/reference/metrics.md`.
+/// Renders the table as Markdown, for `docs/reference/metrics.md`.
 pub fn metrics_markdown() -> String {
     let mut text = String::from(
         "# Metrics\n\nGenerated from the table in `src/edge/telemetry/names.rs`. Scrape `GET /metrics` on the \
@@ -254,7 +252,7 @@ pub fn metrics_markdown() -> String {
             MetricKind::Histogram => "histogram",
         };
         let labels = if row.labels.is_empty() { "–" } else { row.labels };
-        // Writing into a string does not fail.
+        // Writing to a `String` cannot fail.
         let _ =
             writeln!(text, "| `{}` | {kind} | {} | {labels} | {} |", row.name, row.unit, row.help);
     }

@@ -1,4 +1,5 @@
-//! Raft logs through slog; this carries it into tracing with its key-values, under the target `raft`.
+//! Forwards the `raft` crate's `slog` records to `tracing`, with their key-value pairs, under the
+//! target `raft`.
 
 use std::fmt::{self, Write as _};
 
@@ -6,14 +7,14 @@ use slog::KV as _;
 
 use crate::kernel::domain::MemberId;
 
-/// A logger for the `raft` crate, which names the member in each line.
+/// Returns a logger for the `raft` crate that adds the member's id to each line.
 pub fn raft_logger(member: MemberId) -> slog::Logger {
     slog::Logger::root(Bridge, slog::o!("member" => member.0))
 }
 
 struct Bridge;
 
-/// Calls a macro for the level of tracing that a level of slog means.
+/// Calls the macro `$apply` with the `tracing` level that matches a `slog` level.
 macro_rules! at_level {
     ($level:expr, $apply:ident) => {
         match $level {
@@ -48,7 +49,7 @@ impl slog::Drain for Bridge {
             return Ok(());
         }
         let mut pairs = Pairs(String::new());
-        // Writing into a string does not fail; a value that refuses to be shown is left out.
+        // Writing to a `String` cannot fail. A value that fails to format is omitted.
         let _ = record.kv().serialize(record, &mut pairs);
         let _ = values.serialize(record, &mut pairs);
         macro_rules! emit {
@@ -61,7 +62,7 @@ impl slog::Drain for Bridge {
     }
 }
 
-/// `key=value key=value`
+/// Collects pairs as `key=value key=value`.
 struct Pairs(String);
 
 impl slog::Serializer for Pairs {
@@ -95,7 +96,7 @@ mod tests {
     }
 
     #[test]
-    fn raft_has_a_level_of_its_own() {
+    fn raft_target_has_own_log_level() {
         let lines = logged("error,raft=debug", || {
             slog::debug!(raft_logger(MemberId(1)), "tick");
             tracing::warn!("not shown");

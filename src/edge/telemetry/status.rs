@@ -1,4 +1,4 @@
-//! The state of the cluster as gauges.
+//! Exports the cluster's status as gauges.
 
 use super::names::{
     ACTIVE_PLANE, ALARMS, APPLIED_INDEX, CERTIFICATE_DAYS, CLOCK_DIFFERENCE, DRILL_COVERAGE,
@@ -9,11 +9,11 @@ use crate::kernel::controller::{GroupStatus, MemberStatus, Status};
 use crate::kernel::domain::{HealthState, SortedMap};
 use crate::kernel::ledger::AlarmKind;
 
-/// Groups that have their own gauges; further ones are visible only through the API. Each series costs a scraper resources for as
-/// long as the scraper keeps it.
+/// Maximum number of groups that get their own gauges. Further groups are visible only through the
+/// API. Each series costs a scraper resources for as long as it retains the series.
 pub const LABELLED_GROUPS: usize = 500;
 
-/// Sets the gauges that say how the cluster stands. Call it before each rendering.
+/// Sets the gauges of the cluster's status. Call it before each rendering of the metrics.
 pub fn record_status(status: &Status) {
     let leads = status.leader.as_ref() == Some(&status.node);
     metrics::gauge!(LEADER).set(flag(leads));
@@ -35,7 +35,7 @@ pub fn record_status(status: &Status) {
     }
 }
 
-/// Of every kind, so that one that is over goes to nothing.
+/// Sets the alarm gauge for every kind, so that a cleared alarm returns to zero.
 pub fn record_alarms(open: &SortedMap<String, usize>) {
     for kind in AlarmKind::ALL {
         let count = open.get(kind.as_str()).copied().unwrap_or_default();
@@ -73,7 +73,8 @@ fn record_group(status: &Status, group: &GroupStatus) {
             .set(number(readiness.unproven as u64));
     }
     if let Some(tried) = &group.tried {
-        // Of a trial that went otherwise than the one before it both would stand there.
+        // Zero the other series. Otherwise an earlier trial with the opposite result would remain
+        // visible.
         for well in [true, false] {
             let labels = [("group", name.to_owned()), ("well", well.to_string())];
             let at = if tried.well == well { number(tried.at.0) / 1_000.0 } else { 0.0 };
@@ -81,7 +82,7 @@ fn record_group(status: &Status, group: &GroupStatus) {
         }
     }
     if let Some(lag) = &group.lag {
-        // Who acts is behind nobody, whatever was said of that plane before.
+        // The active plane has no lag. Overwrite the value from its time as standby.
         for (plane, ms) in [(&lag.plane, lag.lag_ms), (&group.plane, 0)] {
             let labels = [("group", name.to_owned()), ("plane", plane.to_string())];
             metrics::gauge!(REPLICATION_LAG, &labels).set(number(ms) / 1_000.0);
@@ -104,19 +105,19 @@ const fn flag(set: bool) -> f64 {
     if set { 1.0 } else { 0.0 }
 }
 
-/// Exact up to 2^53.
+/// Converts to a gauge value. Exact up to 2^53.
 #[expect(clippy::cast_precision_loss, reason = "Prometheus knows no other numbers")]
 const fn signed(value: i64) -> f64 {
     value as f64
 }
 
-/// Exact up to 2^53.
+/// Converts to a gauge value. Exact up to 2^53.
 #[expect(clippy::cast_precision_loss, reason = "Prometheus knows no other numbers")]
 pub(super) const fn number(value: u64) -> f64 {
     value as f64
 }
 
-/// As the metric's help says.
+/// Returns the gauge value that the metric's help text documents.
 const fn report(state: HealthState) -> f64 {
     match state {
         HealthState::Unknown => 0.0,
@@ -126,7 +127,7 @@ const fn report(state: HealthState) -> f64 {
     }
 }
 
-/// As the metric's help says.
+/// Returns the gauge value that the metric's help text documents.
 fn verdict(word: &str) -> f64 {
     match word {
         "down" => 1.0,

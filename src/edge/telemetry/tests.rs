@@ -1,4 +1,4 @@
-//! What the log and the metrics say.
+//! Tests of the log and the metrics.
 
 use std::path::Path;
 
@@ -20,7 +20,7 @@ fn told(level: Level) -> Event {
 }
 
 #[test]
-fn an_event_is_logged_at_its_level_with_its_fields() {
+fn event_is_logged_at_its_level_with_fields() {
     let lines = logged("warn,biplane=debug", || {
         for level in [Level::Debug, Level::Info, Level::Warn, Level::Error] {
             record_event(&told(level));
@@ -36,7 +36,7 @@ fn an_event_is_logged_at_its_level_with_its_fields() {
 }
 
 #[test]
-fn an_event_is_counted_by_kind_and_level() {
+fn event_is_counted_by_kind_and_level() {
     let (recorder, metrics) = local();
     ::metrics::with_local_recorder(&recorder, || {
         record_event(&told(Level::Info));
@@ -47,7 +47,7 @@ fn an_event_is_counted_by_kind_and_level() {
 }
 
 #[test]
-fn the_end_of_a_switchover_is_counted_by_its_result() {
+fn finished_switchover_is_counted_by_result() {
     let (recorder, metrics) = local();
     ::metrics::with_local_recorder(&recorder, || {
         record_event(&Event { kind: "switchover-done", ..told(Level::Info) });
@@ -124,7 +124,7 @@ fn status(groups: usize) -> Status {
 }
 
 #[test]
-fn a_status_shows_as_gauges() {
+fn status_is_exported_as_gauges() {
     let (recorder, metrics) = local();
     ::metrics::with_local_recorder(&recorder, || record_status(&status(1)));
     let text = metrics.render();
@@ -147,7 +147,7 @@ fn a_status_shows_as_gauges() {
 }
 
 #[test]
-fn ten_thousand_groups_do_not_flood_the_scraper() {
+fn number_of_groups_with_gauges_is_limited() {
     for groups in [LABELLED_GROUPS, LABELLED_GROUPS + 1, 10_000] {
         let (recorder, metrics) = local();
         ::metrics::with_local_recorder(&recorder, || record_status(&status(groups)));
@@ -180,7 +180,7 @@ fn every_metric_renders_with_its_help_and_type() {
 }
 
 #[test]
-fn the_table_has_no_doubles_and_keeps_to_the_conventions() {
+fn metric_names_are_unique_and_follow_conventions() {
     let names: Vec<_> = METRICS.iter().map(|row| row.name).collect();
     let unique: SortedSet<_> = names.iter().collect();
     assert_eq!(unique.len(), names.len());
@@ -194,7 +194,7 @@ fn the_table_has_no_doubles_and_keeps_to_the_conventions() {
     }
 }
 
-/// The metric names between quotes in a source text.
+/// Returns the string literals in a source text that look like metric names.
 fn quoted_names(text: &str) -> impl Iterator<Item = &str> {
     text.split('"').skip(1).filter(|quoted| {
         quoted.starts_with("biplane_")
@@ -215,7 +215,7 @@ fn visit(folder: &Path, see: &mut dyn FnMut(&Path, &str)) {
 }
 
 #[test]
-fn every_metric_that_the_sources_name_stands_in_the_table() {
+fn every_metric_in_sources_is_in_table() {
     let known: SortedSet<_> = METRICS.iter().map(|row| row.name).collect();
     let (mut seen, mut strangers) = (0, Vec::new());
     visit(&Path::new(env!("CARGO_MANIFEST_DIR")).join("../../src"), &mut |path, text| {
@@ -231,7 +231,7 @@ fn every_metric_that_the_sources_name_stands_in_the_table() {
 }
 
 #[test]
-fn the_metrics_page_is_the_table() {
+fn metrics_page_matches_table() {
     let path = concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs/reference/metrics.md");
     let page = metrics_markdown();
     if std::env::var_os("REWRITE").is_some() {

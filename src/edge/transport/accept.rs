@@ -1,4 +1,4 @@
-//! Connections that other members open: who they are, and what they send.
+//! Accepts connections from members and observers, authenticates them and receives their frames.
 
 use std::sync::Arc;
 use std::time::Instant;
@@ -21,14 +21,14 @@ use super::{Incoming, Shared, Shown, outlet};
 use crate::edge::task;
 use crate::kernel::domain::MemberId;
 
-/// More connections are open from somewhere than may be before they say who they are.
+/// The refusal logged when too many connections are unauthenticated.
 const CROWD: &str = "too many connections have not sent a hello";
-/// One member cannot have two lives.
+/// The refusal logged when two processes appear to use one member id.
 const TWO_PROCESSES: &str = "its connections keep replacing each other: do two processes run on copies of one data directory? Stop the wrong one";
-/// A reload has removed the authority of a connected peer.
+/// The refusal logged when a reload removes the authority of a connected peer.
 const DISTRUSTED: &str = "ca.crt no longer has the authority of its certificate: give it a new one with `biplane certificate renew`";
 
-/// Accepts until the transport stops.
+/// Accepts connections until the transport stops.
 pub(super) async fn run(listener: TcpListener, shared: Arc<Shared>) {
     let door = Admission::default();
     loop {
@@ -39,7 +39,7 @@ pub(super) async fn run(listener: TcpListener, shared: Arc<Shared>) {
         match accepted {
             Ok((socket, from)) => {
                 let from = from.ip();
-                // A member that is reached by a name may come from anywhere.
+                // A member that is configured by host name may connect from any address.
                 let links = shared.links.all();
                 let mut peers = links.values().map(|link| link.peer.address.socket());
                 let known = peers.any(|address| address.is_none_or(|address| address.ip() == from));
@@ -67,7 +67,7 @@ pub(super) async fn run(listener: TcpListener, shared: Arc<Shared>) {
     }
 }
 
-/// One connection, from its first byte to its last.
+/// Serves one accepted connection: the handshake, then its frames.
 async fn receive(socket: TcpStream, stranger: Stranger, door: Admission, shared: &Arc<Shared>) {
     let address = stranger.from;
     let mut reloads = shared.settings.tls.changes();
@@ -101,7 +101,7 @@ async fn receive(socket: TcpStream, stranger: Stranger, door: Admission, shared:
         shared.guests.enter(member, &shown);
     }
     let distrusted = async { while reloads.next().await.trust.signer(&shown.chain).is_some() {} };
-    // It connects again, and is told then.
+    // Disconnect a peer that has left the cluster. It gets the `Replaced` reply when it reconnects.
     let mut roster = shared.links.roster();
     let released = async { drop(roster.wait_for(|roster| roster.is_released(member)).await) };
     let ended = tokio::select! {
@@ -134,7 +134,7 @@ async fn hear(
     }
 }
 
-/// Somebody who was turned away; silently if there is nothing to be said.
+/// A refused handshake. It is not logged if `why` is empty.
 struct Turned {
     who: Option<MemberId>,
     why: String,
@@ -144,7 +144,7 @@ impl Turned {
     const QUIETLY: Self = Self { who: None, why: String::new() };
 }
 
-/// A peer that was let in.
+/// An authenticated incoming connection.
 struct Guest {
     connection: TlsStream<TcpStream>,
     member: MemberId,
@@ -155,11 +155,12 @@ struct Guest {
 
 async fn greet(socket: TcpStream, shared: &Arc<Shared>) -> Result<Guest, Turned> {
     let settings = &shared.settings;
-    // What a stranger made fail is told by its kind only: its bytes do not choose what the log says.
+    // Log only fixed texts for an unauthenticated peer, so that it cannot control the log's
+    // content.
     let nobody = |why: &str| Turned { who: None, why: why.to_owned() };
     tune(&socket).map_err(|_| Turned::QUIETLY)?;
     let from = socket.peer_addr().map_err(|_| Turned::QUIETLY)?.ip();
-    // Who knocks and goes says nothing wrong: observers look that way whether this member can be reached.
+    // Observers test reachability by connecting and closing at once, so do not log that.
     if !matches!(socket.peek(&mut [0]).await, Ok(1)) {
         return Err(Turned::QUIETLY);
     }
@@ -178,7 +179,7 @@ async fn greet(socket: TcpStream, shared: &Arc<Shared>) -> Result<Guest, Turned>
         Ok(admitted) => admitted,
         Err(mismatch) => {
             let (answer, why) = match mismatch {
-                // That is how a replacement at the same address goes.
+                // This is normal while a member is replaced at the same address, so do not log it.
                 Mismatch::Elsewhere { here, .. } => (Answer::Elsewhere(here), String::new()),
                 Mismatch::Replaced => (Answer::Replaced, String::new()),
                 _ => (Answer::Refused(mismatch.to_string()), mismatch.to_string()),
@@ -188,10 +189,11 @@ async fn greet(socket: TcpStream, shared: &Arc<Shared>) -> Result<Guest, Turned>
             } else {
                 encode(&answer)
             };
-            // It is told why if it listens; it is turned away either way.
+            // Sending the reason is best effort.
             let _ = write_frame(&mut connection, &answer).await;
             let _ = connection.shutdown().await;
-            // Clients and observers have certificates of the same authority.
+            // Only a member may stop this one. Clients and observers have certificates from the
+            // same authority.
             if shared.links.roster().borrow().names(&chain) {
                 super::lineage::yield_to_restore(&mismatch, shared);
             }
@@ -242,7 +244,8 @@ fn admit(
     Ok((said, hello.lane))
 }
 
-/// Hands on every frame; nothing when the receiver of frames is gone.
+/// Forwards each received frame until an error occurs. Returns `None` if the `incoming` channel is
+/// closed.
 async fn listen(
     mut connection: TlsStream<TcpStream>,
     from: MemberId,
@@ -261,7 +264,8 @@ async fn listen(
         if let Some(link) = shared.links.get(from) {
             link.received(frame.len());
         }
-        // Waiting here lets TCP slow the sender down, whose queue then loses its oldest frames.
+        // Waiting here applies TCP backpressure to the sender, whose queue then drops its oldest
+        // frames.
         shared.incoming.send(Incoming::Frame { from, frame }).await.ok()?;
         if lane == Lane::Bulk {
             if let Err(error) = connection.write_u8(RECEIVED).await {

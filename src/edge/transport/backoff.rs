@@ -1,12 +1,12 @@
-//! How long to wait before a connection is tried again.
+//! The delay before reconnecting.
 
 use std::time::Duration;
 
 use super::limits::{BACKOFF_MAX, BACKOFF_MIN};
 use crate::kernel::domain::bits::splitmix;
 
-/// Doubles from [`BACKOFF_MIN`] to [`BACKOFF_MAX`], each wait shortened by up to a half so that members that lost
-/// each other at one moment do not all return at one moment.
+/// Exponential backoff from [`BACKOFF_MIN`] to [`BACKOFF_MAX`]. Jitter shortens each delay by up to
+/// half, so that members that disconnected together do not reconnect together.
 #[derive(Debug)]
 pub(super) struct Backoff {
     seed: u64,
@@ -14,12 +14,12 @@ pub(super) struct Backoff {
 }
 
 impl Backoff {
-    /// `seed` spreads: give every link its own.
+    /// `seed` determines the jitter. Give every link a different one.
     pub(super) const fn new(seed: u64) -> Self {
         Self { seed, attempts: 0 }
     }
 
-    /// The next wait.
+    /// Returns the next delay.
     pub(super) fn next(&mut self) -> Duration {
         let doublings = u32::try_from(self.attempts.min(16)).unwrap_or(16);
         let whole = BACKOFF_MIN.saturating_mul(1 << doublings).min(BACKOFF_MAX);
@@ -29,7 +29,7 @@ impl Backoff {
         half + half * u32::try_from(spread).unwrap_or(0) / 1024
     }
 
-    /// The connection was good: start over.
+    /// Restarts from the shortest delay, after a connection has worked.
     pub(super) const fn reset(&mut self) {
         self.attempts = 0;
     }
@@ -40,7 +40,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn waits_grow_to_a_bound_and_start_over() {
+    fn delay_grows_to_maximum_and_resets() {
         let mut backoff = Backoff::new(7);
         let first = backoff.next();
         assert!(first >= BACKOFF_MIN / 2 && first <= BACKOFF_MIN, "{first:?}");
@@ -51,7 +51,7 @@ mod tests {
     }
 
     #[test]
-    fn two_links_do_not_wait_alike() {
+    fn different_seeds_give_different_delays() {
         let waits = |seed| {
             let mut backoff = Backoff::new(seed);
             (0..8).map(|_| backoff.next()).collect::<Vec<_>>()

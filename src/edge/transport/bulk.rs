@@ -1,4 +1,5 @@
-//! The second connection to a peer: snapshots, on demand, each answered.
+//! The bulk connection to a peer. It is opened on demand for snapshots, and each frame is
+//! acknowledged.
 
 use std::sync::Arc;
 
@@ -13,7 +14,7 @@ use super::limits::{BULK_ANSWER_TIMEOUT, BULK_IDLE};
 use super::link::{BulkWork, Link};
 use super::{Incoming, Shared};
 
-/// What the receiver writes when it has a bulk frame whole.
+/// The byte with which the receiver acknowledges a complete bulk frame.
 pub(super) const RECEIVED: u8 = 6;
 
 /// Delivers bulk frames until the transport stops.
@@ -21,7 +22,8 @@ pub(super) async fn run(link: Arc<Link>, shared: Arc<Shared>) {
     tokio::select! {
         () = shared.stop.cancelled() => {}
         () = link.dropped.cancelled() => {
-            // Raft sends a member nothing while it waits to hear of a snapshot.
+            // Report a failure, because Raft sends nothing to a member while a snapshot's outcome
+            // is pending.
             let lost = shared.incoming.send(Incoming::BulkSent { to: link.id, delivered: false });
             let _ = shared.stop.run_until_cancelled(lost).await;
         }
@@ -49,7 +51,7 @@ async fn deliver_all(link: &Link, shared: &Shared) {
                 let reused = connection.is_some();
                 let mut done = deliver(&mut connection, &frame, link, shared).await;
                 if !done && reused {
-                    // The peer may have closed an idle connection: that says nothing of the frame.
+                    // The peer may have closed the idle connection, so retry once on a new one.
                     done = deliver(&mut connection, &frame, link, shared).await;
                 }
                 done

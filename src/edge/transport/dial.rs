@@ -1,4 +1,4 @@
-//! Opening a connection to a peer: TCP, TLS, hello, answer.
+//! Opens a connection to a peer: TCP, TLS, then the exchange of hellos.
 
 use std::io;
 
@@ -18,15 +18,15 @@ use super::link::Link;
 use super::{Peer, Shared, lineage};
 use crate::kernel::domain::MemberId;
 
-/// An open, mutually known connection.
+/// An open, mutually authenticated connection.
 pub(super) type Connection = tokio_rustls::client::TlsStream<TcpStream>;
 
-/// Why there is no connection.
+/// The reason why a connection could not be opened.
 #[derive(Debug)]
 pub(super) enum DialError {
-    /// The peer is not there, or went away: what happens every day.
+    /// The peer is unreachable or closed the connection. This is routine.
     Away(String),
-    /// It is there, and one of the two does not want the other: a person has to look.
+    /// One side rejected the other. An operator must investigate.
     Refused(String),
 }
 
@@ -36,7 +36,7 @@ impl From<Mismatch> for DialError {
     }
 }
 
-/// Connects for one lane.
+/// Opens a connection for `lane`.
 pub(super) async fn connect(
     link: &Link,
     lane: Lane,
@@ -45,7 +45,7 @@ pub(super) async fn connect(
     open(link, (lane, false), shared).await
 }
 
-/// Connects in order to replace the link's working connection.
+/// Opens a connection that will replace the link's working one.
 pub(super) async fn reconnect(link: &Link, shared: &Shared) -> Result<Connection, DialError> {
     open(link, (shared.lane, true), shared).await
 }
@@ -89,7 +89,8 @@ async fn greet(
     match decode(&answer)? {
         Answer::Welcome(theirs) => {
             shared.lineages.of_answer(&answer, lane, settings.lineage)?;
-            // TLS has checked the name. An observer takes whoever has it now, and learns the new id from the configuration.
+            // TLS has verified the name. An observer accepts a replacement member with that name,
+            // and learns its new id from the configuration.
             let wanted = if lane == Lane::Observer { link.id.max(theirs.member) } else { link.id };
             theirs.accept(&settings.cluster, wanted)?
         }
@@ -111,7 +112,7 @@ async fn greet(
     Ok(connection)
 }
 
-/// Nothing from an observer.
+/// Builds this member's greeting. Returns `None` on an observer, which sends none.
 fn greeting(to: MemberId, shared: &Shared) -> Option<Greeting> {
     let me = shared.settings.me;
     let logged = shared.links.roster().borrow().peers.get(&me).cloned();
@@ -120,7 +121,8 @@ fn greeting(to: MemberId, shared: &Shared) -> Option<Greeting> {
     Some(Greeting { to, server_name, address: address.to_string() })
 }
 
-/// Small frames leave at once; a peer that vanished is noticed.
+/// Disables Nagle's algorithm and enables keepalives, so that small frames leave at once and a dead
+/// peer is detected.
 pub(super) fn tune(socket: &TcpStream) -> io::Result<()> {
     socket.set_nodelay(true)?;
     let socket = SockRef::from(socket);
@@ -149,7 +151,7 @@ fn of_frame(error: FrameError) -> DialError {
     }
 }
 
-/// Whether TLS itself failed, and not the socket below it.
+/// Returns whether the error comes from TLS and not from the underlying socket.
 pub(super) fn is_tls(error: &io::Error) -> bool {
     error.get_ref().is_some_and(|inner| inner.is::<rustls::Error>())
 }

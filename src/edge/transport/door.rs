@@ -1,4 +1,5 @@
-//! Who is connected: those who have not yet shown who they are, and the members.
+//! Admission control for incoming connections: limits the unauthenticated ones, and allows one per
+//! member and lane.
 
 use std::collections::VecDeque;
 use std::net::IpAddr;
@@ -11,19 +12,21 @@ use super::hello::Lane;
 use super::limits::{CONTEST, CONTEST_SPAN, MAX_STRANGERS, MAX_STRANGERS_PER_ADDRESS};
 use crate::kernel::domain::{MemberId, SortedMap};
 
-/// The connections of one transport.
+/// The registry of a transport's incoming connections.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Admission(Arc<Mutex<Guests>>);
 
 #[derive(Debug, Default)]
 struct Guests {
-    /// Connections that have not shown who they are, by address, oldest first.
+    /// Unauthenticated connections by source address, oldest first.
     strangers: SortedMap<IpAddr, VecDeque<(u64, CancellationToken)>>,
-    /// The newest connection of each member and lane. At most two a member, so bounded by the settings.
+    /// The newest connection of each member and lane. Each member has at most two, so the map is
+    /// bounded by the number of peers.
     members: SortedMap<(MemberId, Lane), (u64, CancellationToken)>,
-    /// When living connections of a member were last replaced; at most [`CONTEST`] each.
+    /// The recent times at which a live connection of each member was replaced; at most [`CONTEST`]
+    /// each.
     replaced: SortedMap<(MemberId, Lane), VecDeque<Instant>>,
-    /// Numbers the connections.
+    /// The counter that numbers the connections.
     next: u64,
 }
 
@@ -40,20 +43,22 @@ impl Admission {
     }
 }
 
-/// A connection's place among those that have not shown who they are.
+/// The slot of an unauthenticated connection. Dropping it frees the slot.
 pub(super) struct Stranger {
     door: Admission,
     pub(super) from: IpAddr,
     number: u64,
-    /// Cancelled when this connection has to give way.
+    /// Cancelled when this connection is evicted for a newer one.
     pub(super) shed: CancellationToken,
 }
 
 impl Stranger {
-    /// A place, if there is one, and whether an older connection had to give way for it.
+    /// Allocates a slot, and also returns whether an older connection was evicted. Returns `None`
+    /// if all slots are taken.
     ///
-    /// Addresses of members (`known`) have places of their own, so that nobody else can take them. At an address's limit
-    /// the oldest gives way: who says nothing cannot keep out who does.
+    /// Members' addresses (`known`) are exempt from the total limit, so that other hosts cannot
+    /// lock them out. At the per-address limit the oldest connection is evicted, so that idle
+    /// connections cannot block active ones.
     pub(super) fn admit(door: &Admission, from: IpAddr, known: bool) -> Option<(Self, bool)> {
         let mut guests = door.guests();
         let here = guests.strangers.get(&from).map_or(0, VecDeque::len);
@@ -85,17 +90,19 @@ impl Drop for Stranger {
     }
 }
 
-/// A member's place; a newer connection of the same member and lane takes it over.
+/// The slot of an authenticated connection. A newer connection of the same member and lane takes it
+/// over.
 pub(super) struct Seat {
     door: Admission,
     key: (MemberId, Lane),
     number: u64,
-    /// Cancelled when a newer connection took this place.
+    /// Cancelled when a newer connection takes over this slot.
     pub(super) replaced: CancellationToken,
 }
 
 impl Seat {
-    /// Takes the place; says whether it has been taken from a living connection [`CONTEST`] times of late.
+    /// Takes the slot. Also returns whether a live connection was replaced [`CONTEST`] times within
+    /// `CONTEST_SPAN`.
     pub(super) fn take(door: &Admission, key: (MemberId, Lane), now: Instant) -> (Self, bool) {
         let mut guests = door.guests();
         let number = guests.number();
@@ -137,7 +144,7 @@ mod tests {
     }
 
     #[test]
-    fn at_an_addresses_limit_the_oldest_gives_way() {
+    fn oldest_connection_is_evicted_at_per_address_limit() {
         let door = Admission::default();
         let mut inside: Vec<Stranger> = Vec::new();
         for _ in 0..MAX_STRANGERS_PER_ADDRESS {
@@ -154,7 +161,7 @@ mod tests {
     }
 
     #[test]
-    fn when_all_places_are_taken_members_addresses_still_get_in() {
+    fn member_addresses_are_admitted_when_all_slots_are_taken() {
         let door = Admission::default();
         let crowd: Vec<_> = (0..MAX_STRANGERS)
             .map(|at| {
@@ -169,7 +176,7 @@ mod tests {
     }
 
     #[test]
-    fn a_seat_is_contested_when_it_is_taken_again_and_again_in_a_short_time() {
+    fn rapidly_replaced_slot_is_reported_as_contested() {
         let door = Admission::default();
         let key = (MemberId(2), Lane::Normal);
         let began = Instant::now();

@@ -1,4 +1,4 @@
-//! Certificates of a cluster that lives as long as a test.
+//! Throwaway cluster certificates for tests.
 
 use std::sync::Arc;
 
@@ -28,7 +28,7 @@ impl Ca {
         Self { issuer: Issuer::new(params, key), der }
     }
 
-    /// Both sides' TLS settings for a member called `name`.
+    /// Returns the client and server TLS settings for a member called `name`.
     pub(crate) fn tls(&self, name: &str) -> Current<MemberTls> {
         let key = KeyPair::generate().unwrap();
         let mut params = CertificateParams::new(vec![name.to_owned()]).unwrap();
@@ -65,12 +65,12 @@ impl Ca {
     }
 }
 
-/// The name in a member's certificate.
+/// Returns the name in a member's certificate.
 pub(crate) fn name_of(id: u64) -> String {
     format!("node-{id}")
 }
 
-/// Knows members 1 to 9 by the DNS name in the leaf.
+/// Returns a function that identifies members 1 to 9 by the DNS name in the leaf certificate.
 pub(crate) fn identify() -> Identify {
     Arc::new(|chain| {
         let leaf = webpki::EndEntityCert::try_from(chain.first()?).ok()?;

@@ -1,6 +1,6 @@
-//! Length-delimited frames: four bytes of length, big-endian, then that many bytes.
+//! Length-delimited frames: a four-byte big-endian length, then the payload.
 //!
-//! A length is a claim: memory is taken as bytes arrive, never because a length says so.
+//! The length is untrusted, so memory is allocated only as bytes arrive.
 
 use std::io;
 use std::time::Duration;
@@ -11,27 +11,25 @@ use tokio::time::timeout;
 
 use super::limits::{READ_STALL, READ_STEP, WRITE_STEP, WRITE_TIMEOUT};
 
-/// Bytes of a length.
+/// Size of a frame's length prefix, in bytes.
 const HEADER: usize = 4;
 
-/// Why a stream of frames ended.
+/// The reason why a stream of frames ended.
 #[derive(Debug, thiserror::Error)]
 pub(super) enum FrameError {
-    /// Between two frames.
+    /// The connection was closed between two frames.
     #[error("the connection was closed")]
     Closed,
-    /// A length that no frame may have.
+    /// The announced length exceeds the limit.
     #[error("a frame of {length} bytes was announced, at most {max} are allowed")]
     TooLong {
-        /// As announced.
         length: usize,
-        /// As allowed.
         max: usize,
     },
-    /// Within a frame.
+    /// No more bytes arrived in the middle of a frame.
     #[error("a frame stopped growing")]
     Stalled,
-    /// The peer does not read.
+    /// The peer stopped reading.
     #[error("the peer took no bytes for {0:?}")]
     NotRead(Duration),
     /// The connection broke.
@@ -39,7 +37,7 @@ pub(super) enum FrameError {
     Io(#[from] io::Error),
 }
 
-/// Reads one frame of at most `max` bytes. Waits for its first byte without end.
+/// Reads one frame of at most `max` bytes. Waits indefinitely for its first byte.
 pub(super) async fn read_frame(
     from: &mut (impl AsyncRead + Unpin),
     max: usize,
@@ -96,7 +94,7 @@ pub(super) async fn write_frame(
     write_bytes(to, frame, WRITE_TIMEOUT).await
 }
 
-/// Writes bytes that already are frames.
+/// Writes a batch of already encoded frames.
 pub(super) async fn write_batch(
     to: &mut (impl AsyncWrite + Unpin),
     batch: &[u8],
@@ -105,8 +103,8 @@ pub(super) async fn write_batch(
 }
 
 fn header_of(frame: &[u8]) -> [u8; HEADER] {
-    // Callers keep frames below their limits, which are far below 4 GiB; were one longer, the receiver would
-    // refuse the announced length.
+    // The frame limits are far below 4 GiB. If a frame were longer, the receiver would refuse the
+    // saturated length.
     u32::try_from(frame.len()).unwrap_or(u32::MAX).to_be_bytes()
 }
 
@@ -148,7 +146,7 @@ mod tests {
     const SHORT: Duration = Duration::from_millis(20);
 
     #[tokio::test]
-    async fn a_frame_reads_back_as_written() {
+    async fn frame_round_trips() {
         for length in [0, 1, READ_STEP - 1, READ_STEP, READ_STEP + 1, 3 * READ_STEP + 7] {
             let frame: Vec<u8> = (0..length).map(|i| u8::try_from(i % 251).unwrap()).collect();
             let mut wire = Vec::new();
@@ -162,14 +160,14 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_hostile_length_is_refused_before_anything_is_read() {
+    async fn oversized_length_is_refused_before_reading_payload() {
         let wire = [0xff; 64];
         let refused = read_frame(&mut wire.as_slice(), 1 << 20).await;
         assert!(matches!(refused, Err(FrameError::TooLong { .. })), "{refused:?}");
     }
 
     #[tokio::test]
-    async fn a_frame_of_the_limit_is_read_and_one_byte_more_is_refused() {
+    async fn frame_over_size_limit_is_refused() {
         for most in [MAX_HELLO, MAX_NORMAL_FRAME] {
             let mut wire = Vec::new();
             write_frame(&mut wire, &vec![7; most]).await.unwrap();
@@ -181,14 +179,14 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn an_allowed_length_without_bytes_is_an_end_not_an_allocation() {
+    async fn large_length_without_payload_is_an_io_error() {
         let wire = 0x0fff_ffff_u32.to_be_bytes();
         let cut = read_frame(&mut wire.as_slice(), usize::MAX).await;
         assert!(matches!(cut, Err(FrameError::Io(_))), "{cut:?}");
     }
 
     #[tokio::test]
-    async fn a_frame_that_stops_growing_ends_the_connection() {
+    async fn stalled_frame_times_out() {
         let (mut near, mut far) = tokio::io::duplex(64);
         near.write_all(&[0, 0, 0, 9, 1]).await.unwrap();
         let stalled = read_frame_within(&mut far, 64, SHORT).await;
@@ -196,7 +194,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_peer_that_does_not_read_ends_the_connection() {
+    async fn write_times_out_if_peer_does_not_read() {
         let (mut near, _far) = tokio::io::duplex(64);
         let stuck = write_bytes(&mut near, &[7; 1000], SHORT).await;
         assert!(matches!(stuck, Err(FrameError::NotRead(_))), "{stuck:?}");
@@ -204,7 +202,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn any_bytes_are_frames_or_an_error(wire: Vec<u8>) {
+        fn arbitrary_bytes_yield_frames_or_error(wire: Vec<u8>) {
             let runtime = tokio::runtime::Builder::new_current_thread().enable_time().build().unwrap();
             runtime.block_on(async {
                 let mut from = wire.as_slice();

@@ -1,4 +1,4 @@
-//! What the connected members and observers present and trust.
+//! Tracks the certificates and trusted authorities of the connected members and observers.
 
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
 
@@ -7,26 +7,26 @@ use rustls::pki_types::CertificateDer;
 use crate::edge::identity::Fingerprint;
 use crate::kernel::domain::{MemberId, SortedMap};
 
-/// What a peer showed when it connected.
+/// The credentials that a peer presented when it connected.
 #[derive(Debug)]
 pub struct Shown {
-    /// Its certificates, leaf first.
+    /// The peer's certificates, leaf first.
     pub chain: Vec<CertificateDer<'static>>,
-    /// The authorities that it trusts. An older version does not say.
+    /// The authorities that the peer trusts. `None` for an older version that does not send them.
     pub trusts: Option<Vec<Fingerprint>>,
 }
 
-/// The peers that are connected. Clones share them.
+/// The connected peers. Clones share the same state.
 #[derive(Clone, Debug, Default)]
 pub struct Guests(Arc<Mutex<SortedMap<MemberId, Weak<Shown>>>>);
 
 impl Guests {
-    /// What this peer showed, if it is connected.
+    /// Returns a peer's credentials, if it is connected.
     pub fn shown_by(&self, peer: MemberId) -> Option<Arc<Shown>> {
         self.lock().get(&peer)?.upgrade()
     }
 
-    /// The peer counts as connected until `shown` is dropped.
+    /// Registers a peer. It counts as connected until `shown` is dropped.
     pub(super) fn enter(&self, peer: MemberId, shown: &Arc<Shown>) {
         let mut all = self.lock();
         all.retain(|_, shown| shown.strong_count() > 0);

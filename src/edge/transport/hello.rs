@@ -1,7 +1,8 @@
 //! The hello: the first frame in each direction of a connection.
 //!
-//! Four bytes of magic, then a postcard record. The record may grow at its end: a reader takes the fields that it
-//! knows and leaves the rest, so that members of different versions can still tell each other why they part.
+//! It consists of four magic bytes and a postcard record. Later versions may append fields, which a
+//! reader ignores, so that members of different versions can still tell each other why they
+//! disconnect.
 
 use serde::{Deserialize, Serialize};
 
@@ -9,21 +10,21 @@ use crate::edge::identity::Fingerprint;
 use crate::kernel::controller::Traffic;
 use crate::kernel::domain::MemberId;
 
-/// The first four bytes of a hello and of its answer.
+/// The first four bytes of a hello and of its reply.
 const MAGIC: &[u8; 4] = b"BPLM";
-/// The oldest protocol that this version speaks.
+/// The oldest version of the protocol between controllers that this release supports.
 pub(super) const PROTOCOL_MIN: u16 = 1;
-/// The newest version of the protocol.
+/// The newest version of the protocol between controllers that this release supports.
 pub(super) const PROTOCOL_MAX: u16 = 1;
 
-/// Which of the two connections this is, as it is written.
+/// The purpose of a connection, as sent in the hello.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub(super) enum Lane {
-    /// Heartbeats and log.
+    /// Heartbeats and log entries.
     Normal,
     /// Snapshots.
     Bulk,
-    /// An observer beside the members: both sides speak.
+    /// The connection of a standalone observer, used in both directions.
     Observer,
 }
 
@@ -36,55 +37,58 @@ impl From<Traffic> for Lane {
     }
 }
 
-/// Who speaks, and what.
+/// The sender's identity, protocol range and lane.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Hello {
-    /// Oldest protocol spoken.
+    /// The oldest supported protocol version.
     pub min: u16,
-    /// Newest protocol spoken.
+    /// The newest supported protocol version.
     pub max: u16,
     /// The cluster's name.
     pub cluster: String,
-    /// The speaker.
+    /// The sender's id.
     pub member: MemberId,
-    /// What the connection is for.
     pub lane: Lane,
 }
 
-/// Follows the hello of the side that connects. Older versions neither send nor read it.
+/// An extension that follows the hello of the connecting side. Older versions neither send nor read
+/// it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Postscript {
-    /// The authorities that the speaker trusts.
+    /// The authorities that the sender trusts.
     pub trusts: Vec<Fingerprint>,
     /// Whether this connection replaces a working one, after a reload of certificates.
     pub renews: bool,
 }
 
-/// Follows the postscript and the lineage of a member. Older versions neither send nor read it.
+/// An extension that follows a member's postscript and lineage. Older versions neither send nor
+/// read it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Greeting {
-    /// Whom the speaker wants. A new member may have the name and the address of the one that it replaces.
+    /// The member that the sender wants to reach. A new member may have the name and address of the
+    /// one that it replaces.
     pub to: MemberId,
-    /// The DNS name in the speaker's certificate.
+    /// The DNS name in the sender's certificate.
     pub server_name: String,
-    /// Where the speaker listens, for a member that does not know it yet.
+    /// The sender's listening address, for a member that does not know it yet.
     pub address: String,
 }
 
-/// What the accepting side says.
+/// The accepting side's reply to a hello.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) enum Answer {
-    /// Go on.
+    /// The connection is accepted.
     Welcome(Hello),
-    /// The connection is closed after this, and why.
+    /// The connection is refused for this reason, and will be closed.
     Refused(String),
-    /// This member listens here, and not the one that is wanted. Only in answer to a [`Greeting`].
+    /// This member listens here, not the requested one. Sent only in reply to a [`Greeting`].
     Elsewhere(MemberId),
-    /// The speaker has left the cluster, and is to stop. Only in answer to a [`Greeting`].
+    /// The connecting member has left the cluster and must stop. Sent only in reply to a
+    /// [`Greeting`].
     Replaced,
 }
 
-/// Why a peer is refused.
+/// The reason why a peer is refused.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub(super) enum Mismatch {
     #[error("it does not speak Biplane's member protocol")]
@@ -128,19 +132,20 @@ pub(super) enum Mismatch {
 }
 
 impl Hello {
-    /// What this version says of itself.
+    /// Creates a hello with this version's protocol range.
     pub(super) const fn new(cluster: String, member: MemberId, lane: Lane) -> Self {
         Self { min: PROTOCOL_MIN, max: PROTOCOL_MAX, cluster, member, lane }
     }
 
-    /// Whether a peer known by its certificate as `shown` may be talked to, and in which protocol.
+    /// Checks a peer's hello against our cluster name and the id `shown` in its certificate.
+    /// Returns the newest common protocol version.
     pub(super) fn accept(&self, ours: &str, shown: MemberId) -> Result<u16, Mismatch> {
         let protocol = self.max.min(PROTOCOL_MAX);
         if self.min > self.max || protocol < self.min.max(PROTOCOL_MIN) {
             return Err(Mismatch::Protocol(self.min, self.max));
         }
         if self.cluster != ours {
-            // Another cluster's text is shown to people: keep it printable and short.
+            // The peer's cluster name appears in logs, so keep it short and printable.
             let theirs = self.cluster.chars().filter(|c| c.is_ascii_graphic()).take(64).collect();
             return Err(Mismatch::Cluster { theirs, ours: ours.to_owned() });
         }
@@ -151,14 +156,14 @@ impl Hello {
     }
 }
 
-/// The bytes of a hello or an answer.
+/// Encodes a hello or a reply.
 pub(super) fn encode(record: &impl Serialize) -> Vec<u8> {
     let mut bytes = MAGIC.to_vec();
     bytes.extend(postcard::to_stdvec(record).expect("plain records of numbers and strings encode"));
     bytes
 }
 
-/// Reads what [`encode`] wrote; longer records are allowed.
+/// Decodes what [`encode`] wrote, ignoring trailing bytes.
 pub(super) fn decode<'a, T: Deserialize<'a>>(bytes: &'a [u8]) -> Result<T, Mismatch> {
     let record = bytes.strip_prefix(MAGIC.as_slice()).ok_or(Mismatch::NotAHello)?;
     let (record, _rest) = postcard::take_from_bytes(record).map_err(|_| Mismatch::NotAHello)?;
@@ -176,7 +181,7 @@ mod tests {
     }
 
     #[test]
-    fn a_hello_reads_back_as_written_and_may_grow() {
+    fn hello_round_trips_and_ignores_trailing_fields() {
         let mut bytes = encode(&hello());
         assert_eq!(decode(&bytes), Ok(hello()));
         bytes.extend_from_slice(b"fields of a later version");
@@ -185,9 +190,9 @@ mod tests {
         assert_eq!(decode(&encode(&welcome)), Ok(welcome));
     }
 
-    /// Members of different versions must be able to tell each other why they part.
+    /// Members of different versions must be able to tell each other why they disconnect.
     #[test]
-    fn hellos_have_the_bytes_that_they_always_had() {
+    fn hello_encoding_matches_golden_file() {
         let lines = [
             ("hello", encode(&hello())),
             ("welcome", encode(&Answer::Welcome(hello()))),
@@ -216,7 +221,7 @@ mod tests {
     }
 
     #[test]
-    fn another_cluster_or_another_name_is_a_mismatch() {
+    fn wrong_cluster_or_member_id_is_a_mismatch() {
         let cluster = hello().accept("prod", MemberId(2));
         assert!(matches!(cluster, Err(Mismatch::Cluster { .. })), "{cluster:?}");
         let name = hello().accept("demo", MemberId(3));
@@ -225,7 +230,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn any_bytes_are_a_hello_or_an_error(mut bytes: Vec<u8>, magic: bool) {
+        fn decoding_arbitrary_hello_never_panics(mut bytes: Vec<u8>, magic: bool) {
             if magic {
                 bytes.splice(..0, MAGIC.iter().copied());
             }

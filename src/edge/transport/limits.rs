@@ -1,25 +1,27 @@
-//! All limits and times of the transport, in one table.
+//! Limits and timeouts of the transport.
 
 use std::time::Duration;
 
-/// Longest normal frame, in bytes.
+/// Maximum size of a normal frame, in bytes.
 pub const MAX_NORMAL_FRAME: usize = 32 << 20;
-/// Longest bulk frame (a snapshot), in bytes.
+/// Maximum size of a bulk frame (a snapshot), in bytes.
 pub const MAX_BULK_FRAME: usize = 256 << 20;
-/// Longest frame of a standalone observer, in bytes. A report of every service is much smaller.
+/// Maximum size of a frame from a standalone observer, in bytes. A report on every service is much
+/// smaller.
 pub const MAX_OBSERVER_FRAME: usize = 4 << 20;
-/// Longest hello, or answer to it, in bytes.
+/// Maximum size of a hello or its reply, in bytes.
 pub const MAX_HELLO: usize = 1024;
 /// Memory for a frame is allocated as its bytes arrive, in steps of at most this many bytes.
 pub const READ_STEP: usize = 64 << 10;
-/// Bytes that are written within one [`WRITE_TIMEOUT`].
+/// Number of bytes that must be written within one [`WRITE_TIMEOUT`].
 pub const WRITE_STEP: usize = 64 << 10;
 
-/// Normal frames that wait for one peer.
+/// Maximum number of normal frames queued for one peer.
 pub const NORMAL_QUEUE_FRAMES: usize = 4096;
-/// Bytes of normal frames that wait for one peer.
+/// Maximum total size of the normal frames queued for one peer, in bytes.
 pub const NORMAL_QUEUE_BYTES: usize = 64 << 20;
-/// Bulk frames that wait for one peer. Raft sends one snapshot to a controller at a time.
+/// Maximum number of bulk frames queued for one peer. Raft sends one snapshot to a controller at a
+/// time.
 pub const BULK_QUEUE_FRAMES: usize = 2;
 /// Maximum size of a batch of normal frames, in bytes. A single frame may be larger.
 pub const BATCH_BYTES: usize = 256 << 10;
@@ -36,22 +38,24 @@ pub const READ_STALL: Duration = Duration::from_secs(30);
 pub const BULK_ANSWER_TIMEOUT: Duration = Duration::from_secs(30);
 /// A bulk connection without a frame for this time is closed.
 pub const BULK_IDLE: Duration = Duration::from_secs(30);
-/// Shortest wait before a connection is tried again.
+/// Shortest delay before reconnecting.
 pub const BACKOFF_MIN: Duration = Duration::from_millis(100);
-/// Longest wait before a connection is tried again.
+/// Longest delay before reconnecting.
 pub const BACKOFF_MAX: Duration = Duration::from_secs(2);
-/// A controller from before a restore counts as running for this time after it has connected: several times [`BACKOFF_MAX`].
+/// A controller from before a restore counts as running for this time after it last connected. It
+/// is several times [`BACKOFF_MAX`].
 pub const OLD_CONTROLLER_HEARD: Duration = Duration::from_secs(6);
-/// After a connection that lasted this long, the wait starts again from [`BACKOFF_MIN`].
+/// After a connection has lasted this long, the reconnect delay restarts from [`BACKOFF_MIN`].
 pub const STEADY: Duration = Duration::from_secs(5);
 /// Time without traffic after which TCP sends a keepalive probe.
 pub const KEEPALIVE: Duration = Duration::from_secs(2);
-/// Interval between two keepalive probes while no answer arrives.
+/// Interval between unanswered keepalive probes.
 pub const KEEPALIVE_EVERY: Duration = Duration::from_secs(1);
-/// Unanswered keepalive probes after which the connection is dropped.
+/// Number of unanswered keepalive probes after which the connection is dropped.
 pub const KEEPALIVE_RETRIES: u32 = 3;
-/// Sent data must be acknowledged within this time, or the connection is dropped. A new connection gets through sooner than the
-/// retransmissions of an old one. For an idle connection this is the total time of all [`KEEPALIVE_RETRIES`].
+/// Sent data must be acknowledged within this time, or the connection is dropped. A new connection
+/// gets through sooner than the retransmissions of an old one. For an idle connection this is the
+/// total time of all [`KEEPALIVE_RETRIES`].
 pub const ACKNOWLEDGED: Duration = Duration::from_secs(5);
 const _: () = assert!(
     ACKNOWLEDGED.as_millis()
@@ -59,14 +63,16 @@ const _: () = assert!(
     "the kernel drops an idle connection after this time, however many looks are left"
 );
 
-/// Shortest interval between two [`super::Incoming::Unreachable`] for one peer.
+/// Minimum interval between two [`super::Incoming::Unreachable`] reports for one peer.
 pub const UNREACHABLE_EVERY: Duration = Duration::from_millis(100);
 
-/// Unauthenticated connections at once from addresses that belong to no controller.
+/// Maximum number of unauthenticated connections, beyond which only controllers' addresses are
+/// admitted.
 pub const MAX_STRANGERS: usize = 64;
-/// Unauthenticated connections at once from any one address. With one more, the oldest of them is closed.
+/// Maximum number of unauthenticated connections from one address. One more closes the oldest.
 pub const MAX_STRANGERS_PER_ADDRESS: usize = 16;
-/// A controller whose connection is replaced this many times within [`CONTEST_SPAN`] has a rival.
+/// If a controller's connection is replaced this many times within [`CONTEST_SPAN`], two processes
+/// are suspected of using its id.
 pub const CONTEST: usize = 5;
 /// Time window of [`CONTEST`]. An unstable network replaces connections more slowly.
 pub const CONTEST_SPAN: Duration = Duration::from_secs(30);
@@ -75,9 +81,11 @@ pub const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
 
 /// Interval at which the same refusal of the same peer is logged again.
 pub const REFUSAL_AGAIN: Duration = Duration::from_secs(600);
-/// Refusals that are remembered.
+/// Maximum number of refusals that are remembered to avoid repeated log lines.
 pub const REFUSALS: usize = 256;
-/// A link that could not connect with reloaded certificates keeps its connection, and tries again after this time.
+/// A link that could not connect with reloaded certificates keeps its connection, and retries after
+/// this time.
 pub const RENEW_AGAIN: Duration = Duration::from_secs(5);
-/// Most controllers that are answered although they joined while this one was away. The lowest ids are dropped first.
+/// Maximum number of controllers that this one talks to although they joined while it was away. The
+/// lowest ids are dropped first.
 pub const UNKNOWN_MEMBERS: usize = 8;

@@ -1,6 +1,8 @@
-//! Keeps a restored cluster and the one before it apart. Both have the same name and the same authority, so a hello and its
-//! answer end with the speaker's lineage. One that has none is of a cluster that was never restored.
-//! A member that learns of a later generation from another member stops.
+//! Keeps a restored cluster apart from its predecessor.
+//!
+//! Both have the same name and authority, so a hello and its reply also carry the sender's lineage
+//! (its generation and restore). A message without one comes from a cluster that was never
+//! restored. A member stops when another member shows it a later generation.
 
 use std::net::IpAddr;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -12,15 +14,15 @@ use super::{Shared, TransportSettings};
 use crate::kernel::controller::limits::OLD_CONTROLLERS;
 use crate::kernel::domain::{Kinship, Lineage, SortedMap};
 
-/// The lineages that a transport has met. Clones share them.
+/// The lineages that a transport has encountered. Clones share the same state.
 #[derive(Clone, Debug, Default)]
 pub struct Lineages(Arc<Mutex<Met>>);
 
 #[derive(Debug, Default)]
 struct Met {
-    /// Of an observer, which has none of its own: the greatest one so far.
+    /// The newest lineage so far. Only an observer uses it, since it has none of its own.
     newest: Lineage,
-    /// When a member of an older one last connected from each address.
+    /// When a member of an older lineage last connected from each address.
     old: SortedMap<IpAddr, Instant>,
 }
 
@@ -33,12 +35,13 @@ fn compare(theirs: Lineage, ours: Lineage) -> Result<(), Mismatch> {
     }
 }
 
-/// Judges the answer of a member that refuses us. It ends with a lineage if that is the reason.
+/// Checks the lineage in a refusal, which carries one only if that is the reason for refusing.
 pub(super) fn of_refusal(bytes: &[u8], ours: Lineage) -> Result<(), Mismatch> {
     decode::<(Answer, u128)>(bytes).map_or(Ok(()), |(_, theirs)| compare(Lineage(theirs), ours))
 }
 
-/// Ends this member if the mismatch is a later generation. The peer must have shown the certificate of a member.
+/// Stops this member if the peer has a later generation. The peer must have presented a member's
+/// certificate.
 pub(super) fn yield_to_restore(mismatch: &Mismatch, shared: &Shared) {
     if let Mismatch::Restored(theirs, ours) = mismatch
         && !shared.replaced.is_cancelled()
@@ -51,12 +54,12 @@ pub(super) fn yield_to_restore(mismatch: &Mismatch, shared: &Shared) {
 }
 
 impl Lineages {
-    /// The addresses from which a controller from before a restore has connected lately.
+    /// Returns the addresses from which a controller from before a restore has recently connected.
     pub fn old_controllers(&self) -> Vec<String> {
         self.met().old.keys().map(ToString::to_string).collect()
     }
 
-    /// Judges the hello of a member. What else is wrong with a hello is found later.
+    /// Checks the lineage in a member's hello. The other fields are checked later.
     pub(super) fn of_hello(
         &self,
         bytes: &[u8],
@@ -77,7 +80,8 @@ impl Lineages {
         judged
     }
 
-    /// Judges the answer of a member that welcomes us. An observer goes with the newest lineage that it has met.
+    /// Checks the lineage in a welcome. An observer compares it with the newest lineage that it has
+    /// seen.
     pub(super) fn of_answer(
         &self,
         bytes: &[u8],
@@ -107,7 +111,7 @@ mod tests {
     use crate::kernel::domain::MemberId;
 
     #[test]
-    fn an_observer_never_goes_back_to_an_older_lineage_and_silence_is_the_oldest() {
+    fn observer_refuses_older_lineage_and_missing_lineage_is_oldest() {
         let welcome = Answer::Welcome(Hello::new("demo".to_owned(), MemberId(2), Lane::Observer));
         let (silent, restored) =
             (encode(&welcome), encode(&(&welcome, Lineage::new(2, [5; 12]).0)));

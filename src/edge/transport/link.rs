@@ -1,4 +1,4 @@
-//! What one member keeps of its way to one peer.
+//! The link to one peer: its send queues, its counters and the task that keeps it connected.
 
 use std::collections::VecDeque;
 use std::io;
@@ -29,27 +29,27 @@ use crate::kernel::domain::MemberId;
 /// The state of a link, for metrics and status.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct PeerState {
-    /// Whether frames can be sent to it now.
+    /// Whether the connection to the peer is open.
     pub connected: bool,
-    /// Connections opened to it since the start.
+    /// Connections opened to the peer since the start.
     pub connects: u64,
-    /// Frames waiting for it.
+    /// Frames queued for the peer.
     pub queued_frames: u64,
-    /// Their bytes.
+    /// Total size of the queued frames, in bytes.
     pub queued_bytes: u64,
-    /// Frames written to it.
+    /// Frames written to the peer.
     pub sent_frames: u64,
-    /// Bytes written to it.
+    /// Bytes written to the peer.
     pub sent_bytes: u64,
-    /// Frames lost on the way to it: no connection, or a full queue.
+    /// Frames dropped, for example without a connection or because the queue was full.
     pub dropped_frames: u64,
-    /// Frames received from it.
+    /// Frames received from the peer.
     pub received_frames: u64,
-    /// Bytes received from it.
+    /// Bytes received from the peer.
     pub received_bytes: u64,
 }
 
-/// A half that never ends: somebody else reads the connection.
+/// A reader that stays pending forever. It replaces a read half that another future owns.
 struct Never;
 
 impl AsyncRead for Never {
@@ -67,7 +67,7 @@ impl AsyncRead for Never {
 pub(super) enum BulkWork {
     /// Deliver this frame.
     Frame(Bytes),
-    /// Say of one frame that it was not delivered: there was no room for it.
+    /// Report a frame as undelivered, because it was too large or the queue was full.
     Rejected,
 }
 
@@ -76,9 +76,9 @@ struct Normal {
     queue: FrameQueue,
     state: PeerState,
     told_unreachable: Option<Instant>,
-    /// Whether people were told that a frame was too long for it.
+    /// Whether an oversized frame has been logged.
     told_too_long: bool,
-    /// Whether people were told that the peer is away, and should be told of its return.
+    /// Whether the peer's loss has been logged, so that its return must be logged too.
     told_people: bool,
 }
 
@@ -88,14 +88,14 @@ struct Bulk {
     rejected: usize,
 }
 
-/// One peer.
+/// The outgoing link to one peer.
 #[derive(Debug)]
 pub(super) struct Link {
     pub(super) id: MemberId,
     pub(super) peer: Peer,
-    /// The peer has left, or has another address.
+    /// Cancelled when the peer leaves the cluster or changes its address.
     pub(super) dropped: CancellationToken,
-    /// Bytes of a frame that the peer takes.
+    /// The largest frame that the peer accepts, in bytes.
     longest: usize,
     normal: Mutex<Normal>,
     bulk: Mutex<Bulk>,
@@ -123,7 +123,7 @@ impl Link {
         }
     }
 
-    /// Queues a frame, or drops it. Says whether the kernel is to hear that the peer cannot be reached.
+    /// Queues or drops a frame. Returns `true` if the caller should report the peer as unreachable.
     pub(super) fn send_normal(&self, frame: Bytes) -> bool {
         let mut normal = self.normal();
         if frame.len() > self.longest {
@@ -158,7 +158,7 @@ impl Link {
         due
     }
 
-    /// Queues a bulk frame; one that has no room is answered as not delivered.
+    /// Queues a bulk frame. If it does not fit, it is reported as undelivered.
     pub(super) fn send_bulk(&self, frame: Bytes) {
         let mut bulk = self.bulk();
         if frame.len() > MAX_BULK_FRAME || bulk.frames.len() >= BULK_QUEUE_FRAMES {
@@ -190,7 +190,7 @@ impl Link {
         Some(BulkWork::Rejected)
     }
 
-    /// The peer connected to us: it lives, so it is worth trying now.
+    /// Ends the reconnect delay early, because the peer has connected to us and so is alive.
     pub(super) fn peer_seen(&self) {
         if !self.normal().state.connected {
             self.peer_seen.notify_one();
@@ -213,7 +213,8 @@ impl Link {
         }
     }
 
-    /// Keeps a connection to the peer, and writes what is queued, until the transport stops.
+    /// Maintains the connection and writes queued frames, until the transport stops or the link is
+    /// dropped.
     pub(super) async fn run_normal(self: Arc<Self>, shared: Arc<Shared>) {
         tokio::select! {
             () = shared.stop.cancelled() => {}
@@ -244,12 +245,13 @@ impl Link {
                     shared.refusals.refused(&format!("member {}", self.id), &why);
                 }
             }
-            // Either way it is time to try again.
+            // Retry when the delay ends or the peer connects to us.
             let _ = timeout(backoff.next(), self.peer_seen.notified()).await;
         }
     }
 
-    /// Carries frames on this connection, and on each that replaces it after a reload, until one breaks.
+    /// Carries frames on this connection, and on each that replaces it after a reload, until one
+    /// breaks.
     async fn carry_all(
         &self,
         mut connection: Connection,
@@ -265,7 +267,8 @@ impl Link {
         }
     }
 
-    /// Carries frames until the connection breaks or is replaced: towards the peer, and back if it is one that is visited.
+    /// Carries frames until the connection breaks, or returns its replacement. On an observer, also
+    /// receives frames.
     async fn carry(
         &self,
         connection: Connection,
@@ -297,7 +300,8 @@ impl Link {
         }
     }
 
-    /// Writes what is queued until the connection breaks. The peer never writes: what is read is its end.
+    /// Writes queued frames until the connection breaks, or returns its replacement. The peer never
+    /// writes to `from`, so a completed read means that it closed.
     async fn pump(
         &self,
         mut from: impl AsyncRead + Unpin,

@@ -1,12 +1,13 @@
-//! The transport (F5): frames between members over mutual TLS.
+//! The transport (layer F5): carries frames between members (controllers) over mutual TLS.
 //!
-//! Every link is one-way: a member sends on the connections that it opened and receives on those that it
-//! accepted. There is one long-lived connection to each peer for [`Traffic::Normal`], and a second one, opened
-//! on demand, for [`Traffic::Bulk`], so that a snapshot never delays a heartbeat.
+//! Links between members are one-way: a member sends on the connections that it opened and receives
+//! on those that it accepted. Each peer has one long-lived connection for [`Traffic::Normal`], and
+//! a second one, opened on demand, for [`Traffic::Bulk`], so that a snapshot never delays a
+//! heartbeat.
 //!
-//! A connection starts with a hello in both directions (see `hello`); a peer is who its certificate says it is.
-//! Frames are length-delimited (see `frame`). Delivery is not promised: a frame may be lost, and Raft repairs it;
-//! a bulk frame is always answered with [`Incoming::BulkSent`].
+//! A connection starts with a hello in both directions (see `hello`), and a peer is identified by
+//! its certificate. Frames are length-delimited (see `frame`). Delivery is not guaranteed, because
+//! Raft retransmits. The outcome of every bulk frame is reported with [`Incoming::BulkSent`].
 
 mod accept;
 mod backoff;
@@ -54,36 +55,38 @@ use outlet::Outlets;
 use refusal::RefusalLog;
 use roster::Links;
 
-/// Says which member a certificate chain (leaf first, already verified against the cluster's CA) belongs to.
+/// Maps a certificate chain (leaf first, already verified against the cluster's CA) to the id of
+/// its owner.
 pub type Identify = Arc<dyn Fn(&[CertificateDer<'static>]) -> Option<MemberId> + Send + Sync>;
 
-/// Where another member is.
+/// The address and certificate name of another member.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Peer {
-    /// Its member address.
+    /// The address on which the peer listens for members.
     pub address: Address,
-    /// The DNS name in its certificate.
+    /// The DNS name in the peer's certificate.
     pub server_name: String,
 }
 
-/// What a transport is started with.
+/// The settings of a transport.
 #[derive(Clone)]
 pub struct TransportSettings {
-    /// Who this member is.
+    /// This member's id.
     pub me: MemberId,
     /// The cluster's name; members of another cluster are refused.
     pub cluster: String,
-    /// Where to listen for members.
+    /// The address on which to listen for members.
     pub listen: SocketAddr,
-    /// The members at the start, with or without this one. [`Rosters`] changes them.
+    /// The initial members, with or without this one. [`Rosters`] updates them.
     pub peers: SortedMap<MemberId, Peer>,
-    /// This member's certificate, and the authorities that it trusts. When they change, every link connects again.
+    /// This member's certificate and trusted authorities. When they change, every link reconnects.
     pub tls: Current<MemberTls>,
-    /// Certificate → member at the start. It names whoever is refused.
+    /// Maps a certificate to one of the initial members. Used to name a peer that is refused.
     pub identify: Identify,
-    /// Certificate → observer beside the members, of the configuration in force.
+    /// Maps a certificate to a standalone observer in the current configuration.
     pub observers: Identify,
-    /// The history that this member belongs to; members of another are refused. An observer has none.
+    /// This member's lineage, which changes with each restore. Members of another lineage are
+    /// refused. An observer has none.
     pub lineage: Lineage,
 }
 
@@ -98,29 +101,28 @@ impl fmt::Debug for TransportSettings {
     }
 }
 
-/// What the transport has to tell.
+/// An event that the transport reports to its owner.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Incoming {
-    /// A member sent a frame.
+    /// A peer sent a frame.
     Frame {
-        /// Who, as its certificate says.
+        /// The sender, as identified by its certificate.
         from: MemberId,
-        /// What.
         frame: Bytes,
     },
-    /// A frame to this member was dropped because there is no connection. Told at most once per
-    /// [`limits::UNREACHABLE_EVERY`] and member; may be dropped when the receiver is behind.
+    /// A frame to this member was dropped because there is no connection. Reported at most once per
+    /// [`limits::UNREACHABLE_EVERY`] and member, and not at all if the channel is full.
     Unreachable(MemberId),
-    /// A bulk frame was received whole by this member, or was not. Told once for every bulk frame sent.
+    /// The outcome of a bulk frame. Reported once for every bulk frame sent.
     BulkSent {
         /// The receiver.
         to: MemberId,
-        /// Whether it said that it has all of it.
+        /// Whether the receiver acknowledged the whole frame.
         delivered: bool,
     },
 }
 
-/// What the connections of a transport share.
+/// State shared by all tasks of a transport.
 struct Shared {
     settings: TransportSettings,
     incoming: mpsc::Sender<Incoming>,
@@ -128,11 +130,11 @@ struct Shared {
     stop: CancellationToken,
     tasks: TaskTracker,
     links: Links,
-    /// A member has said that this one was replaced, alone or by a restore.
+    /// Cancelled when a peer reports that this member was replaced, individually or by a restore.
     replaced: CancellationToken,
-    /// Finds members by their names.
+    /// Resolves the host names of members.
     names: Names,
-    /// What the connections that it opens are for.
+    /// The lane of the long-lived connections that this transport opens.
     lane: Lane,
     outlets: Outlets,
     guests: Guests,
@@ -159,8 +161,8 @@ impl Shared {
     }
 }
 
-/// The connections of an observer beside the members: it opens one to each, and both sides speak on it. Its tasks end when
-/// it is stopped or dropped.
+/// The transport of a standalone observer. It opens one connection to each member and uses it in
+/// both directions. Its tasks end when it is stopped or dropped.
 pub struct Visits {
     shared: Arc<Shared>,
 }
@@ -172,7 +174,7 @@ impl fmt::Debug for Visits {
 }
 
 impl Visits {
-    /// Connects to every member. Nobody connects to an observer: `listen` is not used.
+    /// Connects to every member. An observer accepts no connections, so `listen` is unused.
     pub fn start(settings: TransportSettings, incoming: mpsc::Sender<Incoming>) -> Self {
         let shared = Arc::new(Shared::new(settings, incoming, Lane::Observer));
         roster::adjust(&shared, None);
@@ -180,14 +182,15 @@ impl Visits {
         Self { shared }
     }
 
-    /// Hands a frame to the connection to a member; never waits. Without a connection it is lost.
+    /// Queues a frame for a member without blocking. The frame is dropped if there is no
+    /// connection.
     pub fn send(&self, to: MemberId, frame: Bytes) {
         if let Some(link) = self.shared.links.get(to) {
             link.send_normal(frame);
         }
     }
 
-    /// Changes who the members are.
+    /// Returns a handle for updating the list of members.
     pub fn rosters(&self) -> Rosters {
         Rosters(Arc::clone(&self.shared))
     }
@@ -205,7 +208,7 @@ impl Drop for Visits {
     }
 }
 
-/// The connections to and from the other members. Its tasks end when it is stopped or dropped.
+/// A member's connections to and from its peers. Its tasks end when it is stopped or dropped.
 pub struct Transport {
     shared: Arc<Shared>,
     address: SocketAddr,
@@ -218,7 +221,7 @@ impl fmt::Debug for Transport {
 }
 
 impl Transport {
-    /// Listens, and connects to every peer. Fails when the address cannot be listened on.
+    /// Starts listening and connects to every peer. Fails if the address cannot be bound.
     pub async fn start(
         settings: TransportSettings,
         incoming: mpsc::Sender<Incoming>,
@@ -227,7 +230,7 @@ impl Transport {
         Self::start_on(listener, settings, incoming)
     }
 
-    /// As [`Self::start`], on a socket that already listens.
+    /// Like [`Self::start`], but on a socket that is already listening.
     pub fn start_on(
         listener: TcpListener,
         settings: TransportSettings,
@@ -241,13 +244,14 @@ impl Transport {
         Ok(Self { shared, address })
     }
 
-    /// Where it listens.
+    /// Returns the listening address.
     pub const fn address(&self) -> SocketAddr {
         self.address
     }
 
-    /// Hands a frame to the connection to `to`, a member or an observer that is connected; never waits. A frame for
-    /// oneself or a stranger, or longer than its traffic allows, is dropped and counted against nobody.
+    /// Queues a frame for `to`, a member or a connected observer, without blocking. A frame for
+    /// this member or an unknown id, or one that exceeds its size limit, is dropped without marking
+    /// a peer as unreachable.
     pub fn send(&self, to: MemberId, frame: Bytes, traffic: Traffic) {
         let Some(link) = self.shared.links.get(to) else {
             return self.shared.outlets.send(to, frame);
@@ -255,7 +259,8 @@ impl Transport {
         match traffic {
             Traffic::Normal => {
                 if link.send_normal(frame) {
-                    // A full channel already holds enough for the kernel to notice that something is wrong.
+                    // If the channel is full, the kernel has enough other input to notice the
+                    // problem.
                     let _ = self.shared.incoming.try_send(Incoming::Unreachable(to));
                 }
             }
@@ -263,27 +268,28 @@ impl Transport {
         }
     }
 
-    /// What the connected members and observers present and trust.
+    /// Returns a handle to the certificates and trusted authorities of the connected members and
+    /// observers.
     pub fn guests(&self) -> Guests {
         self.shared.guests.clone()
     }
 
-    /// The lineage that it speaks for.
+    /// Returns this member's lineage.
     pub fn lineage(&self) -> Lineage {
         self.shared.settings.lineage
     }
 
-    /// Which other lineages have tried to connect.
+    /// Returns a handle to the record of peers from other lineages that have tried to connect.
     pub fn lineages(&self) -> Lineages {
         self.shared.lineages.clone()
     }
 
-    /// The state of the link to each peer, for metrics and status.
+    /// Returns the state of the link to each peer, for metrics and status.
     pub fn peers(&self) -> SortedMap<MemberId, PeerState> {
         self.shared.links.all().iter().map(|(id, link)| (*id, link.state())).collect()
     }
 
-    /// Changes who the members are.
+    /// Returns a handle for updating the list of members.
     pub fn rosters(&self) -> Rosters {
         Rosters(Arc::clone(&self.shared))
     }

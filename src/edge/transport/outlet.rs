@@ -1,4 +1,5 @@
-//! Observers beside the members: they connect, and both sides speak on their connection.
+//! A member's side of the connections from standalone observers, which carry frames in both
+//! directions.
 
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
@@ -16,7 +17,7 @@ use super::queue::FrameQueue;
 use super::{Incoming, Shared};
 use crate::kernel::domain::{MemberId, SortedMap};
 
-/// What waits for one observer.
+/// The send queue for one observer.
 #[derive(Debug, Default)]
 struct Outlet {
     queue: Mutex<FrameQueue>,
@@ -28,7 +29,7 @@ impl Outlet {
         self.queue.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Writes what is queued until the connection breaks.
+    /// Writes queued frames until the connection breaks.
     async fn pump(&self, mut to: impl AsyncWrite + Unpin) -> FrameError {
         let mut batch = BytesMut::new();
         loop {
@@ -43,7 +44,7 @@ impl Outlet {
     }
 }
 
-/// The observers that are connected.
+/// The send queues of the connected observers.
 #[derive(Debug, Default)]
 pub(super) struct Outlets(Mutex<SortedMap<MemberId, Arc<Outlet>>>);
 
@@ -52,7 +53,8 @@ impl Outlets {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Queues a frame for an observer, if it is connected: it says what it missed.
+    /// Queues a frame for an observer, or drops it if the observer is not connected. The observer
+    /// later reports what it missed.
     pub(super) fn send(&self, to: MemberId, frame: Bytes) {
         let outlet = self.all().get(&to).cloned();
         if let Some(outlet) = outlet {
@@ -68,7 +70,7 @@ impl Outlets {
     }
 }
 
-/// A connected observer's place; gone with its connection.
+/// A guard that unregisters an observer's queue when its connection ends.
 struct Opened<'a> {
     outlets: &'a Outlets,
     id: MemberId,
@@ -84,7 +86,8 @@ impl Drop for Opened<'_> {
     }
 }
 
-/// Carries frames both ways until the connection ends, or the observer is one no more.
+/// Carries frames both ways until the connection ends or the observer is removed from the
+/// configuration.
 pub(super) async fn serve(
     connection: TlsStream<TcpStream>,
     from: MemberId,
@@ -111,7 +114,7 @@ async fn hear(
             Ok(frame) => frame,
             Err(error) => return Some(error),
         };
-        // The configuration may have changed since it came in.
+        // The configuration may have changed since the observer connected.
         if (shared.settings.observers)(chain) != Some(from) {
             let why = Mismatch::NoObserver.to_string();
             shared.refusals.refused(&format!("observer {from}"), &why);

@@ -1,4 +1,4 @@
-//! The bounded queue of normal frames that wait for one peer.
+//! The bounded queue of normal frames for one peer.
 
 use std::collections::VecDeque;
 
@@ -7,7 +7,8 @@ use bytes::{Bytes, BytesMut};
 use super::frame::put_frame;
 use super::limits::{BATCH_BYTES, NORMAL_QUEUE_BYTES, NORMAL_QUEUE_FRAMES};
 
-/// Frames in order; full, it loses its oldest. What is oldest is what Raft is most likely to have given up on.
+/// A FIFO queue that drops its oldest frames when full. Raft is most likely to have given up on
+/// those.
 #[derive(Debug, Default)]
 pub(super) struct FrameQueue {
     frames: VecDeque<Bytes>,
@@ -15,7 +16,7 @@ pub(super) struct FrameQueue {
 }
 
 impl FrameQueue {
-    /// Adds a frame, and says how many were lost for it.
+    /// Adds a frame, and returns the number of frames dropped to make room.
     pub(super) fn push(&mut self, frame: Bytes) -> u64 {
         self.bytes += frame.len();
         self.frames.push_back(frame);
@@ -27,7 +28,8 @@ impl FrameQueue {
         lost
     }
 
-    /// Moves frames into `batch`, at least one and at most [`BATCH_BYTES`] of them, and says how many.
+    /// Moves frames into `batch` up to [`BATCH_BYTES`], but at least one if any is queued. Returns
+    /// their number.
     pub(super) fn take(&mut self, batch: &mut BytesMut) -> u64 {
         let mut taken = 0;
         while let Some(next) = self.frames.front() {
@@ -41,19 +43,18 @@ impl FrameQueue {
         taken
     }
 
-    /// Loses everything, and says how many that were.
+    /// Drops all frames and returns their number.
     pub(super) fn clear(&mut self) -> u64 {
         let lost = self.frames.len();
         *self = Self::default();
         u64::try_from(lost).unwrap_or(u64::MAX)
     }
 
-    /// Frames waiting.
     pub(super) fn len(&self) -> usize {
         self.frames.len()
     }
 
-    /// Bytes waiting.
+    /// Returns the total size of the queued frames.
     pub(super) const fn bytes(&self) -> usize {
         self.bytes
     }
@@ -70,7 +71,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_full_queue_loses_its_oldest_frames() {
+    fn full_queue_drops_oldest_frames() {
         let mut queue = FrameQueue::default();
         for i in 0..NORMAL_QUEUE_FRAMES {
             assert_eq!(queue.push(Bytes::copy_from_slice(&i.to_be_bytes())), 0);
@@ -81,7 +82,7 @@ mod tests {
     }
 
     #[test]
-    fn a_queue_is_bounded_in_bytes_too() {
+    fn queue_is_bounded_in_bytes() {
         let mut queue = FrameQueue::default();
         let frame = Bytes::from(vec![0; NORMAL_QUEUE_BYTES / 2]);
         assert_eq!(queue.push(frame.clone()) + queue.push(frame.clone()), 0);
@@ -90,7 +91,7 @@ mod tests {
     }
 
     #[test]
-    fn a_batch_is_bounded_and_keeps_the_order() {
+    fn batch_is_bounded_and_keeps_order() {
         let mut queue = FrameQueue::default();
         queue.push(Bytes::from(vec![1; BATCH_BYTES * 2]));
         queue.push(Bytes::from(vec![2; 10]));

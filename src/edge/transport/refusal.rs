@@ -1,4 +1,4 @@
-//! Refusals are logged once for each peer and reason, not in a loop.
+//! Logs refused connections, suppressing repeats of the same peer and reason.
 
 use std::sync::{Mutex, PoisonError};
 use std::time::Instant;
@@ -6,13 +6,13 @@ use std::time::Instant;
 use super::limits::{REFUSAL_AGAIN, REFUSALS};
 use crate::kernel::domain::SortedMap;
 
-/// Remembers what was logged.
+/// The recently logged refusals.
 #[derive(Debug, Default)]
 pub(super) struct RefusalLog {
     seen: Mutex<SortedMap<(String, String), Said>>,
 }
 
-/// When a refusal was said last, and how.
+/// When a refusal was last logged.
 #[derive(Debug)]
 struct Said {
     at: Instant,
@@ -21,7 +21,7 @@ struct Said {
 }
 
 impl RefusalLog {
-    /// Logs that `who` was refused because of `reason`, unless that was logged lately.
+    /// Counts a refusal of `who`, and logs it unless the same one was logged recently.
     pub(super) fn refused(&self, who: &str, reason: &str) {
         metrics::counter!("biplane_member_refusals_total").increment(1);
         if self.is_news(who, reason, Instant::now()) {
@@ -32,18 +32,19 @@ impl RefusalLog {
         }
     }
 
-    /// What was said lately.
+    /// Returns the remembered reasons.
     #[cfg(test)]
     pub(super) fn reasons(&self) -> Vec<String> {
         let seen = self.seen.lock().unwrap_or_else(PoisonError::into_inner);
         seen.values().map(|said| said.reason.clone()).collect()
     }
 
-    /// Whether this was not said within [`REFUSAL_AGAIN`]. When more refusals are known than are kept, new ones
-    /// are not said: somebody is making them up.
+    /// Returns `true`, and remembers the refusal, if it was not logged within [`REFUSAL_AGAIN`].
+    /// While the table is full, new refusals are not logged, so that a hostile peer cannot flood
+    /// the log.
     fn is_news(&self, who: &str, reason: &str, now: Instant) -> bool {
         let mut seen = self.seen.lock().unwrap_or_else(PoisonError::into_inner);
-        // Numbers change from one time to the next where nothing else does: ports, ages, the time of day.
+        // Ignore digits: ports, ages and times differ between otherwise identical refusals.
         let words = reason.chars().filter(|c| !c.is_ascii_digit()).collect();
         let key = (who.to_owned(), words);
         let old = |said: &Said| now.saturating_duration_since(said.at) >= REFUSAL_AGAIN;
@@ -71,7 +72,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_refusal_is_news_once_until_its_reason_changes_or_time_has_passed() {
+    fn refusal_is_logged_once_per_peer_reason_and_interval() {
         let log = RefusalLog::default();
         let start = Instant::now();
         assert!(log.is_news("b", "wrong cluster", start));
@@ -83,7 +84,7 @@ mod tests {
     }
 
     #[test]
-    fn the_time_in_a_reason_does_not_make_it_news() {
+    fn reasons_differing_only_in_digits_are_logged_once() {
         let log = RefusalLog::default();
         let start = Instant::now();
         assert!(log.is_news(
@@ -100,7 +101,7 @@ mod tests {
     }
 
     #[test]
-    fn made_up_refusals_fill_no_memory_and_no_log() {
+    fn flood_of_distinct_refusals_is_bounded() {
         let log = RefusalLog::default();
         let start = Instant::now();
         let news = (0..REFUSALS * 2).filter(|i| log.is_news(&i.to_string(), "x", start)).count();

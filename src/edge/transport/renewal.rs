@@ -1,4 +1,4 @@
-//! Moves an open link to reloaded certificates.
+//! Reconnects an open link after certificates are reloaded.
 
 use std::time::Duration;
 
@@ -11,22 +11,22 @@ use super::limits::RENEW_AGAIN;
 use super::link::Link;
 use crate::edge::identity::{Changes, MemberTls};
 
-/// Decides when the connection of a link is replaced.
+/// Decides when to replace a link's connection.
 pub(super) struct Renewal {
     changes: Changes<MemberTls>,
-    /// What the peer presented on the open connection.
+    /// The certificates that the peer presented on the open connection.
     chain: Vec<CertificateDer<'static>>,
-    /// When to try again after an attempt that failed.
+    /// When to retry after a failed attempt.
     again: Option<tokio::time::Instant>,
 }
 
 impl Renewal {
-    /// Call it before the connection is opened, so that no reload is missed.
+    /// Call this before opening the connection, so that no reload is missed.
     pub(super) fn new(shared: &Shared) -> Self {
         Self { changes: shared.settings.tls.changes(), chain: Vec::new(), again: None }
     }
 
-    /// This connection carries the link from now on.
+    /// Records `connection` as the link's current one.
     pub(super) fn carries(&mut self, connection: &Connection) {
         self.chain = connection.get_ref().1.peer_certificates().unwrap_or_default().to_vec();
         self.again = None;
@@ -40,8 +40,9 @@ impl Renewal {
         let _ = tokio::time::timeout(pause, self.changes.next()).await;
     }
 
-    /// Opens the next connection, while frames wait in the link's queue. If that fails, the open one stays in use, unless the
-    /// peer's authority is no longer trusted.
+    /// Opens a replacement connection while frames wait in the link's queue. On failure, returns
+    /// `None` to keep the open connection, or an error if the peer's authority is no longer
+    /// trusted.
     pub(super) async fn attempt(
         &mut self,
         link: &Link,

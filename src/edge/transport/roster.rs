@@ -1,4 +1,4 @@
-//! Who the other members are, and the links to them. Both change while the process runs.
+//! The list of members (roster) and the links to them. Both change while the process runs.
 
 use std::fmt;
 use std::sync::{Arc, Mutex, PoisonError};
@@ -15,36 +15,37 @@ use crate::edge::identity::member_server_name;
 use crate::edge::task;
 use crate::kernel::domain::{Address, MemberId, MemberName, SortedMap};
 
-/// The members, as this process knows them.
+/// The members that this process knows.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Roster {
-    /// Those that it connects to. It may be among them itself.
+    /// The members to connect to. May include this one.
     pub peers: SortedMap<MemberId, Peer>,
-    /// Those that have left.
+    /// The members that have left the cluster.
     pub gone: SortedMap<MemberId, Gone>,
-    /// A higher id belongs to a member that joined while this one was away.
+    /// The highest known id. A higher one belongs to a member that joined while this one was away.
     pub highest_id: MemberId,
 }
 
-/// A member that has left.
+/// A member that has left the cluster.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Gone {
-    /// The DNS name in its certificate.
+    /// The DNS name in the member's certificate.
     pub server_name: String,
-    /// Whether it is told so. Until then it may connect, because another member may still need its vote.
+    /// Whether the member gets the order to stop when it connects. Until then it is admitted,
+    /// because another member may still need its vote.
     pub released: bool,
 }
 
-/// What the roster says of somebody who connects.
+/// The status of a connecting peer according to the roster.
 #[derive(Debug, PartialEq, Eq)]
 pub(super) enum Standing {
-    /// It may speak.
+    /// The peer is admitted.
     Known,
-    /// It may speak, and is answered at this address.
+    /// The peer joined after this roster. It is admitted, and replies go to this address.
     Newer(Peer),
-    /// It has left, and is to stop.
+    /// The peer has left the cluster and must stop.
     Released,
-    /// Its id and its certificate belong to no member.
+    /// The peer's id and certificate match no member.
     Unknown,
 }
 
@@ -55,13 +56,13 @@ fn is_for(chain: &[CertificateDer<'static>], name: &str) -> bool {
 }
 
 impl Roster {
-    /// These members, and nobody has left.
+    /// Creates a roster of these members, with none departed.
     pub fn of(peers: SortedMap<MemberId, Peer>) -> Self {
         let highest_id = peers.keys().next_back().copied().unwrap_or(MemberId(0));
         Self { peers, gone: SortedMap::new(), highest_id }
     }
 
-    /// Whether the certificate has the name of a member.
+    /// Returns whether the certificate carries the name of a current member.
     pub(super) fn names(&self, chain: &[CertificateDer<'static>]) -> bool {
         self.peers.values().any(|peer| is_for(chain, &peer.server_name))
     }
@@ -70,7 +71,8 @@ impl Roster {
         self.gone.get(&id).is_some_and(|gone| gone.released)
     }
 
-    /// A certificate names a member, and two disks may have one name. So the id that the peer says must fit the name that it shows.
+    /// Classifies a peer that claims the id `said`. The id must match the name in its certificate;
+    /// the name alone is not enough, because a replacement may reuse it.
     pub(super) fn standing(
         &self,
         said: MemberId,
@@ -98,7 +100,8 @@ impl Roster {
         }
     }
 
-    /// Only under a name of a controller, and not under one that was given up: its key may be in other hands.
+    /// Returns the peer that a greeting describes. Its name must be a controller's name and must
+    /// not be retired, because a retired name's key may be in other hands.
     fn newer(&self, greeting: &Greeting, cluster: &str) -> Option<Peer> {
         let name = MemberName::new(greeting.server_name.split('.').next()?).ok()?;
         let server_name = member_server_name(name.as_str(), cluster);
@@ -113,12 +116,13 @@ impl Roster {
 pub(super) struct Links {
     all: ArcSwap<SortedMap<MemberId, Arc<Link>>>,
     roster: watch::Sender<Roster>,
-    /// Members that have connected, and that the roster does not name yet. Whoever changes `all` holds this lock.
+    /// Members that have connected but are not in the roster yet. This lock is also held while
+    /// `all` is updated.
     newer: Mutex<SortedMap<MemberId, Peer>>,
 }
 
 impl Links {
-    /// Without links until the first [`adjust`].
+    /// Creates an empty set. The first [`adjust`] opens the links.
     pub(super) fn new(roster: Roster) -> Self {
         Self {
             all: ArcSwap::default(),
@@ -140,7 +144,7 @@ impl Links {
     }
 }
 
-/// Opens and closes links until they are those of the roster, and of `newcomer`.
+/// Opens and closes links to match the roster, plus `newcomer`.
 pub(super) fn adjust(shared: &Arc<Shared>, newcomer: Option<(MemberId, Peer)>) {
     let links = &shared.links;
     let mut newer = links.newer.lock().unwrap_or_else(PoisonError::into_inner);
@@ -172,7 +176,7 @@ fn open(shared: &Arc<Shared>, id: MemberId, peer: Peer) -> Arc<Link> {
     link
 }
 
-/// Tells a running transport who the members are.
+/// A handle for updating the members of a running transport.
 #[derive(Clone)]
 pub struct Rosters(pub(super) Arc<Shared>);
 
@@ -183,7 +187,8 @@ impl fmt::Debug for Rosters {
 }
 
 impl Rosters {
-    /// The members are these from now on. Links that stay keep their connections. Needs a tokio runtime.
+    /// Replaces the roster. Unchanged links keep their connections. Must be called within a tokio
+    /// runtime.
     pub fn set(&self, roster: Roster) {
         if *self.0.links.roster.borrow() != roster {
             self.0.links.roster.send_replace(roster);
@@ -191,7 +196,7 @@ impl Rosters {
         }
     }
 
-    /// Waits until a member says that this one was replaced, alone or by a restore.
+    /// Waits until a peer reports that this member was replaced, individually or by a restore.
     pub async fn replaced(&self) {
         self.0.replaced.cancelled().await;
     }

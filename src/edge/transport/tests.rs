@@ -1,4 +1,4 @@
-//! Real sockets on loopback, certificates made on the spot.
+//! Transport tests with real loopback sockets and generated certificates.
 
 mod bounds;
 mod roster;
@@ -68,7 +68,7 @@ impl Node {
         timeout(PATIENCE, self.incoming.recv()).await.expect("in time").expect("an open channel")
     }
 
-    /// The next frame or answer; what is merely unreachable is passed over.
+    /// Returns the next event other than `Unreachable`.
     async fn next_reachable(&mut self) -> Incoming {
         loop {
             match self.next().await {
@@ -91,7 +91,7 @@ async fn until(what: &str, condition: impl Fn() -> bool) {
     }
 }
 
-/// Nodes 1 to `count` of one cluster, all connected.
+/// Starts nodes 1 to `count` of one cluster, and waits until all are connected.
 async fn cluster(ca: &Ca, count: u64) -> (Vec<Node>, SortedMap<MemberId, SocketAddr>) {
     let mut listeners = Vec::new();
     let mut peers = SortedMap::new();
@@ -113,8 +113,8 @@ async fn cluster(ca: &Ca, count: u64) -> (Vec<Node>, SortedMap<MemberId, SocketA
     (nodes, peers)
 }
 
-/// Two nodes of which the second is not what the first expects: neither ever connects, and these reasons become
-/// known on one side or the other.
+/// Starts two nodes, of which `second` misconfigures one. Asserts that neither connects, and that
+/// each `wanted` reason is logged on at least one side.
 async fn refused(wanted: &[&str], second: impl FnOnce(&Ca, &mut TransportSettings)) {
     let ca = Ca::new();
     let ((first, first_at), (other, other_at)) = (listen().await, listen().await);
@@ -171,12 +171,13 @@ async fn another_ca_is_refused() {
 }
 
 #[tokio::test]
-async fn another_lineage_is_refused_in_both_directions() {
+async fn other_lineage_is_refused_in_both_directions() {
     let wanted = ["a restore has replaced by generation 2", "stop this member"];
     refused(&wanted, |_, restored| restored.lineage = Lineage::new(2, [1; 12])).await;
 }
 
-/// Whether member 1 of `ours` is told to stop by a peer of `theirs` with the certificate `name`. Only one of the two connects.
+/// Returns whether member 1, of lineage `ours`, is stopped by a peer of lineage `theirs` with the
+/// certificate `name`. `we_connect` selects the only side that connects.
 async fn stops(ours: Lineage, theirs: Lineage, name: &str, we_connect: bool) -> bool {
     let ca = Ca::new();
     let ((own, own_at), (other, other_at), (_mute, mute_at)) =
@@ -190,7 +191,7 @@ async fn stops(ours: Lineage, theirs: Lineage, name: &str, we_connect: bool) -> 
     let we = TransportSettings { lineage: ours, ..settings(&ca, 1, &name_of(1), &our_peers) };
     let they = TransportSettings { lineage: theirs, ..settings(&ca, 2, name, &their_peers) };
     let (we, they) = (Node::start(own, we), Node::start(other, they));
-    // A refusal is logged after its consequence.
+    // The refusal is logged after the decision to stop.
     let shared = &we.transport.shared;
     until("a refusal", || shared.refusals.reasons().concat().contains("generation")).await;
     they.transport.stop().await;
@@ -199,7 +200,7 @@ async fn stops(ours: Lineage, theirs: Lineage, name: &str, we_connect: bool) -> 
 }
 
 #[tokio::test]
-async fn a_member_stops_for_a_later_generation_and_only_on_the_word_of_a_member() {
+async fn member_stops_only_for_later_generation_shown_by_member() {
     let [second, rival, third] = [(2, 1), (2, 9), (3, 0)].map(|(n, x)| Lineage::new(n, [x; 12]));
     for we_connect in [true, false] {
         assert!(stops(second, third, &name_of(2), we_connect).await);
@@ -210,14 +211,14 @@ async fn a_member_stops_for_a_later_generation_and_only_on_the_word_of_a_member(
 }
 
 #[tokio::test]
-async fn another_cluster_is_refused_and_told_why() {
+async fn other_cluster_is_refused_with_reason() {
     let wanted =
         ["belongs to cluster `prod`", "belongs to cluster `demo`", "it refuses this member"];
     refused(&wanted, |_, wrong| "prod".clone_into(&mut wrong.cluster)).await;
 }
 
 #[tokio::test]
-async fn a_certificate_with_another_members_name_is_refused() {
+async fn certificate_of_another_member_is_refused() {
     let wanted = ["says that it is member 2, but its certificate is that of member 3"];
     refused(&wanted, |ca, wrong| {
         wrong.tls = ca.tls(&name_of(3));
@@ -226,7 +227,7 @@ async fn a_certificate_with_another_members_name_is_refused() {
 }
 
 #[tokio::test]
-async fn a_certificate_that_is_no_members_is_refused() {
+async fn non_member_certificate_is_refused() {
     refused(&["not that of a member"], |ca, wrong| {
         wrong.tls = ca.tls("gateway-1");
     })
@@ -234,7 +235,7 @@ async fn a_certificate_that_is_no_members_is_refused() {
 }
 
 #[tokio::test]
-async fn a_member_that_restarts_is_reached_again_and_its_absence_is_told() {
+async fn restarting_member_is_reported_unreachable_then_reconnected() {
     let ca = Ca::new();
     let (mut nodes, peers) = cluster(&ca, 2).await;
     let second = nodes.pop().unwrap();
@@ -258,7 +259,7 @@ async fn a_member_that_restarts_is_reached_again_and_its_absence_is_told() {
 }
 
 #[tokio::test]
-async fn a_bulk_frame_is_answered_and_does_not_hold_up_normal_ones() {
+async fn bulk_frame_is_acknowledged_and_does_not_delay_normal_frames() {
     let (mut nodes, _) = cluster(&Ca::new(), 2).await;
     let mut second = nodes.pop().unwrap();
     let mut first = nodes.pop().unwrap();
@@ -273,7 +274,7 @@ async fn a_bulk_frame_is_answered_and_does_not_hold_up_normal_ones() {
 }
 
 #[tokio::test]
-async fn a_bulk_connection_that_the_peers_restart_broke_is_opened_anew() {
+async fn bulk_connection_reopens_after_peer_restart() {
     let ca = Ca::new();
     let (mut nodes, peers) = cluster(&ca, 2).await;
     let mut second = nodes.pop().unwrap();
@@ -291,7 +292,7 @@ async fn a_bulk_connection_that_the_peers_restart_broke_is_opened_anew() {
 }
 
 #[tokio::test]
-async fn every_bulk_frame_that_cannot_be_delivered_is_told() {
+async fn every_undelivered_bulk_frame_is_reported() {
     let ca = Ca::new();
     let (listener, address) = listen().await;
     let (closed, nowhere) = listen().await;
@@ -308,7 +309,7 @@ async fn every_bulk_frame_that_cannot_be_delivered_is_told() {
 }
 
 #[tokio::test]
-async fn garbage_on_the_port_is_closed_and_members_still_get_in() {
+async fn garbage_connections_are_closed_without_disturbing_members() {
     let (mut nodes, peers) = cluster(&Ca::new(), 2).await;
     let address = peers[&MemberId(1)];
     let hello: &[u8] = &[0x16, 3, 1, 0xff, 0xff, 1, 0, 0xff, 0xff, 0xff];
@@ -317,7 +318,7 @@ async fn garbage_on_the_port_is_closed_and_members_still_get_in() {
         let _ = stranger.write_all(garbage).await;
         let _ = stranger.shutdown().await;
         let mut answer = Vec::new();
-        // A TLS alert, a reset or nothing; but an end.
+        // The connection must end, with or without a TLS alert or a reset.
         let _ = timeout(PATIENCE, stranger.read_to_end(&mut answer)).await.expect("closed");
     }
     let mut silent = Vec::new();
@@ -335,7 +336,7 @@ async fn garbage_on_the_port_is_closed_and_members_still_get_in() {
 }
 
 #[tokio::test]
-async fn a_crowd_from_a_members_own_address_does_not_keep_it_out() {
+async fn idle_connections_from_member_address_do_not_lock_it_out() {
     let ca = Ca::new();
     let (listener, address) = listen().await;
     let (far, far_address) = listen().await;
@@ -358,7 +359,7 @@ async fn a_crowd_from_a_members_own_address_does_not_keep_it_out() {
 }
 
 #[tokio::test]
-async fn a_knock_without_a_word_is_no_refusal() {
+async fn connection_closed_without_data_is_not_logged_as_refusal() {
     let (nodes, peers) = cluster(&Ca::new(), 2).await;
     for _ in 0..5 {
         let mut knock = TcpStream::connect(peers[&MemberId(1)]).await.unwrap();
@@ -369,7 +370,7 @@ async fn a_knock_without_a_word_is_no_refusal() {
     assert_eq!(nodes[0].transport.shared.refusals.reasons(), Vec::<String>::new());
 }
 
-/// A member's certificate in the hands of somebody who does not speak the protocol.
+/// Opens a raw TLS connection to member 1 with member 2's certificate, without sending a hello.
 async fn rogue(
     ca: &Ca,
     peers: &SortedMap<MemberId, SocketAddr>,
@@ -381,7 +382,7 @@ async fn rogue(
 }
 
 #[tokio::test]
-async fn a_members_hostile_length_ends_the_connection() {
+async fn oversized_frame_from_member_ends_connection() {
     let ca = Ca::new();
     let (nodes, peers) = cluster(&ca, 2).await;
     for hello in [vec![0xff; 4], vec![0, 0, 0, 9, 1, 2, 3], vec![0, 0, 0, 0]] {
@@ -403,14 +404,14 @@ async fn a_members_hostile_length_ends_the_connection() {
 }
 
 #[tokio::test]
-async fn the_newest_connection_of_a_member_wins() {
+async fn newest_connection_of_member_replaces_older_one() {
     let ca = Ca::new();
     let (mut nodes, peers) = cluster(&ca, 2).await;
     let mut newest = rogue(&ca, &peers).await;
     let hello = Hello::new("demo".to_owned(), MemberId(2), Lane::Normal);
     write_frame(&mut newest, &encode(&hello)).await.unwrap();
     until("the old connection's end", || nodes[1].state(1).connects >= 2).await;
-    // The member's own way back replaced the newcomer in turn.
+    // The real member has reconnected and replaced the newer connection in turn.
     let mut answer = Vec::new();
     let _ = timeout(PATIENCE, newest.read_to_end(&mut answer)).await.expect("closed");
     nodes[1].connected(1).await;
@@ -419,8 +420,9 @@ async fn the_newest_connection_of_a_member_wins() {
     assert_eq!(nodes[0].next_reachable().await, Incoming::Frame { from: MemberId(2), frame });
 }
 
-/// A member that knows observers 101 and 102 by the names `probe-1` and `probe-2`, as long as `known` says so, and
-/// somebody who says that it is observer 101 and shows the certificate of `shows`.
+/// Starts a member and an observer. While `known` is set, the member maps the names `probe-1` and
+/// `probe-2` to observers 101 and 102. The observer claims id 101 and presents the certificate
+/// `shows`.
 async fn visited(shows: &str, known: Arc<AtomicBool>) -> (Node, Visits, mpsc::Receiver<Incoming>) {
     let ca = Ca::new();
     let (listener, address) = listen().await;
@@ -438,7 +440,7 @@ async fn visited(shows: &str, known: Arc<AtomicBool>) -> (Node, Visits, mpsc::Re
 }
 
 #[tokio::test]
-async fn an_observer_speaks_and_is_spoken_to_on_its_own_connection_while_it_is_known() {
+async fn observer_connection_is_two_way_until_observer_is_removed() {
     let known = Arc::new(AtomicBool::new(true));
     let (mut node, visits, mut told) = visited("probe-1", Arc::clone(&known)).await;
     let frame = Bytes::from_static(b"seen");
@@ -453,7 +455,7 @@ async fn an_observer_speaks_and_is_spoken_to_on_its_own_connection_while_it_is_k
     let answer = timeout(PATIENCE, told.recv()).await.unwrap().unwrap();
     let brief = Bytes::from_static(b"brief");
     assert_eq!(answer, Incoming::Frame { from: MemberId(1), frame: brief });
-    // It is taken out of the configuration: its open connection is worth nothing.
+    // Once the observer is removed from the configuration, its open connection is refused.
     while node.incoming.try_recv().is_ok() {}
     known.store(false, Ordering::SeqCst);
     let refusals = &node.transport.shared.refusals;
@@ -466,7 +468,7 @@ async fn an_observer_speaks_and_is_spoken_to_on_its_own_connection_while_it_is_k
 }
 
 #[tokio::test]
-async fn a_members_or_another_observers_certificate_opens_no_door_to_an_observer() {
+async fn observer_with_member_or_other_observer_certificate_is_refused() {
     for (shows, why) in [("node-2", "not that of an observer"), ("probe-2", "of member 102")] {
         let (node, visits, _told) = visited(shows, Arc::new(AtomicBool::new(true))).await;
         let refusals = &node.transport.shared.refusals;
@@ -475,9 +477,10 @@ async fn a_members_or_another_observers_certificate_opens_no_door_to_an_observer
     }
 }
 
-/// What a member does not read fills its channel, then the sockets, then the sender's queue, and is not lost.
+/// Unread frames fill the receiver's channel, then the sockets, then the sender's queue, and none
+/// is lost.
 #[tokio::test]
-async fn what_nobody_reads_waits_at_its_sender() {
+async fn slow_receiver_applies_backpressure_without_loss() {
     let ca = Ca::new();
     let (mut nodes, _) = cluster(&ca, 2).await;
     let (mut deaf, speaker) = (nodes.remove(0), nodes.remove(0));
@@ -490,7 +493,7 @@ async fn what_nobody_reads_waits_at_its_sender() {
     }
     let places = deaf.incoming.max_capacity();
     until("a full channel", || deaf.incoming.len() == places).await;
-    // One more is in the reader's hand.
+    // The reader task holds one more frame.
     assert!(deaf.state(2).received_frames <= places as u64 + 1);
     for number in 0..frames {
         let Incoming::Frame { frame, .. } = deaf.next_reachable().await else { panic!("a frame") };

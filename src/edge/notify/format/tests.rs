@@ -1,4 +1,4 @@
-//! Each format by the rules of those who take it.
+//! Tests each notification format against the rules of the service that receives it.
 
 use std::time::Duration;
 
@@ -26,7 +26,7 @@ fn alive() -> Value {
     json!({ "cluster": "shop-prod", "phase": "alive", "at": 1_800_000_060_000_u64, "node": "a", "open_alarms": 2 })
 }
 
-/// What is posted to a receiver of this name and format.
+/// Returns the request that is posted to a receiver with this name and format.
 fn letter(name: &str, format: Option<Format>, body: &Value) -> Letter {
     let kind = NotifyKind::Webhook { url: "http://192.0.2.1/".to_owned() };
     let settings = Notify { kind, format, timeout: EVERY, alive: None, console: None };
@@ -46,15 +46,16 @@ fn bundle(messages: &[Value]) -> Value {
 }
 
 #[test]
-fn a_receiver_that_nobody_knows_reads_the_own_json_byte_for_byte() {
+fn unknown_receiver_gets_native_json_unchanged() {
     let own = message(Phase::Raised, "held", "shop is held");
     let letter = letter("pager", None, &own);
     assert_eq!((letter.body, letter.content_type), (own.to_string(), "application/json"));
 }
 
-/// One that was named after a chat before there were formats may be a program that reads the own JSON.
+/// A receiver that is named after a chat service but sets no format may be a program that parses
+/// Biplane's own JSON.
 #[test]
-fn the_name_of_a_chat_adds_its_fields_and_changes_none() {
+fn chat_receiver_name_adds_fields_to_native_json() {
     for (name, field) in [("slack", "text"), ("discord", "content"), ("ops-mattermost", "text")] {
         for own in [message(Phase::Cleared, "held", "shop <is> held"), alive()] {
             let body: Value = serde_json::from_str(&letter(name, None, &own).body).unwrap();
@@ -66,9 +67,10 @@ fn the_name_of_a_chat_adds_its_fields_and_changes_none() {
     }
 }
 
-/// The rules of Alertmanager's `postableAlerts`: labels and annotations are texts, times RFC 3339, and none ends before it starts.
+/// Alertmanager's `postableAlerts` requires string labels and annotations, RFC 3339 times, and an
+/// end that is not before the start.
 #[test]
-fn alertmanager_gets_a_list_of_alerts_that_end_later_or_now() {
+fn alertmanager_alerts_have_stable_labels_and_correct_end_times() {
     let now = WallTime(1_800_000_100_000);
     let alert = |phase, kind: &str| {
         let text = bundle(&[message(phase, kind, "it \"is\" so")]).to_string();
@@ -87,7 +89,8 @@ fn alertmanager_gets_a_list_of_alerts_that_end_later_or_now() {
     assert_eq!(acknowledged["annotations"]["acknowledged_by"], "ann");
     let over = alert(Phase::Cleared, "member-lost");
     assert_eq!(over["endsAt"], WallTime(1_800_000_060_000).to_string());
-    // It would never tell of a failover that is over before it has waited for others.
+    // Alertmanager waits to group alerts, and would never report a failover that ends during that
+    // wait.
     let over = alert(Phase::Cleared, "failover");
     assert_eq!(over["endsAt"], WallTime(now.0 + 300_000).to_string());
     let sign = json!({ "messages": [], "alive": alive() }).to_string();
@@ -95,9 +98,9 @@ fn alertmanager_gets_a_list_of_alerts_that_end_later_or_now() {
     assert_eq!(sign[0]["labels"]["alertname"], "BiplaneAlive");
 }
 
-/// PagerDuty's rules for events of version 2.
+/// Checks the rules of PagerDuty's Events API v2.
 #[test]
-fn pagerduty_gets_an_event_within_its_limits_and_one_incident_for_each_alarm() {
+fn pagerduty_events_respect_limits_and_share_dedup_key_per_alarm() {
     let event =
         |phase, text: &str| posted(Format::Pagerduty, &bundle(&[message(phase, "clock", text)]));
     let head = "shop-prod: ".len();
@@ -124,7 +127,7 @@ fn pagerduty_gets_an_event_within_its_limits_and_one_incident_for_each_alarm() {
 }
 
 #[test]
-fn a_chat_reads_lines_in_which_nothing_is_markup_and_nobody_is_called() {
+fn chat_formats_escape_markup_and_mentions() {
     let messages =
         bundle(&[message(Phase::Raised, "held", "<!channel> a&b @here `biplane ack` *x* ")]);
     let slack = posted(Format::Slack, &messages);
@@ -144,7 +147,7 @@ fn a_chat_reads_lines_in_which_nothing_is_markup_and_nobody_is_called() {
 }
 
 #[test]
-fn a_chat_is_told_of_so_many_alarms_at_once_and_how_many_more_there_are() {
+fn chat_message_limits_lines_and_counts_omitted_alarms() {
     let lines = |count: usize| {
         let messages = vec![message(Phase::Raised, "held", "x"); count];
         let body = posted(Format::Slack, &bundle(&messages));
@@ -156,7 +159,7 @@ fn a_chat_is_told_of_so_many_alarms_at_once_and_how_many_more_there_are() {
 }
 
 #[test]
-fn a_long_message_is_cut_to_what_a_chat_takes() {
+fn long_message_is_truncated_to_chat_limit() {
     for (format, field, most) in [
         (Format::Slack, "text", limits::SLACK_CHARS),
         (Format::Discord, "content", limits::DISCORD_CHARS),
@@ -174,7 +177,7 @@ fn a_long_message_is_cut_to_what_a_chat_takes() {
 }
 
 #[test]
-fn a_template_is_filled_and_what_is_put_in_stays_text() {
+fn template_values_are_escaped_and_not_expanded_again() {
     let told = bundle(&[message(Phase::Cleared, "held", "a \"quoted\" \\ line\n")]);
     let json = r#"{"title": "${cluster} ${kind}", "body": "${text}", "key": "${token}"}"#;
     let body = posted(Format::Template(json.to_owned()), &told);
@@ -185,14 +188,14 @@ fn a_template_is_filled_and_what_is_put_in_stays_text() {
     let plain = letter("ntfy", Some(Format::Template("${phase}: ${text}".to_owned())), &told);
     assert_eq!(plain.content_type, "text/plain; charset=utf-8");
     assert_eq!(plain.body, "cleared: a \"quoted\" \\ line\n");
-    // What is put in is not looked at again.
+    // Substituted values are not expanded again.
     let sly = bundle(&[message(Phase::Raised, "held", "${token}")]);
     let plain = letter("ntfy", Some(Format::Template("${text}".to_owned())), &sly);
     assert_eq!(plain.body, "${token}");
 }
 
 #[test]
-fn a_template_that_cannot_be_filled_is_refused_with_the_reason() {
+fn invalid_template_is_refused_with_reason() {
     for (text, why) in [
         ("", "empty"),
         ("${txet}", "there is no `${txet}`: there are alarm,"),
@@ -234,7 +237,7 @@ fn every_format_has_the_link() {
 }
 
 #[test]
-fn a_chat_gets_whole_links_after_texts_that_are_cut() {
+fn chat_links_survive_text_truncation() {
     let many = bundle(&vec![linked(&"*".repeat(1_000)); limits::CHAT_LINES + 1]);
     for (format, field, most) in [
         (Format::Slack, "text", limits::SLACK_CHARS),

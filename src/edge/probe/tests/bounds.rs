@@ -1,4 +1,4 @@
-//! How much one node probes, and how much of an answer it takes: each bound at its last value and one beyond.
+//! Tests the limits on probes and on response sizes, each at its value and one beyond.
 
 use domain::base::iana::Rcode;
 use domain::base::{MessageBuilder, Rtype, Ttl};
@@ -12,7 +12,7 @@ use crate::edge::names;
 use crate::kernel::domain::DnsType;
 
 impl Probing {
-    /// Asks with time enough on a busy machine.
+    /// Runs a probe with a timeout that is long enough for a busy machine.
     pub(super) async fn patiently(
         &mut self,
         endpoint: Endpoint,
@@ -26,7 +26,7 @@ impl Probing {
 }
 
 #[tokio::test]
-async fn a_probe_over_the_limit_is_not_made() {
+async fn probe_over_concurrency_limit_is_skipped() {
     let (_listener, address) = listen().await;
     let mut probing = probing_with(1, &[], RootCertStore::empty());
     probing.start(at(address), ProbeKind::Http(get()));
@@ -36,7 +36,7 @@ async fn a_probe_over_the_limit_is_not_made() {
 }
 
 #[tokio::test]
-async fn probes_over_the_rate_are_not_made_and_the_next_second_has_room_again() {
+async fn probes_over_rate_limit_are_skipped_until_next_second() {
     let (_listener, address) = listen().await;
     let settings = ProbeSettings { a_second: 3, ..ProbeSettings::default() };
     let (sender, mut results) = mpsc::channel(64);
@@ -70,7 +70,7 @@ async fn probes_over_the_rate_are_not_made_and_the_next_second_has_room_again() 
 }
 
 #[tokio::test]
-async fn a_head_of_the_limit_is_an_answer_and_a_longer_one_is_none() {
+async fn response_head_size_and_header_count_are_limited() {
     let mut probing = probing();
     let mut ask = async |answer: String, probe: HttpProbe| {
         let address = server(answer).await;
@@ -90,7 +90,7 @@ async fn a_head_of_the_limit_is_an_answer_and_a_longer_one_is_none() {
 }
 
 #[tokio::test]
-async fn the_line_before_a_chunk_has_its_limit() {
+async fn chunk_size_line_is_limited() {
     let mut probing = probing();
     for (length, taken) in [(limits::CHUNK_LINE_BYTES, true), (limits::CHUNK_LINE_BYTES + 1, false)]
     {
@@ -103,7 +103,7 @@ async fn the_line_before_a_chunk_has_its_limit() {
 }
 
 #[tokio::test]
-async fn a_body_is_read_to_the_limit_and_not_one_byte_further() {
+async fn body_is_read_exactly_up_to_limit() {
     let mut probing = probing();
     for (ends_at, found) in [(limits::BODY_BYTES, true), (limits::BODY_BYTES + 1, false)] {
         let before = "x".repeat(ends_at - "ready".len());
@@ -115,7 +115,7 @@ async fn a_body_is_read_to_the_limit_and_not_one_byte_further() {
 }
 
 #[tokio::test]
-async fn a_fault_has_so_many_characters_and_of_a_longer_one_the_rest_is_left_out() {
+async fn fault_message_is_truncated_at_limit() {
     let mut probing = probing();
     let words = |seen: &str| format!("header `x-plane` is `{seen}`, not `west`");
     let room = limits::FAULT_CHARS - words("").len();
@@ -131,7 +131,7 @@ async fn a_fault_has_so_many_characters_and_of_a_longer_one_the_rest_is_left_out
     }
 }
 
-/// A name server by which `plane.test` has so many addresses: 127.0.1.1, 127.0.1.2, …
+/// Starts a name server that resolves `plane.test` to this many addresses: 127.0.1.1, 127.0.1.2, …
 async fn name_server(addresses: usize) -> SocketAddr {
     udp_server(move |query| {
         let asked = query.sole_question().expect("one question");
@@ -148,10 +148,10 @@ async fn name_server(addresses: usize) -> SocketAddr {
 }
 
 #[tokio::test]
-async fn so_many_addresses_of_a_name_are_tried_and_no_further_one() {
+async fn addresses_beyond_limit_are_not_tried() {
     for (place, passes) in [(names::limits::ADDRESSES, true), (names::limits::ADDRESSES + 1, false)]
     {
-        // Only the last one listens.
+        // Only the last address has a listener.
         let listener = TcpListener::bind(format!("127.0.1.{place}:0")).await.expect("a port");
         let port = listener.local_addr().expect("an address").port();
         let mut probing = probing_with(4, &[name_server(place).await], RootCertStore::empty());
@@ -162,7 +162,7 @@ async fn so_many_addresses_of_a_name_are_tried_and_no_further_one() {
     }
 }
 
-/// An answer of so many octets, whose last record says `the end`.
+/// Builds a TXT response of exactly `octets` bytes, whose last record ends with `the end`.
 fn texts(query: &Query, octets: usize) -> Vec<u8> {
     let mut answer = MessageBuilder::new_vec().start_answer(query, Rcode::NOERROR).expect("fits");
     let mut push = |text: &str| {
@@ -170,7 +170,7 @@ fn texts(query: &Query, octets: usize) -> Vec<u8> {
         answer.push((name("www.shop.test"), Ttl::from_secs(5), text)).expect("fits");
         answer.as_slice().len()
     };
-    // A record has 26 octets besides its text.
+    // Each record has 26 bytes of overhead.
     let mut length = push("x");
     while octets - length > 26 + 250 {
         length = push(&"x".repeat(100));
@@ -181,7 +181,7 @@ fn texts(query: &Query, octets: usize) -> Vec<u8> {
 }
 
 #[tokio::test]
-async fn an_answer_by_udp_of_the_limit_is_read_and_one_octet_more_is_not() {
+async fn udp_response_over_size_limit_fails() {
     let mut probing = probing();
     let most = usize::from(limits::DNS_UDP_BYTES);
     for (octets, whole) in [(most, true), (most + 1, false)] {
@@ -203,10 +203,10 @@ async fn an_answer_by_udp_of_the_limit_is_read_and_one_octet_more_is_not() {
 }
 
 #[tokio::test]
-async fn a_grpc_message_of_the_limit_is_read_and_one_byte_more_is_not() {
+async fn grpc_message_over_size_limit_fails() {
     let mut probing = probing();
     let serving = |bytes: usize| {
-        // Field 1 says SERVING; field 15, which nobody knows, has the other bytes.
+        // Field 1 is SERVING. The unknown field 15 pads the message.
         let rest = bytes - 5;
         let [low, high] =
             [(rest & 0x7f) | 0x80, rest >> 7].map(|b| u8::try_from(b).expect("7 bits"));
@@ -227,11 +227,12 @@ async fn a_grpc_message_of_the_limit_is_read_and_one_byte_more_is_not() {
 }
 
 #[tokio::test]
-async fn the_headers_of_http2_stay_below_their_limit() {
+async fn http2_headers_must_be_below_size_limit() {
     let mut probing = probing();
     let limit = usize::try_from(limits::HTTP2_HEADER_BYTES).expect("it fits");
     for (bytes, taken) in [(limit - 1, true), (limit, false)] {
-        // Each field counts 32 bytes beside its own: the status is 42, the content type 60, the name of this one 33.
+        // Each field counts 32 extra bytes: the status takes 42, the content type 60, and the name
+        // `x` 33.
         let value = "y".repeat(bytes - 42 - 60 - 33);
         let address = treating(move |_, mut respond| {
             let mut head = head("application/grpc");

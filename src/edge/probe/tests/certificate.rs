@@ -1,4 +1,4 @@
-//! Checks of kind `tls`.
+//! Tests of `tls` checks.
 
 use super::*;
 use crate::kernel::domain::TlsProbe;
@@ -7,7 +7,8 @@ fn days(days: u32) -> TlsProbe {
     TlsProbe { host: "shop.test".to_owned(), tls_verify: true, days, ..TlsProbe::default() }
 }
 
-/// A server that shakes hands with a certificate that is valid for so long, and says which names it was asked for.
+/// Starts a TLS server whose certificate is valid for `good` more days. The channel reports the
+/// server name (SNI) of each handshake.
 async fn server_for(
     good: i64,
     protocol: &[u8],
@@ -25,7 +26,7 @@ async fn server_for(
 }
 
 #[tokio::test]
-async fn days_that_are_left_are_demanded() {
+async fn check_requires_configured_days_of_validity() {
     let (address, roots, mut asked) = server_for(30, b"").await;
     let mut probing = probing_with(4, &[], roots);
     probing.start(at(address), ProbeKind::Tls(days(30)));
@@ -39,7 +40,7 @@ async fn days_that_are_left_are_demanded() {
 }
 
 #[tokio::test]
-async fn an_expired_certificate_fails_whether_it_is_verified_or_not() {
+async fn expired_certificate_fails_even_without_verification() {
     let (address, roots, _asked) = server_for(-2, b"").await;
     let mut probing = probing_with(4, &[], roots);
     let outcome = probing.ask(address, ProbeKind::Tls(days(0))).await;
@@ -51,7 +52,7 @@ async fn an_expired_certificate_fails_whether_it_is_verified_or_not() {
 }
 
 #[tokio::test]
-async fn another_name_and_an_unknown_authority_fail_unless_it_is_not_verified() {
+async fn wrong_name_or_unknown_authority_fails_verification() {
     let (address, roots, _asked) = server_for(30, b"").await;
     let other = TlsProbe { host: "other.test".to_owned(), ..days(1) };
     let mut knowing = probing_with(4, &[], roots);
@@ -67,14 +68,14 @@ async fn another_name_and_an_unknown_authority_fail_unless_it_is_not_verified() 
 }
 
 #[tokio::test]
-async fn what_is_spoken_over_tls_does_not_matter() {
+async fn tls_check_ignores_application_protocol() {
     let (address, roots, _asked) = server_for(30, b"imap").await;
     let mut probing = probing_with(4, &[], roots);
     assert_eq!(probing.ask(address, ProbeKind::Tls(days(1))).await, Ok(()));
 }
 
 #[tokio::test]
-async fn what_is_no_handshake_is_a_fault_of_tls_and_one_that_drips_runs_out_of_time() {
+async fn invalid_handshake_is_tls_fault_and_slow_handshake_times_out() {
     let (listener, address) = listen().await;
     let mut probing = probing();
     for garbage in [&b"220 mail.test ESMTP\r\n"[..], &[0x16, 3, 3, 0xff, 0xff], &[0x15; 70_000]] {
@@ -86,7 +87,7 @@ async fn what_is_no_handshake_is_a_fault_of_tls_and_one_that_drips_runs_out_of_t
     }
     probing.start(at(address), ProbeKind::Tls(days(1)));
     let (mut stream, _) = listener.accept().await.expect("a probe");
-    // The head of a long record, and then a byte of it now and then.
+    // Send the header of a long record, then its content one byte at a time.
     stream.write_all(&[0x16, 3, 3, 0x20, 0, 2, 0, 0x1f]).await.expect("writes");
     let drip = tokio::spawn(async move {
         let mut beat = tokio::time::interval(Duration::from_millis(20));

@@ -1,14 +1,15 @@
-//! `curl` itself and a check get the same answers: what `curl` takes, the check takes.
+//! Differential tests against `curl`: a check must accept the responses that `curl` accepts.
 
 use rustls::pki_types::pem::PemObject as _;
 
 use super::*;
 
-/// What comes after a good first line.
+/// The rest of a valid response after its status line.
 const REST: &str = "Content-Length: 2\r\n\r\nok";
 const CHUNKED: &str = "HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n";
 
-/// Answers as servers of many makes write them, with `ok` in the body, and whether `curl` 7.88 takes them.
+/// Returns responses in the styles of many servers, each with the body `ok`, and whether `curl`
+/// 7.88 accepts them.
 fn answers() -> Vec<(String, bool)> {
     let begins = |line: &str| format!("{line}{REST}");
     let chunks = |text: &str| format!("{CHUNKED}{text}");
@@ -67,7 +68,8 @@ fn answers() -> Vec<(String, bool)> {
     ]
 }
 
-/// What `curl` prints, if it takes the answer; nothing where `curl` is missing.
+/// Runs `curl` and returns its output, or `Some(None)` if it rejects the response. Returns `None`
+/// if `curl` is not installed.
 async fn curl(address: SocketAddr) -> Option<Option<Vec<u8>>> {
     let mut curl = tokio::process::Command::new("curl");
     curl.args(["--silent", "--noproxy", "*", "--max-time", "20"]).arg(format!("http://{address}/"));
@@ -76,7 +78,7 @@ async fn curl(address: SocketAddr) -> Option<Option<Vec<u8>>> {
 }
 
 #[tokio::test]
-async fn what_curl_takes_a_check_takes() {
+async fn check_accepts_same_responses_as_curl() {
     let mut probing = probing();
     let mut judges = true;
     for (answer, taken) in answers() {
@@ -96,7 +98,7 @@ async fn what_curl_takes_a_check_takes() {
 }
 
 #[tokio::test]
-async fn a_head_may_end_with_its_connection_and_other_things_may_be_passed_over() {
+async fn unterminated_head_and_malformed_headers_are_tolerated() {
     let mut probing = probing();
     for answer in [
         "HTTP/1.1 200 OK\r\n",
@@ -111,7 +113,7 @@ async fn a_head_may_end_with_its_connection_and_other_things_may_be_passed_over(
 }
 
 #[tokio::test]
-async fn a_server_of_something_else_that_waits_for_more_is_told_at_once() {
+async fn non_http_greeting_fails_without_waiting_for_timeout() {
     let (listener, address) = listen().await;
     let probing = probing();
     let mut probing = probing;
@@ -122,7 +124,7 @@ async fn a_server_of_something_else_that_waits_for_more_is_told_at_once() {
     assert!(said.starts_with("no HTTP answer: it begins with `J"), "{said}");
 }
 
-/// Runs `openssl` in a directory; false where it is missing.
+/// Runs `openssl` in `dir`. Returns `false` if it is not installed.
 fn openssl(dir: &std::path::Path, args: &str) -> bool {
     let mut openssl = std::process::Command::new("openssl");
     let Ok(output) = openssl.args(args.split(' ')).current_dir(dir).output() else { return false };
@@ -131,7 +133,7 @@ fn openssl(dir: &std::path::Path, args: &str) -> bool {
 }
 
 #[tokio::test]
-async fn certificates_that_openssl_makes_are_taken() {
+async fn certificates_generated_by_openssl_are_verified() {
     let home = tempfile::tempdir().expect("a directory");
     let dir = home.path();
     let key = "-newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes";
@@ -170,7 +172,7 @@ async fn certificates_that_openssl_makes_are_taken() {
         let limited =
             probing().patiently(at(address), users::by(read("limited.pem"), "shop.test")).await;
         assert!(limited.is_err(), "{made}: its authority may not sign for this name");
-        // Without a look at who signed it, its key is all that counts.
+        // Without `tls_verify`, the server only has to prove that it has the key.
         let tls = HttpProbe { tls: true, ..get() };
         let outcome = probing().patiently(at(address), ProbeKind::Http(tls)).await;
         assert!(!matches!(outcome, Err(ProbeFault::Tls(_))), "{made}: {outcome:?}");

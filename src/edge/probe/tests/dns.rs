@@ -1,4 +1,4 @@
-//! Checks of kind `dns`.
+//! Tests of `dns` checks.
 
 use domain::base::iana::{Class, Rcode};
 use domain::base::message::Message;
@@ -18,7 +18,8 @@ pub(super) fn ask_for(name: &str, record: DnsType, contains: &str) -> ProbeKind 
     ProbeKind::Dns(DnsProbe { name: name.to_owned(), record, contains: contains.to_owned() })
 }
 
-/// A server whose UDP answers are made by this; nothing: it stays silent.
+/// Starts a UDP server that responds with the result of `answer`, or stays silent if that is
+/// `None`.
 pub(super) async fn udp_server(
     answer: impl Fn(&Query) -> Option<Vec<u8>> + Send + 'static,
 ) -> SocketAddr {
@@ -36,7 +37,7 @@ pub(super) async fn udp_server(
     address
 }
 
-/// A whole zone, as an honest server answers for it.
+/// Returns a correct server's response for a small test zone.
 fn honest(query: &Query) -> Vec<u8> {
     let asked = query.sole_question().expect("one question");
     let owner = asked.qname().to_string();
@@ -75,7 +76,7 @@ fn honest(query: &Query) -> Vec<u8> {
 }
 
 #[tokio::test]
-async fn an_answer_with_a_record_passes_and_what_it_lacks_is_named() {
+async fn matching_record_passes_and_fault_names_what_is_missing() {
     let address = udp_server(|query| Some(honest(query))).await;
     let mut probing = probing();
     let mut said = async |host: &str, record, contains: &str| {
@@ -85,7 +86,7 @@ async fn an_answer_with_a_record_passes_and_what_it_lacks_is_named() {
     let www = "www.shop.test";
     assert_eq!(said(www, DnsType::A, "").await, "passed");
     assert_eq!(said(www, DnsType::A, "192.0.2.11").await, "passed");
-    // A text would be contained.
+    // An address must match exactly, not as a substring.
     assert_eq!(
         said(www, DnsType::A, "192.0.2.1").await,
         "wrong answer: A of www.shop.test is `192.0.2.10` and 1 more, without `192.0.2.1`"
@@ -116,7 +117,7 @@ async fn an_answer_with_a_record_passes_and_what_it_lacks_is_named() {
 }
 
 #[tokio::test]
-async fn a_lost_question_is_repeated_and_silence_runs_out_of_time() {
+async fn lost_query_is_resent_and_silent_server_times_out() {
     let seen = std::sync::atomic::AtomicU32::new(0);
     let address = udp_server(move |query| {
         let first = seen.fetch_add(1, std::sync::atomic::Ordering::Relaxed) == 0;
@@ -136,7 +137,7 @@ async fn a_lost_question_is_repeated_and_silence_runs_out_of_time() {
 }
 
 #[tokio::test]
-async fn what_does_not_answer_this_question_is_passed_over() {
+async fn datagrams_not_matching_query_are_ignored() {
     let mut probing = probing();
     let www = || ask_for("www.shop.test", DnsType::A, "");
     type Spoil = fn(&Query) -> Vec<u8>;
@@ -150,7 +151,7 @@ async fn what_does_not_answer_this_question_is_passed_over() {
         },
         |query| {
             let mut other = honest(query);
-            // The first label of the question.
+            // Corrupt the first label of the question.
             other[13] = b'x';
             other
         },
@@ -162,7 +163,7 @@ async fn what_does_not_answer_this_question_is_passed_over() {
 }
 
 #[tokio::test]
-async fn a_record_that_is_cut_short_is_a_wrong_answer() {
+async fn incomplete_record_fails_check() {
     let address = udp_server(|query| {
         let mut answer = honest(query);
         answer.truncate(answer.len() - 3);
@@ -173,7 +174,8 @@ async fn a_record_that_is_cut_short_is_a_wrong_answer() {
     assert!(said.starts_with("an answer that cannot be read: "), "{said}");
 }
 
-/// A server that truncates by UDP, and whose TCP side says this to a question.
+/// Starts a server that truncates every UDP response, and responds over TCP with the result of
+/// `by_tcp`.
 async fn truncating(by_tcp: fn(&Query) -> Vec<u8>) -> SocketAddr {
     let (listener, address) = listen().await;
     let socket = UdpSocket::bind(address).await.expect("the same port by UDP");
@@ -195,7 +197,7 @@ async fn truncating(by_tcp: fn(&Query) -> Vec<u8>) -> SocketAddr {
             let query = Message::from_octets(query).expect("a query");
             assert_eq!(query.sole_question().expect("one").qclass(), Class::IN);
             let _ = stream.write_all(&by_tcp(&query)).await;
-            // Until the probe has enough.
+            // Keep the connection open until the probe closes it.
             let _ = stream.read(&mut [0]).await;
         }
     });
@@ -208,7 +210,7 @@ fn framed(octets: Vec<u8>) -> Vec<u8> {
 }
 
 #[tokio::test]
-async fn a_truncated_answer_is_asked_for_by_tcp() {
+async fn truncated_response_is_retried_over_tcp() {
     let mut probing = probing();
     let www = || ask_for("www.shop.test", DnsType::A, "192.0.2.10");
     let address = truncating(|query| framed(honest(query))).await;

@@ -1,4 +1,4 @@
-//! Checks of kind `exec`: real programs, in directories that are allowed and in others.
+//! Tests of `exec` checks, with real programs inside and outside the allowed directories.
 
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
@@ -9,7 +9,7 @@ use super::super::limits;
 use super::*;
 use crate::kernel::domain::ExecProbe;
 
-/// The shell's own directory, so that a test may write what it wants as an argument.
+/// Returns the directory of `/bin/sh`. Allowing it lets a test pass any script as an argument.
 fn shells() -> PathBuf {
     let shell = std::fs::canonicalize("/bin/sh").expect("there is a shell");
     shell.parent().expect("it lies somewhere").to_owned()
@@ -33,20 +33,20 @@ impl Probing {
         self.result().await.outcome
     }
 
-    /// With time enough on a busy machine.
+    /// Runs a script with a timeout that is long enough for a busy machine.
     async fn run(&mut self, script: &str) -> Result<(), ProbeFault> {
         self.run_for(Duration::from_secs(20), shell(script)).await
     }
 }
 
-/// Whether a process lives, and is not only waiting to be waited for.
+/// Returns whether a process exists and is not a zombie.
 fn lives(pid: &str) -> bool {
     let stat = std::fs::read_to_string(format!("/proc/{pid}/stat")).unwrap_or_default();
     let state = stat.rsplit(')').next().unwrap_or_default().trim();
     !state.is_empty() && !state.starts_with('Z') && !state.starts_with('X')
 }
 
-/// The processes that wrote their numbers into a file, once so many are there.
+/// Waits until `file` lists `count` process ids, and returns them.
 async fn pids_in(file: &Path, count: usize) -> Vec<String> {
     let mut beat = tokio::time::interval(Duration::from_millis(5));
     let began = Instant::now();
@@ -73,7 +73,7 @@ async fn all_end(pids: &[String]) {
 }
 
 #[tokio::test]
-async fn exit_status_zero_passes_and_another_one_comes_with_its_words() {
+async fn exit_zero_passes_and_failure_reports_output() {
     let mut probing = probing_in(&shells());
     assert_eq!(probing.run("exit 0").await, Ok(()));
     assert_eq!(wrong(probing.run("exit 3").await), "exit status 3");
@@ -85,7 +85,7 @@ async fn exit_status_zero_passes_and_another_one_comes_with_its_words() {
 }
 
 #[tokio::test]
-async fn a_program_is_told_its_endpoint_and_sees_nothing_else_of_the_node() {
+async fn program_gets_endpoint_but_not_node_environment() {
     let mut probing = probing_in(&shells());
     let script = "test -z \"$CARGO_MANIFEST_DIR$HOME\" || exit 9; \
                   echo $BIPLANE_HOST $BIPLANE_PORT $BIPLANE_TIMEOUT_MS $PATH $0 $(pwd) $(cat); exit 1";
@@ -114,7 +114,8 @@ async fn only_programs_in_allowed_directories_run() {
     let elsewhere = probing.run(&script).await;
     let Err(ProbeFault::NotProbed(why)) = elsewhere else { panic!("{elsewhere:?}") };
     assert!(why.contains("may not run on this node: it is in no directory of `exec`"), "{why}");
-    // A link does not lead out of the directory, nor does a name that begins alike.
+    // Refuse links that lead out of the directory, including into a directory with the same name
+    // prefix.
     std::os::unix::fs::symlink("/bin/sh", allowed.join("link")).expect("links");
     let beside = dir.path().join("checks-of-others");
     std::fs::create_dir(&beside).expect("creates");
@@ -140,7 +141,8 @@ async fn only_programs_in_allowed_directories_run() {
     assert_eq!(probing.run_for(Duration::from_secs(20), program("true")).await, Ok(()));
 }
 
-/// Starts a child and a grandchild; all three write their numbers into `file` and stay.
+/// Returns a script that starts a child and a grandchild. All three write their process ids to
+/// `file` and keep running.
 fn family(file: &Path) -> String {
     let file = file.display();
     format!(
@@ -151,7 +153,7 @@ fn family(file: &Path) -> String {
 }
 
 #[tokio::test]
-async fn at_the_timeout_children_and_grandchildren_die_too() {
+async fn timeout_kills_children_and_grandchildren() {
     let dir = TempDir::new().expect("a directory");
     let file = dir.path().join("pids");
     let mut probing = probing_in(&shells());
@@ -163,7 +165,7 @@ async fn at_the_timeout_children_and_grandchildren_die_too() {
 }
 
 #[tokio::test]
-async fn dropping_the_runner_kills_the_group() {
+async fn dropping_runner_kills_process_group() {
     let dir = TempDir::new().expect("a directory");
     let file = dir.path().join("pids");
     let probing = probing_in(&shells());
@@ -178,7 +180,7 @@ async fn dropping_the_runner_kills_the_group() {
 }
 
 #[tokio::test]
-async fn what_a_program_leaves_behind_ends_with_it() {
+async fn background_children_are_killed_when_program_exits() {
     let dir = TempDir::new().expect("a directory");
     let file = dir.path().join("pids");
     let mut probing = probing_in(&shells());
@@ -192,14 +194,14 @@ async fn what_a_program_leaves_behind_ends_with_it() {
 }
 
 #[tokio::test]
-async fn a_flood_of_output_is_bounded_and_ends_the_program() {
+async fn program_exceeding_output_limit_is_killed() {
     let mut probing = probing_in(&shells());
     let flood = "yes that everything is fine";
     let said = wrong(probing.run(flood).await);
     assert_eq!(said, "it wrote more than 64 KiB, and was killed");
     let said = wrong(probing.run("yes >&2").await);
     assert_eq!(said, "it wrote more than 64 KiB, and was killed");
-    // At the limit, and one byte beyond it.
+    // Test the limit itself, and one byte beyond it.
     let bytes = |count: usize| format!("head -c {count} /dev/zero");
     assert_eq!(probing.run(&bytes(limits::PROGRAM_BYTES)).await, Ok(()));
     let words = wrong(probing.run("printf '%0500d' 7; exit 1").await);
@@ -209,9 +211,10 @@ async fn a_flood_of_output_is_bounded_and_ends_the_program() {
 }
 
 #[tokio::test]
-async fn so_many_bytes_of_its_words_are_kept_and_no_further_one() {
+async fn retained_program_output_is_limited() {
     let mut probing = probing_in(&shells());
-    // Two bytes each, so that no bound of characters cuts them.
+    // Use two-byte characters, so that the character limit of faults does not truncate the text
+    // first.
     let whole = "ä".repeat(limits::PROGRAM_WORDS / 2);
     for words in [whole.clone(), format!("{whole}x")] {
         let said = wrong(probing.run(&format!("printf %s {words} >&2; exit 1")).await);
@@ -220,13 +223,13 @@ async fn so_many_bytes_of_its_words_are_kept_and_no_further_one() {
 }
 
 #[tokio::test]
-async fn a_program_beyond_the_limit_is_not_started() {
+async fn program_over_concurrency_limit_is_not_started() {
     let dir = TempDir::new().expect("a directory");
     let gate = dir.path().join("gate");
     let made = std::process::Command::new("mkfifo").arg(&gate).status().expect("mkfifo is there");
     assert!(made.success());
     let mut probing = probing_in(&shells());
-    // Each waits until somebody opens the other end.
+    // Each program blocks until the test opens the other end of the FIFO.
     let kind = shell(&format!("read line < {}", gate.display()));
     let start = |probing: &Probing| {
         let endpoint = Endpoint { host: "plane.test".to_owned(), port: 8443 };
@@ -237,7 +240,7 @@ async fn a_program_beyond_the_limit_is_not_started() {
     for _ in 0..limits::PROGRAMS {
         start(&probing);
     }
-    // These are first in the queue of the one thread of this test, so all hold their place by now.
+    // The test has one thread, so after this yield all the probes above hold their permits.
     tokio::task::yield_now().await;
     start(&probing);
     let outcome = probing.result().await.outcome;
@@ -247,7 +250,7 @@ async fn a_program_beyond_the_limit_is_not_started() {
         use std::io::Write as _;
         let mut gate = std::fs::File::options().read(true).write(true).open(gate).expect("opens");
         gate.write_all(&[b'\n'; 2 * limits::PROGRAMS]).expect("writes");
-        // As long as it is open, who comes late finds a line too.
+        // Keep the FIFO open, so that a program that starts late still reads a line.
         gate
     });
     for _ in 0..limits::PROGRAMS {

@@ -1,4 +1,5 @@
-//! Checks of kind `grpc`: against the health server of tonic, and against servers that break the protocol.
+//! Tests of `grpc` checks, against tonic's health server and against servers that violate the
+//! protocol.
 
 use bytes::Bytes;
 use h2::server::SendResponse;
@@ -13,7 +14,7 @@ pub(super) fn about(service: &str) -> GrpcProbe {
     GrpcProbe { service: service.to_owned(), ..GrpcProbe::default() }
 }
 
-/// The health server of tonic.
+/// Starts tonic's health server.
 async fn health() -> (HealthReporter, SocketAddr) {
     let (listener, address) = listen().await;
     let (reporter, service) = health_reporter();
@@ -23,7 +24,7 @@ async fn health() -> (HealthReporter, SocketAddr) {
 }
 
 #[tokio::test]
-async fn a_real_health_server_is_asked_about_itself_and_about_a_service() {
+async fn real_health_server_reports_overall_and_service_status() {
     let (reporter, address) = health().await;
     let mut probing = probing();
     probing.start(at(address), ProbeKind::Grpc(about("")));
@@ -51,7 +52,7 @@ async fn a_real_health_server_is_asked_about_itself_and_about_a_service() {
 }
 
 #[tokio::test]
-async fn over_tls_the_certificate_is_held_against_roots_and_name() {
+async fn grpc_over_tls_verifies_certificate() {
     let (_reporter, plain) = health().await;
     let (acceptor, roots) = tls_acceptor(good_for(30), b"h2");
     let (listener, address) = listen().await;
@@ -75,7 +76,7 @@ async fn over_tls_the_certificate_is_held_against_roots_and_name() {
     assert_eq!(probing.ask(address, over("other.test", false)).await, Ok(()));
 }
 
-/// A server that takes one call on each connection, and treats it in its own way.
+/// Starts an HTTP/2 server that passes the first call on each connection to `treat`.
 pub(super) async fn treating<F>(
     treat: impl Fn(Request<h2::RecvStream>, SendResponse<Bytes>) -> F + Send + 'static,
 ) -> SocketAddr
@@ -107,7 +108,7 @@ pub(super) fn trailers(status: &str, message: &str) -> HeaderMap {
     trailers
 }
 
-/// Gives this message and these trailers.
+/// Starts a gRPC server that responds with this message and these trailers.
 pub(super) async fn saying(message: impl Into<Bytes>, end: HeaderMap) -> SocketAddr {
     let message = message.into();
     treating(move |request, mut respond| {
@@ -125,7 +126,7 @@ pub(super) async fn saying(message: impl Into<Bytes>, end: HeaderMap) -> SocketA
 }
 
 #[tokio::test]
-async fn an_answer_that_is_not_the_demanded_one_is_named() {
+async fn fault_describes_unexpected_grpc_response() {
     let mut probing = probing();
     let mut said = async |message: &'static [u8], end: HeaderMap| {
         let address = saying(message, end).await;
@@ -141,7 +142,7 @@ async fn an_answer_that_is_not_the_demanded_one_is_named() {
     for broken in [&[][..], &[0, 0, 0, 0, 9, 8, 1], &[1, 0, 0, 0, 2, 8, 1], &[0, 0, 0, 0, 1, 8]] {
         assert_eq!(said(broken, fine()).await, "wrong answer: no HealthCheckResponse");
     }
-    // A good message does not outweigh a bad end.
+    // A SERVING message does not override an error status in the trailers.
     let denied = said(&[0, 0, 0, 0, 2, 8, 1], trailers("16", "show a token")).await;
     assert_eq!(denied, "wrong answer: grpc-status 16 UNAUTHENTICATED (`show a token`)");
     let endless = said(&[0, 0, 0, 0, 2, 8, 1], HeaderMap::new()).await;
@@ -149,7 +150,7 @@ async fn an_answer_that_is_not_the_demanded_one_is_named() {
 }
 
 #[tokio::test]
-async fn what_is_not_grpc_is_named() {
+async fn fault_describes_non_grpc_response() {
     let mut probing = probing();
     let mut said = async |answer: fn() -> Response<()>, end: bool| {
         let address = treating(move |_, mut respond| async move {
@@ -175,12 +176,12 @@ async fn what_is_not_grpc_is_named() {
 }
 
 #[tokio::test]
-async fn endless_answers_are_bounded() {
+async fn oversized_and_missing_responses_fail_within_limits() {
     let mut probing = probing();
     let kind = || ProbeKind::Grpc(about(""));
     let flooding = treating(|_, mut respond| async move {
         let mut body = respond.send_response(head("application/grpc"), false).expect("sends");
-        // More than the window: the rest waits in this server.
+        // This exceeds the flow-control window, so the server buffers the rest.
         let _ = body.send_data(Bytes::from(vec![0; 200_000]), false);
         std::future::poll_fn(|context| body.poll_reset(context)).await.ok();
     })
@@ -215,7 +216,7 @@ async fn endless_answers_are_bounded() {
 }
 
 #[tokio::test]
-async fn a_call_or_connection_that_is_ended_is_broken() {
+async fn reset_goaway_and_close_are_reported_as_broken() {
     let mut probing = probing();
     let kind = || ProbeKind::Grpc(about(""));
     let resetting = treating(|_, mut respond| async move {
@@ -226,7 +227,7 @@ async fn a_call_or_connection_that_is_ended_is_broken() {
     let Err(ProbeFault::Broken(said)) = outcome else { panic!("{outcome:?}") };
     assert!(said.starts_with("the server ended the call: "), "{said}");
 
-    // SETTINGS, then GOAWAY: no stream was looked at, ENHANCE_YOUR_CALM (RFC 9113, section 6.8).
+    // SETTINGS, then GOAWAY with last stream 0 and ENHANCE_YOUR_CALM (RFC 9113, section 6.8).
     let settings = [0, 0, 0, 4, 0, 0, 0, 0, 0];
     let calm = [0, 0, 8, 7, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 11];
     let leaving = raw(&[&settings[..], &calm].concat()).await;
@@ -238,7 +239,7 @@ async fn a_call_or_connection_that_is_ended_is_broken() {
     assert!(matches!(outcome, Err(ProbeFault::Broken(_))), "{outcome:?}");
 }
 
-/// A server that answers whatever comes with these bytes and closes.
+/// Starts a server that responds to any input with these bytes and closes the connection.
 async fn raw(answer: &[u8]) -> SocketAddr {
     let (listener, address) = listen().await;
     let answer = answer.to_vec();
@@ -247,7 +248,7 @@ async fn raw(answer: &[u8]) -> SocketAddr {
             let _ = stream.read(&mut [0; 4096]).await;
             let _ = stream.write_all(&answer).await;
             let _ = stream.shutdown().await;
-            // What is unread would turn the end into a reset.
+            // Unread input would turn the close into a reset.
             let _ = stream.read_to_end(&mut Vec::new()).await;
         }
     });
@@ -255,14 +256,14 @@ async fn raw(answer: &[u8]) -> SocketAddr {
 }
 
 #[tokio::test]
-async fn garbage_is_no_http2() {
+async fn invalid_http2_and_ping_flood_fail_check() {
     let mut probing = probing();
     for garbage in [
         &b"HTTP/1.1 400 Bad Request\r\ncontent-length: 0\r\n\r\n"[..],
         b"SSH-2.0-OpenSSH_9.9\r\n this is long enough for a frame",
-        // DATA on a stream that nobody opened.
+        // DATA on a stream that was never opened.
         &[0, 0, 0, 4, 0, 0, 0, 0, 0, 0, 0, 1, 0, 1, 0, 0, 0, 9, 7],
-        // HEADERS that are no HPACK.
+        // HEADERS with invalid HPACK.
         &[0, 0, 0, 4, 0, 0, 0, 0, 0, 0, 0, 2, 1, 4, 0, 0, 0, 1, 0xff, 0xff],
     ] {
         let address = raw(garbage).await;
@@ -272,7 +273,7 @@ async fn garbage_is_no_http2() {
     let (listener, address) = listen().await;
     probing.start(at(address), ProbeKind::Grpc(about("")));
     let (mut stream, _) = listener.accept().await.expect("a probe");
-    // Pings without end.
+    // Flood the probe with PING frames.
     let flood = tokio::spawn(async move {
         let settings = [0, 0, 0, 4, 0, 0, 0, 0, 0];
         stream.write_all(&settings).await.expect("writes");

@@ -1,4 +1,5 @@
-//! Checks of kind `prometheus`, against answers of every shape. The real one is asked by whole nodes.
+//! Tests of `prometheus` checks against mock responses. The integration tests use a real
+//! Prometheus.
 
 use super::*;
 use crate::kernel::domain::{Decimal, PrometheusProbe};
@@ -17,7 +18,7 @@ fn query(above: &str, below: &str) -> PrometheusProbe {
     }
 }
 
-/// A server that gives this result.
+/// Starts a server that responds with this result type and result.
 async fn giving(kind: &str, result: &str) -> SocketAddr {
     let body =
         format!(r#"{{"status":"success","data":{{"resultType":"{kind}","result":{result}}}}}"#);
@@ -25,7 +26,7 @@ async fn giving(kind: &str, result: &str) -> SocketAddr {
 }
 
 #[tokio::test]
-async fn the_query_is_asked_letter_for_letter() {
+async fn query_is_sent_percent_encoded() {
     let (listener, address) = listen().await;
     let mut probing = probing();
     probing.start(at(address), ProbeKind::Prometheus(query("0", "")));
@@ -42,7 +43,7 @@ async fn the_query_is_asked_letter_for_letter() {
 }
 
 #[tokio::test]
-async fn every_sample_is_held_against_the_bounds() {
+async fn every_sample_is_checked_against_bounds() {
     let mut probing = probing();
     let mut said = async |kind: &str, result: &str, above: &str, below: &str| {
         let probe = ProbeKind::Prometheus(query(above, below));
@@ -80,7 +81,7 @@ async fn every_sample_is_held_against_the_bounds() {
 }
 
 #[tokio::test]
-async fn a_query_that_it_cannot_read_says_nothing_about_the_target() {
+async fn query_parse_error_does_not_count_against_target() {
     let refusal = r#"{"status":"error","errorType":"bad_data","error":"1:3: parse error"}"#;
     let refusal = format!("HTTP/1.1 400 Bad\r\ncontent-length: {}\r\n\r\n{refusal}", refusal.len());
     let address = server(refusal).await;
@@ -90,7 +91,7 @@ async fn a_query_that_it_cannot_read_says_nothing_about_the_target() {
 }
 
 #[tokio::test]
-async fn what_is_no_answer_of_a_prometheus_is_bounded_and_named() {
+async fn invalid_or_oversized_prometheus_response_fails_with_reason() {
     let mut probing = probing();
     let kind = || ProbeKind::Prometheus(query("0", ""));
     let busy = r#"{"status":"error","errorType":"timeout","error":"query timed out"}"#;

@@ -1,16 +1,18 @@
-//! Results that nobody takes.
+//! Tests the runner's behaviour when the result channel is full.
 
 use super::*;
 
-/// A result that was measured waits for its reader; one that says that nothing was measured does not.
+/// A probe that ran waits for room in the channel. The result of a skipped probe is dropped
+/// instead.
 #[tokio::test]
-async fn a_full_channel_keeps_what_was_measured_waiting_and_loses_the_rest() {
+async fn full_channel_delays_real_results_and_drops_skipped_ones() {
     let (_listener, address) = listen().await;
     let (sender, mut results) = mpsc::channel(1);
     let settings = ProbeSettings { in_flight: 3, ..ProbeSettings::default() };
     let (roots, names) = (RootCertStore::empty(), Names::of_servers(&[]));
     let runner = ProbeRunner::with_roots(settings, Moment::default, sender, names, roots);
-    // Three are under way, one after the other finds the channel full, and two more find no place.
+    // The first three probes run and wait for the channel. The last two exceed the concurrency
+    // limit.
     for id in 0..5 {
         let target =
             Arc::new(ProbeTarget { endpoint: at(address), kind: ProbeKind::Tcp, timeout: TIMEOUT });
@@ -22,7 +24,8 @@ async fn a_full_channel_keeps_what_was_measured_waiting_and_loses_the_rest() {
         let result = result.expect("in time").expect("the runner lives");
         came.push((result.id.0, result.outcome.is_ok()));
     }
-    // The first of those that found no place had room in the channel; the second had none.
+    // The result of the first skipped probe fitted into the channel. That of the second was
+    // dropped.
     came.sort_unstable();
     assert_eq!(came, [(0, true), (1, true), (2, true), (3, false)]);
     assert!(results.try_recv().is_err());

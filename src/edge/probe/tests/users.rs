@@ -1,4 +1,5 @@
-//! What `curl` takes, a check takes: servers of many makes, other versions of HTTP, authorities of one's own, secrets.
+//! Tests checks against setups that users have: unusual servers, HTTP/2, private certificate
+//! authorities, secrets and public endpoints.
 
 use rustls::sign::{CertifiedKey, SingleCertAndKey};
 
@@ -6,7 +7,7 @@ use super::grpc::treating;
 use super::*;
 use crate::kernel::domain::{BasicAuth, FieldValue, GrpcProbe, RequestFields, TlsProbe};
 
-/// The longest that a busy machine needs, where the time is not what is tested.
+/// A timeout that is long enough for a busy machine, for tests that are not about timing.
 const AMPLE: Duration = Duration::from_secs(8);
 
 impl Probing {
@@ -21,7 +22,8 @@ fn wants(text: &str) -> ProbeKind {
     ProbeKind::Http(HttpProbe { body_contains: text.to_owned(), ..get() })
 }
 
-/// A TLS server that answers each request with these bytes, and ends the connection without saying so.
+/// Starts a TLS server that responds with these bytes and closes the connection without
+/// `close_notify`.
 async fn abrupt(answer: &'static str) -> (SocketAddr, RootCertStore) {
     let (acceptor, roots) = tls_acceptor(good_for(30), b"");
     let (listener, address) = listen().await;
@@ -39,7 +41,7 @@ async fn abrupt(answer: &'static str) -> (SocketAddr, RootCertStore) {
 }
 
 #[tokio::test]
-async fn a_page_over_tls_may_end_with_its_connection_unless_its_length_is_known() {
+async fn missing_close_notify_is_accepted_unless_response_is_incomplete() {
     let over_tls = |text: &str| {
         let (tls, host) = (true, "shop.test".to_owned());
         let body_contains = text.to_owned();
@@ -61,7 +63,7 @@ async fn a_page_over_tls_may_end_with_its_connection_unless_its_length_is_known(
 }
 
 #[tokio::test]
-async fn a_body_that_does_not_end_is_told_with_its_status_and_what_came() {
+async fn unfinished_body_fault_reports_status_and_bytes_received() {
     let (listener, address) = listen().await;
     let mut probing = probing();
     probing.start(at(address), ProbeKind::Http(get()));
@@ -75,7 +77,7 @@ async fn a_body_that_does_not_end_is_told_with_its_status_and_what_came() {
 }
 
 #[tokio::test]
-async fn each_of_several_statuses_passes_and_a_redirect_says_where_it_leads() {
+async fn additional_status_passes_and_redirect_fault_shows_location() {
     let mut probing = probing();
     let either = HttpProbe { also: vec![(401, 401)], ..get() };
     let login = server("HTTP/1.1 401 Unauthorized\r\ncontent-length: 0\r\n\r\n").await;
@@ -85,7 +87,7 @@ async fn each_of_several_statuses_passes_and_a_redirect_says_where_it_leads() {
     assert_eq!(said, "status 301 (to /plain), not 200 to 299 or 401");
 }
 
-/// A server of HTTP/2 alone.
+/// Starts a server that speaks only HTTP/2.
 async fn in_http2() -> SocketAddr {
     treating(|request, mut respond| async move {
         let Ok(mut body) = respond.send_response(hyper::Response::new(()), false) else { return };
@@ -100,7 +102,7 @@ async fn in_http2() -> SocketAddr {
 }
 
 #[tokio::test]
-async fn a_server_of_http2_alone_is_asked_in_http2_unless_the_check_forbids_it() {
+async fn probe_falls_back_to_http2_unless_check_forbids_it() {
     let address = in_http2().await;
     let said = format!("http://{address}/healthz?deep=1 identity");
     let mut probing = probing();
@@ -111,7 +113,7 @@ async fn a_server_of_http2_alone_is_asked_in_http2_unless_the_check_forbids_it()
     let never = HttpProbe { http2: Some(false), ..get() };
     let said = wrong(probing.amply(address, ProbeKind::Http(never)).await);
     assert_eq!(said, "it supports only HTTP/2, but the check has http2 = false");
-    // And one that speaks HTTP/1.1 is not asked in HTTP/2 by itself.
+    // An HTTP/1.1 server passes by default, and fails if the check requires HTTP/2.
     let old = server(ok_with("old")).await;
     assert_eq!(probing.amply(old, wants("old")).await, Ok(()));
     let only = HttpProbe { http2: Some(true), ..get() };
@@ -119,7 +121,7 @@ async fn a_server_of_http2_alone_is_asked_in_http2_unless_the_check_forbids_it()
 }
 
 #[tokio::test]
-async fn over_tls_the_server_chooses_the_version() {
+async fn http_version_is_negotiated_by_alpn() {
     let plain = in_http2().await;
     let (acceptor, roots) = tls_acceptor(good_for(30), b"h2");
     let (listener, address) = listen().await;
@@ -140,7 +142,7 @@ async fn over_tls_the_server_chooses_the_version() {
     }
 }
 
-/// Passes on the first request that comes.
+/// Starts a probe and returns the request that it sends.
 async fn first_request(probing: &Probing, probe: HttpProbe) -> String {
     let (listener, address) = listen().await;
     probing.start(at(address), ProbeKind::Http(probe));
@@ -155,7 +157,7 @@ fn sending(secrets: &std::path::Path) -> ProbeSettings {
 }
 
 #[tokio::test]
-async fn secrets_are_read_from_files_of_this_node_and_sent() {
+async fn secrets_from_local_files_are_sent_in_headers() {
     let home = tempfile::tempdir().expect("a directory");
     let file = |name: &str, text: &str| {
         let path = home.path().join(name);
@@ -189,7 +191,7 @@ async fn secrets_are_read_from_files_of_this_node_and_sent() {
 }
 
 #[tokio::test]
-async fn a_secret_that_a_target_repeats_is_not_told() {
+async fn secret_echoed_by_target_is_redacted() {
     let home = tempfile::tempdir().expect("a directory");
     let token = home.path().join("token");
     std::fs::write(&token, "s3cr3t").expect("written");
@@ -204,7 +206,7 @@ async fn a_secret_that_a_target_repeats_is_not_told() {
     let probe = HttpProbe { fields: fields.clone(), header, ..get() };
     let said = wrong(probing.amply(address, ProbeKind::Http(probe)).await);
     assert_eq!(said, "header `x-said` is `no token ***`, not `well`");
-    // A node that lacks the file does not blame the target.
+    // A node that may not read the file does not blame the target.
     let grpc = GrpcProbe { fields, ..GrpcProbe::default() };
     let mut without = probing_by(sending(&home.path().join("else")), &[], RootCertStore::empty());
     let outcome = without.amply(address, ProbeKind::Grpc(grpc)).await;
@@ -212,7 +214,7 @@ async fn a_secret_that_a_target_repeats_is_not_told() {
     assert!(why.starts_with(&format!("this node cannot read {file}: ")), "{why}");
 }
 
-/// An authority with this name.
+/// Creates a certificate authority with this common name.
 fn authority(name: &str) -> rcgen::CertifiedIssuer<'static, rcgen::KeyPair> {
     let mut wanted = CertificateParams::new(Vec::new()).expect("no names");
     wanted.is_ca = rcgen::IsCa::Ca(rcgen::BasicConstraints::Unconstrained);
@@ -221,7 +223,7 @@ fn authority(name: &str) -> rcgen::CertifiedIssuer<'static, rcgen::KeyPair> {
         .expect("signs")
 }
 
-/// A server that shakes hands with this certificate.
+/// Starts a TLS server that presents this certificate.
 pub(super) async fn serve(chain: CertificateDer<'static>, key: rcgen::KeyPair) -> SocketAddr {
     let key = PrivateKeyDer::try_from(key.serialize_der()).expect("a key");
     let provider = Arc::new(rustls::crypto::ring::default_provider());
@@ -229,7 +231,7 @@ pub(super) async fn serve(chain: CertificateDer<'static>, key: rcgen::KeyPair) -
         .with_safe_default_protocol_versions()
         .expect("versions")
         .with_no_client_auth()
-        // Whatever the library thinks of the certificate.
+        // A resolver bypasses the validation of the certificate by `rustls`.
         .with_cert_resolver(Arc::new(SingleCertAndKey::from(CertifiedKey::new(
             vec![chain],
             rustls::crypto::ring::sign::any_supported_type(&key).expect("a key"),
@@ -244,13 +246,13 @@ pub(super) async fn serve(chain: CertificateDer<'static>, key: rcgen::KeyPair) -
     address
 }
 
-/// A check of a certificate for this host.
+/// Returns a `tls` check that verifies `host` against `ca`.
 pub(super) fn by(ca: String, host: &str) -> ProbeKind {
     ProbeKind::Tls(TlsProbe { host: host.to_owned(), tls_verify: true, days: 0, ca })
 }
 
 #[tokio::test]
-async fn a_certificate_without_alternative_names_is_for_its_common_name() {
+async fn certificate_without_alternative_names_matches_common_name() {
     let own = authority("own");
     let mut probing = probing();
     for (common, host, good) in [
@@ -269,7 +271,7 @@ async fn a_certificate_without_alternative_names_is_for_its_common_name() {
         let outcome = probing.amply(address, by(own.pem(), host)).await;
         assert_eq!(outcome.is_ok(), good, "{common} for {host}: {outcome:?}");
     }
-    // Where there are names, the common one says nothing.
+    // The common name is ignored if there are alternative names.
     let key = rcgen::KeyPair::generate().expect("a key");
     let mut wanted = good_for(30);
     wanted.distinguished_name.push(rcgen::DnType::CommonName, "other.test");
@@ -279,7 +281,7 @@ async fn a_certificate_without_alternative_names_is_for_its_common_name() {
 }
 
 #[tokio::test]
-async fn an_authority_of_ones_own_is_trusted_alone_and_so_is_a_certificate_that_nobody_signed() {
+async fn configured_ca_or_self_signed_certificate_is_the_only_trust_anchor() {
     let (own, other) = (authority("own"), authority("other"));
     let key = rcgen::KeyPair::generate().expect("a key");
     let signed = good_for(30).signed_by(&key, &own).expect("signs");
@@ -291,7 +293,7 @@ async fn an_authority_of_ones_own_is_trusted_alone_and_so_is_a_certificate_that_
         assert!(matches!(outcome, Err(ProbeFault::Tls(_))), "{host}: {outcome:?}");
     }
 
-    // As `openssl req -x509` makes it: an authority, and the server's own certificate.
+    // A self-signed server certificate that is marked as a CA, as `openssl req -x509` creates it.
     let key = rcgen::KeyPair::generate().expect("a key");
     let mut wanted = good_for(30);
     wanted.is_ca = rcgen::IsCa::Ca(rcgen::BasicConstraints::Unconstrained);
@@ -309,13 +311,13 @@ async fn an_authority_of_ones_own_is_trusted_alone_and_so_is_a_certificate_that_
 }
 
 #[tokio::test]
-async fn a_front_door_that_takes_a_connection_and_closes_it_is_shut() {
+async fn public_endpoint_that_closes_immediately_fails() {
     let probing = probing();
     let door = |address: SocketAddr| {
         let target = ProbeTarget { endpoint: at(address), kind: ProbeKind::Tcp, timeout: AMPLE };
         probing.runner.checks().front_door(target)
     };
-    // As PostgreSQL, which waits for what the client has to say; and as a mail server, which speaks first.
+    // One server waits for the client, like PostgreSQL. The other speaks first, like a mail server.
     let (silent, address) = listen().await;
     let holds = tokio::spawn(async move { silent.accept().await.expect("a probe") });
     assert_eq!(door(address).await, Ok(()));
@@ -326,7 +328,7 @@ async fn a_front_door_that_takes_a_connection_and_closes_it_is_shut() {
         let _ = stream.write_all(b"220 mail.test\r\n").await;
     });
     assert_eq!(door(address).await, Ok(()));
-    // As a proxy without anybody behind it.
+    // This server closes at once, like a proxy without a backend.
     let (shuts, address) = listen().await;
     tokio::spawn(async move {
         while let Ok((stream, _)) = shuts.accept().await {
@@ -338,7 +340,7 @@ async fn a_front_door_that_takes_a_connection_and_closes_it_is_shut() {
 }
 
 #[tokio::test]
-async fn a_front_door_that_hangs_up_on_silent_clients_is_judged_by_its_answer_to_a_request() {
+async fn public_endpoint_that_drops_silent_clients_is_checked_by_http() {
     let probing = probing();
     for (status, open) in [(200, true), (404, true), (503, false)] {
         let (listener, address) = listen().await;

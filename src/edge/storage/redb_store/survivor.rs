@@ -1,4 +1,4 @@
-//! The store of a stopped member, opened for a recovery.
+//! Opens the store of a stopped member for `biplane recover`.
 
 use std::path::Path;
 
@@ -13,28 +13,30 @@ use crate::edge::storage::{STORE_FILE, StoreError, limits};
 use crate::kernel::consensus::Recovered;
 use crate::kernel::domain::Lineage;
 
-/// The record of a store that must never start again: the lineage that replaced it.
+/// The key that marks a store as sealed, so that it never starts again. Its value is the lineage
+/// that replaced it.
 pub(super) const SEALED: &str = "sealed";
 
-/// A store and all that it holds. It is locked, so its member does not run.
+/// The store of a surviving member, with its content. It stays locked, so the member cannot run
+/// meanwhile.
 #[derive(Debug)]
 pub struct Survivor {
     store: RedbStore,
-    /// Whose it is.
+    /// The cluster and member that the store belongs to.
     pub identity: Identity,
-    /// The history that it belongs to.
+    /// The lineage that the store belongs to.
     pub lineage: Lineage,
-    /// Whether an earlier recovery has sealed it.
+    /// Whether an earlier recovery has sealed the store.
     pub sealed: bool,
-    /// Its snapshot and its log.
+    /// The store's snapshot and log.
     pub recovered: Recovered,
 }
 
 impl Survivor {
-    /// Opens the store in a data directory, also a sealed one.
+    /// Opens the store in a data directory, even if it is sealed.
     ///
     /// # Errors
-    /// There is none, its member runs, it is damaged, or a newer version wrote it.
+    /// Fails if the store is missing, in use or damaged, or if a newer version wrote it.
     pub fn open(dir: &Path) -> Result<Self, StoreError> {
         guarded(|| {
             let database = opened(builder(limits::CACHE_BYTES).open(dir.join(STORE_FILE)))?;
@@ -55,17 +57,19 @@ impl Survivor {
         })
     }
 
-    /// Term and index of its last entry. Of two logs, the one with the greater pair is the more complete (Raft, section 5.4.1).
+    /// Returns the term and index of the last entry. The log with the greater pair is more up to
+    /// date (Raft, section 5.4.1).
     pub fn last(&self) -> (u64, u64) {
         let (index, term) = self.recovered.floor();
         let last = self.recovered.entries.last().map(|entry| (entry.term, entry.index));
         last.unwrap_or_default().max((term, index))
     }
 
-    /// No node starts on it again. A version that knows no seal finds a format that it cannot read.
+    /// Seals the store, so that no node starts on it again. A version that does not know seals
+    /// finds a format that it cannot read.
     ///
     /// # Errors
-    /// The disk does not take it.
+    /// Fails if the write fails.
     pub fn seal(&self, by: Lineage) -> Result<(), StoreError> {
         guarded(|| {
             let write = writing(&self.store.database)?;

@@ -1,9 +1,9 @@
-//! Power goes in the middle of a write: what was acknowledged is there, and nothing that was never ordered.
+//! Power-loss tests: every acknowledged write survives, and nothing appears that was never written.
 
 use super::super::*;
 use super::workload::{Draws, after, identity, next_batch, same};
 
-/// A disk under test: it writes through a store, loses power, and is opened again.
+/// A disk under test, which can be opened as a store and can lose power.
 trait Disk {
     fn open(&self) -> Result<Box<dyn Store>, StoreError>;
     /// Makes one of the next writes fail.
@@ -37,16 +37,16 @@ impl Disk for ModelStore {
     fn power_cycle(&self) {}
 }
 
-/// What became of the writes at which power went.
+/// Counts of the outcomes of writes that a power loss interrupted.
 #[derive(Debug, Default)]
 struct Fates {
     kept: u64,
     lost: u64,
-    /// Starts at which power went, too.
+    /// Starts that a power loss interrupted.
     starts: u64,
 }
 
-/// Opens and reads, however often power goes on the way.
+/// Opens and recovers the store, retrying after injected power losses.
 fn start(
     disk: &dyn Disk,
     draws: &mut Draws,
@@ -72,7 +72,8 @@ fn start(
     Err("it cannot be opened with the power on".to_owned())
 }
 
-/// Writes until the power goes, many times over. What was acknowledged is there; the one write under way may be.
+/// Repeatedly writes until the power fails. Checks that acknowledged writes survive; the
+/// interrupted write may or may not.
 fn survive(disk: &dyn Disk, seed: u64, rounds: u64) -> Result<Fates, String> {
     let mut draws = Draws(seed);
     let mut fates = Fates::default();
@@ -82,7 +83,8 @@ fn survive(disk: &dyn Disk, seed: u64, rounds: u64) -> Result<Fates, String> {
     for round in 0..rounds {
         let at = |why: String| format!("seed {seed} round {round}: {why}");
         if round == 0 {
-            // A birth that is interrupted begins anew; the file under its own name is whole.
+            // Create the store without faults. In production, the file gets its final name only
+            // once it is complete.
             disk.open().map_err(|error| at(error.to_string()))?;
         }
         let (mut store, found) = start(disk, &mut draws, &mut fates).map_err(at)?;
@@ -120,7 +122,7 @@ fn survive(disk: &dyn Disk, seed: u64, rounds: u64) -> Result<Fates, String> {
 }
 
 #[test]
-fn both_stores_keep_what_they_acknowledged_and_nothing_that_was_not_ordered() {
+fn both_stores_keep_acknowledged_writes_across_power_loss() {
     for real in [false, true] {
         let mut all = Fates::default();
         let mut counts = DiskCounts::default();
@@ -142,7 +144,7 @@ fn both_stores_keep_what_they_acknowledged_and_nothing_that_was_not_ordered() {
 }
 
 #[test]
-fn a_crash_run_repeats_itself() {
+fn crash_run_is_deterministic() {
     let run = || {
         let disk = SimDisk::new(3);
         let fates = survive(&disk, 3, 8).unwrap();
@@ -152,7 +154,7 @@ fn a_crash_run_repeats_itself() {
 }
 
 #[test]
-fn a_sync_that_lies_is_noticed_by_these_tests() {
+fn crash_tests_detect_fake_syncs() {
     let caught = (0..20).filter(|seed| {
         let disk = SimDisk::new(*seed);
         disk.set_faults(DiskFaults { lying_syncs: 600, ..DiskFaults::default() });
@@ -161,7 +163,8 @@ fn a_sync_that_lies_is_noticed_by_these_tests() {
     assert!(caught.count() > 15);
 }
 
-/// Writes while the disk fails now and then; the store is opened anew after each failure.
+/// Writes to a disk that fails intermittently, reopening the store after each failure. Returns the
+/// number of failures.
 fn fail_now_and_then(seed: u64, break_disk: impl Fn(&SimDisk), mend: impl Fn(&SimDisk)) -> u64 {
     let disk = SimDisk::new(seed);
     let mut draws = Draws(seed);
@@ -191,7 +194,7 @@ fn fail_now_and_then(seed: u64, break_disk: impl Fn(&SimDisk), mend: impl Fn(&Si
             }
         }
         drop(store);
-        // Half of the time the process dies alone, and the machine's memory of the file goes on.
+        // For odd seeds only the process dies, and the page cache keeps the unsynced writes.
         if seed.is_multiple_of(2) {
             mend(&disk);
             disk.power_cycle();
@@ -201,7 +204,7 @@ fn fail_now_and_then(seed: u64, break_disk: impl Fn(&SimDisk), mend: impl Fn(&Si
 }
 
 #[test]
-fn a_disk_that_fails_is_reported_and_loses_nothing_acknowledged() {
+fn disk_failure_is_reported_and_loses_no_acknowledged_write() {
     let mend = |disk: &SimDisk| {
         disk.set_faults(DiskFaults::default());
         disk.fail_reads(0);
@@ -213,7 +216,7 @@ fn a_disk_that_fails_is_reported_and_loses_nothing_acknowledged() {
     ];
     for (way, break_disk) in ways.into_iter().enumerate() {
         let failures: u64 = (0..30).map(|seed| fail_now_and_then(seed, break_disk, mend)).sum();
-        // Reads come from memory as a rule, so only some of them meet the disk.
+        // Most reads are served from the cache, so few of them reach the disk.
         assert!(failures > 60 || way == 2, "way {way}: {failures}");
     }
 }

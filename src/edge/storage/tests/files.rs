@@ -1,4 +1,5 @@
-//! Real files in a directory: births, reopening, and what is refused, with what it tells people to do.
+//! Tests with real files: creating and reopening stores, and the refusals with their advice to
+//! operators.
 
 use std::fs;
 use std::path::Path;
@@ -23,7 +24,7 @@ fn refusal(dir: &Path) -> StoreError {
 }
 
 #[test]
-fn a_file_reopens_with_what_was_written_and_a_higher_incarnation() {
+fn reopened_store_has_written_data_and_higher_incarnation() {
     let dir = tempfile::tempdir().unwrap();
     let mut store = born(dir.path());
     assert!(!dir.path().join(BIRTH_TOKEN_FILE).exists(), "the token is spent");
@@ -44,7 +45,7 @@ fn a_file_reopens_with_what_was_written_and_a_higher_incarnation() {
 }
 
 #[test]
-fn a_store_is_for_its_owner_only_and_so_is_one_that_an_earlier_version_left_open() {
+fn store_file_is_made_private_on_create_and_open() {
     use std::os::unix::fs::PermissionsExt as _;
     let dir = tempfile::tempdir().unwrap();
     drop(born(dir.path()));
@@ -57,7 +58,7 @@ fn a_store_is_for_its_owner_only_and_so_is_one_that_an_earlier_version_left_open
 }
 
 #[test]
-fn a_directory_without_store_and_token_is_refused_with_what_to_do() {
+fn directory_without_store_or_token_is_refused_with_advice() {
     let dir = tempfile::tempdir().unwrap();
     for path in [dir.path().to_owned(), dir.path().join("missing")] {
         let refused = refusal(&path);
@@ -67,7 +68,7 @@ fn a_directory_without_store_and_token_is_refused_with_what_to_do() {
 }
 
 #[test]
-fn a_member_whose_store_was_wiped_does_not_vote_again() {
+fn wiped_store_is_refused() {
     let dir = tempfile::tempdir().unwrap();
     drop(born(dir.path()));
     let store = dir.path().join(STORE_FILE);
@@ -83,12 +84,12 @@ fn a_member_whose_store_was_wiped_does_not_vote_again() {
 }
 
 #[test]
-fn a_birth_goes_on_wherever_it_was_interrupted() {
+fn interrupted_store_creation_resumes() {
     let dir = tempfile::tempdir().unwrap();
-    // In the middle of making the store.
+    // Interrupted while the store was being created.
     fs::write(dir.path().join("biplane.redb.new"), vec![3; 5_000]).unwrap();
     drop(born(dir.path()));
-    // After the store got its name, before the token was removed.
+    // Interrupted after the store was renamed, but before the token was removed.
     let mut store = born(dir.path());
     let held = store.recover().unwrap();
     store.persist(&next_batch(&mut Draws(1), &held, 1)).unwrap();
@@ -98,7 +99,7 @@ fn a_birth_goes_on_wherever_it_was_interrupted() {
 }
 
 #[test]
-fn the_token_of_another_birth_beside_a_store_is_refused() {
+fn different_birth_token_beside_store_is_refused() {
     let dir = tempfile::tempdir().unwrap();
     drop(born(dir.path()));
     fs::write(dir.path().join(BIRTH_TOKEN_FILE), token("another")).unwrap();
@@ -111,7 +112,7 @@ fn the_token_of_another_birth_beside_a_store_is_refused() {
 }
 
 #[test]
-fn another_cluster_or_member_is_refused_by_name() {
+fn store_of_other_cluster_or_member_is_refused_naming_owner() {
     let dir = tempfile::tempdir().unwrap();
     drop(born(dir.path()));
     let others = [
@@ -126,7 +127,7 @@ fn another_cluster_or_member_is_refused_by_name() {
 }
 
 #[test]
-fn a_cluster_file_with_other_members_is_refused_at_birth_and_never_changes_the_founders() {
+fn cluster_file_members_must_match_founders_except_for_replacements() {
     let dir = tempfile::tempdir().unwrap();
     let file = |ids: &[u64]| Identity {
         members: ids.iter().copied().map(MemberId).collect(),
@@ -146,7 +147,7 @@ fn a_cluster_file_with_other_members_is_refused_at_birth_and_never_changes_the_f
         "nothing is spent on a refusal"
     );
     drop(open_dir(dir.path(), &identity()).unwrap());
-    // Only a replacement can have changed the file: it keeps the number of members, and brings a higher id.
+    // Only a replacement may change the members: it keeps their number and adds a higher id.
     let impossible: [&[u64]; 4] = [&[1], &[1, 2], &[0, 1, 2], &[1, 2, 3, 4]];
     impossible.into_iter().for_each(refused);
     let founders = open_dir(dir.path(), &file(&[1, 2, 4])).unwrap().founders().unwrap();
@@ -154,7 +155,7 @@ fn a_cluster_file_with_other_members_is_refused_at_birth_and_never_changes_the_f
 }
 
 #[test]
-fn a_token_that_init_did_not_make_gives_no_birth() {
+fn malformed_birth_token_is_refused() {
     for text in ["", "0123abcd", "0123abcd members=", "0123abcd members=1,x", "ab members=1,2,3,"] {
         let dir = tempfile::tempdir().unwrap();
         fs::write(dir.path().join(BIRTH_TOKEN_FILE), text).unwrap();
@@ -163,7 +164,7 @@ fn a_token_that_init_did_not_make_gives_no_birth() {
 }
 
 #[test]
-fn a_token_of_the_limit_gives_birth_and_a_longer_one_does_not() {
+fn birth_token_over_size_limit_is_refused() {
     let most = usize::try_from(TOKEN_BYTES).unwrap();
     let of = |bytes: usize| token(&"a".repeat(bytes - token("").len()));
     let [longest, longer] = [most, most + 1].map(|bytes| {
@@ -174,13 +175,13 @@ fn a_token_of_the_limit_gives_birth_and_a_longer_one_does_not() {
     longest.unwrap();
     let refused = longer.expect_err("a byte too long").to_string();
     assert!(refused.contains("is longer than 256 bytes"), "{refused}");
-    // The longest that `init` makes.
+    // The longest token that `init` creates.
     let members = (0..9).map(|number| MemberId(u64::MAX - number));
     assert!(birth_token(&[7; 16], members).len() <= most);
 }
 
 #[test]
-fn a_newer_format_is_refused_with_what_to_start() {
+fn newer_store_format_is_refused_with_advice() {
     let dir = tempfile::tempdir().unwrap();
     drop(born(dir.path()));
     let database = redb::Database::open(dir.path().join(STORE_FILE)).unwrap();
@@ -196,7 +197,7 @@ fn a_newer_format_is_refused_with_what_to_start() {
 }
 
 #[test]
-fn a_garbled_and_a_cut_file_are_refused() {
+fn garbled_or_truncated_store_is_refused() {
     let dir = tempfile::tempdir().unwrap();
     let path = dir.path().join(STORE_FILE);
     let mut store = born(dir.path());
@@ -214,7 +215,7 @@ fn a_garbled_and_a_cut_file_are_refused() {
 }
 
 #[test]
-fn entries_that_contradict_each_other_are_refused() {
+fn log_with_gap_is_refused() {
     let dir = tempfile::tempdir().unwrap();
     let mut store = born(dir.path());
     let held = store.recover().unwrap();

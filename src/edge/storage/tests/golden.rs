@@ -1,4 +1,5 @@
-//! A store that a released version has written opens in every later one, with all that was in it.
+//! Golden-file test: a store written by a released version must open, with all its content, in
+//! every later version.
 
 use std::fs;
 use std::path::Path;
@@ -28,7 +29,7 @@ fn state() -> HardState {
     HardState { term: 3, vote: 2, commit: 6 }
 }
 
-/// Writes the file anew, packed: most of a small store is empty.
+/// Writes the golden file. It is compressed, because most of a small store is empty.
 fn write_anew(dir: &Path) {
     fs::write(dir.join(BIRTH_TOKEN_FILE), "0123abcd members=1,2,3\n").unwrap();
     let mut store = open_dir(dir, &identity()).unwrap();
@@ -49,7 +50,7 @@ fn write_anew(dir: &Path) {
 }
 
 #[test]
-fn a_store_that_was_ever_written_opens_with_all_that_was_in_it() {
+fn golden_store_opens_with_all_its_content() {
     let dir = tempfile::tempdir().unwrap();
     if std::env::var_os("REWRITE").is_some() && !Path::new(FILE).exists() {
         write_anew(dir.path());

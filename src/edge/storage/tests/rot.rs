@@ -1,11 +1,13 @@
-//! Bits change on a disk that lies idle: the store says so, or holds what it held.
+//! Bit-rot tests: after bits flip on an idle disk, the store either reports an error or returns
+//! unchanged data.
 
 use redb::StorageBackend as _;
 
 use super::super::*;
 use super::workload::{Draws, after, identity, next_batch, same};
 
-/// A written disk, and what it holds.
+/// Returns a disk with a store on it, and the store's content. Unless `closed` is set, the power
+/// fails before a clean close.
 fn written(seed: u64, closed: bool) -> (SimDisk, Recovered) {
     let disk = SimDisk::new(seed);
     let mut store = RedbStore::open_backend(disk.clone(), &identity()).unwrap();
@@ -29,7 +31,7 @@ fn read(disk: SimDisk) -> Result<Recovered, StoreError> {
 }
 
 #[test]
-fn a_changed_bit_of_a_closed_file_is_harmless_or_refused_and_never_silent() {
+fn bit_flip_in_closed_file_is_harmless_or_refused() {
     let (mut refused, mut harmless) = (0, 0);
     for seed in 0..300 {
         let (disk, held) = written(seed % 10, true);
@@ -52,9 +54,9 @@ fn a_changed_bit_of_a_closed_file_is_harmless_or_refused_and_never_silent() {
     assert!(refused > 50 && harmless > 5, "{refused} {harmless}");
 }
 
-/// The head of a page says how many rows it holds: a bit there makes rows vanish without garbling any.
+/// A page header holds the number of rows, so a flipped bit there hides rows without damaging any.
 #[test]
-fn a_page_that_lost_count_of_its_rows_is_refused() {
+fn page_with_wrong_row_count_is_refused() {
     let page = 4_096;
     let (disk, _) = written(4, true);
     let pages = usize::try_from(disk.len().unwrap()).unwrap() / page;
@@ -75,10 +77,10 @@ fn a_page_that_lost_count_of_its_rows_is_refused() {
     assert!(refused > 3, "{refused} of {pages}");
 }
 
-/// Rot in the newest write is not taken for a write that was torn as power went: what was promised with it, a vote
-/// perhaps, would be forgotten.
+/// Bit rot in the newest write must not be mistaken for a torn write. Rolling it back could forget
+/// an acknowledged vote.
 #[test]
-fn a_changed_bit_of_a_file_that_lost_power_is_harmless_or_refused_and_undoes_nothing() {
+fn bit_flip_after_power_loss_is_harmless_or_refused() {
     let mut refused = 0;
     for seed in 0..200 {
         let (disk, held) = written(seed % 10, false);
@@ -91,10 +93,11 @@ fn a_changed_bit_of_a_file_that_lost_power_is_harmless_or_refused_and_undoes_not
     assert!(refused > 20, "{refused}");
 }
 
-/// Of the file's head one bit alone can undo the newest write unnoticed: the one that says which of its two places holds
-/// it. With the other place chosen the file is as it was when power goes between the phases of that write.
+/// Only one bit in the file header can silently undo the newest write: the one that selects which
+/// of the two commit slots is current. With the other slot selected, the file looks as if the power
+/// had failed between the two phases of that write.
 #[test]
-fn of_the_head_one_bit_alone_undoes_the_newest_write_of_a_file_that_lost_power() {
+fn only_commit_slot_bit_silently_undoes_newest_write() {
     let which_place = 9 * 8;
     let head = (which_place..which_place + 8).chain((0..320 * 8).step_by(19));
     let mut silent: Vec<usize> = Vec::new();

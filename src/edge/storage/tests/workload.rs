@@ -1,4 +1,4 @@
-//! Seeded batches such as consensus orders, and what a store must hold after them.
+//! Generates seeded batches like those that Raft persists, and computes the expected store content.
 
 use bytes::Bytes;
 
@@ -14,7 +14,7 @@ pub(super) fn members<const N: usize>(ids: [u64; N]) -> Vec<MemberId> {
     ids.into_iter().map(MemberId).collect()
 }
 
-/// Deterministic draws.
+/// A deterministic pseudo-random number generator.
 pub(super) struct Draws(pub(super) u64);
 
 impl Draws {
@@ -31,8 +31,9 @@ impl Draws {
     }
 }
 
-/// A batch that may follow on `now`: appends (over a tail that was never committed, too), hard states, own
-/// snapshots with compaction, a leader's snapshot that replaces the log.
+/// Returns a random batch that is valid after `now`: an append (possibly overwriting an uncommitted
+/// tail), a hard state, a local snapshot with compaction, or a leader's snapshot that replaces the
+/// log.
 pub(super) fn next_batch(draws: &mut Draws, now: &Recovered, number: u64) -> PersistBatch {
     let floor = now.floor();
     let last = now.entries.last().map_or(floor.0, |entry| entry.index).max(floor.0);
@@ -79,7 +80,7 @@ fn entries(draws: &mut Draws, first: u64, term: u64, many: u64) -> Vec<LogEntry>
     (first..first + many).map(entry).collect()
 }
 
-/// What must be there after a batch; written apart from both stores.
+/// Returns the expected content after `batch`. Implemented independently of both stores.
 pub(super) fn after(now: &Recovered, batch: &PersistBatch) -> Recovered {
     let mut next = now.clone();
     if let Some(snapshot) = &batch.snapshot {
@@ -95,7 +96,7 @@ pub(super) fn after(now: &Recovered, batch: &PersistBatch) -> Recovered {
     next
 }
 
-/// Whether both hold the same, in whichever process.
+/// Returns whether two states are equal except for their incarnation.
 pub(super) fn same(a: &Recovered, b: &Recovered) -> bool {
     Recovered { incarnation: b.incarnation, ..a.clone() } == *b
 }

@@ -1,4 +1,4 @@
-//! The longest frames, and the queue of bulk frames: each bound at its last value and one beyond.
+//! Tests the frame size limits and the bulk queue limit, each at its value and one beyond.
 
 use super::super::link::{BulkWork, Link};
 use super::*;
@@ -8,7 +8,7 @@ fn link() -> Link {
     Link::new(MemberId(2), Peer { address, server_name: name_of(2) }, Lane::Normal)
 }
 
-/// Lengths of the next bulk frames to deliver; none for one that had no room.
+/// Returns the lengths of the next `count` bulk frames, with `None` for a rejected one.
 async fn work(link: &Link, count: usize) -> Vec<Option<usize>> {
     let mut lengths = Vec::new();
     for _ in 0..count {
@@ -22,8 +22,8 @@ async fn work(link: &Link, count: usize) -> Vec<Option<usize>> {
 }
 
 #[tokio::test]
-async fn a_bulk_frame_of_the_limit_is_sent_and_one_byte_more_is_not() {
-    // Nobody touches these zeros, so they take no memory.
+async fn bulk_frame_over_size_limit_is_not_sent() {
+    // These zero pages are never touched, so they use no memory.
     let zeros = Bytes::from(vec![0; MAX_BULK_FRAME + 1]);
     let link = link();
     link.send_bulk(zeros.slice(..MAX_BULK_FRAME));
@@ -32,7 +32,7 @@ async fn a_bulk_frame_of_the_limit_is_sent_and_one_byte_more_is_not() {
 }
 
 #[tokio::test]
-async fn so_many_bulk_frames_wait_and_one_more_is_told_as_not_delivered() {
+async fn bulk_frame_beyond_queue_limit_is_rejected() {
     let link = link();
     for _ in 0..=BULK_QUEUE_FRAMES {
         link.send_bulk(Bytes::from_static(b"snapshot"));
@@ -43,7 +43,7 @@ async fn so_many_bulk_frames_wait_and_one_more_is_told_as_not_delivered() {
 }
 
 #[tokio::test]
-async fn a_bulk_frame_of_the_limit_may_be_announced_and_one_byte_more_ends_the_connection() {
+async fn announcing_bulk_frame_over_limit_ends_connection() {
     let ca = Ca::new();
     let (listener, address) = listen().await;
     let (closed, nowhere) = listen().await;
@@ -69,10 +69,10 @@ async fn a_bulk_frame_of_the_limit_may_be_announced_and_one_byte_more_ends_the_c
 }
 
 #[tokio::test]
-async fn an_observers_frame_of_the_limit_is_taken_and_one_byte_more_is_neither_sent_nor_taken() {
+async fn oversized_observer_frame_is_neither_sent_nor_accepted() {
     let (mut node, visits, _told) = visited("probe-1", Arc::new(AtomicBool::new(true))).await;
     let longest = Bytes::from(vec![7; MAX_OBSERVER_FRAME]);
-    // Until it is connected, what it says is lost.
+    // Frames are dropped until the observer is connected, so keep sending.
     let heard = loop {
         visits.send(MemberId(1), longest.clone());
         if let Ok(Some(heard)) = timeout(Duration::from_millis(200), node.incoming.recv()).await {
@@ -80,7 +80,7 @@ async fn an_observers_frame_of_the_limit_is_taken_and_one_byte_more_is_neither_s
         }
     };
     assert!(heard == Incoming::Frame { from: MemberId(101), frame: longest });
-    // A longer one would end the connection: it is not sent, which is said once, and what follows it arrives.
+    // A longer frame would end the connection. The sender drops it, and the next frame arrives.
     let refusals = &node.transport.shared.refusals;
     let longer = Bytes::from(vec![7; MAX_OBSERVER_FRAME + 1]);
     let lost = || visits.shared.links.get(MemberId(1)).expect("a link").state().dropped_frames;
@@ -92,7 +92,7 @@ async fn an_observers_frame_of_the_limit_is_taken_and_one_byte_more_is_neither_s
     assert!(next == Some(Incoming::Frame { from: MemberId(101), frame }));
     assert_eq!(lost() - before, 1);
     assert_eq!(refusals.reasons(), Vec::<String>::new());
-    // Somebody who sends it all the same is refused.
+    // A peer that sends it anyway is refused.
     let rogue =
         Link::new(MemberId(1), visits.shared.settings.peers[&MemberId(1)].clone(), Lane::Normal);
     visits.stop().await;

@@ -1,4 +1,4 @@
-//! Members that come and go while the transport runs.
+//! Tests members that join and leave while the transport runs.
 
 use super::*;
 use crate::edge::identity::member_server_name;
@@ -7,7 +7,7 @@ fn peer(name: &str, address: SocketAddr) -> Peer {
     Peer { address: address.into(), server_name: member_server_name(name, "demo") }
 }
 
-/// A member with this id and name, which knows these others.
+/// Starts a member with this id and name, which knows the peers in `others`.
 async fn start(ca: &Ca, (id, name): (u64, &str), others: &[(u64, &Peer)]) -> (Node, Peer) {
     let (listener, address) = listen().await;
     let own = peer(name, address);
@@ -29,7 +29,7 @@ fn without(own: &Peer, id: u64, name: &str, released: bool) -> Roster {
 }
 
 #[tokio::test]
-async fn a_member_that_joined_meanwhile_is_answered_at_the_address_that_it_says() {
+async fn unknown_newer_member_is_reached_at_its_announced_address() {
     let ca = Ca::new();
     let (sleeper, address) = start(&ca, (1, "a"), &[]).await;
     let (mut newer, _) = start(&ca, (7, "d"), &[(1, &address)]).await;
@@ -41,7 +41,7 @@ async fn a_member_that_joined_meanwhile_is_answered_at_the_address_that_it_says(
 }
 
 #[tokio::test]
-async fn a_member_that_has_left_may_connect_until_it_is_released_and_is_told_then() {
+async fn departed_member_may_connect_until_released_then_must_stop() {
     let ca = Ca::new();
     let (stays, address) = start(&ca, (1, "a"), &[]).await;
     stays.transport.rosters().set(without(&address, 3, "c", false));
@@ -53,7 +53,7 @@ async fn a_member_that_has_left_may_connect_until_it_is_released_and_is_told_the
 }
 
 #[tokio::test]
-async fn only_a_higher_id_under_the_certificate_of_a_name_in_use_is_taken_for_a_new_member() {
+async fn new_member_needs_higher_id_and_unretired_controller_name() {
     let ca = Ca::new();
     let (node, address) = start(&ca, (1, "a"), &[]).await;
     node.transport.rosters().set(without(&address, 3, "c", true));
@@ -67,7 +67,7 @@ async fn only_a_higher_id_under_the_certificate_of_a_name_in_use_is_taken_for_a_
 }
 
 #[tokio::test]
-async fn the_link_to_an_old_id_does_not_disturb_its_successor_at_the_same_address() {
+async fn link_to_old_id_does_not_disturb_successor_at_same_address() {
     let ca = Ca::new();
     let (new, address) = start(&ca, (4, "c"), &[]).await;
     let (node, own) = start(&ca, (1, "a"), &[(3, &address), (4, &address)]).await;
