@@ -1,11 +1,11 @@
-//! Troubles of the network as cuts, and the ways to planes among them.
+//! Translates network faults (troubles) into packet-filter rules (cuts).
 
 use biplane_harness::cluster::{API, DNS, MEMBER};
 use biplane_harness::network::{Cut, Host};
 
 use super::schedule::{Kind, Trouble, Way};
 
-/// Ways of nodes to planes that a trouble cuts.
+/// Returns the `(node, plane)` links that a fault disrupts.
 pub(crate) fn ways_to_planes(trouble: &Trouble) -> Vec<(usize, usize)> {
     let Trouble { kind, node, other, plane, amount, .. } = *trouble;
     match kind {
@@ -16,7 +16,7 @@ pub(crate) fn ways_to_planes(trouble: &Trouble) -> Vec<(usize, usize)> {
     }
 }
 
-/// What a trouble of the network cuts.
+/// Returns the packet-filter rules that inject a network fault.
 pub(crate) fn cuts(trouble: &Trouble) -> Vec<Cut> {
     let Trouble { kind, node, other, plane, way, amount, .. } = *trouble;
     let node = Some(Host::Node(node));

@@ -1,4 +1,4 @@
-//! What is to be read about a cluster that did not converge, taken while it still runs.
+//! Collects diagnostics from a cluster that did not converge, while it is still running.
 
 use std::fmt::Write as _;
 use std::process::Command;
@@ -11,10 +11,11 @@ use super::api::Api;
 use super::files::GROUPS;
 use super::world::World;
 
-/// Of the end of a command's words so many bytes are kept.
+/// Maximum number of bytes recorded from the start of each command's output.
 const KEPT: usize = 20_000;
 
-/// Writes everything into the run's directory.
+/// Writes the state of the network, the processes and the groups to `diagnosis` in the run's
+/// directory.
 pub(crate) fn take(world: &World, apis: &[Api]) -> Result<(), String> {
     let mut text = String::new();
     let mut tell = |title: &str, said: String| {

@@ -1,4 +1,5 @@
-//! Distance between the sites of a run. Each plane shares a site with a node; the gateway and the clients are at the third.
+//! Network latency between the sites of a run. Each plane shares a site with a node. The gateway
+//! and the clients share the third site with the last node.
 
 use std::fmt;
 use std::path::Path;
@@ -17,19 +18,21 @@ const SITES: [(&str, &[Host]); 3] = [
     ("west", &[Host::Node(1), Host::Plane(1)]),
     ("third", &[Host::Node(2), Host::Gateway, Host::Client]),
 ];
-/// The longest round trip that the short timers of this suite allow, with a margin for a busy machine.
+/// The longest round trip that this suite's short timers tolerate, with a margin for a busy
+/// machine.
 const LONGEST_MS: u64 = 120;
 
-/// The round trip between sites, for a whole run.
+/// The round-trip time between sites. It is constant during a run.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Distance {
     round_trip_ms: u64,
-    /// The only site that is far from the others. If none, all are far from each other.
+    /// The only site that is far from the others. With `None`, all sites are far from each other.
     far: Option<usize>,
 }
 
 impl Distance {
-    /// Of three seeds in a row, one has no distance, one has equal distances, and one has a far site.
+    /// Derives the latency from a seed. Consecutive seeds cycle through no latency, equal latency
+    /// between all sites, and a single distant site.
     pub(crate) fn draw(seed: u64) -> Option<Self> {
         let mut rng = Rng::stream(seed, Stream::Distance);
         let round_trip_ms = rng.between(20, LONGEST_MS);

@@ -1,4 +1,5 @@
-//! The files of a run: the cluster file, what `biplane init` makes of it, what planes need.
+//! Generates the files of a run: the cluster file, the output of `biplane init`, and the settings
+//! of the name server.
 
 use std::fmt::Write as _;
 use std::path::{Path, PathBuf};
@@ -12,37 +13,36 @@ use biplane_harness::process::run_words;
 use super::receiver;
 use super::world::NAMES;
 
-/// The groups, each with its services and the port at which the gateway serves it.
+/// Each group's name, its services, and the port on which the gateway serves it.
 pub(crate) const GROUPS: [(&str, &[&str], u16); 2] =
     [("shop", &["web", "cart"], 8001), ("mail", &["post"], 8002)];
-/// The zone of all names.
+/// The DNS zone that contains the groups' names.
 const ZONE: &str = "chaos.test";
 
-/// The name that a group's users resolve.
+/// Returns the DNS name that a group's users resolve.
 pub(crate) fn name(group: usize) -> String {
     format!("{}.{ZONE}", GROUPS[group].0)
 }
 
-/// What is answered for a group's name while it is on this plane.
+/// Returns the address that DNS gives for a group while the group is on this plane.
 pub(crate) fn address(plane: usize) -> [u8; 4] {
     Host::Plane(plane).address().octets()
 }
 
-/// Where the endpoints of a service are, on every plane.
+/// Returns the port of a service, which is the same on both planes.
 pub(crate) fn port(service: &str) -> u16 {
     let all = GROUPS.iter().flat_map(|group| group.1);
     9_001 + u16::try_from(all.take_while(|name| **name != service).count()).expect("few services")
 }
 
-/// Where everything of a run lies.
+/// The paths of a run's files.
 #[derive(Clone, Debug)]
 pub(crate) struct Files {
-    /// The run's directory.
     pub(crate) dir: PathBuf,
 }
 
 impl Files {
-    /// Makes the cluster's files with `biplane init`.
+    /// Creates the cluster's files with `biplane init`, and gives each node the webhook's secret.
     pub(crate) fn make(dir: &Path, biplane: &Path) -> Result<Self, String> {
         let files = Self { dir: dir.to_owned() };
         let given = dir.join("given.toml");
@@ -58,27 +58,27 @@ impl Files {
         Ok(files)
     }
 
-    /// What `init` made.
+    /// Returns the directory that `biplane init` created.
     pub(crate) fn cluster(&self) -> PathBuf {
         self.dir.join("cluster")
     }
 
-    /// A node's directory.
+    /// Returns a node's directory.
     pub(crate) fn node(&self, node: usize) -> PathBuf {
         self.cluster().join(NODES[node])
     }
 
-    /// A node's data.
+    /// Returns a node's data directory.
     pub(crate) fn data(&self, node: usize) -> PathBuf {
         self.node(node).join("data")
     }
 
-    /// What a process said, in all its lives.
+    /// Returns the log file of a process. Restarts append to the same file.
     pub(crate) fn log(&self, name: &str) -> PathBuf {
         self.dir.join(format!("{name}.log"))
     }
 
-    /// Puts a certificate that ended yesterday into the place of a node's own.
+    /// Replaces a node's certificate with an expired one, and sets the valid one aside.
     pub(crate) fn end_certificate(&self, node: usize) -> Result<(), String> {
         let read = |path: PathBuf| {
             std::fs::read_to_string(&path).map_err(|error| format!("{}: {error}", path.display()))
@@ -88,7 +88,7 @@ impl Files {
             Authority::open(&read(cluster.join("ca.crt"))?, &read(cluster.join("ca.key"))?);
         let authority = authority.map_err(|error| error.to_string())?;
         let address = [Host::Node(node).address().to_string()];
-        // The first moment of a day that is over wherever this runs.
+        // This expiry date is in the past on any machine.
         let issued = authority.issue_member("chaos", NODES[node], &address, (2024, 1, 1));
         let issued = issued.map_err(|error| error.to_string())?;
         for (file, text) in [("member.crt", issued.certificate), ("member.key", issued.key)] {
@@ -99,7 +99,7 @@ impl Files {
         Ok(())
     }
 
-    /// Puts the node's own back.
+    /// Restores the node's valid certificate.
     pub(crate) fn mend_certificate(&self, node: usize) -> Result<(), String> {
         let own = self.node(node);
         ["member.crt", "member.key"].iter().try_for_each(|file| {
@@ -108,7 +108,8 @@ impl Files {
         })
     }
 
-    /// The settings of the name server: names of planes have addresses of both families.
+    /// Writes the name server's settings and returns their path. Each plane's name has both an A
+    /// and an AAAA record.
     pub(crate) fn name_server(&self) -> Result<PathBuf, String> {
         let mut text = format!(
             "server:\n  username: \"\"\n  chroot: \"\"\n  directory: \"{}\"\n  pidfile: \"\"\n  use-syslog: no\n  interface: {}\n  \
@@ -127,7 +128,7 @@ impl Files {
         Ok(file)
     }
 
-    /// All hosts ask that name server.
+    /// Makes all hosts use `server` as their name server.
     pub(crate) fn resolve_by(&self, server: Host) -> Result<(), String> {
         let file = self.dir.join("resolv.conf");
         write(&file, &format!("nameserver {}\noptions timeout:1 attempts:1\n", server.address()))?;
@@ -135,7 +136,8 @@ impl Files {
     }
 }
 
-/// Three sites; groups that move by themselves; eager checks, and guards that never hold for long.
+/// Returns a cluster file with three sites, automatic failover, frequent health checks, and policy
+/// conditions that never block a failover for long.
 fn cluster_file() -> String {
     let mut text = file_head("chaos", |node| on_host(Host::Node(node).address()));
     let both = |service: &str| {

@@ -1,16 +1,16 @@
-//! What clients asked, and what they were told.
+//! The history of the clients' API requests and their responses.
 
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Instant;
 
-/// A wish.
+/// An API request by a client.
 #[derive(Clone, Debug)]
 pub(crate) enum Ask {
     /// `GET /v1/groups/{name}`.
     Group { group: usize },
     /// `GET /v1/planes`.
     Planes,
-    /// `POST /v1/groups/{name}/switch`, from this epoch.
+    /// `POST /v1/groups/{name}/switch`, conditional on the group being at epoch `base`.
     Switch { group: usize, base: u64, to: usize, forced: bool, reason: String },
     /// `POST /v1/groups/{name}/freeze`.
     Freeze { group: usize, on: bool, reason: String },
@@ -18,26 +18,26 @@ pub(crate) enum Ask {
     Drain { plane: usize, on: bool, reason: String },
 }
 
-/// An answer.
+/// The outcome of a request, as the client saw it.
 #[derive(Clone, Debug)]
 pub(crate) enum Told {
-    /// Epoch, plane, why it is frozen.
+    /// A group's epoch and active plane, and the reason if it is frozen.
     Group { epoch: u64, plane: String, frozen: Option<String> },
-    /// Why each is drained.
+    /// For each plane, the reason if it is drained.
     Planes([Option<String>; 2]),
-    /// The id of the switchover.
+    /// The switch was accepted. Contains the id of the switchover.
     Accepted(String),
-    /// It is done.
+    /// The change was applied.
     Done,
-    /// It was not done: status and words.
+    /// The request was refused and had no effect. Contains the HTTP status and the message.
     Refused(u16, String),
-    /// Nobody was reached.
+    /// The request reached no node.
     NotSent(#[expect(dead_code, reason = "shown in findings")] String),
-    /// It may or may not have been done.
+    /// The request may or may not have taken effect.
     Unknown(#[expect(dead_code, reason = "shown in findings")] String),
 }
 
-/// One operation, in nanoseconds of the run.
+/// A request with its outcome. `call` and `end` are nanoseconds since the start of the run.
 #[derive(Clone, Debug)]
 pub(crate) struct Operation {
     pub(crate) client: usize,
@@ -49,14 +49,14 @@ pub(crate) struct Operation {
 }
 
 impl Operation {
-    /// In words, for a finding.
+    /// Describes the operation for a finding.
     pub(crate) fn words(&self) -> String {
         let Self { client, node, ask, told, .. } = self;
         format!("client {client} at node {node}: {ask:?} -> {told:?}")
     }
 }
 
-/// Everything that was asked, by all clients.
+/// The operations of all clients.
 #[derive(Clone, Debug)]
 pub(crate) struct History {
     began: Instant,
@@ -68,17 +68,16 @@ impl History {
         Self { began, operations: Arc::default() }
     }
 
-    /// Nanoseconds of the run.
+    /// Returns the nanoseconds since the start of the run.
     pub(crate) fn now(&self) -> u64 {
         u64::try_from(self.began.elapsed().as_nanos()).unwrap_or(u64::MAX)
     }
 
-    /// Notes an operation.
+    /// Records an operation.
     pub(crate) fn note(&self, operation: Operation) {
         self.operations.lock().unwrap_or_else(PoisonError::into_inner).push(operation);
     }
 
-    /// All of them.
     pub(crate) fn operations(&self) -> Vec<Operation> {
         self.operations.lock().unwrap_or_else(PoisonError::into_inner).clone()
     }

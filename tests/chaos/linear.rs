@@ -1,44 +1,45 @@
-//! Linearizability of a recorded history: is there one order of all operations that fits what each was answered, in
-//! which every operation takes effect between its call and its answer?
+//! A linearizability checker. It searches for an order of all recorded operations that explains
+//! their responses, and in which each operation takes effect between its call and its response.
 //!
-//! A depth-first search over (operations done, state), as Wing and Gong described it ("Testing and verifying concurrent
-//! objects", 1993), that remembers where it has been, as Lowe added ("Testing for linearizability", 2017). An operation
-//! whose outcome is unknown may take effect at any later time, or never. What nobody asked for (the cluster's own
-//! decisions) are steps of the model that may happen at any time.
+//! The search is depth-first over (completed operations, state), as in Wing and Gong ("Testing and
+//! verifying concurrent objects", 1993), and skips visited pairs, as in Lowe ("Testing for
+//! linearizability", 2017). An operation with an unknown outcome may take effect at any later time,
+//! or never. The cluster's own decisions, which no client requested, are steps of the model that
+//! may happen at any time.
 
 use std::collections::BTreeSet;
 
-/// What an object may do.
+/// The sequential specification of the object under test.
 pub(crate) trait Model {
-    /// Its state.
     type State: Clone + Ord;
-    /// What is asked of it, with the answer.
+    /// A request together with its response.
     type Op;
 
-    /// The state after the operation; nothing if the answer does not fit the state.
+    /// Returns the state after the operation, or `None` if the response is impossible in `state`.
     fn step(&self, state: &Self::State, op: &Self::Op) -> Option<Self::State>;
 
-    /// The states to which it may go by itself, one step each.
+    /// Returns the states that the object can reach in one step without a request.
     fn by_itself(&self, state: &Self::State) -> Vec<Self::State>;
 }
 
-/// An operation with its times, on one clock.
+/// An operation with the times of its call and response. All operations use the same clock.
 #[derive(Clone, Debug)]
 pub(crate) struct Timed<O> {
-    /// When it was asked.
+    /// The time at which the request was sent.
     pub(crate) call: u64,
-    /// When it was answered; nothing if that never came.
+    /// The time at which the response arrived, or `None` if it never did.
     pub(crate) answer: Option<u64>,
-    /// What, and what was answered.
+    /// The request and its response.
     pub(crate) op: O,
-    /// In words.
+    /// A description for error messages.
     pub(crate) words: String,
 }
 
-/// Places that are looked at before the search is given up: a history that needs more tells too little.
+/// Maximum number of search states to visit. A history that needs more constrains the order too
+/// little to be decided.
 const MOST: usize = 2_000_000;
 
-/// Operations done, a bit each.
+/// A bit set of the operations that are already linearized.
 type Done = Vec<u64>;
 
 fn has(done: &Done, at: usize) -> bool {
@@ -51,13 +52,14 @@ fn with(done: &Done, at: usize) -> Done {
     more
 }
 
-/// How far the search got.
+/// The deepest point that the search reached, for the error message.
 struct Farthest {
     count: usize,
     stuck: Vec<usize>,
 }
 
-/// Finds an order, or says in words where every order fails.
+/// Checks that `history` is linearizable from the state `first`. The error lists the operations at
+/// which the search got stuck.
 pub(crate) fn check<M: Model>(
     model: &M,
     first: M::State,
@@ -86,7 +88,7 @@ pub(crate) fn check<M: Model>(
             farthest = Farthest { count, stuck: next.clone() };
         }
         open.extend(model.by_itself(&state).into_iter().map(|state| (done.clone(), state)));
-        // The earliest is tried first: it is pushed last.
+        // Push the earliest operation last, so that it is tried first.
         for at in next.into_iter().rev() {
             if let Some(state) = model.step(&state, &order[at].op) {
                 open.push((with(&done, at), state));
@@ -106,7 +108,8 @@ pub(crate) fn check<M: Model>(
     ))
 }
 
-/// Operations that no other one, still to be done, was answered before.
+/// Returns the remaining operations that may come next: those called before any remaining operation
+/// had its response.
 fn may_be_next<O>(order: &[&Timed<O>], done: &Done) -> Vec<usize> {
     let mut next = Vec::new();
     let mut first_answer = u64::MAX;

@@ -1,8 +1,10 @@
-//! The chaos suite: real processes in network namespaces, troubled by a seed, and judged.
-//! `tests/campaign chaos [ROUNDS] [SECONDS] [--seed N] [--biplane FILE] [--keep]`; it needs root.
+//! The chaos suite. It runs real processes in network namespaces, injects faults chosen by a seed,
+//! and checks the outcome. Run it as root with `tests/campaign chaos [ROUNDS] [SECONDS] [--seed N]
+//! [--biplane FILE] [--keep]`.
 //!
-//! Each run is a process of its own with mounts of its own: its namespaces, disks and children end with it, however it
-//! ends. Ends with 0 if nothing was found, 1 on any finding, 2 for wrong words, 3 where it cannot run.
+//! Each run is a separate process with its own mount namespace, so its network namespaces, disks
+//! and children go away however it exits. The exit code is 0 without findings, 1 with findings, 2
+//! for a usage error, and 3 if this machine cannot run the suite.
 
 #![allow(
     clippy::disallowed_types,
@@ -44,20 +46,20 @@ use std::time::Duration;
 
 use biplane_harness::round::report;
 
-/// The word by which a campaign calls this program for one run.
+/// The subcommand with which a campaign invokes this program for a single run.
 pub(crate) const ROUND: &str = "one-round";
 
-/// The word that asks for a campaign.
+/// The subcommand that starts a campaign.
 const CAMPAIGN: &str = "campaign";
 
-/// What is asked for.
+/// The command-line options of a campaign.
 #[derive(Clone, Debug)]
 pub(crate) struct Wish {
     pub(crate) rounds: u64,
     pub(crate) seconds: u64,
     pub(crate) seed: u64,
     pub(crate) biplane: PathBuf,
-    /// Leave the files of good runs, too.
+    /// Whether to keep the files of successful runs too.
     pub(crate) keep: bool,
 }
 
@@ -66,7 +68,8 @@ fn wish(words: &[String]) -> Option<Wish> {
     let mut wish = Wish { rounds: 300, seconds: 60, seed: 1, biplane, keep: false };
     let mut numbers = Vec::new();
     let mut words = words.iter().filter(|word| *word != "--bench");
-    // `cargo bench` without a name runs every bench there is: six hours are not begun by chance.
+    // A plain `cargo bench` runs every bench target. Requiring the subcommand prevents it from
+    // starting a six-hour campaign by accident.
     if words.next()? != CAMPAIGN {
         return None;
     }
@@ -87,7 +90,7 @@ fn wish(words: &[String]) -> Option<Wish> {
     Some(wish)
 }
 
-/// `resolver [SECONDS] [BIPLANE]`.
+/// Runs the subcommand `resolver [SECONDS] [BIPLANE]`.
 fn ask_a_resolver(words: &[String]) -> ExitCode {
     let mut words = words.iter().filter(|word| *word != "--bench");
     let seconds = words.next().map_or(Ok(120), |word| word.parse());

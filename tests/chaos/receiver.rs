@@ -1,4 +1,5 @@
-//! Who is told of alarms: a webhook that refuses one message, every time, and takes all others.
+//! The webhook that receives alarms. It rejects one message, including all its retries, and accepts
+//! the others.
 
 use std::collections::BTreeSet;
 use std::io::{BufRead as _, BufReader, Read as _, Write as _};
@@ -9,29 +10,29 @@ use std::time::Duration;
 use biplane_harness::network::Host;
 use serde_json::Value;
 
-/// A request that takes longer is dropped.
+/// Timeout for reading a request.
 const PATIENCE: Duration = Duration::from_secs(3);
-/// The first so many different messages: one of them is refused.
+/// The rejected message is one of the first `REJECT_AMONG_FIRST` distinct messages.
 const FIRST: u64 = 4;
 
-/// Ids of messages.
+/// The ids of the messages that the webhook accepted or rejected.
 #[derive(Debug, Default)]
 struct Heard {
     taken: BTreeSet<String>,
     refused: Option<String>,
 }
 
-/// The webhook.
 #[derive(Debug)]
 pub(crate) struct Receiver(Arc<Mutex<Heard>>);
 
-/// Where it is: on the clients' host.
+/// Returns the webhook's address, which is on the clients' host.
 pub(crate) fn address() -> SocketAddr {
     (Host::Client.address(), 9_100).into()
 }
 
 impl Receiver {
-    /// Starts it on this thread's host. The seed says which message it refuses.
+    /// Starts the webhook in this thread's network namespace. The seed selects the message to
+    /// reject.
     pub(crate) fn start(seed: u64) -> Result<Self, String> {
         let listener = TcpListener::bind(address()).map_err(|error| format!("webhook: {error}"))?;
         let heard = Arc::new(Mutex::new(Heard::default()));
@@ -45,7 +46,8 @@ impl Receiver {
         Ok(Self(heard))
     }
 
-    /// Every alarm of which there is an event has been told; else which has not.
+    /// Checks that every alarm event reached the webhook, unless a lost site explains the alarm.
+    /// The error lists the missing ones.
     pub(crate) fn missing(&self, events: &Value) -> Result<(), String> {
         let heard = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         let told = |id: &str| heard.taken.contains(id) || heard.refused.as_deref() == Some(id);
@@ -78,7 +80,7 @@ fn answer(mut stream: TcpStream, heard: &Mutex<Heard>, refuses: u64) {
             heard.taken.insert(id.to_owned());
             "204 No Content"
         }
-        // A sign of life.
+        // Heartbeat messages have no id.
         None => "204 No Content",
     };
     drop(heard);
@@ -105,7 +107,8 @@ fn read(stream: &TcpStream) -> Option<Value> {
     serde_json::from_slice(&body).ok()
 }
 
-/// Follows the events of alarms. While `site-lost` is open, it speaks for the alarms that the loss explains.
+/// Tracks alarm events. While a `site-lost` alarm is open, it replaces the notifications for the
+/// alarms that the loss explains.
 #[derive(Debug, Default)]
 struct LostSites {
     open: BTreeSet<String>,
@@ -113,7 +116,8 @@ struct LostSites {
 }
 
 impl LostSites {
-    /// Takes the next event, such as `a7-0 member-lost: …`. Returns whether receivers need not get it.
+    /// Processes the next event, such as `a7-0 member-lost: …`. Returns `true` if it need not be
+    /// delivered to receivers.
     fn covers(&mut self, event: &str) -> bool {
         let mut words = event.split(' ');
         let (id, kind) = (words.next().unwrap_or_default(), words.next().unwrap_or_default());

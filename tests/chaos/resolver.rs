@@ -1,6 +1,9 @@
-//! `tests/campaign resolver [SECONDS]`: a real resolver asks ten times a second while a controller is cut off, then out of disk
-//! space, and a group is moved again and again; at last two controllers are dead. No answer may point to the old plane for
-//! longer than it is kept and [`BOUND`] more, and there must always be one.
+//! `tests/campaign resolver [SECONDS]`: queries a real resolver ten times a second while a group is
+//! switched back and forth. One controller is first partitioned and then runs out of disk space.
+//! Finally the other two are killed.
+//!
+//! Every query must get an answer, and no answer may name the old plane for longer than the TTL
+//! plus [`BOUND`].
 
 use std::net::IpAddr;
 use std::path::{Path, PathBuf};
@@ -23,32 +26,33 @@ use super::strike::fill;
 use super::verdict::until;
 use super::world::{World, dns};
 
-/// The word that asks for it.
+/// The subcommand that starts this campaign.
 pub(crate) const RESOLVER: &str = "resolver";
-/// The word by which it calls itself, with mounts of its own.
+/// The subcommand with which the program re-executes itself in its own mount namespace.
 pub(crate) const INSIDE: &str = "resolver-inside";
-/// For so long resolvers keep an answer, as the cluster file says.
+/// The TTL of answers, as set in the cluster file.
 const TTL: Duration = Duration::from_secs(1);
-/// After that and so much more no answer points to the old plane.
+/// The time beyond the TTL for which an answer may still name the old plane.
 const BOUND: Duration = Duration::from_secs(2);
-/// Between two questions.
+/// Interval between queries.
 const EVERY: Duration = Duration::from_millis(100);
-/// A user who waited for an address for so long has gone.
+/// Timeout for a query.
 const PATIENCE: Duration = Duration::from_secs(4);
 const LIMIT: Duration = Duration::from_secs(60);
-/// The resolver's own address.
+/// The address on which the resolver listens.
 const LISTENS: &str = "127.0.0.1:5300";
 
-/// One question: when it was asked and answered, and the plane or why there was none.
+/// One query: when it was sent, when it ended, and the plane in the answer or the error.
 type Asked = (Instant, Instant, Result<usize, String>);
 
-/// Runs it in a process with mounts of its own. Whether nothing was found.
+/// Runs the campaign in a child process with its own mount namespace. Returns `true` if there were
+/// no findings.
 pub(crate) fn run(seconds: u64, biplane: &Path) -> Result<bool, String> {
     let dir = std::env::temp_dir().join(format!("biplane-resolver-{}", std::process::id()));
     let mut command = Isolation::MOUNTS.command(&[INSIDE, &seconds.to_string()], &dir)?;
     let ended = command.arg(biplane).status().map_err(|error| error.to_string())?;
     if ended.success() {
-        // What is left there does no harm.
+        // Leftover files are harmless.
         let _ = std::fs::remove_dir_all(&dir);
     } else {
         println!("kept: {}", dir.display());
@@ -56,18 +60,18 @@ pub(crate) fn run(seconds: u64, biplane: &Path) -> Result<bool, String> {
     Ok(ended.success())
 }
 
-/// What is under way.
+/// The state of a running campaign.
 struct Run {
     world: World,
     apis: Vec<Api>,
     asked: Arc<Mutex<Vec<Asked>>>,
-    /// When the group had left which plane.
+    /// For each switch, when it was confirmed and which plane the group left.
     left: Vec<(Instant, usize)>,
-    /// When each switch was first requested. DNS may show it before its request is answered.
+    /// When each switch was first requested. DNS may show a switch before its request returns.
     requested: Vec<Instant>,
 }
 
-/// The run itself: what was found.
+/// Runs the campaign inside the namespace, and returns the findings.
 pub(crate) fn inside(seconds: u64, dir: PathBuf, biplane: PathBuf) -> Result<Vec<String>, String> {
     let files = Files::make(&dir, &biplane)?;
     let mut world = World::build(files, biplane, 0)?;
@@ -128,7 +132,7 @@ impl Run {
         Ok(())
     }
 
-    /// A controller that does not lead.
+    /// Returns a controller that is not the leader.
     fn follower(&self) -> Result<usize, String> {
         until(LIMIT, || {
             let status = self.apis[0].get("/v1/status").map_err(|error| error.to_string())?;
@@ -137,11 +141,13 @@ impl Run {
         })
     }
 
-    /// Moves the group to the other plane, and back, with time for each.
+    /// Switches the group to the other plane and back through the nodes `by`, giving each move half
+    /// of `span`.
     fn there_and_back(&mut self, by: &[usize], span: Duration) -> Result<(), String> {
         let began = Instant::now();
         for turn in 1..=2 {
-            // So that whoever was cut off has no time to notice.
+            // Keep this short, so that the partitioned controller has no time to notice the
+            // partition.
             sleep(Duration::from_millis(200));
             self.switch(by)?;
             sleep((began + span * turn / 2).saturating_duration_since(Instant::now()));
@@ -215,7 +221,7 @@ impl Run {
     }
 }
 
-/// Asks the resolver ten times a second, whether or not it has answered before.
+/// Queries the resolver ten times a second, without waiting for earlier answers.
 fn ask(asked: &Arc<Mutex<Vec<Asked>>>, stop: &AtomicBool) {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
     let runtime = runtime.expect("a process has descriptors");
@@ -240,7 +246,7 @@ fn ask(asked: &Arc<Mutex<Vec<Asked>>>, stop: &AtomicBool) {
     });
 }
 
-/// The resolver, on the clients' host. It asks whichever of the three servers it likes.
+/// Starts `unbound` on the clients' host. It may query any of the three controllers.
 fn unbound(dir: &Path) -> Result<Child, String> {
     let mut text = format!(
         "server:\n  username: \"\"\n  chroot: \"\"\n  directory: \"{}\"\n  pidfile: \"\"\n  use-syslog: no\n  interface: {}\n  \

@@ -1,4 +1,4 @@
-//! A token's life: made, used, revoked, and refused from then on.
+//! Creates, uses and revokes a token, and checks that the nodes refuse it afterwards.
 
 use std::thread::sleep;
 use std::time::{Duration, Instant};
@@ -9,21 +9,21 @@ use biplane_harness::cluster::NODES;
 
 use super::api::{Api, Tls};
 
-/// A node that takes part hears of a revocation within this.
+/// Maximum time for a node in the quorum to learn of a revocation.
 const HEARD_WITHIN: Duration = Duration::from_millis(1_500);
 const WATCHED_FOR: Duration = Duration::from_millis(2_500);
 
-/// How it went.
+/// The outcome of a revocation.
 #[derive(Debug, Default)]
 pub(crate) struct Revoked {
-    /// Name and token, once its revocation was acknowledged.
+    /// The token's name and secret, if the revocation was acknowledged.
     pub(crate) token: Option<(String, String)>,
-    /// Whether a node let it in before, and one refused it after.
+    /// Whether a node accepted the token before the revocation, and a node refused it afterwards.
     pub(crate) seen: bool,
     pub(crate) faults: Vec<String>,
 }
 
-/// Runs it, against any node that answers.
+/// Creates, uses and revokes a token through any node that responds.
 pub(crate) fn run(name: &str, tls: &Tls, admin: &str) -> Revoked {
     let mut revoked = Revoked::default();
     let admins: Vec<Api> = (0..NODES.len()).map(|node| Api::new(node, tls, admin)).collect();
@@ -50,8 +50,9 @@ pub(crate) fn run(name: &str, tls: &Tls, admin: &str) -> Revoked {
         for (node, user) in users.iter().enumerate() {
             let asked = since.elapsed();
             match user.get("/v1/planes") {
-                // An answer that a majority confirmed: this node takes part. One may have been let in while the
-                // node was still cut off, and answered when it no longer was.
+                // A majority confirmed this read, so the node is in the quorum. Tolerate one late
+                // success: the node may have authenticated the request while partitioned, and
+                // responded after the partition healed.
                 Ok(_) if asked > HEARD_WITHIN => {
                     late[node] += 1;
                     if late[node] > 1 {
@@ -72,12 +73,14 @@ pub(crate) fn run(name: &str, tls: &Tls, admin: &str) -> Revoked {
     revoked
 }
 
-/// Not let in: for what it is, or because its like was refused too often; a good token is let in even then.
+/// Returns whether the token was refused, either as invalid (401) or because of too many failed
+/// attempts (429). A valid token is accepted even during that rate limit.
 pub(crate) fn is_refusal(error: &ApiError) -> bool {
     matches!(error, ApiError::Problem(problem) if matches!(problem.status, 401 | 429))
 }
 
-/// A name is given once: after an unknown outcome another one is tried.
+/// Creates a viewer token and returns its name and secret. Names must be unique and a failed
+/// attempt may have taken effect, so each attempt uses a new name.
 fn make(name: &str, admins: &[Api]) -> Option<(String, String)> {
     (0..4).find_map(|again| {
         admins.iter().enumerate().find_map(|(node, admin)| {

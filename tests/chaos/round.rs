@@ -1,4 +1,4 @@
-//! One run: a cluster is made, troubled and judged.
+//! One run of the chaos suite: starts a cluster, injects faults and checks the outcome.
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -27,12 +27,12 @@ use super::verdict::{Evidence, judge, until};
 use super::watchers;
 use super::world::World;
 
-/// A cluster is well within this after its start.
+/// Timeout for a new cluster to become healthy.
 const START: Duration = Duration::from_secs(60);
-/// Clients work on for this long after everything was healed.
+/// How long the clients keep running after the last fault has ended.
 const AFTER: Duration = Duration::from_secs(1);
 
-/// What to run.
+/// The parameters of a run.
 #[derive(Clone, Debug)]
 pub(crate) struct Plan {
     pub(crate) seed: u64,
@@ -41,7 +41,8 @@ pub(crate) struct Plan {
     pub(crate) biplane: PathBuf,
 }
 
-/// Runs it; an error is a fault of the suite's surroundings, findings are in the result.
+/// Executes a run. Findings are part of the `Ok` value, and an error means that the test
+/// environment failed.
 pub(crate) fn run(plan: &Plan) -> Result<Value, String> {
     let length = u64::try_from(plan.length.as_millis()).unwrap_or(u64::MAX);
     let schedule = Schedule::draw(plan.seed, length);
@@ -116,7 +117,7 @@ pub(crate) fn start_all(world: &mut World) -> Result<(), String> {
     world.start_gateway()
 }
 
-/// Whether everything is up, seen by everybody.
+/// Checks that all observers see every service up, and that the gateway serves every group.
 pub(crate) fn well(api: &Api) -> Result<(), String> {
     let status = api.get("/v1/status").map_err(|error| error.to_string())?;
     let mut services = 0;
@@ -148,7 +149,8 @@ fn new_token(api: &Api, name: &str) -> Result<String, String> {
     })
 }
 
-/// Until every member knows how, events are not kept; the records are made of them.
+/// Waits until the cluster stores events, which it does only once all members support them. The
+/// final checks rely on the events.
 fn events_are_kept(api: &Api) -> Result<(), String> {
     until(START, || {
         for on in [true, false] {
@@ -169,7 +171,7 @@ fn first_state(api: &Api, group: usize) -> Result<(u64, String), String> {
     })
 }
 
-/// Carries the plan out, and ends everything in it.
+/// Injects the faults of the schedule, and ends all of them before it returns.
 fn trouble(strikes: &mut Strikes, schedule: &Schedule, length: u64) -> Result<(), String> {
     let mut next = 0;
     loop {
@@ -216,7 +218,8 @@ fn written(operations: &[super::history::Operation]) -> String {
     operations.iter().map(line).collect()
 }
 
-/// The disks go with this process: what is on them is kept beside.
+/// Copies the nodes' data into the run's directory, because their tmpfs disks vanish with this
+/// process.
 fn keep_data(world: &World) {
     for (node, name) in NODES.iter().enumerate() {
         let (from, to) = (world.files.data(node), world.files.dir.join(format!("data-{name}")));

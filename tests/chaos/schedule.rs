@@ -1,35 +1,35 @@
-//! What goes wrong when: drawn from a seed, before anything runs.
+//! The schedule of faults (troubles), generated from a seed before the run starts.
 
 use std::fmt;
 
 use biplane::sim::rng::{Rng, Stream};
 
-/// Milliseconds before the first trouble, and those at the end in which nothing new begins.
+/// Milliseconds without new faults at the start of a run (`QUIET`) and at its end (`LAST`).
 const QUIET: u64 = 1_000;
 const LAST: u64 = 3_000;
-/// Between the beginnings of two troubles.
+/// Range of the milliseconds between the starts of two faults.
 const PAUSE: (u64, u64) = (1_200, 2_600);
-/// From one kind that is dealt to the next; it shares no factor with their number, so all are dealt.
+/// Step of the rotation through `Kind::ALL`. It is coprime with the number of kinds, so the
+/// rotation visits all of them.
 const STRIDE: usize = 7;
-/// Of so many troubles one is drawn freely; the others are dealt, so that every kind has its turn within a few seeds.
+/// One fault in `FREE` has a random kind. The others follow the rotation, so that a few consecutive
+/// seeds cover every kind.
 const FREE: usize = 4;
 
 macro_rules! kinds {
     ($($(#[doc = $doc:literal])* $kind:ident $name:literal $low:literal $high:literal;)*) => {
-        /// A kind of trouble.
+        /// A kind of fault.
         #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
         pub(crate) enum Kind { $($(#[doc = $doc])* $kind),* }
 
         impl Kind {
-            /// All of them.
             pub(crate) const ALL: &[Self] = &[$(Self::$kind),*];
 
-            /// Its name.
             pub(crate) const fn name(self) -> &'static str {
                 match self { $(Self::$kind => $name),* }
             }
 
-            /// How long it lasts, in milliseconds.
+            /// Returns the range of the fault's duration, in milliseconds.
             const fn lasts(self) -> (u64, u64) {
                 match self { $(Self::$kind => ($low, $high)),* }
             }
@@ -38,102 +38,101 @@ macro_rules! kinds {
 }
 
 kinds! {
-    /// A node is killed and started again.
+    /// Kills a node and restarts it.
     KillNode "kill-node" 300 4_000;
-    /// A node is stopped for a while.
+    /// Pauses a node with SIGSTOP.
     StopNode "stop-node" 300 5_000;
-    /// All nodes are killed at once.
+    /// Kills all nodes at once and restarts them.
     RestartAll "restart-all" 100 1_500;
-    /// The leader is killed right after it accepted a switch.
+    /// Kills the leader right after it has accepted a switch.
     KillLeader "kill-leader-in-switch" 500 3_000;
-    /// The gateway is killed and started again.
+    /// Kills the gateway and restarts it.
     KillGateway "kill-gateway" 300 2_500;
-    /// Another process takes over from the gateway, and then reads its file again.
+    /// Starts a new gateway process that takes over from the old one and then reloads its
+    /// configuration.
     ReplaceGateway "replace-gateway" 1_500 3_000;
-    /// A plane is killed and started again.
+    /// Kills a plane and restarts it.
     KillPlane "kill-plane" 2_000 6_000;
-    /// A plane is stopped for a while.
+    /// Pauses a plane with SIGSTOP.
     StopPlane "stop-plane" 2_000 6_000;
-    /// Nothing passes from one node to another.
+    /// Drops all packets from one node to another.
     CutOneWay "cut-one-way" 2_000 6_000;
-    /// Nothing passes between two nodes.
+    /// Drops all packets between two nodes.
     CutBothWays "cut-both-ways" 2_000 6_000;
-    /// A node hears nobody and is heard by nobody.
+    /// Drops all packets to and from a node.
     Isolate "isolate-node" 2_000 6_000;
-    /// A node's traffic with the other members.
+    /// Blocks a node's traffic on the member port.
     CutMembers "cut-members" 2_000 6_000;
-    /// A node's API.
+    /// Blocks a node's traffic on the API port.
     CutApi "cut-api" 2_000 5_000;
-    /// A node's DNS.
+    /// Blocks a node's traffic on the DNS port.
     CutDns "cut-dns" 2_000 5_000;
-    /// Probes of the plane that a group is on, of one node or of two.
+    /// Blocks the health checks from one or two nodes to a group's active plane.
     CutProbes "cut-probes" 3_000 8_000;
-    /// The gateway's way to the API of every node.
+    /// Blocks the gateway's access to the API of every node.
     CutGateway "cut-gateway" 2_000 6_000;
-    /// The gateway's way to a plane.
+    /// Blocks the gateway's access to a plane.
     CutUpstream "cut-upstream" 2_000 5_000;
-    /// The gateway's connections to each plane arrive at the other one.
+    /// Redirects the gateway's connections for each plane to the other plane.
     SwapUpstreams "swap-upstreams" 3_000 6_000;
-    /// Some of a node's packets.
+    /// Drops a percentage of a node's packets.
     LosePackets "lose-packets" 3_000 8_000;
-    /// A node's disk is full.
+    /// Fills a node's disk.
     FullDisk "full-disk" 3_000 6_000;
-    /// A node's disk is slow.
+    /// Delays a node's disk syncs.
     SlowDisk "slow-disk" 3_000 8_000;
-    /// The wall clock of a node leaps, and leaps back.
+    /// Steps a node's wall clock, and steps it back at the end.
     StepClock "step-clock" 7_000 12_000;
-    /// Both clocks of a node run fast or slow.
+    /// Makes a node's monotonic and wall clocks run fast or slow.
     DriftClock "drift-clock" 9_000 14_000;
-    /// A node runs with a certificate that has ended.
+    /// Restarts a node with an expired certificate.
     EndedCertificate "ended-certificate" 3_000 6_000;
-    /// The clock of a node is beyond the end of every certificate.
+    /// Sets a node's clock past the expiry of all certificates.
     PastCertificates "clock-past-certificates" 4_000 7_000;
-    /// A token is made, used and revoked.
+    /// Creates, uses and revokes a token.
     RevokeToken "revoke-token" 3_000 5_000;
 }
 
-/// Those that move groups: of what is drawn freely, every second one.
+/// The kinds that cause switchovers. Half of the random faults are drawn from these.
 const MOVING: [Kind; 4] = [Kind::KillPlane, Kind::StopPlane, Kind::CutProbes, Kind::KillLeader];
 
-/// Which way a channel is cut.
+/// The direction in which packets are dropped.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Way {
-    /// To the node.
+    /// Towards the node.
     In,
-    /// From it.
+    /// Away from the node.
     Out,
-    /// Both.
     Both,
 }
 
-/// One trouble.
+/// A scheduled fault.
 #[derive(Clone, Debug)]
 pub(crate) struct Trouble {
-    /// When it begins, in milliseconds from the start.
+    /// The start time, in milliseconds since the start of the run.
     pub(crate) at: u64,
-    /// How long it lasts.
+    /// The duration in milliseconds.
     pub(crate) lasts: u64,
-    /// What it is.
     pub(crate) kind: Kind,
-    /// The node that it strikes.
+    /// The affected node.
     pub(crate) node: usize,
-    /// Another node.
+    /// The second node, for faults that involve two.
     pub(crate) other: usize,
-    /// The plane that it strikes; for probes, the group whose plane it is.
+    /// The affected plane. For `CutProbes`, the schedule holds the group whose active plane is
+    /// affected.
     pub(crate) plane: usize,
-    /// The way of a cut.
     pub(crate) way: Way,
-    /// Milliseconds of a slow disk or a step, parts in a million of a drift, packets in a hundred, nodes.
+    /// The magnitude, by kind: milliseconds for a slow disk or a clock step, ppm for clock drift, a
+    /// percentage for packet loss, and the number of nodes for `CutProbes`.
     pub(crate) amount: i64,
 }
 
 impl Trouble {
-    /// When it is over.
     pub(crate) const fn end(&self) -> u64 {
         self.at + self.lasts
     }
 
-    /// Whether two of the kind's things may not be touched at once.
+    /// Returns whether two faults must not overlap because they manipulate the same resource.
     pub(crate) fn bars(&self, other: &Self) -> bool {
         let all = |kind| matches!(kind, Kind::RestartAll | Kind::KillLeader);
         let node = |kind| {
@@ -172,21 +171,21 @@ impl fmt::Display for Trouble {
     }
 }
 
-/// The whole plan of a run, in order.
+/// All faults of a run.
 pub(crate) struct Schedule {
-    /// What happens.
+    /// The faults, ordered by start time.
     pub(crate) troubles: Vec<Trouble>,
-    /// The node whose clocks can be moved.
+    /// The only node whose clocks are manipulated.
     pub(crate) odd: usize,
 }
 
 impl Schedule {
-    /// The plan of a seed for a run of so many milliseconds.
+    /// Generates the schedule of a seed for a run of `length` milliseconds.
     pub(crate) fn draw(seed: u64, length: u64) -> Self {
         let mut rng = Rng::stream(seed, Stream::Faults);
         let odd = rng.place(3);
         let mut troubles: Vec<Trouble> = Vec::new();
-        // So many are dealt in a run; the next seed goes on where this one ends.
+        // A run takes about `dealt` kinds from the rotation. The next seed continues from there.
         let slots = usize::try_from(length / PAUSE.1).unwrap_or(0) + 1;
         let dealt = slots - slots / FREE;
         let first = usize::try_from(seed).unwrap_or(0).wrapping_mul(dealt);
@@ -203,7 +202,7 @@ impl Schedule {
                 Kind::ALL[(first.wrapping_add(turn - 1)).wrapping_mul(STRIDE) % Kind::ALL.len()]
             };
             let room = length.saturating_sub(at);
-            // A kind that another trouble bars now gets the next free time.
+            // A kind that conflicts with another fault waits for the next free slot.
             waiting.push(kind);
             waiting.retain(|kind| {
                 let trouble = place(&mut rng, *kind, (at, room), odd, &troubles);
@@ -217,7 +216,7 @@ impl Schedule {
     }
 }
 
-/// Draws a trouble that does not get in another's way; nothing if that did not work out.
+/// Generates a fault that conflicts with none in `before`. Returns `None` after 20 failed attempts.
 fn place(
     rng: &mut Rng,
     kind: Kind,

@@ -1,4 +1,5 @@
-//! Troubles, begun and ended. Each ends with whether its effect was seen, not only wished for.
+//! Injects and ends faults (troubles). When a fault ends, it records whether the fault had an
+//! observable effect.
 
 use std::collections::BTreeMap;
 use std::io::Write as _;
@@ -19,49 +20,50 @@ use super::schedule::{Kind, Trouble};
 use super::watchers::AllWatched;
 use super::world::World;
 
-/// What the log of a node with a full disk says.
+/// The log message of a node whose disk is full.
 const LEFT: &str = "has left consensus";
-/// What the log of a gateway says that took over.
+/// The log message of a gateway after a takeover.
 const TOOK_OVER: &str = "has taken over from the previous process";
 
-/// So many milliseconds ahead every certificate of `init` has ended.
+/// A clock offset at which every certificate from `biplane init` has expired.
 const PAST_ALL_MS: i64 = 4_000 * 86_400_000;
 
-/// What a trouble leaves to its end.
+/// State that is saved when a fault starts, and needed to end it or to check its effect.
 enum Held {
     Nothing,
-    /// It did what it should.
+    /// The fault is known to have taken effect.
     Struck,
-    /// Syncs slowed before it.
+    /// The number of delayed syncs before the fault.
     Slowed(u64),
-    /// By how much the clock that the node went by was ahead before it.
+    /// The offset of the node's monotonic clock before the fault, in nanoseconds.
     Ahead(i64),
-    /// Length of the node's log before it.
+    /// The length of the process's log before the fault.
     Log(u64),
     Token(JoinHandle<Revoked>),
-    /// Length of the node's log, and who fills the disk.
+    /// The length of the node's log, and the stop flag and thread of the client that applies large
+    /// configurations.
     Bulk(u64, Arc<AtomicBool>, JoinHandle<Vec<Configured>>),
 }
 
-/// All that is under way.
+/// The active faults of a run, and the results of those that have ended.
 pub(crate) struct Strikes {
     pub(crate) world: World,
     pub(crate) findings: Vec<String>,
-    /// Names and tokens that are revoked for sure.
+    /// The names and secrets of the tokens whose revocation was acknowledged.
     pub(crate) revoked: Vec<(String, String)>,
-    /// Configurations that were acknowledged.
+    /// The configuration changes that were acknowledged.
     pub(crate) configured: Vec<Configured>,
-    /// When everything was healed.
+    /// The time at which the last fault ended, in milliseconds of the run.
     pub(crate) healed: u64,
-    /// How often each kind was begun, and how often its effect was seen.
+    /// For each kind, how often it was injected and how often its effect was observed.
     pub(crate) counts: BTreeMap<Kind, (u64, u64)>,
-    /// The times at which a trouble was being begun or ended, ten milliseconds apart.
+    /// The periods in which a fault was being injected or ended, sampled every 10 ms.
     pub(crate) changes: Vec<u64>,
     held: BTreeMap<usize, (Trouble, Held)>,
     watched: AllWatched,
     history: History,
     tls: Tls,
-    /// The first admin's.
+    /// The initial admin token.
     token: String,
 }
 
@@ -89,11 +91,12 @@ impl Strikes {
         }
     }
 
-    /// Begins a trouble.
+    /// Injects a fault.
     pub(crate) fn begin(&mut self, number: usize, drawn: &Trouble) -> Result<(), String> {
         let mut trouble = drawn.clone();
         if trouble.kind == Kind::CutProbes {
-            // Of the plane that the group of this number is on: probes of the other one move nobody.
+            // `drawn.plane` is a group's index here. Cut its active plane, because failed checks of
+            // the standby plane cause no failover.
             let watched = self.watched.lock().unwrap_or_else(PoisonError::into_inner);
             trouble.plane = watched.routes[drawn.plane].1;
         }
@@ -105,7 +108,7 @@ impl Strikes {
         Ok(())
     }
 
-    /// The numbers of those that should be over by now.
+    /// Returns the numbers of the active faults whose end time has come.
     pub(crate) fn due(&self, now: u64) -> Vec<usize> {
         let over = self.held.iter().filter(|(_, (trouble, _))| trouble.end() <= now);
         over.map(|(number, _)| *number).collect()
@@ -163,7 +166,8 @@ impl Strikes {
             Kind::PastCertificates => {
                 let log = self.log_length(node);
                 self.world.preloads[node].wall(PAST_ALL_MS)?;
-                // Connections that stand are not looked at again.
+                // Restart the node, because certificates are not checked again on established
+                // connections.
                 self.world.kill_node(node);
                 self.world.start_node(node)?;
                 return Ok(Held::Log(log));
@@ -183,7 +187,7 @@ impl Strikes {
         Ok(Held::Struck)
     }
 
-    /// While it lasts: a drifting wall clock is set anew.
+    /// Updates the wall clocks of active drift faults. Must be called periodically.
     pub(crate) fn go_on(&self) -> Result<(), String> {
         let now = i64::try_from(self.world.now()).unwrap_or(i64::MAX);
         for (trouble, _) in self.held.values().filter(|(t, _)| t.kind == Kind::DriftClock) {
@@ -193,7 +197,7 @@ impl Strikes {
         Ok(())
     }
 
-    /// Ends a trouble.
+    /// Ends a fault.
     pub(crate) fn end(&mut self, number: usize) -> Result<(), String> {
         let before = self.world.now();
         self.lift(number)?;
@@ -231,7 +235,7 @@ impl Strikes {
             Kind::StepClock | Kind::DriftClock => {
                 seen = self.clock_seen(&trouble);
                 if let Held::Ahead(before) = held {
-                    // What the node itself went by.
+                    // Also check the clock that the node itself read.
                     let ahead = self.world.preloads[node].ahead() - before;
                     seen &= ahead.signum() == trouble.amount.signum();
                 }
@@ -243,7 +247,7 @@ impl Strikes {
             Kind::PastCertificates => {
                 let log = if let Held::Log(log) = held { log } else { 0 };
                 seen = self.said_since(node, log).contains("certificate expired");
-                // Nothing else: it comes back by itself.
+                // The node must recover without a restart.
                 self.world.preloads[node].wall(0)?;
             }
             Kind::EndedCertificate => {
@@ -274,7 +278,8 @@ impl Strikes {
         Ok(())
     }
 
-    /// Whether the gateway's new process has taken over since this place in its log. It then reads its file again.
+    /// Returns whether the new gateway process logged its takeover after the offset `log`, and
+    /// records a finding if not. Then makes the gateway reload its configuration.
     fn took_over(&mut self, log: u64) -> bool {
         let seen = said_since(&self.world, "gateway", log).contains(TOOK_OVER);
         self.findings.extend((!seen).then(|| "a gateway's process did not take over".to_owned()));
@@ -282,7 +287,7 @@ impl Strikes {
         seen
     }
 
-    /// Empties a disk, and starts its node again if that had left. Whether it had.
+    /// Frees a node's disk, and restarts the node if it had left consensus. Returns whether it had.
     fn make_room(&mut self, node: usize, log: u64) -> Result<bool, String> {
         let ballast = self.world.files.data(node).join("ballast");
         std::fs::remove_file(&ballast).map_err(|error| error.to_string())?;
@@ -306,7 +311,7 @@ impl Strikes {
         }
     }
 
-    /// A switch through the leader, which dies as soon as it has said yes.
+    /// Requests a switch from the leader, and kills the leader as soon as it accepts.
     fn kill_leader(&mut self, number: usize) -> Held {
         for node in 0..NODES.len() {
             let api = Api::new(node, &self.tls, &self.token);
@@ -338,7 +343,7 @@ impl Strikes {
         Held::Nothing
     }
 
-    /// Whether another node saw the clock where it was put.
+    /// Returns whether another node reported the injected clock offset.
     fn clock_seen(&self, trouble: &Trouble) -> bool {
         let watched = self.watched.lock().unwrap_or_else(PoisonError::into_inner);
         let since = trouble.at + 1_000;
@@ -362,7 +367,7 @@ impl Strikes {
         said_since(&self.world, NODES[node], since)
     }
 
-    /// Ways of nodes to planes that this cuts, or opens again.
+    /// Records that a fault starts (`cut`) or stops disrupting links between nodes and planes.
     fn harm_ways(&mut self, trouble: &Trouble, cut: bool) {
         let now = self.world.now();
         for (node, plane) in ways_to_planes(trouble) {
@@ -385,7 +390,7 @@ fn said_since(world: &World, name: &str, since: u64) -> String {
     String::from_utf8_lossy(&all[since..]).into_owned()
 }
 
-/// Writes until there is no room left.
+/// Writes to `path` until the disk is full.
 pub(crate) fn fill(path: &std::path::Path) {
     let Ok(mut file) = std::fs::File::create(path) else { return };
     for size in [1 << 20, 4_096, 256, 1] {

@@ -1,4 +1,5 @@
-//! Users: one that fetches through the gateway, and one that resolves names at every node.
+//! Simulated users. They fetch pages through the gateway, resolve names at every node, and check
+//! that epochs never go back.
 
 use std::io::{Read as _, Write as _};
 use std::net::{SocketAddr, TcpStream};
@@ -17,43 +18,42 @@ use super::files::{GROUPS, address, name};
 use super::witness::Answer;
 use super::world::{GATEWAY, Lives, dns, front_door};
 
-/// A user who waited for this long has gone.
+/// Timeout for a user's request.
 const PATIENCE: Duration = Duration::from_millis(800);
-/// Between two questions of one user.
+/// Pause between two requests of one user.
 const PAUSE: Duration = Duration::from_millis(60);
 
-/// Where the gateway tells of itself, on its own host.
+/// The gateway's admin listener, which is reachable only on the gateway's host.
 const GATEWAY_ADMIN: ([u8; 4], u16) = ([127, 0, 0, 1], 7460);
 
-/// An epoch that a DNS server or the gateway showed: who, group, epoch, plane.
+/// A route that a DNS server or the gateway reported: source, group, epoch, plane.
 pub(crate) type Shown = (usize, usize, u64, String);
 
-/// What users saw.
+/// Everything that the users observed.
 #[derive(Debug, Default)]
 pub(crate) struct Seen {
-    /// Fetches that were answered, and that were not.
+    /// The numbers of successful and failed fetches.
     pub(crate) served: u64,
     pub(crate) failed: u64,
-    /// The longest time without an answer, by group, in milliseconds.
+    /// For each group, the longest gap between successful fetches, in milliseconds.
     pub(crate) longest: [u64; 2],
-    /// Answers of DNS servers.
+    /// The number of successful epoch queries to DNS servers and the gateway.
     pub(crate) resolved: u64,
-    /// Every epoch that a DNS server showed, once.
+    /// The reported routes, without consecutive duplicates.
     pub(crate) shown: Vec<Shown>,
-    /// Answers through the gateway, with the epoch that it followed.
+    /// Responses through the gateway, each with the epoch that the gateway followed at the time.
     pub(crate) answers: Vec<Answer>,
-    /// What must not happen.
+    /// Violated invariants.
     pub(crate) faults: Vec<String>,
 }
 
-/// What all users saw.
 pub(crate) type AllSeen = Arc<Mutex<Seen>>;
 
 fn note(seen: &AllSeen, how: impl FnOnce(&mut Seen)) {
     how(&mut seen.lock().unwrap_or_else(PoisonError::into_inner));
 }
 
-/// One request on a fresh connection: the plane that answered.
+/// Sends one request through the gateway on a new connection, and returns the plane that responded.
 pub(crate) fn fetch(group: usize) -> Result<usize, String> {
     let ask = || -> std::io::Result<String> {
         let mut stream = TcpStream::connect_timeout(&front_door(group), PATIENCE)?;
@@ -71,13 +71,13 @@ pub(crate) fn fetch(group: usize) -> Result<usize, String> {
     plane.ok_or_else(|| format!("no plane in {text}"))
 }
 
-/// A node's epoch and plane for a group, by DNS.
+/// Queries a node's DNS server for a group's epoch and plane.
 pub(crate) fn resolve(node: usize, group: usize) -> Result<(u64, String), String> {
     let shown = block_on(ask_epoch(dns(node), &name(group), PATIENCE))?;
     Ok((shown.epoch.counter, shown.plane.to_string()))
 }
 
-/// The plane whose address a node gives for a group's name.
+/// Returns the plane whose address a node's DNS server gives for a group's name.
 pub(crate) fn resolve_address(node: usize, group: usize) -> Result<usize, String> {
     let server: SocketAddr = dns(node);
     let found = block_on(ask_addresses(server, &name(group), PATIENCE))?;
@@ -85,7 +85,7 @@ pub(crate) fn resolve_address(node: usize, group: usize) -> Result<usize, String
     (0..PLANES.len()).find(is).ok_or_else(|| format!("{found:?}"))
 }
 
-/// Starts them. `lives` counts how often each node was killed.
+/// Starts the users' threads. `lives` counts how often each node and the gateway were killed.
 pub(crate) fn start(
     began: Instant,
     lives: &Lives,
@@ -124,9 +124,10 @@ fn fetches(group: usize, seen: &AllSeen, stop: &AtomicBool) {
     }
 }
 
-/// Epochs that something showed: a group's is never older than before, as long as its process lives.
+/// Checks that the epoch that one source reports for a group never decreases while its process
+/// lives.
 struct NeverOlder<'a> {
-    /// A DNS server's node, or `GATEWAY`.
+    /// The source: the node of a DNS server, or `GATEWAY`.
     who: usize,
     life: &'a AtomicU64,
     newest: [(u64, u64); 2],
@@ -137,7 +138,7 @@ impl<'a> NeverOlder<'a> {
         Self { who, life, newest: [(0, 0); 2] }
     }
 
-    /// Asks for the epoch and the plane that are shown for a group.
+    /// Queries a group's epoch and plane with `ask`, and compares the epoch with the previous one.
     fn look(
         &mut self,
         group: usize,
@@ -167,7 +168,7 @@ impl<'a> NeverOlder<'a> {
     }
 }
 
-/// Who showed an epoch, in words.
+/// Names the source of an epoch for a finding.
 pub(crate) fn teller(who: usize) -> String {
     if who == GATEWAY { "the gateway".to_owned() } else { format!("DNS of {}", NODES[who]) }
 }
@@ -182,7 +183,8 @@ fn resolves(node: usize, life: &AtomicU64, seen: &AllSeen, stop: &AtomicBool) {
     }
 }
 
-/// The gateway's own word, asked on its host, and the answer that a user gets meanwhile.
+/// Polls the routes on the gateway's admin listener, and records which plane serves users under
+/// each epoch.
 fn follows(began: Instant, life: &AtomicU64, seen: &AllSeen, stop: &AtomicBool) {
     Network::enter(Host::Gateway).expect("its namespace was made");
     let mut shown = NeverOlder::new(GATEWAY, life);

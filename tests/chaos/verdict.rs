@@ -1,4 +1,5 @@
-//! The end of a run: everything is healed, and then all must agree, and nothing may be missing.
+//! The checks at the end of a run. After all faults have ended, the cluster must converge and must
+//! have lost nothing.
 
 use std::path::Path;
 use std::process::Command;
@@ -23,11 +24,11 @@ use super::watchers::AllWatched;
 use super::witness::false_claims;
 use super::world::World;
 
-/// Healed, the cluster agrees within this.
+/// Timeout for the cluster to converge after the last fault.
 const LIMIT: Duration = Duration::from_secs(30);
 const PAUSE: Duration = Duration::from_millis(100);
 
-/// Looks again and again until it is so; gives what is missing when the time is over.
+/// Polls `look` until it succeeds. Returns its last error after `limit`.
 pub(crate) fn until<T>(
     limit: Duration,
     look: impl FnMut() -> Result<T, String>,
@@ -35,11 +36,11 @@ pub(crate) fn until<T>(
     poll(PAUSE, limit, look)
 }
 
-/// What the verdict is made of.
+/// The inputs of the final checks.
 pub(crate) struct Evidence<'a> {
     pub(crate) strikes: &'a mut Strikes,
     pub(crate) tls: &'a Tls,
-    /// The first admin's.
+    /// The initial admin token.
     pub(crate) token: &'a str,
     pub(crate) seen: &'a AllSeen,
     pub(crate) watched: &'a AllWatched,
@@ -49,21 +50,22 @@ pub(crate) struct Evidence<'a> {
     pub(crate) receiver: &'a Receiver,
 }
 
-/// What was found.
+/// The result of the final checks.
 #[derive(Debug, Default)]
 pub(crate) struct Verdict {
     pub(crate) findings: Vec<String>,
-    /// Automatic switchovers.
+    /// The number of automatic switchovers.
     pub(crate) automatic: usize,
-    /// Switchovers that were called verified, and compared with what users got.
+    /// The number of verified switchovers, which were compared with the responses that users got.
     pub(crate) verified: usize,
-    /// Journals that replayed.
+    /// The number of journals that replayed successfully.
     pub(crate) replayed: usize,
-    /// How long it took until all agreed, after everything was healed. Clients worked on meanwhile, for a second.
+    /// The time from the end of the last fault to convergence. It includes the second for which the
+    /// clients kept running.
     pub(crate) converged_ms: u64,
 }
 
-/// Heals what is left, waits until all agree, and looks at everything.
+/// Lifts freezes and drains, waits for the cluster to converge, and runs all checks.
 pub(crate) fn judge(evidence: Evidence<'_>) -> Verdict {
     let Evidence { strikes, tls, token, seen, watched, first, operations, biplane, receiver } =
         evidence;
@@ -116,7 +118,7 @@ pub(crate) fn judge(evidence: Evidence<'_>) -> Verdict {
     Verdict { findings, automatic, verified, replayed, converged_ms }
 }
 
-/// Ends every freeze and drain.
+/// Lifts every freeze and drain.
 fn released(apis: &[Api]) -> Result<(), String> {
     let reason = || "the end".to_owned();
     let freezes = (0..GROUPS.len()).map(|group| Ask::Freeze { group, on: false, reason: reason() });
@@ -130,7 +132,8 @@ fn released(apis: &[Api]) -> Result<(), String> {
     Ok(())
 }
 
-/// Whether all three nodes, their DNS servers and the gateway tell the same, and nothing is under way.
+/// Checks that all three nodes, their DNS servers and the gateway agree, and that no switchover is
+/// in progress.
 fn agreed(apis: &[Api]) -> Result<(), String> {
     let mut all: Vec<Value> = Vec::new();
     for (node, api) in apis.iter().enumerate() {
@@ -180,12 +183,12 @@ fn agreed(apis: &[Api]) -> Result<(), String> {
     Ok(())
 }
 
-/// No path may stay broken when every trouble has ended.
+/// Checks that every group is ready: no path may stay broken after all faults have ended.
 fn ready(api: &Api) -> Result<(), String> {
     let groups = api.get("/v1/readiness").map_err(|error| error.to_string())?;
     for group in groups.as_array().into_iter().flatten() {
         let mut checks = group["checks"].as_array().into_iter().flatten();
-        // The suite's webhook refuses one message on purpose.
+        // Ignore the `alarms` check, because the suite's webhook rejects one message on purpose.
         if let Some(check) = checks.find(|it| it["result"] == "no" && it["topic"] != "alarms") {
             return Err(format!("{} is not ready: {}", group["group"], check["text"]));
         }
@@ -198,7 +201,8 @@ fn group_of<'a>(status: &'a Value, name: &str) -> &'a Value {
     groups.find(|group| group["name"] == name).unwrap_or(&Value::Null)
 }
 
-/// Every observer calls every service up on both planes, and the policy is content.
+/// Checks that every service of a group is up on both planes, and that the policy's decision is to
+/// stay.
 fn settled(group: &Value) -> Result<(), String> {
     for service in group["services"].as_array().into_iter().flatten() {
         for (plane, shown) in service["planes"].as_object().into_iter().flatten() {
@@ -260,11 +264,11 @@ fn records(apis: &[Api], first: [(u64, String); 2]) -> Result<Records, String> {
     })
 }
 
-/// An automatic switchover away from a plane that nothing was done to.
+/// Returns a finding if no injected fault explains why this automatic switchover left its plane.
 fn causeless(record: &Value, world: &World, watched: &AllWatched, halted: u64) -> Option<String> {
     let id = record["id"].as_str()?;
     let watched = watched.lock().unwrap_or_else(PoisonError::into_inner);
-    // One that no watcher saw began when they had gone.
+    // A switchover that no watcher saw must have started after the watchers stopped.
     let seen = watched.begun.get(id).copied().unwrap_or(halted);
     let from = PLANES.iter().position(|plane| record["from"] == *plane)?;
     if world.harm.excuses(from, seen) {
@@ -277,7 +281,7 @@ fn causeless(record: &Value, world: &World, watched: &AllWatched, halted: u64) -
     ))
 }
 
-/// Panics in any log.
+/// Returns the log lines that report a panic or a bug.
 fn panics(world: &World) -> Vec<String> {
     let names = NODES.iter().chain(&["gateway"]);
     let lines = names.flat_map(|name| {
@@ -289,8 +293,8 @@ fn panics(world: &World) -> Vec<String> {
     lines.collect()
 }
 
-/// Every node's journal, recomputed: how many are good, and what is wrong with the others. None where this program
-/// keeps none.
+/// Kills every node and replays its journal. Returns the number of successful replays and the
+/// errors of the others. Replays nothing if the binary has no `replay` command.
 fn replays(strikes: &mut Strikes, biplane: &Path) -> (usize, Vec<String>) {
     let known = Command::new(biplane).args(["replay", "--help"]).output();
     if !known.is_ok_and(|known| known.status.success()) {

@@ -1,5 +1,5 @@
-//! What each node knows, watched from its own host, where nothing is cut: when a switchover was first seen, by how much
-//! members' clocks differ, where each group is.
+//! Polls each node from its own host, where no network fault applies. Records when each switchover
+//! first appeared, the clock offsets between members, and each group's route.
 
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -16,21 +16,21 @@ use super::files::GROUPS;
 
 const PAUSE: Duration = Duration::from_millis(150);
 
-/// What was seen, in milliseconds of the run.
+/// The watchers' observations. Times are milliseconds since the start of the run.
 #[derive(Debug, Default)]
 pub(crate) struct Watched {
-    /// When each switchover was first seen anywhere, by its id.
+    /// The time at which any node first showed each switchover, by id.
     pub(crate) begun: BTreeMap<String, u64>,
-    /// Clock differences: when, who saw it, whose, by how many milliseconds.
+    /// Clock offsets: the time, the reporting node, the measured node, and the offset in
+    /// milliseconds.
     pub(crate) clocks: Vec<(u64, usize, usize, i64)>,
-    /// The newest epoch of each group that was seen anywhere, and its plane.
+    /// For each group, the newest epoch that any node showed, and its plane.
     pub(crate) routes: [(u64, usize); 2],
 }
 
-/// What all watchers saw.
 pub(crate) type AllWatched = Arc<Mutex<Watched>>;
 
-/// Starts one for each node.
+/// Starts a watcher thread for each node.
 pub(crate) fn start(
     began: Instant,
     tls: &Tls,

@@ -1,9 +1,9 @@
-//! Compares what switchovers claim about users with the answers that users got at the gateway.
+//! Checks verified switchovers against the responses that users got through the gateway.
 
 use biplane_harness::cluster::PLANES;
 use serde_json::Value;
 
-/// A switchover that is called verified.
+/// A switchover that the cluster reports as verified.
 #[derive(Clone, Debug)]
 pub(crate) struct Claim {
     pub(crate) id: Value,
@@ -12,20 +12,22 @@ pub(crate) struct Claim {
     pub(crate) to: usize,
 }
 
-/// One request, during which the gateway followed one epoch. Times are milliseconds of the run.
+/// A response through the gateway, whose epoch did not change during the request. Times are
+/// milliseconds since the start of the run.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Answer {
     pub(crate) group: usize,
     pub(crate) epoch: u64,
     pub(crate) sent: u64,
     pub(crate) received: u64,
-    /// The plane that answered.
+    /// The plane that served the request.
     pub(crate) plane: usize,
 }
 
-/// The switchovers that are called verified although their users got only the other plane.
+/// Returns a finding for each verified switchover whose users were all served by the wrong plane.
 ///
-/// A trouble that began or ended while no user was looking may have changed the path after its check, so that switchover is left out.
+/// A switchover is skipped if a fault started or ended (`changes`) while no user was observing its
+/// epoch, because the fault may have changed the path after verification.
 pub(crate) fn false_claims(claims: &[Claim], answers: &[Answer], changes: &[u64]) -> Vec<String> {
     let judge = |claim: &Claim| {
         let Claim { ref id, group, epoch, to } = *claim;

@@ -1,4 +1,4 @@
-//! The processes of a run, each on its host.
+//! Starts, stops and kills the processes of a run, each in the network namespace of its host.
 
 use std::net::SocketAddr;
 use std::path::PathBuf;
@@ -15,66 +15,61 @@ use rustix::process::Signal;
 use super::blame::Harm;
 use super::files::{Files, GROUPS, port};
 
-/// The plane where the name server stands that all hosts ask.
+/// The plane that hosts the name server that all hosts use.
 pub(crate) const NAMES: usize = 0;
 /// The names of the nodes, the planes, the gateway and the name server, in that order.
 const PROCESSES: [&str; 7] =
     [NODES[0], NODES[1], NODES[2], PLANES[0], PLANES[1], "gateway", "names"];
-/// Bytes of a node's disk.
+/// The mount option that sets the size of a node's disk.
 const DISK: &str = "size=256m";
 
-/// Everything that runs. Each process dies with the thread that started it.
+/// All processes of a run. Each dies with the thread that started it.
 #[derive(Debug)]
 pub(crate) struct World {
-    /// Milliseconds of the run are counted from here.
+    /// The start of the run, from which all times are measured.
     pub(crate) began: Instant,
-    /// The files.
     pub(crate) files: Files,
-    /// The network.
     pub(crate) network: Network,
-    /// What was done to planes and to the ways to them.
+    /// The record of faults on the planes and on the links to them.
     pub(crate) harm: Harm,
-    /// By node.
     pub(crate) nodes: [Option<Process>; 3],
-    /// By plane.
     pub(crate) planes: [Option<Process>; 2],
-    /// The gateway.
     pub(crate) gateway: Option<Process>,
-    /// Gateways from which another process took over: they end by themselves.
+    /// Gateway processes that were replaced by a takeover. They exit by themselves.
     former: Vec<Process>,
-    /// Answers for the names of both planes, and dies with the first one.
+    /// Resolves the names of both planes. It runs on the first plane and dies with it.
     name_server: Option<Process>,
-    /// By node: what is preloaded into it.
+    /// For each node, the control of its preloaded library.
     pub(crate) preloads: Vec<Preload>,
-    /// How often each node was killed, and at last the gateway.
     pub(crate) lives: Lives,
-    /// The node whose clocks can be moved.
+    /// The only node whose clocks are manipulated.
     odd: usize,
     biplane: PathBuf,
 }
 
-/// How often each node was killed, and the gateway.
+/// How often each node was killed, followed by the count for the gateway.
 pub(crate) type Lives = Arc<[AtomicU64; 4]>;
-/// The gateway's place among them.
+/// The gateway's index in `Lives`.
 pub(crate) const GATEWAY: usize = 3;
 
-/// Where a node's API is.
+/// Returns the address of a node's API.
 pub(crate) fn api(node: usize) -> SocketAddr {
     SocketAddr::from((Host::Node(node).address(), API))
 }
 
-/// Where a node's DNS server is.
+/// Returns the address of a node's DNS server.
 pub(crate) fn dns(node: usize) -> SocketAddr {
     SocketAddr::from((Host::Node(node).address(), DNS))
 }
 
-/// Where users of a group come in.
+/// Returns a group's public endpoint on the gateway.
 pub(crate) fn front_door(group: usize) -> SocketAddr {
     SocketAddr::from((Host::Gateway.address(), GROUPS[group].2))
 }
 
 impl World {
-    /// The network, the files, the disks; no process yet. The calling thread becomes a client.
+    /// Sets up the network and the disks without starting a process, and moves the calling thread
+    /// to the clients' host.
     pub(crate) fn build(files: Files, biplane: PathBuf, odd: usize) -> Result<Self, String> {
         let network = Network::build()?;
         Network::enter(Host::Client)?;
@@ -83,7 +78,7 @@ impl World {
         let mut preloads = Vec::new();
         for (node, name) in NODES.iter().enumerate() {
             preloads.push(Preload::new(&library, &files.dir, name)?);
-            // What `init` put there moves onto a disk of its own.
+            // Move the data from `biplane init` onto a tmpfs of its own.
             let data = files.data(node);
             let (place, aside) = (data.display().to_string(), format!("{}.aside", data.display()));
             run_words(&["mv", &place, &aside])?;
@@ -108,12 +103,11 @@ impl World {
         })
     }
 
-    /// Milliseconds of the run.
+    /// Returns the milliseconds since the start of the run.
     pub(crate) fn now(&self) -> u64 {
         u64::try_from(self.began.elapsed().as_millis()).unwrap_or(u64::MAX)
     }
 
-    /// Starts a node.
     pub(crate) fn start_node(&mut self, node: usize) -> Result<(), String> {
         let mut command = self.preloads[node].command(Host::Node(node), node == self.odd);
         command.arg(&self.biplane).arg("node").arg(self.files.node(node).join("node.toml"));
@@ -122,7 +116,6 @@ impl World {
         Ok(())
     }
 
-    /// SIGKILL.
     pub(crate) fn kill_node(&mut self, node: usize) {
         self.lives[node].fetch_add(1, Ordering::SeqCst);
         if let Some(process) = self.nodes[node].take() {
@@ -130,7 +123,6 @@ impl World {
         }
     }
 
-    /// Starts the gateway.
     pub(crate) fn start_gateway(&mut self) -> Result<(), String> {
         self.gateway = Some(self.begin_gateway(&[])?);
         Ok(())
@@ -143,27 +135,28 @@ impl World {
         Process::start(&mut command, &self.files.log("gateway"))
     }
 
-    /// Another process takes its sockets over. To users it is the same gateway.
+    /// Starts a new gateway process that takes over the sockets of the current one. Users see no
+    /// difference.
     pub(crate) fn replace_gateway(&mut self) -> Result<(), String> {
         let next = self.begin_gateway(&["--takeover"])?;
         self.former.extend(self.gateway.replace(next));
         Ok(())
     }
 
-    /// Has it read its file again.
+    /// Makes the gateway reload its configuration.
     pub(crate) fn reload_gateway(&self) {
         if let Some(gateway) = &self.gateway {
             gateway.signal(Signal::HUP);
         }
     }
 
-    /// SIGKILL.
+    /// Kills the gateway, and any replaced processes that are still running.
     pub(crate) fn kill_gateway(&mut self) {
         self.lives[GATEWAY].fetch_add(1, Ordering::SeqCst);
         self.former.drain(..).chain(self.gateway.take()).for_each(Process::kill);
     }
 
-    /// Starts a plane.
+    /// Starts a plane's nginx, and the name server if this plane hosts it.
     pub(crate) fn start_plane(&mut self, plane: usize) -> Result<(), String> {
         let (host, services) = (Host::Plane(plane), GROUPS.iter().flat_map(|group| group.1));
         let addresses: Vec<_> = services.map(|name| (host.address(), port(name)).into()).collect();
@@ -179,26 +172,26 @@ impl World {
         Ok(())
     }
 
-    /// SIGSTOP or SIGCONT, to all that runs there.
+    /// Pauses (SIGSTOP) or resumes (SIGCONT) all processes of a plane.
     pub(crate) fn stop_plane(&self, plane: usize, stop: bool) {
         let names = self.name_server.iter().filter(|_| plane == NAMES);
         self.planes[plane].iter().chain(names).for_each(|process| process.stop(stop));
     }
 
-    /// SIGKILL: connects are refused.
+    /// Kills all processes of a plane, so that connections to it are refused.
     pub(crate) fn kill_plane(&mut self, plane: usize) {
         let names = if plane == NAMES { self.name_server.take() } else { None };
         self.planes[plane].take().into_iter().chain(names).for_each(Process::kill);
     }
 
-    /// Names and ids of all that run.
+    /// Returns the name and pid of each running process.
     pub(crate) fn pids(&self) -> Vec<(&'static str, u32)> {
         let others = [&self.gateway, &self.name_server];
         let all = self.nodes.iter().chain(&self.planes).chain(others).zip(PROCESSES);
         all.filter_map(|(process, name)| Some((name, process.as_ref()?.id()))).collect()
     }
 
-    /// Processes that ended though nobody killed them.
+    /// Returns a finding for each process that exited without being killed by the suite.
     pub(crate) fn ended(&mut self) -> Vec<String> {
         let others = [&mut self.gateway, &mut self.name_server];
         let places = self.nodes.iter_mut().chain(&mut self.planes).chain(others);

@@ -1,11 +1,11 @@
-//! Many rounds, one after the other, and what they have in sum.
+//! Runs the rounds of the fencing campaign in sequence, and prints their totals.
 
 use std::collections::BTreeMap;
 use std::time::Instant;
 
 use super::in_own_world;
 
-/// Sums of one way.
+/// The totals of all rounds with one kind of enforcement.
 #[derive(Debug, Default)]
 struct Sum {
     rounds: u64,
@@ -17,7 +17,7 @@ struct Sum {
     held_back: u64,
 }
 
-/// Runs so many from this number on; whether nothing was found.
+/// Runs `rounds` rounds, starting with number `first`. Returns `true` if there were no findings.
 pub(crate) fn run(first: u64, rounds: u64) -> bool {
     let began = Instant::now();
     let (mut sums, mut troubles) = (BTreeMap::<String, Sum>::new(), BTreeMap::<String, u64>::new());

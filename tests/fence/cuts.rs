@@ -1,4 +1,4 @@
-//! What the troubles of the network cut.
+//! Translates network faults (troubles) into packet-filter rules (cuts).
 
 use biplane_harness::cluster::{API, MEMBER};
 use biplane_harness::network::{Cut, Host};
@@ -7,7 +7,8 @@ use super::files::CHECKED;
 use super::trouble::{Struck, Trouble};
 use super::world::World;
 
-/// What a trouble of the network cuts.
+/// Returns the packet-filter rules that inject a fault. The list is empty if the fault does not
+/// affect the network.
 pub(crate) fn cuts(world: &World, trouble: Trouble, struck: &Struck) -> Vec<Cut> {
     let leader = Host::Node(struck.leader);
     let holder = holder(world, struck);
@@ -49,7 +50,8 @@ fn holder(world: &World, struck: &Struck) -> Host {
     if world.shape.gateway { Host::Gateway } else { Host::Plane(struck.from) }
 }
 
-/// Where the active plane's data goes: past the gateway, or from its own host.
+/// Returns the source and destination of the writes to the active plane's store. The source is the
+/// gateway if there is one, and otherwise the plane itself.
 fn way_to_store(world: &World, struck: &Struck) -> (Host, Host) {
     if world.shape.gateway {
         (Host::Gateway, Host::Plane(struck.from))

@@ -1,4 +1,4 @@
-//! The files of a round.
+//! Generates the configuration files of a round.
 
 use std::fmt::Write as _;
 use std::path::{Path, PathBuf};
@@ -10,40 +10,41 @@ use biplane_harness::process::own_program;
 
 use super::BIPLANE;
 
-/// Where gateways stand. Troubles befall the first.
+/// The hosts of the two gateways. Faults affect only the first.
 pub(crate) const GATEWAYS: [Host; 2] = [Host::Gateway, Host::Store];
-/// Where checks are answered on a plane.
+/// The port on which each plane responds to health checks.
 pub(crate) const CHECKED: u16 = 9001;
-/// Where a store takes writes: on its own host, or on each plane.
+/// The port on which a store accepts writes. The store has its own host, or in gateway rounds there
+/// is one on each plane.
 pub(crate) const STORE: u16 = 9100;
-/// Where the gateway lets users in.
+/// The port on which the gateways accept users.
 pub(crate) const FRONT: u16 = 8001;
 
-/// What a round's cluster and holders are like.
+/// The setup of a round's cluster and lease holders.
 #[derive(Clone, Debug)]
 pub(crate) struct Shape {
-    /// The table `lease` of the group.
+    /// The group's `lease` table, as inline TOML.
     pub(crate) lease: String,
-    /// `ask` or `auto`.
+    /// The group's mode: `ask` or `auto`.
     pub(crate) mode: &'static str,
     /// Whether agents run on the planes.
     pub(crate) agents: bool,
-    /// Whether two gateways carry writers to the planes' own stores.
+    /// Whether clients write through two gateways to a store on each plane.
     pub(crate) gateway: bool,
-    /// Whether holders have a kernel gate, and by which program.
+    /// The path of `nft` if the holders use a packet-filter fence (kernel gate).
     pub(crate) gate: Option<PathBuf>,
-    /// Lines of `[timing]`.
+    /// The contents of the `[timing]` table.
     pub(crate) timing: &'static str,
 }
 
-/// Where everything lies.
+/// The paths of a round's files.
 #[derive(Clone, Debug)]
 pub(crate) struct Files {
     pub(crate) dir: PathBuf,
 }
 
 impl Files {
-    /// Makes the cluster's files with `biplane init`.
+    /// Creates the cluster's files with `biplane init`, and the files of the agents and gateways.
     pub(crate) fn make(dir: &Path, shape: &Shape) -> Result<Self, String> {
         let files = Self { dir: dir.to_owned() };
         let given = dir.join("given.toml");
@@ -58,7 +59,7 @@ impl Files {
         Ok(files)
     }
 
-    /// What `init` made.
+    /// Returns the directory that `biplane init` created.
     pub(crate) fn cluster(&self) -> PathBuf {
         self.dir.join("cluster")
     }
@@ -67,7 +68,7 @@ impl Files {
         self.cluster().join(format!("agent-{}.toml", PLANES[plane]))
     }
 
-    /// Where an agent answers applications.
+    /// Returns the Unix socket on which a plane's agent serves applications.
     pub(crate) fn socket(&self, plane: usize) -> PathBuf {
         self.cluster().join(format!("{}.sock", PLANES[plane]))
     }
@@ -76,12 +77,13 @@ impl Files {
         self.cluster().join(format!("edge-{}.toml", number + 1))
     }
 
-    /// The process that a plane's hook `activate` started.
+    /// Returns the pid file of the writer that a plane's `activate` hook started.
     pub(crate) fn writer_pid(&self, plane: usize) -> PathBuf {
         self.dir.join(format!("{}.pid", PLANES[plane]))
     }
 
-    /// What the store took; with a gateway, those of both planes write there.
+    /// Returns the store's log of writes. In gateway rounds, each plane's store appends its plane's
+    /// name to this path.
     pub(crate) fn taken(&self) -> PathBuf {
         self.dir.join("taken")
     }
@@ -90,7 +92,7 @@ impl Files {
         self.dir.join(format!("{name}.log"))
     }
 
-    /// An agent with hooks that start and stop a writer.
+    /// Returns the configuration of an agent whose hooks start and stop a writer.
     fn agent_file(&self, plane: usize, shape: &Shape) -> String {
         let (name, pid) = (PLANES[plane], self.writer_pid(plane));
         let (pid, own) = (pid.display(), own_program());
@@ -101,7 +103,7 @@ impl Files {
             own.display(),
             log.display()
         );
-        // What it left in its sockets goes with it.
+        // `ss -K` discards the data that the killed writer left in its sockets.
         let fence = format!(
             "test -f {pid} || exit 0; p=$(cat {pid}); kill -9 $p 2>/dev/null; \
              while test -d /proc/$p && ! grep -q ') Z' /proc/$p/stat; do sleep 0.002; done; \

@@ -1,27 +1,27 @@
-//! What a store took, and what that says.
+//! Parses a store's log of writes and counts the late ones.
 
 use std::path::Path;
 
-/// One thing that came.
+/// A write that arrived at a store.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Write {
-    /// On the clock that all processes share.
+    /// The arrival time in nanoseconds, on the monotonic clock that all processes share.
     pub(crate) at: u64,
     pub(crate) plane: String,
-    /// Who wrote: a plane, or a gateway's user.
+    /// The writer: the name of a plane, or of the gateway that a client wrote through.
     pub(crate) by: String,
     pub(crate) epoch: u64,
     pub(crate) bytes: u64,
     pub(crate) taken: bool,
 }
 
-/// An epoch as one number, which orders by generation first.
+/// Parses an epoch into a single number that orders by generation first.
 pub(crate) fn counter(epoch: &str) -> Option<u64> {
     let (generation, counter) = epoch.split_once('.')?;
     Some(generation.parse::<u64>().ok()? << 32 | u64::from(counter.parse::<u32>().ok()?))
 }
 
-/// All that came, in order. A last line that is half written is left out.
+/// Reads a store's log of writes, in order of arrival. Skips an incomplete last line.
 pub(crate) fn writes(file: &Path) -> Vec<Write> {
     let text = std::fs::read_to_string(file).unwrap_or_default();
     text.lines().filter_map(parsed).collect()
@@ -40,20 +40,22 @@ fn parsed(line: &str) -> Option<Write> {
     Some(Write { at, plane, by, epoch, bytes, taken })
 }
 
-/// What came of an old epoch after the first of a newer one, or of the other plane at the same epoch.
+/// Statistics of late writes. A write is late if it arrives after the first write of a newer epoch,
+/// or comes from a second plane in the same epoch.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Late {
-    /// Taken.
+    /// The number of late writes that the store accepted.
     pub(crate) taken: u64,
-    /// Refused by the store.
+    /// The number of late writes that the store refused.
     pub(crate) refused: u64,
-    /// Bytes of what was taken.
+    /// The size of the accepted late writes.
     pub(crate) bytes: u64,
-    /// The longest time from the first of the new to a last of an old that was taken, in microseconds.
+    /// The longest time from the first write of a new epoch to an accepted late write, in
+    /// microseconds.
     pub(crate) overlap_us: u64,
 }
 
-/// Counts it.
+/// Counts the late writes.
 pub(crate) fn late(writes: &[Write]) -> Late {
     let (mut late, mut newest, mut first_at, mut owner) = (Late::default(), 0, 0, "");
     for write in writes {

@@ -1,4 +1,5 @@
-//! Controllers lose their disks while a lease lasts: one is replaced, or all are restored from a backup.
+//! Faults in which controllers lose their disks during a lease: one controller is replaced, or all
+//! are restored from a backup.
 
 use std::time::Duration;
 
@@ -14,7 +15,7 @@ fn path(world: &World, name: &str) -> String {
     world.files.dir.join(name).display().to_string()
 }
 
-/// Runs a command until it succeeds: there may be no leader for a moment.
+/// Retries a command until it succeeds, because the cluster may briefly have no leader.
 fn insist(world: &World, args: &[&str]) -> Result<String, String> {
     try_until(LIMIT, || world.biplane(args))
 }
@@ -37,7 +38,7 @@ fn is_listed(world: &World, node: usize, state: &str) -> Result<(), String> {
     })
 }
 
-/// A controller loses its disk, and a new one becomes a learner in its place.
+/// Destroys a controller's disk, and adds its replacement as a learner.
 pub(crate) fn admit(world: &mut World, node: usize) -> Result<(), String> {
     lose_disk(world, node)?;
     is_listed(world, node, "lost")?;
@@ -49,12 +50,12 @@ pub(crate) fn admit(world: &mut World, node: usize) -> Result<(), String> {
     is_listed(world, node, "learner")
 }
 
-/// The learner gets its vote. The command returns when the old controller has left.
+/// Promotes the learner to a voter. The command returns once the old controller has left.
 pub(crate) fn promote(world: &World, node: usize) -> Result<(), String> {
     insist(world, &["member", "promote", NODES[node]]).map(drop)
 }
 
-/// Makes a second person, and a backup that knows her.
+/// Creates a token for a second operator, and then a backup that includes it.
 pub(crate) fn back_up(world: &World) -> Result<(), String> {
     let ann = world.files.dir.join("ann");
     std::fs::create_dir(&ann).map_err(|error| format!("{}: {error}", ann.display()))?;
@@ -66,7 +67,8 @@ pub(crate) fn back_up(world: &World) -> Result<(), String> {
     insist(world, &["backup", &path(world, "backup")]).map(drop)
 }
 
-/// All disks are lost. The restored cluster is told that the users are on the plane `to`, which no holder knows.
+/// Destroys all disks, and restores the cluster with the route on plane `to`. No holder knows of
+/// that route.
 pub(crate) fn restore(world: &mut World, to: usize) -> Result<(), String> {
     (0..NODES.len()).try_for_each(|node| lose_disk(world, node))?;
     let (out, authority) = (path(world, "restored"), world.files.cluster().display().to_string());
@@ -76,7 +78,9 @@ pub(crate) fn restore(world: &mut World, to: usize) -> Result<(), String> {
     (0..NODES.len()).try_for_each(|node| world.start_node(node))
 }
 
-/// Two people confirm that the old controllers are off. The plane `to` must not be written to until a lease later.
+/// Has two operators certify that the old controllers are off, and checks that plane `to` does not
+/// write until one lease length after the approval. `known` is the number of writes before the
+/// fault.
 pub(crate) fn reopen(world: &World, to: usize, known: usize) -> Result<(), String> {
     let certify = ["switch", "db", "--certify-fenced", PLANES[1 - to], "--no-wait"];
     insist(world, &[&certify[..], &["--reason", "their disks are gone"]].concat())?;

@@ -1,8 +1,10 @@
-//! The suite of the fence: real controllers, agents, gateways and a store in network namespaces; what the store took is judged.
-//! `tests/campaign fence [ROUNDS] [FIRST]`, `fence-points`, `fence-times [ROUNDS]`; it needs root.
+//! The fencing suite. It runs real controllers, agents, gateways and a data store in network
+//! namespaces, and checks which writes the store accepted. Run it as root with
+//! `tests/campaign fence [ROUNDS] [FIRST]`, `fence-points` or `fence-times [ROUNDS]`.
 //!
-//! Each round is a process of its own, with mounts and process ids of its own: all that it started ends with it. Ends with 0 if
-//! nothing was found, 1 on any finding, 2 for wrong words, 3 where it cannot run.
+//! Each round is a separate process with its own mount and PID namespaces, so everything that it
+//! started ends with it. The exit code is 0 without findings, 1 with findings, 2 for a usage error,
+//! and 3 if this machine cannot run the suite.
 
 #![allow(
     clippy::disallowed_types,
@@ -35,7 +37,8 @@ use biplane_harness::round::{Isolation, report, result_of};
 
 /// The program under test.
 pub(crate) const BIPLANE: &str = env!("CARGO_BIN_EXE_biplane");
-/// The word by which the suite calls itself for one round: the part, a number, a directory.
+/// The subcommand with which the suite re-executes itself for one round. Its arguments are the part
+/// of the suite, a number and a directory.
 const ROUND: &str = "one-round";
 
 fn main() -> ExitCode {
@@ -77,7 +80,7 @@ fn usage() -> ExitCode {
     ExitCode::from(2)
 }
 
-/// One round, inside its own mounts.
+/// Runs one round. This process is already inside the round's namespaces.
 fn one(part: &str, number: u64, dir: &Path) -> ExitCode {
     report(match part {
         "campaign" => round::run(number, dir),
@@ -86,8 +89,8 @@ fn one(part: &str, number: u64, dir: &Path) -> ExitCode {
     })
 }
 
-/// Runs a round in a process with mounts and process ids of its own, and gives what it said last; its files are kept when it
-/// broke off or found something.
+/// Runs a round in a child process with its own mount and PID namespaces, and returns its result.
+/// Keeps the round's files if it failed or had findings.
 pub(crate) fn in_own_world(part: &str, number: u64) -> Result<serde_json::Value, String> {
     let name = format!("biplane-fence-{}-{part}-{number}", std::process::id());
     let dir = std::env::temp_dir().join(name);
@@ -95,7 +98,7 @@ pub(crate) fn in_own_world(part: &str, number: u64) -> Result<serde_json::Value,
     let result = result_of(&mut round);
     let found = |value: &serde_json::Value| value["findings"].as_array().is_none_or(Vec::is_empty);
     if result.as_ref().is_ok_and(found) && std::env::var_os("BIPLANE_KEEP").is_none() {
-        // What is left there is small.
+        // Ignore errors: the leftover files are small.
         let _ = std::fs::remove_dir_all(&dir);
     } else {
         println!("  kept: {}", dir.display());
@@ -103,7 +106,7 @@ pub(crate) fn in_own_world(part: &str, number: u64) -> Result<serde_json::Value,
     result
 }
 
-/// Whether this machine lets us.
+/// Checks that this machine has the privileges and tools that the suite needs.
 fn can_run() -> Result<(), String> {
     Isolation::PROCESSES.can_run(&[("ss", "iproute2"), ("cc", "gcc")])?;
     faketime().map(drop)

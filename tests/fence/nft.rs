@@ -1,4 +1,5 @@
-//! A program in front of `nft` that stops whoever called it, before or after it acts, or acts late; and writes down when it did.
+//! A wrapper around `nft` that can pause its caller before or after a command, or delay the
+//! command. It logs when each command completed.
 
 use std::io::{Read as _, Write as _};
 use std::os::unix::fs::PermissionsExt as _;
@@ -13,7 +14,8 @@ use rustix::process::Signal;
 
 use super::parts::now;
 
-/// What nft is told.
+/// The kinds of `nft` transaction of a packet-filter fence: create the table, arm a slot before a
+/// renewal, open the slot when the renewal is granted, and close the fence.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Told {
     Make,
@@ -41,16 +43,16 @@ impl Told {
     }
 }
 
-/// When its caller is stopped.
+/// When the wrapper pauses its caller with SIGSTOP, and when it runs the command.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Stop {
-    /// Before it acts; it acts at once.
+    /// Pauses the caller, then runs the command at once.
     Before,
-    /// Before it acts; it acts when it is let go.
+    /// Pauses the caller, and runs the command only after `let_go`.
     Held,
-    /// When it has acted.
+    /// Runs the command, then pauses the caller.
     After,
-    /// Never; it acts when it is let go.
+    /// Does not pause the caller, but runs the command only after `let_go`.
     Hangs,
 }
 
@@ -58,23 +60,24 @@ impl Stop {
     const ALL: [Self; 4] = [Self::Before, Self::Held, Self::After, Self::Hangs];
 }
 
-/// What was done: one line of the log.
+/// A completed command: one line of the wrapper's log.
 #[derive(Clone, Debug)]
 pub(crate) struct Done {
     pub(crate) told: Told,
     pub(crate) holder: String,
-    /// The way and the slot, where it is of one.
+    /// The way (the index of a fenced route in its process) and the slot, if the command concerns
+    /// one.
     pub(crate) slot: Option<(usize, usize)>,
-    /// When it had been done, on the clock that all share.
+    /// The completion time, on the monotonic clock that all processes share.
     pub(crate) at: u64,
 }
 
-/// The program's place.
+/// A handle to the wrapper, which is controlled through files in this directory.
 #[derive(Clone, Debug)]
 pub(crate) struct Wrapped(pub(crate) PathBuf);
 
 impl Wrapped {
-    /// Writes the program; gives its path.
+    /// Writes the wrapper script, and returns the handle and the script's path.
     pub(crate) fn make(dir: &Path) -> Result<(Self, PathBuf), String> {
         let file = dir.join("nft");
         let script =
@@ -85,7 +88,8 @@ impl Wrapped {
         Ok((Self(dir.to_owned()), file))
     }
 
-    /// Its caller is stopped when it is told this the next time, by a holder of this name for this way.
+    /// Makes the wrapper apply `stop` the next time that `holder` issues the command `told` for
+    /// `way`.
     pub(crate) fn stop_at(
         &self,
         told: Told,
@@ -99,13 +103,13 @@ impl Wrapped {
         std::fs::rename(next, self.0.join("stop-at")).map_err(|error| error.to_string())
     }
 
-    /// What is held acts now.
+    /// Lets a delayed command run.
     pub(crate) fn let_go(&self) -> Result<(), String> {
         let _ = std::fs::remove_file(self.0.join("stop-at"));
         write(&self.0.join("go"), "")
     }
 
-    /// All that was done, in order.
+    /// Returns all completed commands, in order.
     pub(crate) fn done(&self) -> Vec<Done> {
         let text = std::fs::read_to_string(self.0.join("nft.log")).unwrap_or_default();
         let line = |line: &str| {
@@ -118,8 +122,9 @@ impl Wrapped {
         text.lines().filter_map(line).collect()
     }
 
-    /// When the newest lease of a way began that was granted and passed, up to this moment: the arming had ended by then, and its
-    /// renewal had not left.
+    /// Returns the latest possible start of the newest lease of `way` that the fence had opened by
+    /// the time `before`. That is the time at which its slot was armed, which precedes the renewal
+    /// request.
     pub(crate) fn newest_lease(&self, holder: &str, way: usize, before: u64) -> Option<u64> {
         let (mut armed, mut newest) = ([None; 8], None);
         for done in
@@ -136,14 +141,14 @@ impl Wrapped {
     }
 }
 
-/// The holder whose table a text is about.
+/// Returns the holder whose table an `nft` script refers to.
 fn holder(text: &str) -> Option<String> {
     let table = text.split_whitespace().find(|word| word.starts_with("biplane-"))?;
     let (name, _run) = table.strip_prefix("biplane-")?.rsplit_once('-')?;
     Some(name.to_owned())
 }
 
-/// The ways and slots that a text is about.
+/// Returns the ways and slots that an `nft` script refers to.
 fn slots(text: &str) -> Vec<(usize, usize)> {
     let named = text.split_whitespace().filter_map(|word| {
         let (way, rest) = word.strip_prefix("way")?.split_once('-')?;
@@ -156,7 +161,7 @@ fn slots(text: &str) -> Vec<(usize, usize)> {
     all
 }
 
-/// Plays it.
+/// The wrapper's entry point.
 pub(crate) fn play(dir: &Path, args: &[&str]) -> ExitCode {
     let mut text = String::new();
     if args.contains(&"-f") {
@@ -184,7 +189,8 @@ pub(crate) fn play(dir: &Path, args: &[&str]) -> ExitCode {
     if ended { ExitCode::SUCCESS } else { ExitCode::FAILURE }
 }
 
-/// Whether its caller is to be stopped now. Once is enough; a program that hangs does so until it is let go.
+/// Returns the pause that was requested for this command, if any. A request applies once, except
+/// that `Hangs` applies until `let_go`.
 fn asked(dir: &Path, told: Option<Told>, holder: &str, slots: &[(usize, usize)]) -> Option<Stop> {
     let file = dir.join("stop-at");
     let asked = std::fs::read_to_string(&file).ok()?;

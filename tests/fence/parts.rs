@@ -1,4 +1,5 @@
-//! The small programs of the suite, played by its own binary: a store, a writer, somebody who answers checks, a clock.
+//! Helper programs that are subcommands of the suite's binary: a store, a writer, a health-check
+//! responder and a clock probe.
 
 use std::fs::OpenOptions;
 use std::io::{BufRead as _, BufReader, Write as _};
@@ -11,10 +12,11 @@ use std::time::{Duration, Instant};
 
 use rustix::time::{ClockId, clock_gettime};
 
-/// Between two writes.
+/// Pause between two writes.
 const PACE: Duration = Duration::from_millis(2);
 
-/// Plays a part, if these words name one. It ends when it is killed.
+/// Runs the helper program that `words` names, or returns `None` if there is none. The servers and
+/// the writer run until they are killed.
 pub(crate) fn play(words: &[&str]) -> Option<ExitCode> {
     match words {
         ["store", address, file, mode] => store(address.parse().ok()?, file, *mode == "refuses"),
@@ -27,14 +29,15 @@ pub(crate) fn play(words: &[&str]) -> Option<ExitCode> {
     Some(ExitCode::SUCCESS)
 }
 
-/// Nanoseconds of a clock that all processes of this machine share.
+/// Returns the monotonic clock in nanoseconds. All processes of this machine share it.
 pub(crate) fn now() -> u64 {
     let time = clock_gettime(ClockId::Monotonic);
     u64::try_from(time.tv_sec).unwrap_or(0) * 1_000_000_000
         + u64::try_from(time.tv_nsec).unwrap_or(0)
 }
 
-/// What came, in order; with `refuses`, older epochs than the newest that came are not taken.
+/// A store's log of writes. With `refuses`, the store rejects writes with an older epoch than the
+/// newest that it has received.
 struct Ledger {
     file: std::fs::File,
     newest: u64,
@@ -42,7 +45,8 @@ struct Ledger {
 }
 
 impl Ledger {
-    /// A line of its file: when, how it came, `plane epoch seq`, bytes, and whether it was taken.
+    /// Appends a line with the time, the protocol, `plane epoch seq`, the size, and whether the
+    /// write was accepted.
     fn take(&mut self, how: &str, line: &str) {
         let epoch = line.split(' ').nth(1).and_then(super::judge::counter).unwrap_or(0);
         let taken = !self.refuses || epoch >= self.newest;
@@ -75,14 +79,14 @@ fn store(address: SocketAddr, file: &str, refuses: bool) {
     }
 }
 
-/// Writes over one connection for as long as it lasts, and by datagrams beside it.
+/// Sends each write over both TCP and UDP. Uses one TCP connection until it fails.
 fn write(plane: &str, epoch: &str, store: SocketAddr) {
     let datagrams = UdpSocket::bind("0.0.0.0:0").expect("a free port");
     let (mut stream, mut seq) = (None::<TcpStream>, 0_u64);
     loop {
         seq += 1;
         let line = format!("{plane} {epoch} {seq}\n");
-        // What the host's filter drops is refused here.
+        // The send fails if the host's packet filter drops the datagram.
         let _ = datagrams.send_to(line.as_bytes(), store);
         if stream.is_none() {
             stream = TcpStream::connect_timeout(&store, Duration::from_millis(300)).ok();
@@ -104,7 +108,8 @@ fn answers(address: SocketAddr) {
     }
 }
 
-/// Prints how far CLOCK_BOOTTIME, read through libc, and the wall clock went while so long passed.
+/// Sleeps for `span`, then prints how far `CLOCK_BOOTTIME` (read through libc) advanced, the true
+/// elapsed time, and the wall clock, all in nanoseconds.
 fn clock(span: Duration) {
     let nanos = |id| {
         let time = clock_gettime(id);

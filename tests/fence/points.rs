@@ -1,5 +1,6 @@
-//! A holder with a kernel gate is stopped at every point between arming, renewal, grant and add, and for longer than its lease:
-//! nothing of its plane comes to the store after its lease.
+//! Pauses a holder with a packet-filter fence at each point of the renewal cycle (arm the fence,
+//! request the renewal, receive the grant, open the fence), for longer than its lease. No write of
+//! its plane may reach the store after the lease ends.
 
 use std::path::Path;
 use std::thread::sleep;
@@ -21,32 +22,34 @@ use super::round::TIMING;
 use super::trouble::{DRIFT_PPM, is_quiet};
 use super::world::{LIMIT, World};
 
-/// D of these holders.
+/// The length of the holders' leases (D).
 const LEASE: Duration = Duration::from_secs(2);
-/// After an arming has ended a holder is stopped so many milliseconds later: while its renewal leaves, is answered and granted,
-/// and between two.
+/// Delays between arming the fence and pausing the holder. They cover the renewal request, its
+/// response, the opening of the fence, and the idle time until the next renewal.
 const SWEEP_MS: &[u64] = &[0, 1, 2, 3, 4, 6, 8, 11, 15, 20, 30, 50, 80, 120];
 
-/// Agents, and gateways.
+/// The number of holder kinds: agent and gateway.
 const HOLDERS: u64 = 2;
 
-/// Where a holder is stopped.
+/// The point at which a holder is paused.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Point {
-    /// By the program that tells the kernel.
+    /// At an `nft` command, by the wrapper.
     Nft(Told, Stop),
-    /// So many milliseconds after it had armed.
+    /// This many milliseconds after it armed the fence.
     After(u64),
-    /// Its renewal has left, and the grant has not come; that comes while it stands still.
+    /// After it sent a renewal request. The grant arrives while the holder is paused.
     Unanswered,
-    /// Not at all: the grant comes when its lease has long ended.
+    /// The holder is not paused, but the grant arrives long after the lease has ended.
     LateGrant,
-    /// When what it has sent to its plane does not arrive: the kernel sends it again by itself, while the process stands still.
+    /// While data that it sent to its plane is unacknowledged. The OS retransmits the data while
+    /// the process is paused.
     Undelivered,
 }
 
 fn points(gateway: bool) -> Vec<Point> {
-    // A gateway looks at its clock before each piece, so that this is what its gate is for.
+    // A gateway checks its clock before it forwards each chunk, so retransmission is the case for
+    // which it needs the fence.
     let mut all = if gateway { vec![Point::Undelivered] } else { Vec::new() };
     let mut told = vec![Told::Arm, Told::Grant, Told::Close];
     if !gateway {
@@ -61,7 +64,8 @@ fn points(gateway: bool) -> Vec<Point> {
     all
 }
 
-/// Agents, then a gateway.
+/// Tests every `step`-th point, first with agents and then with gateways. Returns `true` if there
+/// were no findings.
 pub(crate) fn run(step: u64) -> bool {
     let (began, mut well) = (Instant::now(), true);
     for holder in 0..HOLDERS {
@@ -92,7 +96,7 @@ pub(crate) fn run(step: u64) -> bool {
     well
 }
 
-/// One kind of holder, at every so many of its points.
+/// Tests one kind of holder. `number` encodes both the kind and the step between tested points.
 pub(crate) fn one(number: u64, dir: &Path) -> Result<Value, String> {
     let gateway = number % HOLDERS == 1;
     let step = usize::try_from(number / HOLDERS).unwrap_or(1).max(1);
@@ -140,7 +144,8 @@ pub(crate) fn one(number: u64, dir: &Path) -> Result<Value, String> {
 struct Trial {
     world: World,
     nft: Wrapped,
-    /// The shortest time from the last of an old plane to the end of its lease.
+    /// The smallest margin between an old plane's last write and the end of its lease, in
+    /// microseconds.
     nearest_us: u64,
 }
 
@@ -163,12 +168,13 @@ impl Trial {
         if self.world.shape.gateway { Host::Gateway } else { Host::Plane(from) }
     }
 
-    /// Gives how many packets came after the lease, and how many were held back.
+    /// Pauses the holder at `point` and switches the group. Returns the number of writes that
+    /// arrived after the lease, and the number of packets that the fence dropped.
     fn stopped_at(&mut self, point: Point) -> Result<(usize, u64), String> {
         let from = self.world.active()?;
         self.world.is_held(from)?;
         let (began, held) = (self.world.taken().len(), self.world.held_back(self.host(from)));
-        // Something comes in good time in any case.
+        // Wait again, so that the writes after `began` include some from within the lease.
         self.world.is_held(from)?;
         self.bring_to(point, from)?;
         self.world.order(1 - from)?;
@@ -188,7 +194,8 @@ impl Trial {
         self.world.is_written_by(1 - from)?;
         sleep(Duration::from_millis(300));
         if let Point::Nft(Told::Make, _) = point {
-            // One that could not shut its gate in time does not start: its service manager starts it again.
+            // An agent that could not close its fence in time does not start. Restart it, as its
+            // service manager would.
             self.world.agents[from].take().into_iter().for_each(Process::kill);
             self.world.start_agent(from)?;
         }
@@ -199,7 +206,7 @@ impl Trial {
         Ok((late, held))
     }
 
-    /// Has the holder of a plane stand at a point.
+    /// Pauses the holder of plane `from` at `point`.
     fn bring_to(&mut self, point: Point, from: usize) -> Result<(), String> {
         let (holder, way) = self.holder(from);
         match point {
@@ -210,7 +217,7 @@ impl Trial {
                         self.world.agents[from].take().into_iter().for_each(Process::kill);
                         self.world.start_agent(from)?;
                     }
-                    // It closes when it is fenced.
+                    // A switchover fences the holder, which then issues the close command.
                     Told::Close => self.world.order(1 - from)?,
                     Told::Arm | Told::Grant => {}
                 }
@@ -237,7 +244,7 @@ impl Trial {
                 let (from_here, to) = (Some(self.host(from)), Some(Host::Plane(from)));
                 let cut = Cut { from: from_here, to, port: Some(STORE), percent: 100 };
                 self.world.network.cut(1, vec![cut])?;
-                // For its users to write something.
+                // Give the gateway's clients time to write.
                 sleep(Duration::from_millis(50));
                 signal_to(self.pid(from)?, Signal::STOP);
                 self.stands(from)?;
@@ -257,7 +264,7 @@ impl Trial {
         try_until(LIMIT, || if is_stopped(pid) { Ok(()) } else { Err("it goes on".to_owned()) })
     }
 
-    /// Waits until a holder arms the next time.
+    /// Waits until the holder next arms its fence.
     fn armed_next(&self, holder: &str, way: usize) -> Result<(), String> {
         let began = now();
         try_until(LIMIT, || {
@@ -269,8 +276,8 @@ impl Trial {
         })
     }
 
-    /// What came of a plane after its newest lease, which began no later than when its arming had ended; and what came of it after
-    /// the first of the other plane.
+    /// Counts the writes of plane `from` that arrived after its newest lease ended, or after the
+    /// first write of the other plane. The lease began no later than the completion of its arming.
     fn judge(&mut self, taken: &[Write], from: usize) -> Result<usize, String> {
         let (holder, way) = self.holder(from);
         let of_plane = taken.iter().filter(|write| write.plane == PLANES[from]);

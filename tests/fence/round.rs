@@ -1,4 +1,5 @@
-//! One round of the campaign: one way to enforce, some troubles drawn by its number, and what the store took.
+//! One round of the fencing campaign. Its number selects a kind of enforcement and the faults. The
+//! round checks which writes the store accepted.
 
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -13,28 +14,29 @@ use super::judge::{Late, Write, late};
 use super::trouble::{DRIFT_PPM, Trouble, strike};
 use super::world::World;
 
-/// Troubles of a round.
+/// The number of faults in a round.
 const TROUBLES: usize = 5;
-/// What a gateway had read when its lease ended comes at once, and nothing after it: a store writes it down within this.
+/// Maximum time over which a gateway's late writes may be spread. The chunk that it had read when
+/// its lease ended arrives at once, and nothing may follow it.
 const ONE_PIECE: Duration = Duration::from_millis(60);
-/// D of a round's leases.
+/// The length of a round's leases (D).
 pub(crate) const LEASE: Duration = Duration::from_secs(2);
-/// What is waited for beyond it.
+/// The margin that the cluster waits beyond the end of a lease.
 pub(crate) const MARGIN: Duration = Duration::from_millis(100);
-/// Fast enough for a round, and slow enough for a machine that is busy.
+/// Timers that keep a round short but still work on a busy machine.
 pub(crate) const TIMING: &str = "tick = \"10ms\"\nheartbeat = \"50ms\"\nelection_min = \"250ms\"\nelection_max = \"500ms\"\n\
      observer_silence = \"1500ms\"\nrequest_timeout = \"2s\"";
 
-/// What keeps a plane from writing whose lease has ended.
+/// The mechanism that keeps a plane from writing after its lease has ended.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Way {
-    /// The store refuses older epochs.
+    /// The store refuses writes with older epochs.
     StoreRefuses,
-    /// Agents with a kernel gate; the store takes everything.
+    /// Agents with a packet-filter fence. The store accepts all writes.
     KernelGate,
-    /// A gateway alone.
+    /// Gateways only.
     Gateway,
-    /// Agents alone.
+    /// Agents only.
     Agents,
 }
 
@@ -73,7 +75,8 @@ impl Way {
     }
 }
 
-/// Runs it; an error is a fault of the suite's surroundings, or a group that did not come through.
+/// Runs round `number`. An error means that the test environment failed, or that the group did not
+/// become available.
 pub(crate) fn run(number: u64, dir: &Path) -> Result<Value, String> {
     let way = Way::ALL[usize::try_from(number % 4).expect("less than four")];
     let shape = way.shape();
@@ -132,8 +135,9 @@ pub(crate) fn run(number: u64, dir: &Path) -> Result<Value, String> {
     }))
 }
 
-/// Some troubles, none twice. Who stands still for longer than a lease is what gates and stores are for: a holder and a leader do so
-/// in every round. Then a controller is replaced or the cluster is restored, so that each way meets both within eight rounds.
+/// Selects the distinct faults of a round. Fences and stores exist to handle pauses longer than a
+/// lease, so every round pauses a holder and the leader. The third fault replaces a controller or
+/// restores the cluster, alternating so that eight rounds test both with each kind of enforcement.
 fn drawn(way: Way, number: u64) -> Vec<Trouble> {
     let replaces = (number + number / 4).is_multiple_of(2);
     let third = if replaces { Trouble::ReplaceLeader } else { Trouble::Restore };
@@ -142,7 +146,7 @@ fn drawn(way: Way, number: u64) -> Vec<Trouble> {
     left.retain(|trouble| !troubles.contains(trouble));
     let mut state = number / 4 * 4 + 1;
     while troubles.len() < TROUBLES {
-        // Any sequence that visits all will do (Knuth's MMIX constants).
+        // Any full-period generator will do. These are Knuth's MMIX constants.
         state =
             state.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1_442_695_040_888_963_407);
         let at = usize::try_from(state >> 33).unwrap_or(0) % left.len();
@@ -151,7 +155,8 @@ fn drawn(way: Way, number: u64) -> Vec<Trouble> {
     troubles
 }
 
-/// How long a gateway goes on sending to the old plane, after the first that came to the new one: the longest of them.
+/// Returns the longest time, over all gateways, between a gateway's first and last write to the old
+/// plane after the new plane's first write.
 fn let_through(taken: &[Write], from: usize) -> Duration {
     let name = PLANES[from];
     let first = taken.iter().position(|write| write.plane != name).unwrap_or(taken.len());
@@ -163,7 +168,8 @@ fn let_through(taken: &[Write], from: usize) -> Duration {
     Duration::from_nanos(spans.max().unwrap_or(0))
 }
 
-/// What came to the plane of before after the first that came to the other one, since the switch was ordered.
+/// Counts the writes to the old plane that follow the first write to the new one. `taken` holds the
+/// writes since the previous fault.
 fn residue(taken: &[Write], from: usize) -> Late {
     let name = PLANES[from];
     let Some(first) = taken.iter().position(|write| write.plane != name) else {

@@ -1,5 +1,6 @@
-//! How long the death of the active plane takes until the other one acts, for leases of 1 s and 3 s; and what the death of a
-//! leader does. A missed goal is printed as missed; what went wrong ends the measurement.
+//! Measures the time from the failure of the active plane to the first write of the other one, for
+//! leases of 1 s and 3 s, and the effect of a leader crash. A missed goal is only printed, but an
+//! error ends the measurement.
 
 use std::path::Path;
 use std::thread::sleep;
@@ -17,37 +18,39 @@ use super::parts::now;
 use super::trouble::is_quiet;
 use super::world::{LIMIT, World};
 
-/// The lengths of leases that are measured, in milliseconds.
+/// The lease lengths to measure, in milliseconds.
 const LENGTHS: [u64; 2] = [1_000, 3_000];
-/// Beside W, detection and hook.
+/// The goal for failover time after a blackhole, excluding detection, the wait for the lease to end
+/// (W) and the hook.
 const BLACKHOLE_MS: u64 = 100;
-/// Beside the hook.
+/// The goal for failover time after the service is killed, excluding the hook.
 const KILL_MS: u64 = 250;
-/// A writer that pauses for longer has been stopped: it writes every two milliseconds, on a machine that is busy.
+/// A longer gap between writes means that the service was stopped. The writer writes every 2 ms,
+/// and the rest is a margin for a busy machine.
 const PAUSE: Duration = Duration::from_millis(250);
 const MARGIN_MS: u64 = 50;
 const DRIFT_PPM: u64 = 500;
 
-/// What befalls the active plane.
+/// The ways in which the active plane fails.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Death {
-    /// The service dies; its agent lives, and says that nothing runs.
+    /// The service is killed. Its agent survives and reports that nothing is running.
     Kill,
-    /// Nothing of the plane is heard any more.
+    /// All packets to and from the plane are dropped.
     Blackhole,
-    /// And the leader is killed at the same moment.
+    /// A blackhole, and the leader is killed at the same moment.
     WithLeader,
-    /// And the leader is killed while the end of the lease is waited for.
+    /// A blackhole, and the leader is killed while it waits for the lease to end.
     ThenLeader,
 }
 
 const DEATHS: [Death; 4] = [Death::Kill, Death::Blackhole, Death::WithLeader, Death::ThenLeader];
 
-/// Both lengths, so many rounds each.
+/// Measures `rounds` rounds for each lease length. Returns `true` if there were no findings.
 pub(crate) fn run(rounds: u64) -> bool {
     let mut well = true;
     for length in LENGTHS {
-        // One number says both.
+        // Encode the lease length and the number of rounds in one argument.
         match in_own_world("times", length * 1_000 + rounds) {
             Ok(result) => {
                 tell(length, &result);
@@ -93,8 +96,8 @@ fn tell(length: u64, result: &Value) {
             runs.len(),
             parts.join(", ")
         );
-        // Steps are told in ledger time, which stands still while there is no leader: so it is the time of the whole that tells of
-        // a second wait.
+        // Steps are recorded in ledger time, which does not advance while there is no leader. Only
+        // the total time reveals whether the new leader waited a second time.
         let (what, value, goal) = match death {
             Death::Kill => ("without its hook", each("total_without_hook").0, KILL_MS),
             Death::ThenLeader => {
@@ -115,10 +118,11 @@ fn tell(length: u64, result: &Value) {
     );
 }
 
-/// One length.
+/// Measures one lease length. `number` is `length * 1_000 + rounds`.
 pub(crate) fn one(number: u64, dir: &Path) -> Result<Value, String> {
     let (length, rounds) = (number / 1_000, number % 1_000);
-    // The least that both inequalities allow: D − stop ≥ renew + 2 × election_max + 3 × timeout.
+    // The shortest timers that the configuration's two inequalities allow: length − stop ≥ renew +
+    // 2 × election_max + 3 × timeout.
     let lease = format!(
         "{{ length = \"{length}ms\", stop = \"150ms\", renew = \"100ms\", timeout = \"50ms\", start = \"20s\", \
          margin = \"{MARGIN_MS}ms\", max_clock_drift_ppm = {DRIFT_PPM} }}"
@@ -212,7 +216,7 @@ fn ended(world: &World) -> Result<Value, String> {
     if last["state"] == "done" { Ok(last.clone()) } else { Err(last["state"].to_string()) }
 }
 
-/// How long the newest hook `activate` of a plane took, by its agent's log.
+/// Returns the duration of a plane's latest `activate` hook, from its agent's log.
 fn hook_ms(world: &World, plane: usize) -> Result<i64, String> {
     let log = world.files.log(&format!("agent-{}", PLANES[plane]));
     let text = std::fs::read_to_string(log).map_err(|error| error.to_string())?;
@@ -249,7 +253,8 @@ fn heal(world: &mut World, from: usize) -> Result<(), String> {
     is_quiet(world, from)
 }
 
-/// Gives the longest pause of the writer, until every lease that the leader had granted has ended.
+/// Kills the leader, and returns the longest gap between writes until all leases that it granted
+/// have ended.
 fn leader_alone(world: &mut World, lease: Duration) -> Result<Duration, String> {
     let from = world.active()?;
     world.is_written_by(from)?;

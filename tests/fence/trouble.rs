@@ -1,4 +1,5 @@
-//! What befalls a round: each trouble begins, the group is ordered to the other plane while it lasts, and it ends.
+//! The faults (troubles) of a round. Each is injected, the group is switched to the other plane
+//! while it lasts, and then the fault is ended.
 
 use std::thread::sleep;
 use std::time::{Duration, Instant};
@@ -15,71 +16,75 @@ use super::lifecycle;
 use super::round::{LEASE, MARGIN};
 use super::world::{GATEWAY_CLOCK, LIMIT, World};
 
-/// Millionths by which a clock is made to run wrong: the bound that the cluster file names.
+/// The injected clock drift, which equals the bound in the cluster file.
 pub(crate) const DRIFT_PPM: i64 = 20_000;
 
-/// A trouble.
+/// A fault. "The holder" is the agent of the active plane, or the first gateway.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Trouble {
-    /// A switch, and nothing else.
+    /// No fault, only the switchover.
     None,
-    /// SIGSTOP of who holds the lease on the active plane, until the other plane is written by.
+    /// Pauses the holder with SIGSTOP until the other plane writes.
     StopHolder,
-    /// SIGKILL of it; another is started when the other plane is written by.
+    /// Kills the holder, and restarts it once the other plane writes.
     KillHolder,
-    /// The holder reaches no controller.
+    /// Drops all packets between the holder and the controllers.
     CutHolder,
-    /// It hears nothing of them.
+    /// Drops the packets from the controllers to the holder.
     DeafHolder,
-    /// No controller hears it, and it hears them.
+    /// Drops the packets from the holder to the controllers.
     MuteHolder,
-    /// Half of its packets are lost.
+    /// Drops half of the packets between the holder and the controllers.
     LossyHolder,
-    /// The agent and what it watches stand still for longer than the lease.
+    /// Pauses the agent and its service for longer than the lease.
     StopPlane,
-    /// All of the active plane dies.
+    /// Kills all processes of the active plane.
     KillPlane,
-    /// The service dies; its agent lives.
+    /// Kills the service but not its agent.
     KillService,
-    /// SIGSTOP of the leader for longer than the lease.
+    /// Pauses the leader with SIGSTOP for longer than the lease.
     StopLeader,
-    /// SIGKILL of the leader.
+    /// Kills the leader.
     KillLeader,
-    /// SIGKILL of another controller.
+    /// Kills a follower.
     KillFollower,
-    /// SIGKILL of all controllers at once; they are started again while the holder's lease lasts, and know of it by the log alone.
+    /// Kills all controllers at once and restarts them during the holder's lease, which they then
+    /// know only from the log.
     KillControllers,
-    /// The same, and the holder does not hear them afterwards: they wait for a lease that none of them has granted.
+    /// Like `KillControllers`, but the holder receives nothing from them afterwards. They must wait
+    /// out a lease that none of the new processes granted.
     KillControllersDeafHolder,
-    /// The leader reaches nobody.
+    /// Drops all packets to and from the leader.
     IsolateLeader,
-    /// Members do not reach the leader.
+    /// Drops member traffic from the followers to the leader.
     CutMembers,
-    /// Members do not hear the leader, which hears them.
+    /// Drops member traffic from the leader to the followers.
     DeafMembers,
-    /// Nobody reaches the API of the leader, neither holders nor people.
+    /// Blocks the leader's API, for holders and operators alike.
     CutApi,
-    /// The leader alone reaches nothing of what it checks.
+    /// Blocks the leader's health checks of both planes.
     BlindLeader,
-    /// No controller reaches what it checks, on either plane.
+    /// Blocks all controllers' health checks of both planes.
     CutProbes,
-    /// The active plane does not reach the store.
+    /// Drops all packets between the holder's host and the store.
     CutStore,
-    /// The store's packets do not reach the active plane.
+    /// Drops the packets from the store to the holder's host.
     DeafToStore,
-    /// The holder's clock is as slow and the leader's as fast as the bound allows, and the holder is cut off.
+    /// Slows the holder's clock and speeds up the leader's as far as the drift bound allows, and
+    /// partitions the holder.
     WrongClocks,
-    /// Leader and holder die together.
+    /// Kills the leader and the holder together.
     KillBoth,
-    /// The leader loses its disk, and the holder is cut off. The new controller gets its vote while the lease is waited for.
+    /// Destroys the leader's disk and partitions the holder. The replacement controller is promoted
+    /// during the wait for the lease to end.
     ReplaceLeader,
-    /// The holder stands still, and all controllers lose their disks. They are restored from a backup that lacks the last
-    /// switches, with the route on the other plane.
+    /// Pauses the holder and destroys all controllers' disks. They are restored from a backup that
+    /// lacks the latest switchovers, with the route on the other plane.
     Restore,
 }
 
 impl Trouble {
-    /// Those of any round.
+    /// The faults that apply to every round.
     const OF_ALL: [Self; 22] = [
         Self::None,
         Self::StopHolder,
@@ -104,16 +109,18 @@ impl Trouble {
         Self::WrongClocks,
         Self::KillBoth,
     ];
-    /// Those that befall what an agent watches: behind gateways it stands on both planes.
+    /// The faults that affect an agent's service. They do not apply to gateway rounds, where the
+    /// service runs on both planes.
     const OF_AGENTS: [Self; 3] = [Self::StopPlane, Self::KillPlane, Self::KillService];
 
-    /// What may befall a round with agents, or with gateways alone.
+    /// Returns the faults for a round with agents, or with gateways only.
     pub(crate) fn all(agents: bool) -> Vec<Self> {
         let of_agents = if agents { &Self::OF_AGENTS[..] } else { &[] };
         [&Self::OF_ALL, of_agents].concat()
     }
 
-    /// Whether somebody is stopped by it, who is to stand still for longer than his lease, or than those he granted.
+    /// Returns whether the fault pauses a process, which must stay paused for longer than the
+    /// leases that it holds or granted.
     const fn stops(self) -> bool {
         matches!(self, Self::StopHolder | Self::StopPlane | Self::StopLeader | Self::Restore)
     }
@@ -121,14 +128,15 @@ impl Trouble {
 
 const CUT: usize = 1;
 
-/// What a trouble did, to be taken back.
+/// The state before a fault, which is needed to undo it.
 pub(crate) struct Struck {
-    /// The plane that acts.
+    /// The active plane.
     pub(crate) from: usize,
     pub(crate) leader: usize,
 }
 
-/// Carries a trouble out, and waits until the other plane is written by and all is well again.
+/// Injects a fault, switches the group, waits until the other plane writes, and ends the fault.
+/// Returns once the old plane has stopped.
 pub(crate) fn strike(world: &mut World, trouble: Trouble) -> Result<(), String> {
     let from = world.active()?;
     world.is_held(from)?;
@@ -147,10 +155,11 @@ pub(crate) fn strike(world: &mut World, trouble: Trouble) -> Result<(), String> 
     ordered.map_err(|why| told(&why))?;
     world.is_written_by(1 - from).map_err(|why| told(&why))?;
     if trouble.stops() {
-        // The other plane may have been opened long before: a holder that is heard says that it has stopped.
+        // The other plane may have started long before the lease would end, because a reachable
+        // holder reports that it has stopped.
         sleep((LEASE + MARGIN).saturating_sub(begun.elapsed()));
     }
-    // Whoever was held back has the time to come late.
+    // Give delayed writes time to arrive.
     sleep(Duration::from_millis(100));
     end(world, trouble, &struck).map_err(|why| told(&why))?;
     sleep(Duration::from_millis(400));
@@ -196,7 +205,7 @@ fn begin(world: &mut World, trouble: Trouble, struck: &Struck) -> Result<(), Str
         Trouble::KillService => kill_service(world, from),
         Trouble::ReplaceLeader => {
             lifecycle::admit(world, leader)?;
-            // Its lease may have ended during the election.
+            // The holder's lease may have ended during the election.
             world.is_held(from)?;
         }
         Trouble::Restore => {
@@ -220,7 +229,7 @@ fn begin(world: &mut World, trouble: Trouble, struck: &Struck) -> Result<(), Str
         world.network.cut(CUT, cuts)?;
     }
     if matches!(trouble, Trouble::KillControllers | Trouble::KillControllersDeafHolder) {
-        // All of them, before the first is waited for.
+        // Signal all controllers before waiting for the first to exit.
         world.nodes.iter().flatten().for_each(|node| node.signal(Signal::KILL));
         world.nodes.iter_mut().filter_map(Option::take).for_each(Process::kill);
         (0..3).try_for_each(|node| world.start_node(node))?;
@@ -228,18 +237,19 @@ fn begin(world: &mut World, trouble: Trouble, struck: &Struck) -> Result<(), Str
     Ok(())
 }
 
-/// What writes, and what answers checks.
+/// Kills a plane's writer and its health-check responder.
 fn kill_service(world: &mut World, plane: usize) {
     world.writer(plane).into_iter().for_each(|pid| signal_to(pid, Signal::KILL));
     world.answers[plane].take().into_iter().for_each(Process::kill);
 }
 
-/// Which preload has the clocks of who holds the lease, and where it runs.
+/// Returns the holder's index in `preloads`, and its host.
 fn holder_clock(world: &World, from: usize) -> (usize, Host) {
     if world.shape.gateway { (GATEWAY_CLOCK, GATEWAYS[0]) } else { (3 + from, Host::Plane(from)) }
 }
 
-/// The clocks that the holder and a node themselves go by are as wrong as they were to be, and so is the holder's wall clock.
+/// Checks that the holder's and the leader's clocks drift as intended, and that the holder's wall
+/// clock is an hour ahead.
 fn are_shifted(world: &World, from: usize, leader: usize) -> Result<(), String> {
     let (holder, place) = holder_clock(world, from);
     let ahead = |which: usize| world.preloads[which].ahead();
@@ -249,7 +259,8 @@ fn are_shifted(world: &World, from: usize, leader: usize) -> Result<(), String> 
     for (place, (which, ppm)) in [(holder, -DRIFT_PPM), (leader, DRIFT_PPM)].into_iter().enumerate()
     {
         let wrong = (ahead(which) - before[place]) * 1_000 / passed;
-        // A process reads its clock every few milliseconds: what it was shown last is not of this very moment.
+        // The tolerance is wide because a process reads its clock only every few milliseconds, so
+        // the last reading is slightly stale.
         if (wrong - ppm).abs() > DRIFT_PPM / 5 {
             return Err(format!(
                 "a process goes by a clock that is {wrong} millionths wrong, and not {ppm}"
@@ -283,7 +294,7 @@ fn end(world: &mut World, trouble: Trouble, struck: &Struck) -> Result<(), Strin
     match trouble {
         Trouble::StopHolder | Trouble::Restore => signal_holder(world, struck, Signal::CONT),
         Trouble::StopPlane => {
-            // What wrote goes on first.
+            // Resume the writer before the agent that would stop it.
             world.writer(from).into_iter().for_each(|pid| signal_to(pid, Signal::CONT));
             sleep(Duration::from_millis(50));
             world.signal_agent(from, Signal::CONT);
@@ -317,7 +328,7 @@ fn end(world: &mut World, trouble: Trouble, struck: &Struck) -> Result<(), Strin
     Ok(())
 }
 
-/// Nothing of the old plane runs any more, and its agent stands by.
+/// Waits until the old plane's writer is gone and its agent reports `stopped`.
 pub(crate) fn is_quiet(world: &World, from: usize) -> Result<(), String> {
     if !world.shape.agents {
         return Ok(());

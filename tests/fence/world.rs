@@ -1,4 +1,4 @@
-//! The processes of a round, each on its host.
+//! Starts and queries the processes of a round, each in the network namespace of its host.
 
 use std::io::{Read as _, Write as _};
 use std::os::unix::net::UnixStream;
@@ -18,32 +18,34 @@ use super::BIPLANE;
 use super::files::{CHECKED, FRONT, Files, GATEWAYS, STORE, Shape};
 use super::judge::{Write, writes};
 
-/// What must happen, happens within this.
+/// Timeout for anything that a round waits for.
 pub(crate) const LIMIT: Duration = Duration::from_secs(30);
 
-/// Where `preloads` has the first gateway.
+/// The index of the first gateway in `World::preloads`.
 pub(crate) const GATEWAY_CLOCK: usize = NODES.len() + PLANES.len();
 
-/// Everything that runs.
+/// All processes of a round.
 #[derive(Debug)]
 pub(crate) struct World {
     pub(crate) shape: Shape,
     pub(crate) files: Files,
     pub(crate) network: Network,
     pub(crate) nodes: [Option<Process>; 3],
-    /// The directory of each node. A replacement or a restore gives it another one.
+    /// The directory of each node. It changes after a replacement or a restore.
     pub(crate) homes: [PathBuf; 3],
     pub(crate) agents: [Option<Process>; 2],
-    /// Those who answer checks.
+    /// The processes that respond to health checks, by plane.
     pub(crate) answers: [Option<Process>; 2],
     pub(crate) gateway: Option<Process>,
-    /// What is preloaded into each node, into each plane's agent, and into the first gateway.
+    /// The controls of the preloaded library: one for each node, then each agent, then the first
+    /// gateway.
     pub(crate) preloads: Vec<Preload>,
     others: Vec<Process>,
 }
 
 impl World {
-    /// All of it, up and written to. The calling thread becomes the client.
+    /// Starts all processes and waits for the first writes. Moves the calling thread to the
+    /// clients' host.
     pub(crate) fn start(files: Files, shape: Shape, store: &str) -> Result<Self, String> {
         let network = Network::build()?;
         Network::enter(Host::Client)?;
@@ -105,7 +107,7 @@ impl World {
         Ok(())
     }
 
-    /// Somebody who writes through a gateway. It does not know which plane it reaches.
+    /// Starts a client that writes through a gateway, without knowing which plane it reaches.
     fn start_user(&mut self, gateway: usize) -> Result<(), String> {
         let mut command = Command::new(own_program());
         let front = format!("{}:{FRONT}", GATEWAYS[gateway].address());
@@ -145,7 +147,7 @@ impl World {
 
     fn gateway_process(&self, number: usize) -> Result<Process, String> {
         let host = GATEWAYS[number];
-        // Troubles befall the first.
+        // Faults affect only the first gateway, so only it needs the preloaded library.
         let mut command = if number == 0 {
             self.preloads[GATEWAY_CLOCK].command(host, true)
         } else {
@@ -155,7 +157,7 @@ impl World {
         Process::start(&mut command, &self.files.log(&format!("edge-{}", number + 1)))
     }
 
-    /// Runs a command of `biplane` as the client.
+    /// Runs a `biplane` command on the clients' host, and returns its standard output.
     pub(crate) fn biplane(&self, args: &[&str]) -> Result<String, String> {
         let mut command = Command::new(BIPLANE);
         let ended = command.args(args).env("BIPLANE_DIR", self.files.cluster()).output();
@@ -176,17 +178,17 @@ impl World {
         self.json(&["status"])
     }
 
-    /// Whether every observer sees both planes up.
+    /// Checks that every observer sees both planes up.
     pub(crate) fn is_up(&self) -> Result<(), String> {
         is_up(&self.status()?)
     }
 
-    /// The node that leads.
+    /// Returns the leader's index.
     pub(crate) fn leader(&self) -> Result<usize, String> {
         try_until(LIMIT, || leader(&self.status()?))
     }
 
-    /// The plane that users are sent to.
+    /// Returns the active plane.
     pub(crate) fn active(&self) -> Result<usize, String> {
         try_until(LIMIT, || {
             let status = self.status()?;
@@ -196,14 +198,15 @@ impl World {
         })
     }
 
-    /// Orders a switch, until it is taken: there may be no leader for a moment.
+    /// Requests a forced switch. Retries until it is accepted, because the cluster may briefly have
+    /// no leader.
     pub(crate) fn order(&self, to: usize) -> Result<(), String> {
         try_until(LIMIT, || {
             self.biplane(&["switch", "db", "--to", PLANES[to], "--forced", "--no-wait"]).map(|_| ())
         })
     }
 
-    /// All that both planes' data took, in the order of the clock that they share.
+    /// Returns all writes that reached the stores, including refused ones, in order of arrival.
     pub(crate) fn taken(&self) -> Vec<Write> {
         if !self.shape.gateway {
             return writes(&self.files.taken());
@@ -218,17 +221,18 @@ impl World {
         all
     }
 
-    /// Waits until a plane's writes are taken, by whomever.
+    /// Waits until the store accepts new writes of a plane, from any writer.
     pub(crate) fn is_written_by(&self, plane: usize) -> Result<(), String> {
         self.comes(plane, |_| true)
     }
 
-    /// The same, of the holder that troubles befall: a plane's agent, or the first gateway.
+    /// Waits until the store accepts new writes of a plane under the holder that faults affect: the
+    /// plane's agent, or the first gateway.
     pub(crate) fn is_held(&self, plane: usize) -> Result<(), String> {
         self.comes(plane, |write| self.is_of_holder(write))
     }
 
-    /// Whether something came past the holder that troubles befall.
+    /// Returns whether a write was made under the holder that faults affect.
     pub(crate) fn is_of_holder(&self, write: &Write) -> bool {
         !self.shape.gateway || write.by == "edge-1"
     }
@@ -248,7 +252,7 @@ impl World {
         })
     }
 
-    /// The writer that a plane's hook started.
+    /// Returns the pid of the writer that a plane's hook started.
     pub(crate) fn writer(&self, plane: usize) -> Option<u32> {
         std::fs::read_to_string(self.files.writer_pid(plane)).ok()?.trim().parse().ok()
     }
@@ -259,7 +263,7 @@ impl World {
         }
     }
 
-    /// What the agent of a plane says of itself.
+    /// Returns the status that a plane's agent serves on its socket.
     pub(crate) fn agent_status(&self, plane: usize) -> Result<Value, String> {
         let fault = |error: std::io::Error| error.to_string();
         let mut stream = UnixStream::connect(self.files.socket(plane)).map_err(fault)?;
@@ -270,7 +274,7 @@ impl World {
         serde_json::from_str(body).map_err(|error| format!("{body}: {error}"))
     }
 
-    /// Packets that the kernel gate of a host has held back.
+    /// Returns the number of packets that the packet-filter fence of a host has dropped.
     pub(crate) fn held_back(&self, host: Host) -> u64 {
         let listed = Network::command(host).args(["nft", "list", "ruleset"]).output();
         let text = listed.map(|listed| String::from_utf8_lossy(&listed.stdout).into_owned());

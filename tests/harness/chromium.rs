@@ -1,4 +1,5 @@
-//! A browser, driven over two pipes: each command and each answer is JSON that ends with a zero byte.
+//! Drives a headless Chromium over the DevTools protocol. Commands and responses are NUL-terminated
+//! JSON messages on two pipes.
 
 use std::io::{BufRead as _, BufReader, Write as _};
 use std::path::Path;
@@ -8,16 +9,16 @@ use std::time::Duration;
 
 use serde_json::{Value, json};
 
-/// The longest that one answer may take.
+/// Timeout for a response from the browser, and for a page to load.
 const PATIENCE: Duration = Duration::from_secs(60);
 
-/// The browser of this machine, if it has one.
+/// Returns the path of an installed browser, if there is one.
 pub fn installed() -> Option<&'static str> {
     let programs = ["/usr/bin/chromium", "/usr/bin/chromium-browser", "/usr/bin/google-chrome"];
     programs.into_iter().find(|path| Path::new(path).exists())
 }
 
-/// One tab of a browser of its own. Dropping it ends the browser.
+/// A tab in a dedicated browser process. Dropping it closes the browser.
 #[derive(Debug)]
 pub struct Tab {
     browser: Child,
@@ -25,7 +26,7 @@ pub struct Tab {
     answers: Receiver<Value>,
     session: Option<String>,
     last: u64,
-    /// What the page has logged as errors.
+    /// The errors that the page has logged.
     errors: Vec<Value>,
     _profile: tempfile::TempDir,
 }
@@ -35,7 +36,7 @@ impl Tab {
     pub fn open(program: &str, width: u32, height: u32) -> Self {
         let profile = tempfile::tempdir().unwrap();
         let mut browser = Command::new("/bin/sh")
-            // The browser reads commands from 3 and answers on 4.
+            // The browser reads commands from descriptor 3 and writes responses to descriptor 4.
             .args(["-c", "exec \"$0\" \"$@\" 3<&0 4>&1 </dev/null >/dev/null 2>&1", program])
             .args([
                 "--headless",
@@ -84,24 +85,24 @@ impl Tab {
         tab
     }
 
-    /// Calls a method and waits for its answer.
+    /// Calls a DevTools method and returns its result. Panics if the browser returns an error.
     pub fn call(&mut self, method: &str, params: Value) -> Value {
         self.try_call(method, params).unwrap_or_else(|error| panic!("{error}"))
     }
 
-    /// From here on, notes errors of scripts, requests and the content security policy.
+    /// Starts recording errors from scripts, requests and the content security policy.
     pub fn watch_errors(&mut self) {
         self.call("Log.enable", json!({}));
         self.call("Runtime.enable", json!({}));
     }
 
-    /// The errors since the last call.
+    /// Returns the errors since the last call.
     pub fn errors(&mut self) -> Vec<Value> {
         self.value("0");
         std::mem::take(&mut self.errors)
     }
 
-    /// The same as [`Self::call`], for a method that the browser may refuse.
+    /// Like [`Self::call`], but returns the browser's error instead of panicking.
     pub fn try_call(&mut self, method: &str, params: Value) -> Result<Value, String> {
         self.last += 1;
         let mut command = json!({ "id": self.last, "method": method, "params": params });
@@ -132,7 +133,7 @@ impl Tab {
         }
     }
 
-    /// The value of an expression in the page.
+    /// Evaluates a JavaScript expression in the page and returns its value.
     pub fn value(&mut self, expression: &str) -> Value {
         let asked =
             json!({ "expression": expression, "returnByValue": true, "awaitPromise": true });
@@ -141,14 +142,14 @@ impl Tab {
         answer["result"]["value"].clone()
     }
 
-    /// Goes to a file and waits until its hook stands.
+    /// Opens a file and waits until the page has defined its test hook, `window.biplane`.
     pub fn load(&mut self, path: &Path) {
         self.load_until(path, "!!window.biplane");
     }
 
-    /// Goes to a file and waits until it is there, and this is true.
+    /// Opens a file and waits until it has loaded and the expression `ready` is true.
     pub fn load_until(&mut self, path: &Path, ready: &str) {
-        // The hook of a page from before is no sign of the new one.
+        // Load a blank page first, so that the previous page cannot satisfy `ready`.
         self.call("Page.navigate", json!({ "url": "about:blank" }));
         self.call("Page.navigate", json!({ "url": format!("file://{}", path.display()) }));
         crate::wait::until(PATIENCE, || {
@@ -163,7 +164,7 @@ impl Tab {
         self.call("Input.dispatchMouseEvent", event);
     }
 
-    /// A click at a place of the window.
+    /// Clicks at a position in the window.
     pub fn click(&mut self, at: (f64, f64)) {
         self.mouse("mouseMoved", at, json!({}));
         let left = json!({ "button": "left", "clickCount": 1 });
@@ -171,7 +172,7 @@ impl Tab {
         self.mouse("mouseReleased", at, left);
     }
 
-    /// A click on an element.
+    /// Clicks the centre of the element with this id.
     pub fn click_on(&mut self, id: &str) {
         let place = self.value(&format!(
             "(() => {{ const r = document.getElementById('{id}').getBoundingClientRect(); \
@@ -180,7 +181,7 @@ impl Tab {
         self.click((place[0].as_f64().unwrap(), place[1].as_f64().unwrap()));
     }
 
-    /// A turn of the wheel, away from the hand where it is negative.
+    /// Turns the mouse wheel. A negative `by` scrolls up.
     pub fn wheel(&mut self, at: (f64, f64), by: f64) {
         self.mouse("mouseWheel", at, json!({ "deltaX": 0, "deltaY": by }));
     }
@@ -190,12 +191,12 @@ impl Tab {
         self.mouse("mouseMoved", at, json!({}));
     }
 
-    /// Writes into what has the focus.
+    /// Types text into the focused element.
     pub fn write(&mut self, text: &str) {
         self.call("Input.insertText", json!({ "text": text }));
     }
 
-    /// Presses a key.
+    /// Presses and releases a key.
     pub fn key(&mut self, key: &str, code: u32) {
         for kind in ["keyDown", "keyUp"] {
             let mut event = json!({ "type": kind, "key": key, "windowsVirtualKeyCode": code });
@@ -210,7 +211,8 @@ impl Tab {
 
 impl Drop for Tab {
     fn drop(&mut self) {
-        // A browser that leaves by itself takes its processes with it; a kill is for one that does not.
+        // A clean shutdown also ends the browser's child processes. Kill the browser only if it
+        // does not exit.
         let _ = self.commands.write_all(b"{\"id\":0,\"method\":\"Browser.close\"}\0");
         for _ in 0..500 {
             if matches!(self.browser.try_wait(), Ok(Some(_))) {

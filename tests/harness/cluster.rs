@@ -1,4 +1,5 @@
-//! What all test clusters have in common: three controllers in three sites, two planes, and the files for them.
+//! The layout that all test clusters share (three controllers in three sites, and two planes), and
+//! helpers that write their files.
 
 use std::fmt::Write as _;
 use std::net::{Ipv4Addr, SocketAddr};
@@ -9,18 +10,19 @@ use serde_json::Value;
 
 use crate::process::run;
 
-/// The nodes, in order.
+/// The names of the nodes.
 pub const NODES: [&str; 3] = ["a", "b", "c"];
-/// The planes, in order.
+/// The names of the planes.
 pub const PLANES: [&str; 2] = ["east", "west"];
-/// The port for members, where each node has a host of its own.
+/// The port for traffic between members, when each node has its own host.
 pub const MEMBER: u16 = 7410;
-/// The port of the API there.
+/// The API port, when each node has its own host.
 pub const API: u16 = 7400;
-/// The port of DNS there.
+/// The DNS port, when each node has its own host.
 pub const DNS: u16 = 53;
 
-/// The start of a cluster file: name, planes and members. `addresses` gives those of a node for members, the API and DNS.
+/// Returns the start of a cluster file: the name, planes and members. `addresses` maps a node to
+/// its member, API and DNS addresses.
 pub fn file_head(cluster: &str, addresses: impl Fn(usize) -> [SocketAddr; 3]) -> String {
     let mut text = format!("cluster = \"{cluster}\"\n");
     for plane in PLANES {
@@ -36,7 +38,7 @@ pub fn file_head(cluster: &str, addresses: impl Fn(usize) -> [SocketAddr; 3]) ->
     text
 }
 
-/// The addresses for [`file_head`] of a node with a host of its own.
+/// Returns the addresses that [`file_head`] needs for a node with its own host.
 pub fn on_host(host: Ipv4Addr) -> [SocketAddr; 3] {
     [MEMBER, API, DNS].map(|port| (host, port).into())
 }
@@ -46,8 +48,9 @@ pub fn init(mut biplane: Command, dir: &Path, file: &Path, more: &[&str]) -> Res
     run(biplane.arg("init").arg(dir).arg("--cluster-file").arg(file).args(more)).map(drop)
 }
 
-/// Writes a plane's nginx settings below `dir`, and adds to `setpriv` the arguments that run it. It is one process, so that one
-/// signal reaches all of it, and it ends with the thread that starts it.
+/// Writes a plane's nginx configuration under `dir`, and appends the arguments that run nginx to
+/// the `setpriv` command. nginx runs as a single process, so that one signal reaches all of it, and
+/// dies with the thread that starts it.
 pub fn nginx(
     setpriv: &mut Command,
     plane: usize,
@@ -75,7 +78,7 @@ pub fn nginx(
     write(&file, &(text + "}\n"))
 }
 
-/// Whether a status shows that every controller sees the first service up on both planes.
+/// Checks that, according to `status`, every controller sees the first service up on both planes.
 pub fn is_up(status: &Value) -> Result<(), String> {
     for plane in PLANES {
         let shown = &status["groups"][0]["services"][0]["planes"][plane];
@@ -87,14 +90,14 @@ pub fn is_up(status: &Value) -> Result<(), String> {
     Ok(())
 }
 
-/// The node that a status shows as the leader, by name or by id.
+/// Returns the index of the leader in `status`, which may give its name or its id.
 pub fn leader(status: &Value) -> Result<usize, String> {
     let leader = &status["leader"];
     let found = (0..NODES.len()).find(|&node| *leader == NODES[node] || *leader == node + 1);
     found.ok_or_else(|| format!("the leader is {leader}"))
 }
 
-/// Writes a file.
+/// Writes a file. The error includes the path.
 pub fn write(path: &Path, text: &str) -> Result<(), String> {
     std::fs::write(path, text).map_err(|error| format!("{}: {error}", path.display()))
 }

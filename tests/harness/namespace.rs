@@ -1,4 +1,5 @@
-//! Named network namespaces, and the hub that carries and filters the packets between them.
+//! Named network namespaces, and the hub namespace that routes and filters the packets between
+//! them.
 
 use std::fs::File;
 use std::io::Write as _;
@@ -9,19 +10,20 @@ use rustix::thread::{LinkNameSpaceType, move_into_link_name_space};
 
 use crate::process::run_words;
 
-/// The hub's namespace.
+/// The name of the hub's namespace.
 const HUB: &str = "hub";
-/// Where namespaces are mounted.
+/// The directory in which named namespaces are mounted.
 const PLACE: &str = "/run/netns";
 
-/// Makes the first namespace. This process must have a mount namespace of its own, with which all of them end.
+/// Creates the hub's namespace. This process must have its own mount namespace, so that all network
+/// namespaces go away with it.
 pub fn make_hub() -> Result<(), String> {
     std::fs::create_dir_all(PLACE).map_err(|error| format!("{PLACE}: {error}"))?;
     run_words(&["mount", "-t", "tmpfs", "none", PLACE])?;
     run_words(&["ip", "netns", "add", HUB])
 }
 
-/// Puts this thread, and those that it starts, into a namespace.
+/// Moves this thread, and any threads that it spawns later, into a network namespace.
 pub fn enter(name: &str) -> Result<(), String> {
     let path = format!("{PLACE}/{name}");
     let place = File::open(&path).map_err(|error| format!("{path}: {error}"))?;
@@ -29,14 +31,15 @@ pub fn enter(name: &str) -> Result<(), String> {
         .map_err(|error| format!("{path}: {error}"))
 }
 
-/// A command that runs in a namespace. It becomes the program: its process id is the program's.
+/// Returns a command that runs a program in a namespace. `nsenter` execs the program, so the
+/// child's pid is the program's.
 pub fn command(name: &str) -> Command {
     let mut command = Command::new("nsenter");
     command.arg(format!("--net={PLACE}/{name}")).arg("--");
     command
 }
 
-/// A command that runs on the hub.
+/// Returns a command that runs a program on the hub.
 pub fn on_hub() -> Command {
     command(HUB)
 }

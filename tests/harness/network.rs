@@ -1,5 +1,6 @@
-//! A network of namespaces: one for each host, a hub that carries packets between them, and the hub's filter, which is
-//! where channels are cut. Everything lies in this process's own mount namespace and ends with it.
+//! A test network with a namespace for each host, and a hub that routes between them. Faults are
+//! injected in the hub's packet filter. All of it lives in this process's mount namespace and goes
+//! away with it.
 
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
@@ -9,18 +10,17 @@ use std::process::Command;
 use crate::namespace::{self, filter, on_hub};
 use crate::process::{run, run_words};
 
-/// A host with a namespace and an address of its own.
+/// A host with its own network namespace and address.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Host {
     /// One of three controllers.
     Node(usize),
     /// One of two planes.
     Plane(usize),
-    /// The gateway.
     Gateway,
-    /// Where users and admins are.
+    /// The host of the users and operators.
     Client,
-    /// Where both planes write to, in the suite of the fence.
+    /// The data store that both planes write to in the fencing suite.
     Store,
 }
 
@@ -46,7 +46,7 @@ impl Host {
         }
     }
 
-    /// Its address. Each host has a network of its own.
+    /// Returns the host's address. Each host has its own subnet.
     pub fn address(self) -> Ipv4Addr {
         Ipv4Addr::new(10, 77, self.number(), 2)
     }
@@ -56,21 +56,21 @@ impl Host {
     }
 }
 
-/// What does not pass.
+/// A rule that drops packets on the hub.
 #[derive(Clone, Copy, Debug)]
 pub struct Cut {
-    /// From this host; from everywhere if none.
+    /// The source host, or `None` for any.
     pub from: Option<Host>,
-    /// To this host.
+    /// The destination host, or `None` for any.
     pub to: Option<Host>,
-    /// Of connections to this port, in whichever direction; of all if none.
+    /// Matches only packets with this source or destination port. `None` matches all.
     pub port: Option<u16>,
-    /// So many in a hundred packets.
+    /// The percentage of matching packets to drop.
     pub percent: u8,
 }
 
 impl Cut {
-    /// Everything on the way.
+    /// Returns a rule that drops all packets from `from` to `to`.
     pub const fn all(from: Option<Host>, to: Option<Host>) -> Self {
         Self { from, to, port: None, percent: 100 }
     }
@@ -85,7 +85,8 @@ impl Cut {
         } else {
             String::new()
         };
-        // A delayed packet passes the hub twice, the second time from the device `wan`. It must not be at risk twice.
+        // A delayed packet passes the hub twice, the second time from the device `wan`. It must not
+        // risk being dropped twice.
         let ends = format!("iifname != \"wan\" {ends}");
         let mut rule = |port: &str| {
             let _ = writeln!(
@@ -103,19 +104,19 @@ impl Cut {
     }
 }
 
-/// The hosts, and what is cut between them.
+/// The network of hosts, with its active cuts.
 #[derive(Debug, Default)]
 pub struct Network {
     cuts: BTreeMap<usize, Vec<Cut>>,
-    /// Packets that each number stopped before the rules were last written anew.
+    /// For each cut number, the packets dropped before the rules were last rewritten.
     stopped: BTreeMap<usize, u64>,
 }
 
 impl Network {
-    /// Makes the namespaces. This process must have a mount namespace of its own.
+    /// Creates the namespaces. This process must have its own mount namespace.
     pub fn build() -> Result<Self, String> {
         namespace::make_hub()?;
-        // libfaketime leaves things there when its process is killed.
+        // libfaketime leaves files in `/dev/shm` when its process is killed.
         run_words(&["mount", "-t", "tmpfs", "none", "/dev/shm"])?;
         let hub = |words: &[&str]| run(on_hub().args(words));
         hub(&["sh", "-c", "echo 1 > /proc/sys/net/ipv4/ip_forward"])?;
@@ -128,7 +129,8 @@ impl Network {
             hub(&["ip", "addr", "add", &format!("10.77.{number}.1/24"), "dev", &outer])?;
             hub(&["ip", "link", "set", &outer, "up"])?;
             inside(&["ip", "link", "set", "lo", "up"])?;
-            // Names have addresses of both families, and no host can use those of one.
+            // Disable IPv6, so that names resolve to addresses of both families while only one is
+            // usable.
             let without = "for file in /proc/sys/net/ipv6/conf/*/disable_ipv6; do [ ! -e \"$file\" ] || echo 1 > \"$file\"; done";
             inside(&["sh", "-c", without])?;
             inside(&["ip", "addr", "add", &format!("10.77.{number}.2/24"), "dev", "eth0"])?;
@@ -142,24 +144,24 @@ impl Network {
         Ok(Self::default())
     }
 
-    /// Puts this thread, and those that it starts, onto a host.
+    /// Moves this thread, and any threads that it spawns later, onto a host.
     pub fn enter(host: Host) -> Result<(), String> {
         namespace::enter(&host.namespace())
     }
 
-    /// A command that runs on a host. It becomes the program: its process id is the program's.
+    /// Returns a command that runs a program on a host. The child's pid is the program's.
     pub fn command(host: Host) -> Command {
         namespace::command(&host.namespace())
     }
 
-    /// Cuts, under a number.
+    /// Installs cuts under `number`, by which `mend` removes them.
     pub fn cut(&mut self, number: usize, cuts: Vec<Cut>) -> Result<(), String> {
         self.count()?;
         self.cuts.insert(number, cuts);
         self.apply()
     }
 
-    /// Takes the cuts of a number back. Gives how many packets they had stopped.
+    /// Removes the cuts under `number`, and returns how many packets they dropped.
     pub fn mend(&mut self, number: usize) -> Result<u64, String> {
         if !self.cuts.contains_key(&number) {
             return Ok(0);
@@ -170,7 +172,8 @@ impl Network {
         Ok(self.stopped.remove(&number).unwrap_or(0))
     }
 
-    /// Sends the gateway's TCP packets for each plane to the other one, as a wrong NAT rule would; or ends that.
+    /// Starts or stops sending the gateway's TCP packets for each plane to the other plane, as a
+    /// wrong NAT rule would.
     pub fn swap_planes(on: bool) -> Result<(), String> {
         if !on {
             return filter("delete table ip swap\n");
@@ -190,7 +193,7 @@ impl Network {
         ))
     }
 
-    /// All rules anew, in one transaction. Their counters begin again, so they are read before.
+    /// Rewrites all rules in one transaction. This resets their counters, so call `count` first.
     fn apply(&self) -> Result<(), String> {
         let mut text = String::from("flush chain inet chaos forward\n");
         for (number, cuts) in &self.cuts {
@@ -213,7 +216,7 @@ impl Network {
     }
 }
 
-/// The number of a rule, and the packets that it stopped.
+/// Parses a listed rule into its cut number and the number of packets that it dropped.
 fn counted(rule: &str) -> Option<(usize, u64)> {
     let (_, rest) = rule.split_once("counter packets ")?;
     let packets = rest.split(' ').next()?.parse().ok()?;

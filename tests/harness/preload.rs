@@ -1,5 +1,6 @@
-//! What a preloaded node does to its clocks and its disk, told while it runs: a page of shared memory for `preload.c`,
-//! and libfaketime's file for the wall clock.
+//! Controls the clocks and disk latency of a running process through preloaded libraries.
+//! `preload.c` reads a page of shared memory, and libfaketime reads the wall clock's offset from a
+//! file.
 
 use std::fs::{File, OpenOptions};
 use std::os::unix::fs::FileExt as _;
@@ -12,14 +13,14 @@ use crate::network::{Host, Network};
 use crate::process::run;
 
 const SOURCE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/preload.c");
-/// Where Debian's packages put libfaketime, by machine.
+/// The paths at which distributions install libfaketime, by architecture.
 const FAKETIME: &[&str] = &[
     "/usr/lib/x86_64-linux-gnu/faketime/libfaketimeMT.so.1",
     "/usr/lib/aarch64-linux-gnu/faketime/libfaketimeMT.so.1",
     "/usr/lib64/faketime/libfaketimeMT.so.1",
 ];
 
-/// The page, in words of 64 bits.
+/// The layout of the shared page, as indexes of 64-bit words.
 const DELAY: u64 = 0;
 const DELAYED: u64 = 1;
 const TURN: u64 = 2;
@@ -27,13 +28,13 @@ const RATE: u64 = 3;
 const AHEAD: u64 = 6;
 const WORDS: u64 = 7;
 
-/// The path of libfaketime, or how to install it.
+/// Returns the path of libfaketime. The error says how to install it.
 pub fn faketime() -> Result<&'static str, String> {
     let found = FAKETIME.iter().find(|path| Path::new(path).exists()).copied();
     found.ok_or_else(|| "libfaketime is missing; in Debian: libfaketime".to_owned())
 }
 
-/// Compiles `preload.c`.
+/// Compiles `preload.c` into `dir`, and returns the library's path.
 pub fn compile(dir: &Path) -> Result<PathBuf, String> {
     let library = dir.join("preload.so");
     let mut cc = Command::new("cc");
@@ -41,7 +42,7 @@ pub fn compile(dir: &Path) -> Result<PathBuf, String> {
     run(&mut cc).map(|_| library)
 }
 
-/// One node's hold on its preloaded part.
+/// A handle that controls the preloaded libraries of one process.
 #[derive(Debug)]
 pub struct Preload {
     library: PathBuf,
@@ -50,12 +51,12 @@ pub struct Preload {
     wall_path: PathBuf,
     turn: u64,
     rate_ppm: i64,
-    /// True and shown time of the monotonic clock when its rate last changed.
+    /// The true and the faked monotonic time at the last change of rate.
     base: (u64, u64),
 }
 
 impl Preload {
-    /// Makes the page of a node.
+    /// Creates the shared page and the wall-clock file for a node.
     pub fn new(library: &Path, dir: &Path, node: &str) -> Result<Self, String> {
         let page_path = dir.join(format!("{node}.page"));
         let fault = |error: std::io::Error| format!("{}: {error}", page_path.display());
@@ -77,7 +78,8 @@ impl Preload {
         Ok(preload)
     }
 
-    /// A command that runs a program on a host, preloaded; with `clocks` its wall clock is libfaketime's.
+    /// Returns a command that runs a program on a host with the library preloaded. With `clocks`,
+    /// libfaketime also controls its wall clock.
     pub fn command(&self, host: Host, clocks: bool) -> Command {
         let mut libraries = self.library.display().to_string();
         let mut list = vec![("CHAOS_PAGE", self.page_path.display().to_string())];
@@ -102,7 +104,7 @@ impl Preload {
         written.map_err(|error| format!("{}: {error}", self.page_path.display()))
     }
 
-    /// Each sync takes so many milliseconds longer.
+    /// Delays each disk sync by `delay_ms`.
     pub fn slow(&self, delay_ms: u64) -> Result<(), String> {
         self.put(DELAY, delay_ms)
     }
@@ -113,17 +115,19 @@ impl Preload {
         read.map_or(0, |()| u64::from_ne_bytes(bytes))
     }
 
-    /// Syncs that took longer, so far.
+    /// Returns the number of syncs that were delayed so far.
     pub fn slowed(&self) -> u64 {
         self.word(DELAYED)
     }
 
-    /// By how many nanoseconds the clock that the process was last shown is ahead of the true one.
+    /// Returns how far the process's latest reading of the monotonic clock was ahead of the true
+    /// clock, in nanoseconds.
     pub fn ahead(&self) -> i64 {
         self.word(AHEAD).cast_signed()
     }
 
-    /// The monotonic clock runs so many millionths fast from now on, without a leap.
+    /// Makes the monotonic clock run fast by `rate_ppm` (slow if negative) from this moment,
+    /// without a jump.
     pub fn drift(&mut self, rate_ppm: i64) -> Result<(), String> {
         let time = clock_gettime(ClockId::Boottime);
         let now = u64::try_from(time.tv_sec).unwrap_or(0) * 1_000_000_000
@@ -144,11 +148,11 @@ impl Preload {
         self.put(TURN, self.turn)
     }
 
-    /// The wall clock is so many milliseconds ahead. Read by the node within a second.
+    /// Sets the wall clock's offset. The process picks it up within a second.
     pub fn wall(&self, ahead_ms: i64) -> Result<(), String> {
         let sign = if ahead_ms < 0 { '-' } else { '+' };
         let (seconds, rest) = (ahead_ms.abs() / 1000, ahead_ms.abs() % 1000);
-        // In one step: the node reads it at any time.
+        // Replace the file atomically, because the process may read it at any time.
         let next = self.wall_path.with_extension("next");
         let written = std::fs::write(&next, format!("{sign}{seconds}.{rest:03}\n"));
         written

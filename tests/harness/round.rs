@@ -1,4 +1,5 @@
-//! A campaign starts its own program again for each round, in new namespaces. The round prints its result as JSON.
+//! Runs the rounds of a campaign. The campaign re-executes its own program in new namespaces for
+//! each round, which prints its result as JSON.
 
 use std::path::Path;
 use std::process::{Command, ExitCode, Stdio};
@@ -17,17 +18,18 @@ const TOOLS: [(&str, &str); 6] = [
     ("unshare", "util-linux"),
 ];
 
-/// What a round has for itself beside its mounts, as options of `unshare`.
+/// The namespaces that a round gets in addition to its mount namespace, as options of `unshare`.
 #[derive(Clone, Copy, Debug)]
 pub struct Isolation(&'static [&'static str]);
 
 impl Isolation {
-    /// Only mounts. Each child must arrange to die with the round.
+    /// Only a mount namespace. Each child must arrange to die with the round.
     pub const MOUNTS: Self = Self(&[]);
-    /// Process ids too: all that the round started ends with it.
+    /// A PID namespace too, so that every process that the round started ends with it.
     pub const PROCESSES: Self = Self(&["--pid", "--fork", "--kill-child", "--mount-proc"]);
 
-    /// Whether this machine allows it, and has these programs too. Each comes with its Debian package.
+    /// Checks that this machine can create the namespaces and has the required programs. `tools`
+    /// lists additional programs, each with its Debian package.
     pub fn can_run(self, tools: &[(&str, &str)]) -> Result<(), String> {
         if !rustix::process::getuid().is_root() {
             return Err("network namespaces need root".to_owned());
@@ -41,7 +43,8 @@ impl Isolation {
         probe.map(drop).map_err(|why| format!("namespaces cannot be made here: {why}"))
     }
 
-    /// Makes a round's directory, and the command that runs this program with `words` and that directory.
+    /// Creates a round's directory, and returns the command that runs this program with `words` and
+    /// that directory as arguments.
     pub fn command(self, words: &[&str], dir: &Path) -> Result<Command, String> {
         std::fs::create_dir_all(dir).map_err(|error| format!("{}: {error}", dir.display()))?;
         let mut command = Command::new("setpriv");
@@ -51,7 +54,7 @@ impl Isolation {
     }
 }
 
-/// Runs a round and returns what it gave to [`report`].
+/// Runs a round and returns the result that it passed to [`report`].
 pub fn result_of(round: &mut Command) -> Result<Value, String> {
     let ended =
         round.stderr(Stdio::inherit()).output().map_err(|error| format!("setpriv: {error}"))?;
@@ -60,7 +63,7 @@ pub fn result_of(round: &mut Command) -> Result<Value, String> {
     result.ok_or_else(|| format!("the round gave no result: {}", ended.status))
 }
 
-/// Inside a round: prints its result for the campaign, or why it has none.
+/// Prints a round's result for the campaign, or its error. Called in the round's process.
 pub fn report(result: Result<Value, String>) -> ExitCode {
     match result {
         Ok(value) => {

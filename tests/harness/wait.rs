@@ -1,8 +1,9 @@
-//! Waiting for a condition or a future.
+//! Helpers that wait for a condition or a future.
 
 use std::time::{Duration, Instant};
 
-/// Calls `look` with a pause between calls until it succeeds. After `limit`, returns its last error.
+/// Calls `look` with a pause between calls until it succeeds. After `limit`, returns its last
+/// error.
 pub fn poll<T>(
     pause: Duration,
     limit: Duration,
@@ -30,7 +31,7 @@ pub fn try_until<T>(limit: Duration, look: impl FnMut() -> Result<T, String>) ->
     poll(Duration::from_millis(5), limit, look)
 }
 
-/// Runs a future on this thread: its sockets are of this thread's host.
+/// Runs a future on this thread, so that its sockets are in this thread's network namespace.
 pub fn block_on<F: Future>(future: F) -> F::Output {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
     runtime.expect("a process has descriptors").block_on(future)

@@ -1,5 +1,6 @@
-//! `biplane config check` on a table of broken files: what it says is committed beside each of them, and the
-//! committed examples are sound. `REWRITE=1 cargo test --test it config` writes what it says now.
+//! Tests `biplane config check`. The expected output for each broken file in `tests/data/config` is
+//! committed next to it, and the example files must be valid.
+//! `REWRITE=1 cargo test --test it config` updates the expected output.
 
 mod keys;
 mod page;
@@ -15,7 +16,8 @@ fn root() -> &'static Path {
     Path::new(env!("CARGO_MANIFEST_DIR"))
 }
 
-/// Runs `biplane config check` in the root of the tree, so that names in its words are relative.
+/// Runs `biplane config check` in the repository's root, so that the paths in its output are
+/// relative.
 fn check(files: &[&str], json: bool) -> Output {
     let mut command = Command::new(env!("CARGO_BIN_EXE_biplane"));
     command.current_dir(root()).args(["config", "check"]).args(files);
@@ -35,7 +37,7 @@ fn broken_files() -> Vec<String> {
 }
 
 #[test]
-fn each_broken_file_is_told_what_stands_beside_it() {
+fn broken_files_produce_their_golden_output() {
     let files = broken_files();
     assert!(files.len() >= 15, "{files:?}");
     let mut other = Vec::new();
@@ -55,7 +57,7 @@ fn each_broken_file_is_told_what_stands_beside_it() {
 }
 
 #[test]
-fn every_fault_says_where_it_is_and_the_terminal_is_not_steered() {
+fn errors_have_positions_and_no_control_characters() {
     for file in broken_files() {
         let said = String::from_utf8(check(&[&file], false).stdout).unwrap();
         assert!(said.chars().all(|c| c == '\n' || !steers(c)), "{said:?}");
@@ -70,7 +72,7 @@ fn every_fault_says_where_it_is_and_the_terminal_is_not_steered() {
 }
 
 #[test]
-fn the_name_of_a_file_steers_no_terminal_either() {
+fn control_characters_in_file_names_are_escaped() {
     let temp = tempfile::tempdir().unwrap();
     let file = temp.path().join("cluster-\u{202e}\u{1b}[31m\nok.toml");
     for text in ["cluster = 1", include_str!("../../config/cluster.toml")] {
@@ -86,7 +88,7 @@ fn the_name_of_a_file_steers_no_terminal_either() {
 }
 
 #[test]
-fn the_examples_are_sound_and_one_bad_file_does_not_hide_another() {
+fn examples_are_valid_and_every_bad_file_is_reported() {
     let examples = ["cluster", "node", "gateway", "client"].map(|n| format!("config/{n}.toml"));
     let mut files: Vec<&str> = examples.iter().map(String::as_str).collect();
     let ended = check(&files, false);
@@ -107,7 +109,7 @@ fn the_examples_are_sound_and_one_bad_file_does_not_hide_another() {
 }
 
 #[test]
-fn deep_huge_and_repeated_input_ends_in_faults_and_soon() {
+fn deep_huge_or_repetitive_input_is_rejected_quickly() {
     let many = |part: &str, count: usize| part.repeat(count);
     let texts = [
         many("[", 1 << 20),
@@ -140,7 +142,8 @@ fn deep_huge_and_repeated_input_ends_in_faults_and_soon() {
     }
 }
 
-/// A cluster of so many groups, each rule about thirty of them.
+/// Returns a cluster file with this many additional groups and rules. Each rule covers thirty
+/// groups.
 fn ruled(groups: usize, rules: usize) -> String {
     let example = std::fs::read_to_string(root().join("config/cluster.toml")).unwrap();
     let names = |from: usize, to: usize| {
@@ -168,7 +171,7 @@ fn ruled(groups: usize, rules: usize) -> String {
 }
 
 #[test]
-fn twenty_rules_over_fifty_groups_are_judged_within_two_seconds() {
+fn twenty_rules_over_fifty_groups_are_checked_within_two_seconds() {
     let dir = tempfile::tempdir().unwrap();
     let file = dir.path().join("cluster.toml");
     std::fs::write(&file, ruled(50, 20)).unwrap();
@@ -179,7 +182,8 @@ fn twenty_rules_over_fifty_groups_are_judged_within_two_seconds() {
     assert!(took < Duration::from_secs(2), "{took:?}");
 }
 
-/// The output for a valid file that is checked in a directory with these files.
+/// Writes `files` to a directory and checks the file `checked`, which must be valid. Returns the
+/// directory and the output.
 fn warned(files: &[(&str, &str)], checked: &str) -> (String, String) {
     let temp = tempfile::tempdir().unwrap();
     let dir = temp.path().to_str().unwrap();
@@ -192,7 +196,7 @@ fn warned(files: &[(&str, &str)], checked: &str) -> (String, String) {
 }
 
 #[test]
-fn hooks_of_an_agent_that_cannot_run_here_are_told_with_their_lines() {
+fn unrunnable_agent_hooks_produce_warnings_with_line_numbers() {
     let agent = "name = \"a\"\nplane = \"east\"\ncontrollers = [\"192.0.2.1:7400\"]\nca = \"ca\"\ntoken = \"t\"\n\
                  data_dir = \"d\"\n[groups.db]\nactivate = [\"DIR/nowhere\"]\nfence = [\"DIR/plain\", \"--now\"]\n\
                  check = [\"/bin/true\"]\n";
@@ -210,7 +214,7 @@ fn hooks_of_an_agent_that_cannot_run_here_are_told_with_their_lines() {
 }
 
 #[test]
-fn programs_that_a_member_cannot_run_are_told_with_their_lines() {
+fn unrunnable_controller_programs_produce_warnings_with_line_numbers() {
     let cluster = include_str!("../../config/cluster.toml").replacen(
         "kind = \"shared\" ",
         "kind = \"exclusive\" ",
@@ -234,7 +238,7 @@ fn programs_that_a_member_cannot_run_are_told_with_their_lines() {
     let allowed = format!("exec = [\"/bin\"]\n{}", include_str!("../../config/node.toml"));
     let (_, said) = warned(&[("cluster.toml", &cluster), ("node.toml", &allowed)], "node.toml");
     assert!(said.ends_with("node.toml: ok\n"), "{said}");
-    // Who has the cluster file alone is told where that is seen.
+    // With only the cluster file, the output says where the program can be checked.
     let (_, said) = warned(&[("cluster.toml", &cluster)], "cluster.toml");
     assert!(
         said.contains("`biplane config check node.toml` on that host says whether it can"),

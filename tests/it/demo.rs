@@ -1,4 +1,4 @@
-//! `biplane demo`, as its users run it.
+//! Runs `biplane demo` as a user would.
 
 use std::process::Command;
 use std::sync::{Mutex, MutexGuard, PoisonError};
@@ -9,11 +9,11 @@ use serde_json::Value;
 
 use super::process::{BIPLANE, Running, children_of, until};
 
-/// The story must be told within this.
+/// Time limit for the demo's whole scenario (its story).
 const STORY: Duration = Duration::from_secs(45);
 const SOON: Duration = Duration::from_secs(5);
 
-/// Every step of the story, in order.
+/// The steps of the scenario, in order.
 const STEPS: [&str; 10] = [
     "start",
     "steady",
@@ -27,13 +27,14 @@ const STEPS: [&str; 10] = [
     "switch-home",
 ];
 
-/// One demo at a time: two on two cores would measure each other.
+/// Takes the lock that serializes the demos. Two at once on two cores would distort each other's
+/// timings.
 fn alone() -> MutexGuard<'static, ()> {
     static TURN: Mutex<()> = Mutex::new(());
     TURN.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
-/// Runs the story and gives what `--json` printed.
+/// Runs the scenario and returns the summary that `--json` printed.
 fn story(args: &[&str]) -> Value {
     let _turn = alone();
     let keep = tempfile::tempdir().unwrap();
@@ -55,7 +56,7 @@ fn story(args: &[&str]) -> Value {
     summary
 }
 
-/// The journals that the nodes left give the same again.
+/// Asserts that the journals of all nodes replay.
 fn replays(kept: &std::path::Path) {
     for node in 1..=3 {
         let data = kept.join(format!("cluster/node-{node}/data"));
@@ -64,7 +65,8 @@ fn replays(kept: &std::path::Path) {
     }
 }
 
-/// One row of the client's log: when it was asked and answered in microseconds, whom, and the answer.
+/// A row of the client's log: the times of the request and the response in microseconds, the
+/// target, and the response.
 struct Row<'a> {
     sent: u64,
     heard: u64,
@@ -75,19 +77,19 @@ struct Row<'a> {
 impl<'a> Row<'a> {
     fn of(line: &'a str) -> Self {
         let fields: Vec<&str> = line.splitn(4, ',').collect();
-        // Milliseconds with three decimal places.
+        // The log has milliseconds with three decimal places.
         let micros = |field: &str| field.replace('.', "").parse::<u64>().unwrap();
         let (sent, took) = (micros(fields[0]), micros(fields[1]));
         Self { sent, heard: sent + took, asked: fields[2], answer: fields[3] }
     }
 
-    /// The id of the switchover in a sight of the cluster.
+    /// Returns the id of the switchover in an `explain` row.
     fn switchover(&self) -> Option<&'a str> {
         self.answer.split("; ").nth(2)?.split(' ').next()
     }
 }
 
-/// Computes the figures of the summary once more, from nothing but the log's rows.
+/// Recomputes the summary's figures from the client's log alone, and asserts that they match.
 fn the_log_gives_the_figures(log: &str, summary: &Value) {
     let rows: Vec<Row<'_>> = log.lines().skip(1).map(Row::of).collect();
     let requests = rows.iter().filter(|row| row.asked == "gateway").count() as u64;
@@ -118,7 +120,7 @@ fn the_log_gives_the_figures(log: &str, summary: &Value) {
             let of_node =
                 |row: &&Row<'_>| row.asked == format!("dns {node}") && row.answer == "west";
             let moved = rows.iter().filter(of_node).map(|row| row.heard).filter(|at| at >= fault);
-            // A node that was killed with the plane answers only when it is started again.
+            // A node that was killed together with the plane responds only after its restart.
             moved.min().filter(|moved| *moved < verified + 1_000_000)
         });
         let lost = rows.iter().filter(|row| {
@@ -160,29 +162,29 @@ fn is_whole(summary: &Value) {
 }
 
 #[test]
-fn a_killed_plane_is_survived_and_every_step_is_seen_from_outside() {
+fn demo_fails_over_from_killed_plane() {
     let summary = story(&["--fault", "kill"]);
     is_whole(&summary);
     println!("FIGURES demo kill, default: {summary}");
 }
 
 #[test]
-fn a_hanging_plane_is_survived() {
+fn demo_fails_over_from_hanging_plane() {
     is_whole(&story(&["--fault", "hang", "--profile", "fast"]));
 }
 
 #[test]
-fn a_plane_that_answers_errors_is_survived() {
+fn demo_fails_over_from_plane_that_returns_errors() {
     is_whole(&story(&["--fault", "error", "--profile", "fast"]));
 }
 
 #[test]
-fn a_plane_that_swallows_connects_is_survived() {
+fn demo_fails_over_from_blackholed_plane() {
     is_whole(&story(&["--fault", "blackhole", "--profile", "fast"]));
 }
 
 #[test]
-fn a_demo_that_is_killed_leaves_no_child_behind() {
+fn killed_demo_leaves_no_child_processes() {
     let _turn = alone();
     let keep = tempfile::tempdir().unwrap();
     let dir = keep.path().to_str().unwrap();
@@ -198,7 +200,7 @@ fn a_demo_that_is_killed_leaves_no_child_behind() {
 }
 
 #[test]
-fn what_the_demo_prints_works_as_it_stands() {
+fn commands_printed_by_demo_work_verbatim() {
     if ["dig", "curl"].iter().any(|tool| !runs(tool)) {
         println!("SKIPPED: the demo's printed lines (dig and curl are missing)");
         return;
@@ -247,7 +249,8 @@ fn runs(tool: &str) -> bool {
         .success()
 }
 
-/// Runs these of the printed lines, after the exports, and gives what they printed; each must succeed.
+/// Runs the lines `run` in a shell, after the `export` lines of `lines`, and returns their output.
+/// Each line must succeed.
 fn shell(lines: &[String], run: &[&String]) -> String {
     let exports = lines.iter().filter(|line| line.starts_with("export "));
     let others = run.iter().copied().filter(|line| !line.starts_with("export "));

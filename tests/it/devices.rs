@@ -1,5 +1,5 @@
-//! The examples of fencing devices in `config/`, against a management controller, a hypervisor and a switch that do as they are told,
-//! lie, hang, or are late.
+//! Tests the example fencing scripts in `config/` against a fake management controller, hypervisor
+//! and network switch. Each fake can obey, lie, hang or act late.
 
 use std::io::{Read as _, Write as _};
 use std::net::{TcpListener, TcpStream};
@@ -12,38 +12,39 @@ use biplane::edge::device::Devices;
 use biplane::kernel::controller::FenceOrder;
 use biplane::kernel::domain::{DeviceName, Epoch, GroupName, HostName, PlaneName, SortedSet};
 
-/// Long for a program that is done at once, on any machine.
+/// A timeout that a script that succeeds at once meets on any machine.
 const LONG: Duration = Duration::from_secs(60);
-/// Long enough to see that a lie is not taken for the truth.
+/// A timeout for scripts that must fail. It is long enough to show that a script does not believe a
+/// lie.
 const SHORT: Duration = Duration::from_secs(3);
-/// So many seconds after it was told something that is late does it: after SHORT.
+/// Seconds until a late device carries out a command. Longer than `SHORT`.
 const LATE_S: u64 = 5;
 
-/// How what is asked behaves.
+/// The behaviour of a fake device.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Manner {
-    /// It does what it is told.
+    /// Carries out the command.
     Honest,
-    /// It says that it did, and did not: its state says so.
+    /// Acknowledges the command without carrying it out, but reports its true state.
     Lies,
-    /// The same, and its state lies too.
+    /// Acknowledges the command without carrying it out, and falsely reports that the host is off.
     LiesInAll,
-    /// It never answers.
+    /// Never responds to the command.
     Hangs,
-    /// It takes what it is told, and does it when nobody waits any more.
+    /// Accepts the command, but carries it out after the script's timeout.
     Late,
 }
 
-/// What came of an example.
+/// The outcome of a fencing script.
 #[derive(Debug)]
 struct Came {
-    /// Whether it says that the host is cut off.
+    /// Whether the script reported the host as fenced.
     well: bool,
-    /// Its words, or why it does not.
+    /// The script's output, or the reason for its failure.
     said: String,
 }
 
-/// A place for an example and what it needs.
+/// A temporary directory for a script's input files and fake programs.
 struct Place {
     dir: tempfile::TempDir,
 }
@@ -59,8 +60,8 @@ impl Place {
         path
     }
 
-    /// Runs an example for as long as its device is worth it. One that is late is asked anew: the host goes off meanwhile, which the
-    /// second request sees and the first must not have said.
+    /// Runs a script with the timeout for `manner`, and returns its outcome. For a late device,
+    /// also asserts that a second run succeeds, because the host goes off in the meantime.
     fn tried(&self, example: &str, arguments: &[&Path], manner: Manner) -> Came {
         let came = self.run(example, arguments, patience(manner));
         if manner == Manner::Late {
@@ -70,7 +71,7 @@ impl Place {
         came
     }
 
-    /// Runs an example as a node does, with programs of this place before all others; gives what came of it.
+    /// Runs a script as a controller would, with this directory first in `PATH`.
     fn run(&self, example: &str, arguments: &[&Path], timeout: Duration) -> Came {
         let path = format!("PATH={}:/usr/bin:/bin", self.dir.path().display());
         let example = Path::new(env!("CARGO_MANIFEST_DIR")).join("config").join(example);
@@ -93,7 +94,7 @@ impl Place {
     }
 }
 
-/// A management controller, as `ipmitool` would speak to it.
+/// Runs the IPMI script against a fake `ipmitool`.
 fn ipmi(manner: Manner) -> Came {
     let place = Place::new();
     let state = place.file("state", "on");
@@ -101,7 +102,7 @@ fn ipmi(manner: Manner) -> Came {
     let off = match manner {
         Manner::Honest => format!("echo off > {state}; echo 'Chassis Power Control: Down/Off'"),
         Manner::Lies | Manner::LiesInAll => "echo 'Chassis Power Control: Down/Off'".to_owned(),
-        // In a session of its own: it goes on when the example is killed.
+        // `setsid` keeps the delayed action alive when the script is killed.
         Manner::Late => format!(
             "setsid sh -c 'sleep {LATE_S}; echo off > {state}' >/dev/null 2>&1 & echo 'Chassis Power Control: Down/Off'"
         ),
@@ -134,15 +135,16 @@ const fn patience(manner: Manner) -> Duration {
     }
 }
 
-/// What an HTTP API was asked, and what it is about.
+/// The state of a fake HTTP device, and the requests that it received.
 #[derive(Debug, Default)]
 struct Api {
-    /// From when on it is off.
+    /// The time from which the host is off.
     off: Option<Instant>,
     asked: SortedSet<String>,
 }
 
-/// Serves an API that switches something off. `told` is what it is told, and `state` what it says of its state, by path.
+/// Starts a fake HTTP API that powers a host off, and returns its address and state. `state`
+/// renders the body of a `GET` from the path and whether the host is off.
 fn serve(manner: Manner, state: fn(&str, bool) -> Option<String>) -> (String, Arc<Mutex<Api>>) {
     let listener = TcpListener::bind("127.0.0.1:0").expect("a port");
     let address = listener.local_addr().expect("it listens").to_string();
@@ -191,7 +193,7 @@ fn answer(
             Manner::Late => Some(Duration::from_secs(LATE_S)),
             Manner::Lies | Manner::LiesInAll | Manner::Hangs => None,
         };
-        // Told again it is not later.
+        // A repeated command does not postpone the first.
         api.off = api.off.or_else(|| after.map(|after| Instant::now() + after));
         Some("{}".to_owned())
     };
@@ -243,11 +245,11 @@ fn switch_port(manner: Manner) -> Came {
     came
 }
 
-/// Each of them, in one manner.
+/// Runs all three scripts against devices with the same behaviour.
 fn all(manner: Manner) -> [(&'static str, Came); 3] {
     let tries =
         [("ipmi", ipmi as fn(Manner) -> Came), ("hypervisor", hypervisor), ("port", switch_port)];
-    // At the same time: most of it is waiting.
+    // Run them in parallel, because they mostly wait.
     std::thread::scope(|scope| {
         let begun = tries.map(|(example, one)| (example, scope.spawn(move || one(manner))));
         begun.map(|(example, one)| (example, one.join().expect("it says what is wrong")))
@@ -255,7 +257,7 @@ fn all(manner: Manner) -> [(&'static str, Came); 3] {
 }
 
 #[test]
-fn each_example_ends_well_when_it_has_read_back_that_the_host_is_off() {
+fn scripts_succeed_after_reading_back_that_host_is_off() {
     for (example, came) in all(Manner::Honest) {
         let said = &came.said;
         assert!(came.well, "{example}: {said}");
@@ -267,7 +269,7 @@ fn each_example_ends_well_when_it_has_read_back_that_the_host_is_off() {
 }
 
 #[test]
-fn no_example_takes_the_word_of_a_device_whose_state_says_otherwise() {
+fn scripts_fail_if_device_acknowledges_but_host_stays_on() {
     for (example, came) in all(Manner::Lies) {
         let Came { well, said: why } = came;
         assert!(!well, "{example}: {why}");
@@ -277,16 +279,16 @@ fn no_example_takes_the_word_of_a_device_whose_state_says_otherwise() {
     }
 }
 
-/// What a guide says of them: no program can see it.
+/// A documented limitation: no script can detect such a device.
 #[test]
-fn a_device_that_lies_in_all_that_it_says_is_believed() {
+fn scripts_believe_device_that_falsifies_its_state() {
     for (example, came) in all(Manner::LiesInAll) {
         assert!(came.well, "{example}: {came:?}");
     }
 }
 
 #[test]
-fn an_example_whose_device_hangs_is_killed_at_its_deadline_and_one_that_is_late_counts_for_nothing()
+fn scripts_fail_if_device_hangs_or_acts_late()
 {
     for manner in [Manner::Hangs, Manner::Late] {
         let began = Instant::now();
@@ -303,7 +305,7 @@ fn an_example_whose_device_hangs_is_killed_at_its_deadline_and_one_that_is_late_
 }
 
 #[test]
-fn a_host_that_an_example_does_not_know_is_not_cut_off() {
+fn scripts_fail_for_unknown_host() {
     let place = Place::new();
     let hosts = place.file("hosts", "db-10 192.0.2.9 ops /dev/null\n");
     for example in ["fence-ipmi.sh", "fence-hypervisor.sh", "fence-switch-port.sh"] {

@@ -1,4 +1,4 @@
-//! How the binary ends: the documented exit codes.
+//! Tests the documented exit codes of the binary.
 
 use std::path::Path;
 use std::process::{Command, Output, Stdio};
@@ -19,7 +19,7 @@ fn code(exit: Exit) -> Option<i32> {
 }
 
 #[test]
-fn help_and_version_are_no_mistakes() {
+fn help_and_version_exit_successfully() {
     assert_eq!(biplane(&["--version"]).status.code(), code(Exit::Done));
     let help = biplane(&["--help"]);
     assert_eq!(help.status.code(), code(Exit::Done));
@@ -27,7 +27,7 @@ fn help_and_version_are_no_mistakes() {
 }
 
 #[test]
-fn a_command_line_that_makes_no_sense_is_usage() {
+fn invalid_command_line_is_usage_error() {
     for args in [&["swich"][..], &[], &["switch", "SHOP"], &["status"], &["explain", "../x"]] {
         let ended = biplane(args);
         assert_eq!(ended.status.code(), code(Exit::Usage), "{args:?}: {ended:?}");
@@ -36,7 +36,7 @@ fn a_command_line_that_makes_no_sense_is_usage() {
 }
 
 #[test]
-fn a_failure_says_what_to_do_next_and_in_json_as_json() {
+fn error_suggests_next_step_and_honours_json_flag() {
     let ended = biplane(&["status"]);
     let said = String::from_utf8(ended.stderr).unwrap();
     assert!(said.starts_with("biplane: ") && said.contains("next: "), "{said}");
@@ -46,7 +46,7 @@ fn a_failure_says_what_to_do_next_and_in_json_as_json() {
 }
 
 #[test]
-fn init_says_what_is_wrong_with_its_members_and_writes_nothing() {
+fn init_explains_invalid_members_and_writes_nothing() {
     let temp = tempfile::tempdir().unwrap();
     let dir = temp.path().join("new");
     for (members, words) in [
@@ -69,7 +69,7 @@ fn init_says_what_is_wrong_with_its_members_and_writes_nothing() {
 }
 
 #[test]
-fn what_is_refused_is_no_mistake_of_the_command_line() {
+fn bad_input_file_is_failure_rather_than_usage_error() {
     let temp = tempfile::tempdir().unwrap();
     let (file, dir) = (temp.path().join("cluster.toml"), temp.path().to_str().unwrap());
     std::fs::write(&file, b"cluster = \"\xff\"").unwrap();
@@ -89,7 +89,7 @@ fn what_is_refused_is_no_mistake_of_the_command_line() {
 }
 
 #[test]
-fn what_could_not_be_printed_was_not_done_and_a_reader_who_left_is_no_fault() {
+fn full_stdout_is_failure_but_closed_pipe_is_not() {
     let into = |out: Stdio| {
         let mut command = Command::new(env!("CARGO_BIN_EXE_biplane"));
         command.args(["config", "check", "config/cluster.toml"]).stdout(out);
@@ -106,7 +106,8 @@ fn what_could_not_be_printed_was_not_done_and_a_reader_who_left_is_no_fault() {
     assert_eq!((ended.status.code(), ended.stderr), (code(Exit::Done), Vec::new()));
 }
 
-/// A new cluster's directory, changed in one place, and what a command then says.
+/// Initialises a cluster directory, modifies it with `change`, and asserts that the command `args`
+/// fails with `words` in its error.
 fn refused_with(change: impl Fn(&Path), args: impl Fn(&str) -> Vec<String>, words: &str) {
     let temp = tempfile::tempdir().unwrap();
     let dir = temp.path().join("cluster");
@@ -121,7 +122,7 @@ fn refused_with(change: impl Fn(&Path), args: impl Fn(&str) -> Vec<String>, word
 }
 
 #[test]
-fn files_that_init_made_for_another_or_that_are_gone_are_named_with_what_to_do() {
+fn missing_or_mismatched_init_files_are_explained() {
     let node = |dir: &str| vec!["node".to_owned(), format!("{dir}/a/node.toml")];
     let status = |dir: &str| ["--dir", dir, "status"].map(str::to_owned).to_vec();
     let swap = |dir: &Path| {
@@ -143,7 +144,7 @@ fn files_that_init_made_for_another_or_that_are_gone_are_named_with_what_to_do()
 }
 
 #[test]
-fn an_agent_that_cannot_be_asked_or_has_no_token_says_what_to_do() {
+fn agent_suggests_fix_for_unusable_listener_or_missing_token() {
     let taken = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
     let listen = format!("listen = \"{}\"", taken.local_addr().unwrap());
     for (line, token, words) in [
@@ -164,13 +165,13 @@ fn an_agent_that_cannot_be_asked_or_has_no_token_says_what_to_do() {
 }
 
 #[test]
-fn a_child_that_is_not_ours_is_refused() {
+fn parent_flag_with_wrong_pid_is_refused() {
     let ended = biplane(&["status", "--parent", "1"]);
     assert_eq!(ended.status.code(), code(Exit::Failed), "{ended:?}");
 }
 
 #[test]
-fn the_document_lists_every_exit_code_as_the_program_means_it() {
+fn exit_code_reference_matches_program() {
     let path = concat!(env!("CARGO_MANIFEST_DIR"), "/docs/reference/exit-codes.md");
     let text = std::fs::read_to_string(path).unwrap();
     let rows: Vec<String> = text

@@ -1,4 +1,5 @@
-//! One integration binary: what only whole processes, or the whole tree of sources, can show.
+//! The single binary for all integration tests: those that need real processes, or that inspect the
+//! whole source tree.
 
 #![allow(
     clippy::disallowed_types,

@@ -1,14 +1,16 @@
-//! What is counted of clients beside other products (`tests/peers`), tested: its runs need root and minutes, its counting does not.
+//! Tests the client statistics of the comparison with other products (`tests/peers`). The
+//! comparison needs root and takes minutes, but its statistics can be tested alone.
 
 #[path = "../peers/figures.rs"]
 mod figures;
 
 use figures::{Figures, Request, judge};
 
-/// Nanoseconds of a millisecond.
+/// Nanoseconds per millisecond.
 const MS: u64 = 1_000_000;
 
-/// A client that asks every 10 ms from one time to another, and is answered a millisecond later by a plane, or not.
+/// Returns the requests of a client that sends one every 10 ms from `from_ms` to `to_ms`. `plane`
+/// responds after 1 ms, and with `None` the requests fail.
 fn asks(client: usize, from_ms: u64, to_ms: u64, plane: Option<usize>) -> Vec<Request> {
     let at = (from_ms..to_ms).step_by(10).map(|ms| ms * MS);
     let ask = |asked| Request { client, asked, answer: plane.map(|plane| (asked + MS, plane)) };
@@ -20,10 +22,10 @@ fn judged(requests: &[Vec<Request>]) -> Figures {
 }
 
 #[test]
-fn clients_that_are_moved_one_after_the_other_reach_one_plane_at_a_time() {
+fn clients_that_move_together_count_no_time_on_both_planes() {
     let stayed = judged(&[asks(0, 0, 1_000, Some(0)), asks(1, 0, 1_000, Some(0))]);
     assert_eq!(stayed, Figures { requests: 200, idle_ms: 10, ..Figures::default() });
-    // Both are moved between two requests, and back again.
+    // Both clients move to the other plane between two requests, and later move back.
     let moved = |client| {
         [
             asks(client, 0, 400, Some(0)),
@@ -37,7 +39,7 @@ fn clients_that_are_moved_one_after_the_other_reach_one_plane_at_a_time() {
 }
 
 #[test]
-fn clients_that_reach_different_planes_are_counted_in_milliseconds() {
+fn time_with_clients_on_both_planes_is_counted_in_milliseconds() {
     let second = [asks(1, 0, 500, Some(0)), asks(1, 500, 1_000, Some(1))].concat();
     let figures = judged(&[asks(0, 0, 1_000, Some(0)), second]);
     assert_eq!((figures.elsewhere, figures.both_ms), (50, 490));
@@ -46,7 +48,7 @@ fn clients_that_reach_different_planes_are_counted_in_milliseconds() {
 }
 
 #[test]
-fn who_is_not_served_is_told_from_who_is() {
+fn outage_is_reported_for_worst_and_best_client() {
     let second = [asks(1, 0, 300, Some(0)), asks(1, 300, 800, None), asks(1, 800, 1_000, Some(0))];
     let figures = judged(&[asks(0, 0, 1_000, Some(0)), second.concat()]);
     assert_eq!((figures.failed, figures.worst_ms, figures.best_ms), (50, 510, 0));

@@ -1,4 +1,5 @@
-//! Child processes of tests: their output by line with a deadline, and a certain end.
+//! Child processes for tests. Their output is read line by line with a deadline, and they are
+//! killed on drop.
 
 use std::io::{BufRead as _, BufReader, Read};
 use std::process::{Child, Command, ExitStatus, Stdio};
@@ -11,14 +12,14 @@ use rustix::process::{Pid, Resource, Rlimit, Signal, kill_process, prlimit};
 /// The binary under test.
 pub(crate) const BIPLANE: &str = env!("CARGO_BIN_EXE_biplane");
 
-/// A child whose output is read. Dropping it kills it.
+/// A child process whose output is captured. Dropping it kills the process.
 #[derive(Debug)]
 pub(crate) struct Running {
     child: Child,
     lines: Receiver<Line>,
-    /// What it said so far, on both streams.
+    /// The lines read so far from standard output and standard error.
     pub(crate) said: Vec<String>,
-    /// What it said on standard output.
+    /// The lines read so far from standard output only.
     pub(crate) printed: Vec<String>,
 }
 
@@ -26,7 +27,7 @@ pub(crate) struct Running {
 type Line = (String, bool);
 
 impl Running {
-    /// Starts `biplane ARGS…`, bound to this thread's life.
+    /// Starts `biplane ARGS…`. The process dies with the calling thread.
     pub(crate) fn biplane(args: &[&str]) -> Self {
         let parent = std::process::id().to_string();
         let mut command = Command::new(BIPLANE);
@@ -50,12 +51,12 @@ impl Running {
         Self { child, lines, said: Vec::new(), printed: Vec::new() }
     }
 
-    /// Its process id.
     pub(crate) fn pid(&self) -> u32 {
         self.child.id()
     }
 
-    /// The next line; none once it has closed its output.
+    /// Returns the next line, or `None` once the process has closed its output. Panics after
+    /// `limit`.
     fn next_line(&mut self, limit: Duration) -> Option<String> {
         match self.lines.recv_timeout(limit) {
             Ok((line, printed)) => {
@@ -72,7 +73,7 @@ impl Running {
         }
     }
 
-    /// Everything that it said until now.
+    /// Returns all output so far, without waiting.
     pub(crate) fn heard(&mut self) -> &[String] {
         while let Ok((line, printed)) = self.lines.try_recv() {
             if printed {
@@ -83,7 +84,7 @@ impl Running {
         &self.said
     }
 
-    /// Reads until a line holds this text.
+    /// Waits for a line that contains `text`, and returns it. Panics if the process exits first.
     pub(crate) fn says(&mut self, text: &str, limit: Duration) -> String {
         let end = Instant::now() + limit;
         loop {
@@ -97,7 +98,7 @@ impl Running {
         }
     }
 
-    /// Reads everything until it ends by itself.
+    /// Reads all remaining output and waits for the process to exit.
     pub(crate) fn ended(&mut self, limit: Duration) -> ExitStatus {
         let end = Instant::now() + limit;
         while self.next_line(end.saturating_duration_since(Instant::now())).is_some() {}
@@ -107,7 +108,7 @@ impl Running {
         })
     }
 
-    /// Whether it says this before it ends.
+    /// Waits for a line that contains `text`. Returns `false` if the process exits first.
     pub(crate) fn says_or_ends(&mut self, text: &str, limit: Duration) -> bool {
         let end = Instant::now() + limit;
         while let Some(line) = self.next_line(end.saturating_duration_since(Instant::now())) {
@@ -118,18 +119,17 @@ impl Running {
         false
     }
 
-    /// Sends a signal.
     pub(crate) fn signal(&self, signal: Signal) {
         kill_process(Pid::from_child(&self.child), signal).unwrap();
     }
 
-    /// Sets its file size limit to nothing.
+    /// Sets the process's file size limit to zero, so that its writes to files fail.
     pub(crate) fn forbid_writes(&self) {
         let nothing = Rlimit { current: Some(0), maximum: Some(0) };
         prlimit(Some(Pid::from_child(&self.child)), Resource::Fsize, nothing).unwrap();
     }
 
-    /// SIGKILL, and waits for the end.
+    /// Sends SIGKILL and waits for the process to exit.
     pub(crate) fn kill(&mut self) {
         self.signal(Signal::KILL);
         self.child.wait().unwrap();
@@ -138,13 +138,13 @@ impl Running {
 
 impl Drop for Running {
     fn drop(&mut self) {
-        // It may have ended already.
+        // The process may have exited already.
         let _ = self.child.kill();
         let _ = self.child.wait();
     }
 }
 
-/// Reads a stream to its end, by line.
+/// Spawns a thread that sends each line of `stream` to `to`.
 fn read(stream: impl Read + Send + 'static, printed: bool, to: Sender<Line>) {
     std::thread::spawn(move || {
         for line in BufReader::new(stream).lines().map_while(Result::ok) {
@@ -155,12 +155,12 @@ fn read(stream: impl Read + Send + 'static, printed: bool, to: Sender<Line>) {
     });
 }
 
-/// Processes that were started with `--parent PID`.
+/// Returns the command lines of the processes that were started with `--parent PID`.
 pub(crate) fn children_of(pid: u32) -> Vec<String> {
     let wanted = format!("\0--parent\0{pid}\0");
     let mut found = Vec::new();
     for entry in std::fs::read_dir("/proc").unwrap().flatten() {
-        // Processes come and go while we look.
+        // A process may exit during the scan.
         let Ok(line) = std::fs::read(entry.path().join("cmdline")) else { continue };
         let line = String::from_utf8_lossy(&line).into_owned();
         if line.contains(&wanted) {

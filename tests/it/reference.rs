@@ -1,4 +1,4 @@
-//! `docs/reference/cli.md` is what the program says of itself.
+//! Checks that `docs/reference/cli.md` matches the program's help.
 
 use std::fmt::Write as _;
 
@@ -7,7 +7,7 @@ use clap::Command;
 
 const PATH: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/docs/reference/cli.md");
 
-/// Every command that is shown, the whole first, each with its help.
+/// Renders the help of `biplane` and of every visible subcommand.
 fn page() -> String {
     let mut page = String::from(
         "# Command line\n\nMade from the program's own help; a test compares it. `REWRITE=1 cargo test --test it reference` \
@@ -32,7 +32,7 @@ fn write_command(page: &mut String, command: &mut Command) {
 }
 
 #[test]
-fn the_command_line_reference_is_what_the_program_says() {
+fn cli_reference_matches_help_output() {
     if std::env::var_os("REWRITE").is_some() {
         std::fs::write(PATH, page()).unwrap();
     }
@@ -41,7 +41,7 @@ fn the_command_line_reference_is_what_the_program_says() {
 }
 
 #[test]
-fn what_a_package_installs_comes_from_the_binary() {
+fn binary_generates_completions_and_man_pages() {
     let dir = tempfile::tempdir().unwrap();
     let run = |args: &[&str]| {
         let ended =

@@ -1,14 +1,16 @@
-//! A room for a test: network, mount and process namespaces of its own, so that it may change `/etc/resolv.conf`, listen at
-//! port 53 and take addresses without touching this machine. No root is needed where the system lets users make namespaces.
+//! Runs a test in a "room": its own network, mount and PID namespaces. There it can change
+//! `/etc/resolv.conf`, listen on port 53 and add addresses without affecting the host. Root is not
+//! needed if the system allows user namespaces.
 
 use std::any::type_name_of_val;
 use std::process::Command;
 
-/// Set for the process that runs the test inside.
+/// The environment variable that is set for the process inside the namespaces.
 const INSIDE: &str = "BIPLANE_TEST_ROOM";
 
-/// Runs the test that calls this in a room: its own binary is started again there, for this one test. The caller passes its
-/// whole body as a closure; the closure's type names the test.
+/// Runs the calling test in new namespaces, by re-executing the test binary there for this test
+/// alone. `body` must be the test's whole body, and the test's name is taken from the closure's
+/// type. Skips the test if namespaces are unavailable.
 pub(crate) fn in_a_room(body: impl FnOnce()) {
     if std::env::var_os(INSIDE).is_some() {
         return body();
@@ -40,8 +42,8 @@ pub(crate) fn in_a_room(body: impl FnOnce()) {
     said.lines().filter(|line| line.contains("SKIPPED")).for_each(|line| println!("{line}"));
 }
 
-/// Inside a room: the file at `path` has this text from here on. Calling it again changes the text in place, as an editor
-/// that keeps the file does.
+/// Replaces the contents of the file at `path`, inside the namespaces only. A second call rewrites
+/// the same file in place, like an editor that preserves the inode.
 pub(crate) fn etc(path: &str, text: &str) {
     assert!(std::env::var_os(INSIDE).is_some(), "only in a room: {path} is this machine's");
     let own = format!("/mnt/etc{}", path.replace('/', "-"));
@@ -54,7 +56,7 @@ pub(crate) fn etc(path: &str, text: &str) {
 }
 
 #[test]
-fn a_room_has_its_own_files_and_its_own_ports() {
+fn isolated_test_has_its_own_files_and_ports() {
     let host = std::fs::read_to_string("/etc/hosts").unwrap_or_default();
     in_a_room(|| {
         etc("/etc/hosts", "127.0.0.9 only.here\n");

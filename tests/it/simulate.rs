@@ -1,4 +1,5 @@
-//! `biplane simulate` as a process: one seed is one run, in every process, and failures are told.
+//! Tests `biplane simulate` as a process: a seed gives the same run in every process, and failures
+//! are reported.
 
 use std::process::{Command, Output};
 
@@ -10,7 +11,7 @@ fn simulate(args: &[&str]) -> Output {
 }
 
 #[test]
-fn one_seed_is_one_digest_in_two_processes() {
+fn same_seeds_give_same_digest_in_two_processes() {
     let run = |jobs| simulate(&["--seeds", "15..17", "--json", "--jobs", jobs]);
     let (first, second) = (run("1"), run("2"));
     assert!(first.status.success(), "{first:?}");
@@ -32,7 +33,7 @@ fn scenarios_are_run_from_files() {
 }
 
 #[test]
-fn each_failure_mode_names_its_scenarios_and_each_of_them_exists() {
+fn every_documented_failure_mode_links_to_existing_scenarios() {
     let root = std::path::Path::new(env!("CARGO_MANIFEST_DIR"));
     let page = std::fs::read_to_string(root.join("docs/reference/failure-modes.md")).unwrap();
     let rows: Vec<&str> = page.lines().filter(|line| line.starts_with("| ")).skip(1).collect();
@@ -52,7 +53,7 @@ fn each_failure_mode_names_its_scenarios_and_each_of_them_exists() {
 }
 
 #[test]
-fn what_is_printed_of_a_scenario_tells_no_path_and_no_time() {
+fn scenario_output_is_independent_of_path_and_time() {
     let path = concat!(env!("CARGO_MANIFEST_DIR"), "/simulations/plane-dies.txt");
     let (near, far) = (simulate(&["--json", "plane-dies.txt"]), simulate(&["--json", path]));
     assert!(near.status.success(), "{near:?}");
@@ -60,7 +61,7 @@ fn what_is_printed_of_a_scenario_tells_no_path_and_no_time() {
 }
 
 #[test]
-fn a_scenario_whose_demand_is_not_met_fails_and_says_which() {
+fn failed_scenario_names_the_unmet_expectation() {
     let dir = tempfile::tempdir().unwrap();
     let path = dir.path().join("wrong.txt");
     std::fs::write(&path, "at 5s plane east dead\nrun 15s\nnever automatic switchover\n").unwrap();
@@ -72,7 +73,7 @@ fn a_scenario_whose_demand_is_not_met_fails_and_says_which() {
 }
 
 #[test]
-fn a_trace_is_printed_or_written_as_lines_or_as_a_page_of_one_run() {
+fn trace_is_printed_or_written_as_jsonl_or_html() {
     let dir = tempfile::tempdir().unwrap();
     let path = |name: &str| dir.path().join(name).to_str().unwrap().to_owned();
     let printed = |args: &[&str]| {
@@ -96,7 +97,7 @@ fn a_trace_is_printed_or_written_as_lines_or_as_a_page_of_one_run() {
 }
 
 #[test]
-fn a_picture_of_more_than_one_run_is_refused_with_what_to_write() {
+fn trace_file_requires_one_run_and_known_extension() {
     let refused = |args: &[&str], why: &str, next: &str| {
         let ended = simulate(args);
         assert_eq!(ended.status.code(), Some(2), "{args:?}: {ended:?}");
@@ -117,7 +118,7 @@ fn a_picture_of_more_than_one_run_is_refused_with_what_to_write() {
 }
 
 #[test]
-fn what_was_found_is_told_though_its_picture_cannot_be_written() {
+fn results_are_printed_even_if_trace_cannot_be_written() {
     let ended = simulate(&["--seeds", "7..7", "--trace", "no-such-directory/seed.html"]);
     assert_eq!(ended.status.code(), Some(1), "{ended:?}");
     let (said, why) =
@@ -127,7 +128,7 @@ fn what_was_found_is_told_though_its_picture_cannot_be_written() {
 }
 
 #[test]
-fn what_would_do_nothing_or_could_not_be_written_is_refused_before_the_run() {
+fn ineffective_flags_and_unwritable_output_are_refused_up_front() {
     let refused = |args: &[&str], code: i32, why: &str| {
         let ended = simulate(args);
         assert_eq!(ended.status.code(), Some(code), "{args:?}: {ended:?}");
@@ -143,7 +144,7 @@ fn what_would_do_nothing_or_could_not_be_written_is_refused_before_the_run() {
 }
 
 #[test]
-fn a_scenario_that_is_not_understood_is_refused_with_its_line() {
+fn scenario_syntax_error_is_reported_with_line_number() {
     let dir = tempfile::tempdir().unwrap();
     let path = dir.path().join("garbled.txt");
     std::fs::write(&path, "must hold a leader\nat noon dance\n").unwrap();

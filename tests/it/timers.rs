@@ -1,5 +1,5 @@
-//! `biplane simulate --cluster FILE` as a process: what can go wrong with somebody's timers, which setting to change, and
-//! the same seeds once more with that.
+//! Tests `biplane simulate --cluster FILE` as a process. It must find the problems that a user's
+//! timers cause, name the setting to change, and rerun the same seeds with that change.
 
 use std::process::{Command, Output};
 
@@ -18,7 +18,8 @@ fn said(ended: &Output) -> String {
     String::from_utf8(ended.stdout.clone()).unwrap()
 }
 
-/// The file is bad by one setting: the output ends with it, its value, and a run that passes.
+/// Asserts that `trial` finds the problem `what` in the cluster file `name`, advises raising `key`,
+/// and ends with a rerun that passes with the new value.
 fn is_bad(name: &str, trial: &str, what: &str, key: &str) {
     let file = format!("simulations/clusters/{name}.toml");
     let ended = simulate(&["--cluster", &file, "--trial", trial, "--seeds", "2"]);
@@ -34,7 +35,7 @@ fn is_bad(name: &str, trial: &str, what: &str, key: &str) {
     assert!(last.starts_with(&format!("with {key} = ")), "{said}");
     assert!(last.ends_with(": 2 seeds, nothing found"), "{said}");
 
-    // The command that shows it does.
+    // The suggested command reproduces the finding.
     let command = said[finding..].split("to see it: biplane simulate ").nth(1).unwrap();
     let shown: Vec<&str> = command.lines().next().unwrap().split(' ').collect();
     let story = simulate(&shown);
@@ -43,25 +44,25 @@ fn is_bad(name: &str, trial: &str, what: &str, key: &str) {
 }
 
 #[test]
-fn elections_that_come_too_soon_are_found_and_the_timer_that_ends_them() {
+fn spurious_elections_lead_to_advice_to_raise_election_min() {
     let what = "the controllers elect a new leader although the current one is healthy";
     is_bad("elections-too-soon", "calm", what, "timing.election_min");
 }
 
 #[test]
-fn a_hiccup_that_moves_a_group_is_found_and_how_many_failures_it_takes() {
+fn failover_on_brief_failure_leads_to_advice_to_raise_fall() {
     let what = "a brief failure of web causes a failover or an approval request for shop";
     is_bad("one-failure-is-enough", "hiccup", what, "services.web.checks.page.fall");
 }
 
 #[test]
-fn a_group_that_is_chased_from_plane_to_plane_is_found_and_its_dwell() {
+fn flapping_group_leads_to_advice_to_raise_cooldown() {
     let what = "a fault that follows its traffic moves shop there and back";
     is_bad("no-dwell", "flapping", what, "groups.shop.dwell");
 }
 
 #[test]
-fn a_good_file_passes_the_search_and_every_trial_and_what_is_left_out_is_said() {
+fn good_file_passes_and_output_lists_what_was_not_simulated() {
     let ended = simulate(&["--search", "--cluster", "config/cluster.toml", "--seeds", "2"]);
     assert!(ended.status.success(), "{ended:?}");
     let said = said(&ended);
@@ -81,7 +82,7 @@ fn a_good_file_passes_the_search_and_every_trial_and_what_is_left_out_is_said() 
 }
 
 #[test]
-fn programs_are_told_the_same() {
+fn json_output_contains_findings_advice_and_rerun() {
     let file = "simulations/clusters/elections-too-soon.toml";
     let ended = simulate(&["--cluster", file, "--trial", "calm", "--seeds", "1", "--json"]);
     assert_eq!(ended.status.code(), Some(1), "{ended:?}");
@@ -96,7 +97,7 @@ fn programs_are_told_the_same() {
 }
 
 #[test]
-fn a_file_with_faults_is_refused_with_all_of_them() {
+fn invalid_cluster_file_is_refused_with_all_errors() {
     let dir = tempfile::tempdir().unwrap();
     let path = dir.path().join("cluster.toml");
     let good = include_str!("../../config/cluster.toml");

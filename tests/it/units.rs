@@ -1,4 +1,5 @@
-//! The units of `config/`, as far as can be seen without a systemd: `cluster/systemd.rs` runs them under one.
+//! Static checks of the systemd units in `config/`. `cluster/systemd.rs` runs the units under a
+//! real systemd.
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -8,7 +9,8 @@ use std::time::Duration;
 use biplane::cli::command_line;
 use biplane::config::limits;
 
-/// What file systems, devices or networks of their own would keep a hook from: others see no mount of theirs.
+/// Sandboxing settings that the agent's unit must not use. They would keep hooks from file systems,
+/// devices or networks, or hide a hook's mounts from other processes.
 const CLOSED_TO_HOOKS: [&str; 12] = [
     "DevicePolicy",
     "MemoryDenyWriteExecute",
@@ -24,7 +26,7 @@ const CLOSED_TO_HOOKS: [&str; 12] = [
     "RestrictNamespaces",
 ];
 
-/// The units, and the commands that they run.
+/// Each unit and the `biplane` subcommand that it runs.
 const UNITS: [(&str, &str); 5] = [
     ("biplane-node.service", "node"),
     ("biplane-agent.service", "agent"),
@@ -37,7 +39,7 @@ fn file(name: &str) -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("config").join(name)
 }
 
-/// The settings of a unit.
+/// Parses the settings of a unit file.
 fn settings(unit: &str) -> BTreeMap<String, String> {
     let text = std::fs::read_to_string(file(unit)).unwrap();
     let lines = text.lines().filter(|line| !line.is_empty() && !line.starts_with(['#', '[']));
@@ -49,7 +51,7 @@ fn settings(unit: &str) -> BTreeMap<String, String> {
 }
 
 #[test]
-fn each_unit_runs_a_command_that_there_is_and_is_watched() {
+fn each_unit_runs_existing_command_under_watchdog() {
     for (unit, command) in UNITS {
         let settings = settings(unit);
         let runs = format!("/usr/bin/biplane {command} /etc/biplane/{command}.toml");
@@ -63,7 +65,7 @@ fn each_unit_runs_a_command_that_there_is_and_is_watched() {
 }
 
 #[test]
-fn the_unit_of_an_agent_lets_it_stop_its_service_and_its_hooks_do_their_work() {
+fn agent_unit_allows_graceful_stop_and_does_not_sandbox_hooks() {
     let settings = settings("biplane-agent.service");
     assert_eq!((&*settings["Delegate"], &*settings["KillMode"]), ("yes", "mixed"));
     let stop = Duration::from_secs(settings["TimeoutStopSec"].parse().unwrap());
@@ -77,10 +79,10 @@ fn the_unit_of_an_agent_lets_it_stop_its_service_and_its_hooks_do_their_work() {
 }
 
 #[test]
-fn systemd_knows_every_setting_of_the_units() {
+fn systemd_analyze_accepts_every_unit() {
     let temp = tempfile::tempdir().unwrap();
     for unit in UNITS.map(|(unit, _)| unit).into_iter().chain(["biplane-gateway.socket"]) {
-        // The program, its user and its manual are not installed here.
+        // The binary, its user and its man page are not installed on the test machine.
         let text = std::fs::read_to_string(file(unit)).unwrap();
         let text = text.replace("/usr/bin/biplane ", "/bin/true ").replace("Documentation=", "#");
         let copy = temp.path().join(unit);

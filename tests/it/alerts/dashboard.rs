@@ -1,4 +1,5 @@
-//! `docs/grafana-dashboard.json`: its metrics, labels and variables exist, and Prometheus parses its queries.
+//! Checks `docs/grafana-dashboard.json`: its metrics, labels and variables exist, and Prometheus
+//! parses its queries.
 
 use std::process::Command;
 
@@ -8,19 +9,21 @@ use serde_json::{Value, json};
 use super::rules::{Rule, Series};
 use super::{path, row_of, strangers};
 
-/// Its path below the crate's directory.
+/// The dashboard's path, relative to the crate's directory.
 const FILE: &str = "docs/grafana-dashboard.json";
-/// Labels that a scrape adds to every series. `cluster` is the optional one of `docs/guides/monitoring.md`.
+/// Labels that a scrape adds to every series. `cluster` is the optional label from
+/// `docs/guides/monitoring.md`.
 const SCRAPE_LABELS: &[&str] = &["cluster", "instance", "job"];
 /// Variables that Grafana sets. Each is a duration.
 const INTERVALS: &[&str] = &["__interval", "__rate_interval"];
-/// The words in queries that are neither a metric of Biplane nor a label. Add a function here to use it.
+/// The identifiers in queries that are neither Biplane metrics nor labels. Add a PromQL function
+/// here before using it in the dashboard.
 const OTHER_WORDS: &str = "and by clamp_min count histogram_quantile label_replace label_values \
                            max min offset on or rate sum time up vector";
 
 /// The query of a panel or of a variable.
 struct Query {
-    /// Named after its panel or variable.
+    /// The expression, named after its panel or variable.
     rule: Rule,
     legend: String,
 }
@@ -31,13 +34,14 @@ impl Query {
         Self { rule, legend: legend.to_owned() }
     }
 
-    /// What it names that does not exist.
+    /// Returns an error for each unknown metric or label in the query and its legend.
     fn faults(&self) -> Vec<String> {
         let Rule { name, expr, .. } = &self.rule;
         let series = self.rule.series();
         let is_label = |word: &str| series.iter().any(|series| has_label(series, word));
         let mut faults: Vec<String> = series.iter().flat_map(selector_faults).collect();
-        // Outside of strings: this finds the labels of `by` and `on`, and every metric.
+        // Scan the text outside string literals, which finds every metric and the labels of `by`
+        // and `on`.
         let words = expr.split('"').step_by(2).flat_map(|code| code.split(ends_word));
         for word in words.filter(|word| word.starts_with(char::is_alphabetic)) {
             let is_other = OTHER_WORDS.split(' ').any(|other| other == word);
@@ -54,7 +58,8 @@ impl Query {
         faults.iter().map(|fault| format!("{name}: {fault}")).collect()
     }
 
-    /// As Prometheus gets it. Variables in strings can stay.
+    /// Returns the query as Grafana would send it to Prometheus. Variables inside strings need no
+    /// substitution.
     fn promql(&self) -> String {
         let expr = self.rule.expr.as_str();
         let listed = expr.strip_prefix("label_values(").and_then(|rest| rest.rsplit_once(','));
@@ -66,7 +71,7 @@ impl Query {
     }
 }
 
-/// A variable is one word with its `$`.
+/// Returns whether `c` ends an identifier. `$` does not, so that a variable is one word.
 fn ends_word(c: char) -> bool {
     !(c.is_ascii_alphanumeric() || c == '_' || c == '$')
 }
@@ -79,12 +84,14 @@ fn has_label(series: &Series, label: &str) -> bool {
         || (has_buckets && label == "le")
 }
 
-/// Labels that this series does not have, and fixed values that they never take.
+/// Returns an error for each label that the series does not have, and for each literal value that a
+/// label never takes.
 fn selector_faults(series: &Series) -> Vec<String> {
     let name = &series.name;
     let mut faults = Vec::new();
     for (label, values) in &series.labels {
-        // `Series` splits a matcher at `=`, which leaves the rest of `!=` and `=~`.
+        // `Series` splits a matcher at `=`, which leaves the `!` of `!=` and the `~` of `=~`
+        // behind.
         let label = label.trim_end_matches('!');
         let values = values.trim_start_matches(['~', '"']);
         if !has_label(series, label) {
@@ -103,17 +110,17 @@ fn dashboard() -> Value {
     serde_json::from_str(&std::fs::read_to_string(path(FILE)).unwrap()).unwrap()
 }
 
-/// Empty if it is no list.
+/// Returns the array, or an empty slice for any other value.
 fn list(value: &Value) -> &[Value] {
     value.as_array().map(Vec::as_slice).unwrap_or_default()
 }
 
-/// Empty if it is no string.
+/// Returns the string, or `""` for any other value.
 fn text(value: &Value) -> &str {
     value.as_str().unwrap_or_default()
 }
 
-/// Every panel but the rows. A collapsed row holds its panels.
+/// Returns all panels except rows, including the panels nested in collapsed rows.
 fn panels(dashboard: &Value) -> Vec<&Value> {
     let top = list(&dashboard["panels"]);
     let collapsed = top.iter().flat_map(|row| list(&row["panels"]));
@@ -138,7 +145,7 @@ fn queries(dashboard: &Value) -> Vec<Query> {
     queries
 }
 
-/// Variables that are used as `$name`, as `${name}` or to repeat a panel, and are not declared.
+/// Returns the undeclared variables that are used as `$name`, as `${name}` or to repeat a panel.
 fn undeclared(dashboard: &Value) -> Vec<String> {
     let variables = list(&dashboard["templating"]["list"]);
     let whole = dashboard.to_string();
@@ -157,13 +164,13 @@ fn undeclared(dashboard: &Value) -> Vec<String> {
 }
 
 #[test]
-fn the_dashboard_names_only_metrics_and_labels_that_exist() {
+fn dashboard_names_only_metrics_and_labels_that_exist() {
     let faults: Vec<String> = queries(&dashboard()).iter().flat_map(Query::faults).collect();
     assert!(faults.is_empty(), "{faults:#?}");
 }
 
 #[test]
-fn a_wrong_name_in_a_dashboard_query_is_found() {
+fn unknown_name_in_dashboard_query_is_detected() {
     for (expr, legend) in [
         ("biplane_quorums", ""),
         ("biplan_quorum", ""),
@@ -181,7 +188,7 @@ fn a_wrong_name_in_a_dashboard_query_is_found() {
 }
 
 #[test]
-fn the_dashboard_declares_its_variables() {
+fn dashboard_declares_its_variables() {
     let faults = undeclared(&dashboard());
     assert!(faults.is_empty(), "{faults:?}");
     let wrong = json!({ "panels": [{ "title": "$one ${two} $__interval", "repeat": "three" }] });
@@ -194,7 +201,8 @@ fn promtool_parses_every_query_of_the_dashboard() {
         println!("SKIPPED: {FILE} by promtool (promtool is missing)");
         return;
     }
-    // A file of rules, in JSON, which is also YAML. An error names the group, and so the panel.
+    // Write a rules file as JSON, which is valid YAML. Each query has its own group, so that an
+    // error names the panel.
     let mut groups = Vec::new();
     for (index, query) in queries(&dashboard()).iter().enumerate() {
         let rule = json!({ "record": format!("query_{index}"), "expr": query.promql() });

@@ -1,4 +1,4 @@
-//! A drill that a real Prometheus speaks against.
+//! Tests a drill whose abort condition is a query to a real Prometheus.
 
 use super::prometheus::{Prometheus, free_address, is_installed};
 use crate::cluster::alone;
@@ -6,14 +6,15 @@ use crate::process::until;
 use crate::world::{EAST, LIMIT, World};
 
 #[test]
-fn a_drill_comes_home_when_a_real_prometheus_finds_what_speaks_against_it() {
+fn drill_fails_and_returns_when_prometheus_abort_check_fails() {
     if !is_installed() {
         println!("SKIPPED: a drill that a query ends (prometheus is missing)");
         return;
     }
     let _turn = alone();
     let address = free_address();
-    // As soon as the group is there its epoch is the second.
+    // The switchover raises the epoch to 2, so the abort check fails as soon as the group has
+    // moved.
     let abort = format!(
         "\n[groups.shop.abort.check]\nkind = \"prometheus\"\nendpoint = \"{address}\"\n\
          query = \"biplane_route_epoch{{group='shop'}}\"\nbelow = 2\n"

@@ -1,8 +1,11 @@
-//! The named exception of this test: what real processes on one machine cannot be brought to in a minute is said by an
-//! exporter that is no node: a clock that is wrong, a disk that is slow, a panic of the DNS server, a flood of queries (DNS
-//! does not limit loopback), a packet filter that refuses, a member cut off from other sites, another version, a thousand alarms,
-//! and the alarms of backups, restores, paths, lost sites and the plane comparison, which their own tests raise.
-//! Its text is made by the product's own recorder with the names of the product's own table.
+//! A fake exporter for the alerts that real processes on one machine cannot trigger within a
+//! minute.
+//!
+//! It reports a wrong clock, a slow disk, a panic of the DNS server, a flood of queries (DNS does
+//! not rate-limit loopback), a failing packet filter, a member cut off from other sites, a version
+//! mismatch and an overflow of alarms. It also reports the alarms for backups, restores, paths,
+//! lost sites and the plane comparison, which their own tests raise for real. It uses the product's
+//! recorder and metric names.
 
 use std::io::{Read as _, Write as _};
 use std::net::{SocketAddr, TcpListener};
@@ -16,7 +19,7 @@ use biplane::edge::telemetry::names::{
 use biplane::edge::telemetry::{Metrics, record_alarms};
 use biplane::kernel::domain::SortedMap;
 
-/// What it makes fire.
+/// The alerts that the fake exporter triggers.
 pub(super) const FAKED: &[&str] = &[
     "BiplaneAhead",
     "BiplaneBackup",
@@ -48,14 +51,14 @@ pub(super) const FAKED: &[&str] = &[
     "BiplaneVersionsDiffer",
 ];
 
-/// An exporter. From when it is silenced it answers nobody, and its series end.
+/// The fake exporter. Once silenced, it stops responding, and its series end.
 pub(super) struct Fake {
     pub(super) address: SocketAddr,
     silent: Arc<AtomicBool>,
 }
 
 impl Fake {
-    /// A member that is well.
+    /// Starts the exporter with the metrics of a healthy member.
     pub(super) fn start() -> Self {
         let metrics = Metrics::install().expect("no other test of this binary installs one");
         let listener = TcpListener::bind("127.0.0.1:0").unwrap();
@@ -71,7 +74,7 @@ impl Fake {
                 }
                 let body = metrics.render();
                 let length = body.len();
-                // Prometheus asks again if this is lost.
+                // Errors can be ignored, because Prometheus scrapes again.
                 let _ = stream.read(&mut [0; 4096]);
                 let head = "HTTP/1.1 200 OK\r\ncontent-type: text/plain; version=0.0.4\r\nconnection: close";
                 let _ = write!(stream, "{head}\r\ncontent-length: {length}\r\n\r\n{body}");
@@ -80,12 +83,12 @@ impl Fake {
         Self { address, silent }
     }
 
-    /// Everything that it can say is wrong.
+    /// Sets every metric to an unhealthy value.
     pub(super) fn suffers() {
         say(true);
     }
 
-    /// Nobody hears of it any more.
+    /// Stops responding to scrapes.
     pub(super) fn is_silent(&self) {
         self.silent.store(true, Ordering::Relaxed);
     }

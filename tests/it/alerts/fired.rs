@@ -1,4 +1,5 @@
-//! Each alert fires once, in a real Prometheus that scrapes real processes over TLS; named exceptions are in `fake`.
+//! Makes every alert fire in a real Prometheus that scrapes real processes over TLS. The alerts
+//! listed in `fake` are triggered by a fake exporter instead.
 
 use std::collections::BTreeSet;
 use std::io::{Read as _, Write as _};
@@ -16,8 +17,9 @@ use crate::hostile::wire::{connect, connect_tls, exchange, idle};
 use crate::process::{BIPLANE, Running, until};
 use crate::world::{EAST, LIMIT, NODES, WEST, World};
 
-/// What fires from the beginning: the certificates are short, one journal has no place, nobody can be told, a program that says
-/// how far a plane is behind does not run, and a group that is to be drilled never was.
+/// Alerts that fire from the start: the certificates expire soon, one journal cannot be written,
+/// the webhook is unreachable, the program that measures replication lag fails, and a group with a
+/// drill requirement was never drilled.
 const FROM_THE_BEGINNING: &[&str] = &[
     "BiplaneCertificate",
     "BiplaneCertificateEnds",
@@ -27,14 +29,14 @@ const FROM_THE_BEGINNING: &[&str] = &[
     "BiplaneNotifyFails",
     "BiplaneWatchdog",
 ];
-/// What a busy machine of the tests may bring to fire at any time.
+/// Alerts that a busy test machine may trigger at any time.
 const BY_LOAD: &[&str] =
     &["BiplaneCommitSlow", "BiplaneDiskSlow", "BiplaneLeaderChanges", "BiplaneStalls"];
-/// The node that suffers.
+/// The node into which faults are injected.
 const C: usize = 2;
 
-/// A cluster with what its alerts need: a group with a small budget that moves by itself, one that asks because it was never
-/// drilled, and an exclusive one whose host a device cuts off, badly.
+/// Starts a cluster with three groups: one with automatic failover and a small budget, one that
+/// needs approval because it was never drilled, and an exclusive one whose fencing device fails.
 fn world() -> World {
     World::steady_prepared(&["--certificate-days", "5"], |world| {
         let file = world.file("cluster.toml");
@@ -73,7 +75,8 @@ fn world() -> World {
     })
 }
 
-/// Strangers at every door.
+/// Sends unauthenticated requests, exhausts the API's connections, and resets a connection to the
+/// gateway.
 fn doors_are_tried(world: &World) {
     let tls = api_client_tls(&world.file("ca.crt")).unwrap();
     for _ in 0..8 {
@@ -86,7 +89,7 @@ fn doors_are_tried(world: &World) {
     users_break_off(world, 1);
 }
 
-/// So many users who go away with a reset.
+/// Makes `count` requests through the gateway, and resets each connection during the response.
 fn users_break_off(world: &World, count: usize) {
     for _ in 0..count {
         let mut user = connect(world.gateway()).unwrap();
@@ -96,7 +99,8 @@ fn users_break_off(world: &World, count: usize) {
     }
 }
 
-/// The host of an exclusive group is lost, and the device does not cut it off.
+/// Kills the agent of the exclusive group and switches the group, so that the fencing device runs
+/// and fails.
 fn a_host_is_lost(world: &World, prometheus: &mut Prometheus) {
     let acts = world.file("vault.acts");
     let controllers = [0, 1, 2].map(|node| format!("\"{}\"", world.api_address(node))).join(", ");
@@ -121,7 +125,7 @@ fn a_host_is_lost(world: &World, prometheus: &mut Prometheus) {
     prometheus.fires("a device fails", &["BiplaneDeviceFailed"]);
 }
 
-/// Waits for the end of a switchover in this state.
+/// Waits until the latest switchover is in `state`.
 fn last_is(world: &World, state: &str) {
     until(LIMIT * 2, || {
         let last = world.api().get("/v1/switchovers/last")?;
@@ -129,7 +133,8 @@ fn last_is(world: &World, state: &str) {
     });
 }
 
-/// A gateway that does not follow, then a plane that ends: undone, stuck, and a person is asked.
+/// Pauses the gateway and then kills a plane. This causes an undone switchover, a stuck one and an
+/// approval request.
 fn routes_are_troubled(world: &mut World, prometheus: &mut Prometheus) {
     world.gateway_process().signal(Signal::STOP);
     until(LIMIT, || world.api().switch(WEST, "undone"));
@@ -147,7 +152,8 @@ fn routes_are_troubled(world: &mut World, prometheus: &mut Prometheus) {
     prometheus.fires("a gateway is frozen and a plane ends", &names);
     world.gateway_process().signal(Signal::CONT);
     world.start_plane(EAST);
-    // A switch to a plane that still counts as down is given up after two seconds.
+    // Wait until east is up: a switch to a plane that still counts as down is abandoned after two
+    // seconds.
     until(LIMIT, || {
         let status = world.api().get("/v1/status")?;
         let shop =
@@ -160,7 +166,7 @@ fn routes_are_troubled(world: &mut World, prometheus: &mut Prometheus) {
     prometheus.fires("moved by hand", &["BiplaneSwitchedOver"]);
     world.kill_plane(EAST);
     until(LIMIT, || {
-        // Users keep coming, and meet nobody.
+        // Keep sending users, so that the gateway's connections to the plane fail.
         let _ = world.through_gateway();
         let alarms = world.api().get("/v1/alarms")?.to_string();
         let explained = world.api().get("/v1/explain/shop")?;
@@ -175,12 +181,12 @@ fn routes_are_troubled(world: &mut World, prometheus: &mut Prometheus) {
     prometheus.fires("the plane ends again", &names);
 }
 
-/// Leaders that freeze, a member that ends, one of another CA, one whose disk is full.
+/// Pauses leaders, kills a member, restarts it with another CA, and then fills its disk.
 fn members_are_troubled(world: &mut World, prometheus: &mut Prometheus) {
     for _ in 0..6 {
         let leader = world.leader();
         world.signal_node(leader, Signal::STOP);
-        // The length of the freeze is what the alert is about.
+        // This fixed sleep is deliberate: the alert measures the length of the stall.
         std::thread::sleep(Duration::from_millis(1_500));
         world.signal_node(leader, Signal::CONT);
         world.leader();
@@ -221,9 +227,9 @@ fn another_ca() -> Vec<u8> {
     std::fs::read(new.join("ca.crt")).unwrap()
 }
 
-/// Without Prometheus too: a new alert is missed at once.
+/// Needs no Prometheus, so that a new alert without a test is always noticed.
 #[test]
-fn each_alert_is_expected_to_fire() {
+fn each_alert_is_covered_by_the_firing_test() {
     let expected = include_str!("fired.rs");
     let is_expected =
         |name: &str| FAKED.contains(&name) || expected.contains(&format!("\"{name}\""));
@@ -247,7 +253,7 @@ fn each_alert_fires_in_a_real_prometheus() {
     prometheus.scrapes(NODES.len() + 2);
     prometheus.fires("a steady cluster", FROM_THE_BEGINNING);
     let mut expected: BTreeSet<&str> = FROM_THE_BEGINNING.iter().chain(BY_LOAD).copied().collect();
-    // No controller can reach the receiver, so this begins to fire after half a minute.
+    // No controller can reach the webhook, so this alert starts firing after half a minute.
     expected.insert("BiplaneNotReady");
     prometheus.is_quiet_but_for(&expected);
     Fake::suffers();

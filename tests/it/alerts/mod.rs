@@ -1,4 +1,5 @@
-//! `docs/alerts.yml`: what it names exists, every kind of alarm has a rule, and Prometheus' own tool agrees.
+//! Checks `docs/alerts.yml`: its metrics and labels exist, every kind of alarm has a rule, and
+//! `promtool` accepts it.
 
 mod dashboard;
 mod drills;
@@ -15,14 +16,14 @@ use biplane::kernel::ledger::AlarmKind;
 
 use rules::{Rule, rules};
 
-/// Below the crate's directory.
+/// The `promtool` unit tests of the alerts, relative to the crate's directory.
 const UNIT_TESTS: &str = "tests/data/alerts-test.yml";
 
 fn path(name: &str) -> String {
     format!("{}/{name}", env!("CARGO_MANIFEST_DIR"))
 }
 
-/// The row of a series, of which a histogram has several.
+/// Returns the entry of `METRICS` that a series belongs to. A histogram has several series.
 fn row_of(series: &str) -> Option<&'static MetricName> {
     let parts = ["", "_bucket", "_sum", "_count"];
     METRICS.iter().find(|row| match row.kind {
@@ -33,7 +34,8 @@ fn row_of(series: &str) -> Option<&'static MetricName> {
     })
 }
 
-/// What a rule names and the table of metrics does not.
+/// Returns an error for each series, label or label value in `rule` that `METRICS` does not
+/// declare.
 fn strangers(rule: &Rule) -> Vec<String> {
     let mut faults = Vec::new();
     for series in rule.series() {
@@ -90,7 +92,7 @@ fn every_kind_of_alarm_has_an_alert() {
 }
 
 #[test]
-fn every_alert_says_how_bad_it_is_and_what_to_do() {
+fn every_alert_has_severity_annotations_and_unit_test() {
     let tests = std::fs::read_to_string(path(UNIT_TESTS)).unwrap();
     let mut names = BTreeSet::new();
     let mut faults = Vec::new();
@@ -100,7 +102,7 @@ fn every_alert_says_how_bad_it_is_and_what_to_do() {
                 faults.push(format!("{name}: {what}"));
             }
         };
-        // The dead man's signal is neither: it is missed when it is not there.
+        // The heartbeat alert needs neither severity, because its absence is the signal.
         let severe = matches!(severity.as_str(), "page" | "ticket")
             || (name == "BiplaneWatchdog" && severity == "none");
         need(severe, "no severity");

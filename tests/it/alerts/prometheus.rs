@@ -1,4 +1,4 @@
-//! A real Prometheus with the rules, that scrapes a real cluster over TLS.
+//! Runs a real Prometheus that loads the alert rules and scrapes a real cluster over TLS.
 
 use std::collections::BTreeSet;
 use std::net::{SocketAddr, TcpListener};
@@ -12,41 +12,43 @@ use crate::hostile::wire::{connect, exchange};
 use crate::process::{Running, until};
 use crate::world::{LIMIT, NODES, World};
 
-/// An alert must fire within this after its cause.
+/// Timeout for an alert to fire after its cause.
 const PATIENCE: Duration = Duration::from_secs(60);
 
-/// Ends with the test.
+/// A Prometheus process, which is killed on drop.
 pub(super) struct Prometheus {
     _process: Running,
     address: SocketAddr,
-    /// Every alert that ever fired.
+    /// The alerts that have fired so far.
     pub(super) fired: BTreeSet<String>,
 }
 
-/// Whether it is installed.
+/// Returns whether `prometheus` is installed.
 pub(super) fn is_installed() -> bool {
     let asked = Command::new("prometheus").arg("--version").output();
     asked.is_ok_and(|ended| ended.status.success())
 }
 
-/// Where nobody listens now.
+/// Returns a loopback address whose port is currently free.
 pub(super) fn free_address() -> SocketAddr {
     let free = TcpListener::bind("127.0.0.1:0").unwrap();
     free.local_addr().unwrap()
 }
 
 impl Prometheus {
-    /// As `docs/guides/monitoring.md` says, but faster, and with the fake exporter as one more target.
+    /// Starts Prometheus as `docs/guides/monitoring.md` describes, but with shorter intervals and
+    /// the fake exporter as an extra target.
     pub(super) fn start(world: &World, fake: SocketAddr) -> Self {
         Self::start_at(free_address(), world, &[fake])
     }
 
-    /// The same, which listens there, and has these further targets.
+    /// Starts Prometheus on `address`, with the extra targets `further`.
     pub(super) fn start_at(address: SocketAddr, world: &World, further: &[SocketAddr]) -> Self {
         std::fs::write(world.file("alerts.yml"), rules::hurried("500ms")).unwrap();
         let file = world.file("prometheus.yml");
         std::fs::write(&file, configuration(world, further)).unwrap();
-        // Ends with the thread that started it, also when the tests are killed.
+        // `--pdeathsig` kills Prometheus with the thread that started it, even if the tests are
+        // killed.
         let mut command = Command::new("setpriv");
         command
             .args(["--pdeathsig", "KILL", "prometheus", "--config.file"])
@@ -59,19 +61,19 @@ impl Prometheus {
         Self { _process: process, address, fired: BTreeSet::new() }
     }
 
-    /// What Prometheus' own API answers.
+    /// Sends a `GET` to the Prometheus API, and returns the `data` of the response.
     fn ask(&self, path: &str) -> Result<Value, String> {
         let request = format!("GET {path} HTTP/1.1\r\nhost: x\r\nconnection: close\r\n\r\n");
         let stream = connect(self.address).map_err(|error| error.to_string())?;
         let answer = String::from_utf8_lossy(&exchange(stream, request.as_bytes())).into_owned();
-        // The body may come in pieces; the JSON is in one line of it.
+        // The body may be chunked, but the JSON is on a single line.
         let json = answer.lines().find(|line| line.starts_with('{')).ok_or("no JSON")?;
         let value: Value =
             serde_json::from_str(json).map_err(|error| format!("{error}: {json}"))?;
         Ok(value["data"].clone())
     }
 
-    /// The alerts that fire now.
+    /// Returns the alerts that are currently firing.
     pub(super) fn firing(&mut self) -> Result<BTreeSet<String>, String> {
         let data = self.ask("/api/v1/alerts")?;
         let alerts = data["alerts"].as_array().ok_or("no alerts")?;
@@ -82,7 +84,7 @@ impl Prometheus {
         Ok(firing)
     }
 
-    /// Waits until these have fired, each since this was called.
+    /// Waits until each of these alerts has been seen firing during this call.
     pub(super) fn fires(&mut self, what: &str, names: &[&str]) {
         let began = std::time::Instant::now();
         let mut missing: BTreeSet<&str> = names.iter().copied().collect();
@@ -94,7 +96,8 @@ impl Prometheus {
         println!("FIGURES alerts, {what}: {:.1} s", began.elapsed().as_secs_f64());
     }
 
-    /// Waits until nothing else fires, and forgets what fired before the first scrape.
+    /// Waits until only `expected` alerts fire, and forgets the others, which fired before the
+    /// first scrape.
     pub(super) fn is_quiet_but_for(&mut self, expected: &BTreeSet<&str>) {
         until(LIMIT, || {
             let mut firing = self.firing()?;
@@ -108,7 +111,7 @@ impl Prometheus {
         self.fired.retain(|name| expected.contains(name.as_str()));
     }
 
-    /// Waits until this series was scraped: what it counts from now on is a change.
+    /// Waits until `series` has been scraped, so that Prometheus sees later increments as changes.
     pub(super) fn knows(&self, series: &str) {
         until(LIMIT, || {
             let found = self.ask(&format!("/api/v1/query?query={series}"))?;
@@ -117,7 +120,7 @@ impl Prometheus {
         });
     }
 
-    /// Waits until every target is scraped, so that counters were seen before they count.
+    /// Waits until all `targets` are up, so that counters have a baseline before they increase.
     pub(super) fn scrapes(&self, targets: usize) {
         until(LIMIT, || {
             let data = self.ask("/api/v1/targets?state=active")?;

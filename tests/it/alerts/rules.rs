@@ -1,39 +1,41 @@
-//! The rules of `docs/alerts.yml`. The file has one shape: each expression and each `for` stands on one line.
+//! A minimal parser for `docs/alerts.yml`. It relies on each `expr` and each `for` being on a
+//! single line.
 
 use super::path;
 
-/// Its path below the crate's directory.
+/// The file's path, relative to the crate's directory.
 const FILE: &str = "docs/alerts.yml";
 
-/// A rule.
+/// An alerting rule.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Rule {
     pub(super) name: String,
     pub(super) expr: String,
     pub(super) severity: String,
     pub(super) wait: String,
-    /// All of it.
+    /// The rule's full YAML text.
     pub(super) text: String,
 }
 
-/// A series that an expression names, with the labels that it must have.
+/// A series in an expression, with its label matchers.
 #[derive(Clone, Debug)]
 pub(super) struct Series {
     pub(super) name: String,
     pub(super) labels: Vec<(String, String)>,
 }
 
-/// The file.
+/// Reads the rules file.
 pub(super) fn text() -> String {
     std::fs::read_to_string(path(FILE)).unwrap()
 }
 
-/// Every rule, in order.
+/// Returns all rules, in file order.
 pub(super) fn rules() -> Vec<Rule> {
     text().split("      - alert: ").skip(1).map(Rule::of).collect()
 }
 
-/// The same file for impatient tests: this line takes the place of each line with a `for` that is longer.
+/// Returns the rules file with every non-zero `for` replaced by `wait`, so that alerts fire
+/// quickly.
 pub(super) fn hurried(wait: &str) -> String {
     let line = |line: &str| match line.split_once("for: ") {
         Some((indent, time)) if indent.trim().is_empty() && time != "0s" => {
@@ -60,7 +62,7 @@ impl Rule {
         }
     }
 
-    /// Every series of Biplane in its expression.
+    /// Returns the Biplane series in the rule's expression.
     pub(super) fn series(&self) -> Vec<Series> {
         let starts = self.expr.match_indices("biplane_").map(|(at, _)| &self.expr[at..]);
         starts.map(Series::of).collect()

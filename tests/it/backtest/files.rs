@@ -1,4 +1,4 @@
-//! Histories that the tests write themselves.
+//! Backtests on synthetic history files.
 
 use std::fs;
 use std::ops::Range;
@@ -25,7 +25,8 @@ fn report_of(text: &str, options: &[&str]) -> Value {
     report(&[&[path(&file(text))], options].concat())
 }
 
-/// Ten days of a daily wave, with a peak in hours 130 and 131 and a dip in hour 200.
+/// Returns ten days of hourly values with a daily cycle, a peak in hours 130 and 131, and a dip in
+/// hour 200. `line` formats each time and value.
 fn hours(line: impl Fn(i64, i64) -> String) -> Vec<String> {
     let value = |hour: i64| match hour {
         130 | 131 => 400,
@@ -54,7 +55,7 @@ fn unusual_values_are_listed_and_scored() {
 }
 
 #[test]
-fn scale_sign_order_and_spelling_change_no_alarm() {
+fn alarms_are_independent_of_scale_sign_order_and_format() {
     let plain = hours(|second, value| format!("{second},{value}\n"));
     let backwards: Vec<String> = plain.iter().rev().cloned().collect();
     for lines in [
@@ -88,7 +89,8 @@ fn scale_sign_order_and_spelling_change_no_alarm() {
     assert_eq!(beginnings(&report_of(&freak, &[])), [130 * HOUR, 200 * HOUR, 900_000]);
 }
 
-/// `web` calls `cart`. From row 50 to 59 `cart` is slow on west, and from row 80 to 89 both services fail on east.
+/// Returns a history in which `web` calls `cart`. `cart` is slow on west in rows 50 to 59, and both
+/// services fail on east in rows 80 to 89.
 fn planes() -> String {
     let row = |row: i64| {
         let (slow, failed) = (
@@ -103,7 +105,7 @@ fn planes() -> String {
 }
 
 #[test]
-fn planes_are_compared_and_calls_decide_the_culprit() {
+fn plane_comparison_ranks_culprits_by_call_graph() {
     let said = report_of(&planes(), &["--calls", "web=cart"]);
     let [slow, failing] = list(&said, "alarms") else { panic!("{said}") };
     let told = |alarm: &Value| {
@@ -121,7 +123,7 @@ fn planes_are_compared_and_calls_decide_the_culprit() {
 }
 
 #[test]
-fn incidents_are_ranked_without_their_known_cause() {
+fn incident_ranking_ignores_the_labelled_culprit() {
     let figures = |web: f64, cart: f64| json!({ "web": { "latency": [web, null, web, web] }, "cart": { "latency": [cart, cart, cart] } });
     let issue =
         |culprit| json!({ "worse": "latency", "culprit": culprit, "rows": figures(0.9, 0.7) });
@@ -133,7 +135,7 @@ fn incidents_are_ranked_without_their_known_cause() {
 }
 
 #[test]
-fn the_text_fits_a_terminal_and_holds_no_control_characters() {
+fn text_report_fits_80_columns_without_control_characters() {
     let values = "t,\u{1b}[2Jname\n".to_owned()
         + &hours(|second, value| format!("{},{value}\n", second + 1_700_000_000)).concat();
     for (text, part) in [(values, "2023-11-20T08:13:20Z"), (planes(), "west is worse")] {
@@ -144,7 +146,7 @@ fn the_text_fits_a_terminal_and_holds_no_control_characters() {
 }
 
 #[test]
-fn a_wrong_file_or_option_is_refused_with_its_cause() {
+fn invalid_file_or_option_is_refused_with_reason() {
     for (text, why) in [
         ("t,v\n0,1\n60,fast\n", "line 3: `fast`"),
         ("t,a.x.us,a.y.us,a.z.us\n0,1,1,1\n", "3 planes"),
@@ -162,13 +164,13 @@ fn a_wrong_file_or_option_is_refused_with_its_cause() {
     assert!(refusal(&[path(&long)], 1).contains("longer than 64 MiB"));
 }
 
-/// Half an hour in windows of 10 s.
+/// Returns a CSV file that covers half an hour in windows of 10 s.
 fn windows(header: &str, cells: impl Fn(i64) -> String) -> String {
     let rows = (0..180).map(|row| format!("{},{}\n", row * 10, cells(row * 10)));
     format!("time,{header}\n{}", rows.collect::<String>())
 }
 
-/// `usual`, or `slow` in these seconds.
+/// Returns `slow` if `second` is in `during`, and `usual` otherwise.
 fn latency(second: i64, usual: i64, slow: i64, during: Range<i64>) -> i64 {
     if during.contains(&second) { slow } else { usual }
 }
@@ -180,7 +182,7 @@ fn text_of(text: &str) -> String {
 const TWO_SERVICES: &str = "a.east.ms,a.west.ms,b.east.ms,b.west.ms";
 
 #[test]
-fn a_second_fault_on_the_same_plane_gets_an_alarm_of_its_own() {
+fn second_fault_on_same_plane_gets_separate_alarm() {
     let services = |cells: &dyn Fn(i64) -> (i64, i64)| -> Vec<Value> {
         let text = windows(TWO_SERVICES, |at| format!("{},20,{},20", cells(at).0, cells(at).1));
         list(&report_of(&text, &[]), "alarms").iter().map(|it| it["service"].clone()).collect()
@@ -195,7 +197,7 @@ fn a_second_fault_on_the_same_plane_gets_an_alarm_of_its_own() {
 }
 
 #[test]
-fn a_fault_on_each_plane_names_both() {
+fn overlapping_faults_on_both_planes_are_reported_separately() {
     let text = windows(TWO_SERVICES, |at| {
         format!("{},20,20,{}", latency(at, 19, 59, 600..720), latency(at, 20, 110, 650..900))
     });
@@ -209,7 +211,7 @@ fn a_fault_on_each_plane_names_both() {
 }
 
 #[test]
-fn a_date_and_its_time_of_day_may_be_apart() {
+fn date_and_time_may_be_separate_fields() {
     for (header, date, between, after) in [
         ("date,time,orders\n", "1970-01-DD", ",", ","),
         ("", "1970-01-DD", " ", " "),
@@ -229,7 +231,7 @@ fn a_date_and_its_time_of_day_may_be_apart() {
 }
 
 #[test]
-fn a_file_that_would_be_misread_is_refused_with_its_cause() {
+fn ambiguous_file_is_refused_with_reason() {
     for (text, why) in [
         ("t;v\n0;900\n60;4.800\n", "line 3: the point in `4.800`"),
         ("time,host,v\n0,a,1\n0,b,9\n", "differ in column `host`"),
@@ -244,7 +246,7 @@ fn a_file_that_would_be_misread_is_refused_with_its_cause() {
 }
 
 #[test]
-fn a_note_says_what_was_not_judged_and_why() {
+fn notes_explain_skipped_or_ambiguous_data() {
     let silent = |cell: &str| {
         windows("a.east.ms,a.west.ms", |at| {
             format!("{},20", if (600..720).contains(&at) { cell } else { "20" })
@@ -273,7 +275,7 @@ fn a_note_says_what_was_not_judged_and_why() {
 }
 
 #[test]
-fn a_ranking_says_when_it_is_weighted_by_calls() {
+fn ranking_reports_whether_it_is_weighted_by_calls() {
     let well = |calls: u32| json!({ "ms": [1, 1, 1], "calls": [calls] });
     let issue = json!({ "worse": "ms", "rows": { "a": { "ms": [3] }, "b": { "ms": [9] } } });
     let text = json!({ "well": { "a": well(100), "b": well(1) }, "issues": [issue] }).to_string();

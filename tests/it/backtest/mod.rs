@@ -1,4 +1,4 @@
-//! `biplane backtest` and `biplane simulate --compare` as processes.
+//! Tests `biplane backtest` and `biplane simulate --compare` as processes.
 
 mod files;
 mod prometheus;
@@ -15,14 +15,14 @@ fn backtest(args: &[&str]) -> Output {
     Command::new(BIPLANE).arg("backtest").args(args).output().unwrap()
 }
 
-/// The JSON of a backtest that succeeds.
+/// Runs a backtest that must succeed, and returns its JSON report.
 fn report(args: &[&str]) -> Value {
     let ended = backtest(&[args, &["--json"]].concat());
     assert!(ended.status.success(), "{ended:?}");
     serde_json::from_slice(&ended.stdout).unwrap()
 }
 
-/// The message of a backtest that ends with this exit code.
+/// Runs a backtest that must exit with `code`, and returns its error message.
 fn refusal(args: &[&str], code: i32) -> String {
     let ended = backtest(args);
     assert_eq!(ended.status.code(), Some(code), "{ended:?}");
@@ -33,7 +33,7 @@ fn list<'a>(report: &'a Value, field: &str) -> &'a [Value] {
     report[field].as_array().unwrap_or_else(|| panic!("no {field} in {report}"))
 }
 
-/// The seconds at which the alarms begin.
+/// Returns the start time of each alarm, in seconds.
 fn beginnings(report: &Value) -> Vec<i64> {
     list(report, "alarms").iter().map(|alarm| alarm["second"].as_i64().unwrap()).collect()
 }

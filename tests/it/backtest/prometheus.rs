@@ -1,4 +1,4 @@
-//! Histories from a real Prometheus.
+//! Backtests on histories read from a real Prometheus.
 
 use std::fmt::Write as _;
 use std::fs;
@@ -14,14 +14,15 @@ use crate::process::Running;
 
 /// 2024-01-01T00:00:00Z.
 const START: i64 = 1_704_067_200;
-/// Steps of 20 s: more than Prometheus returns at once.
+/// The number of 20 s steps, which is more than Prometheus returns for one query.
 const STEPS: i64 = 14_000;
 const SLOW: std::ops::Range<i64> = 300..320;
 const FAILING: std::ops::Range<i64> = 400..420;
-/// From here on the load is fourfold, which slows east alone.
+/// The step from which the load is four times as high. This slows only east.
 const BUSY: i64 = 500;
 
-/// `orders` for 78 hours with a peak near the end, and 200 minutes of two services on two planes.
+/// Returns an OpenMetrics history: 78 hours of `orders` with a peak near the end, and 200 minutes
+/// of two services on two planes.
 fn openmetrics() -> String {
     let mut text = String::new();
     let mut series =
@@ -30,7 +31,7 @@ fn openmetrics() -> String {
                 writeln!(text, "{name} {} {}", value(step), START + step * 20).unwrap()
             });
         };
-    // Prometheus repeats a value for five minutes, so that few samples give many points.
+    // Prometheus repeats a sample for five minutes, so a few samples yield many points.
     series("orders{shop=\"a&b\"}".into(), &mut (0..STEPS).step_by(10), &|step| {
         if step == 13_500 { 900 } else { 100 + step % 70 }
     });
@@ -53,7 +54,8 @@ fn openmetrics() -> String {
     text + "# EOF\n"
 }
 
-/// A Prometheus with that history, and its URL.
+/// Starts a Prometheus with the history from `openmetrics`, and returns it with its URL. Returns
+/// `None` if it is not installed.
 fn prometheus(dir: &Path) -> Option<(Running, String)> {
     if ["prometheus", "promtool"]
         .iter()
@@ -95,7 +97,7 @@ fn prometheus(dir: &Path) -> Option<(Running, String)> {
     Some((process, format!("http://{address}/prom/")))
 }
 
-/// Plane, signal, first culprit and step of each alarm.
+/// Returns the plane, signal, first culprit and step of each alarm.
 fn alarms(said: &Value) -> Value {
     let step = |alarm: &Value| (alarm["second"].as_i64().unwrap() - START) / 20;
     list(said, "alarms")
@@ -105,7 +107,7 @@ fn alarms(said: &Value) -> Value {
 }
 
 #[test]
-fn a_history_is_read_from_prometheus_in_pages() {
+fn history_is_read_from_prometheus_in_pages() {
     let dir = tempfile::tempdir().unwrap();
     let Some((mut process, url)) = prometheus(dir.path()) else { return };
     let end = (START + (STEPS - 1) * 20).to_string();
@@ -139,7 +141,7 @@ fn a_history_is_read_from_prometheus_in_pages() {
         "--calls",
         "web=cart",
     ]);
-    // Without the rate, the load looks like a fault.
+    // Without `--rate`, the higher load looks like a fault.
     assert_eq!(alarms(&report(&each)), json!([slow, ["east", "latency", "cart", BUSY + 1]]));
 
     for (args, why) in [

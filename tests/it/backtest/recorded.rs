@@ -1,4 +1,5 @@
-//! The rules on recorded data in `../shared/insight`, which is not part of the project.
+//! Tests the detection rules on recorded data in `../shared/insight`. The data is not part of the
+//! repository, and the tests are skipped without it.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -44,7 +45,7 @@ fn unusual_values_find_14_of_23_anomalies_with_at_most_9_false_alarms() {
 }
 
 #[test]
-fn the_culprit_is_first_in_8_of_8_incidents_by_failures_and_6_of_8_by_latency() {
+fn culprit_ranks_first_in_8_failure_and_6_latency_incidents_of_8() {
     let Some(file) = data("services.json") else { return };
     let said = report(&[file.to_str().unwrap()]);
     println!("{}", said["score"]);
@@ -58,7 +59,7 @@ fn the_culprit_is_first_in_8_of_8_incidents_by_failures_and_6_of_8_by_latency() 
 }
 
 #[test]
-fn the_comparison_names_the_slowed_plane_and_never_another() {
+fn comparison_blames_only_the_slowed_plane() {
     let Some(file) = data("planes.csv") else { return };
     let (text, said) = (
         fs::read_to_string(&file).unwrap(),
@@ -68,7 +69,8 @@ fn the_comparison_names_the_slowed_plane_and_never_another() {
         .lines()
         .filter_map(|line| Some((line.split(',').next()?.parse().ok()?, line.rsplit(',').next()?)));
     let rows: Vec<(i64, &str)> = rows.collect();
-    // What was made slower in each window of a finding. A change reaches into the window after it.
+    // Returns the injected slowdowns in each window of a finding. It includes those of the
+    // preceding window, whose effect carries over.
     let during = |finding: &Value| -> Vec<String> {
         let seconds = finding["second"].as_i64().unwrap()..=finding["until"].as_i64().unwrap();
         let pairs = rows.windows(2).filter(|pair| seconds.contains(&pair[1].0));

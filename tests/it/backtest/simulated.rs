@@ -1,4 +1,4 @@
-//! A short round of `tests/campaign comparison`.
+//! A short run of `tests/campaign comparison`.
 
 use std::process::Command;
 
@@ -8,7 +8,7 @@ use super::list;
 use crate::process::BIPLANE;
 
 #[test]
-fn in_the_simulator_faults_are_found_and_no_plane_is_named_wrongly() {
+fn comparison_detects_simulated_faults_without_blaming_wrong_plane() {
     let ended = Command::new(BIPLANE)
         .args(["simulate", "--compare", "--seeds", "40", "--json"])
         .output()

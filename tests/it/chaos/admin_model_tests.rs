@@ -1,4 +1,4 @@
-//! Histories of the admin API, good ones and bad ones.
+//! Tests the model of the admin API on valid and invalid histories.
 
 use super::admin_model::*;
 use super::linear::Timed;
@@ -20,7 +20,8 @@ fn first() -> Group {
     Group { epoch: 1, frozen: None, pending: None }
 }
 
-/// East, west by `s1`, east by `s2`.
+/// Returns the records of a group that starts on east, moves to west by switchover `s1`, and
+/// returns by `s2`.
 fn truth() -> Truth {
     let planes = [(1, "east"), (2, "west"), (3, "east")];
     let fate = |base, to: &str| Fate { base, to: to.to_owned(), made: Some(base + 1) };
@@ -32,7 +33,7 @@ fn truth() -> Truth {
 }
 
 #[test]
-fn accepted_switches_and_the_clusters_own_fit_between_reads() {
+fn history_with_manual_and_automatic_switchovers_is_valid() {
     let history = [
         timed(0, 1, read(1, "east")),
         timed(2, 5, switched(1, "west", "s1")),
@@ -40,14 +41,14 @@ fn accepted_switches_and_the_clusters_own_fit_between_reads() {
         timed(8, 9, read(2, "west")),
         timed(10, 11, GroupOp::Stale { base: 1 }),
         timed(12, 13, GroupOp::There { base: 2, to: "west".to_owned() }),
-        // The quorum's own, `s2`.
+        // The cluster made switchover `s2` on its own.
         timed(14, 15, read(3, "east")),
     ];
     assert_eq!(check_group(&truth(), &first(), &history), Ok(()));
 }
 
 #[test]
-fn a_stale_read_is_caught() {
+fn stale_read_is_caught() {
     let history = [timed(0, 1, read(3, "east")), timed(2, 3, read(2, "west"))];
     assert!(check_group(&truth(), &first(), &history).unwrap_err().contains("no order"));
     let wrong = [timed(0, 1, read(2, "east"))];
@@ -55,7 +56,7 @@ fn a_stale_read_is_caught() {
 }
 
 #[test]
-fn a_lost_acknowledged_switch_is_caught() {
+fn lost_acknowledged_switch_is_caught() {
     let history = [timed(2, 5, switched(3, "west", "s3"))];
     let said = check_group(&truth(), &first(), &history).unwrap_err();
     assert!(said.contains("lost"), "{said}");
@@ -67,7 +68,7 @@ fn two_successes_of_one_compare_and_set_are_caught() {
     let fate = Fate { base: 1, to: "west".to_owned(), made: Some(2) };
     both.switchovers.insert("s9".to_owned(), fate.clone());
     assert!(check_group(&both, &first(), &[]).unwrap_err().contains("both made"));
-    // The same, when the second one's record says that it came to nothing.
+    // Also caught if the record of the second switchover says that it had no effect.
     both.switchovers.insert("s9".to_owned(), Fate { made: None, ..fate });
     let history = [
         timed(0, 1, switched(1, "west", "s1")),
@@ -75,22 +76,22 @@ fn two_successes_of_one_compare_and_set_are_caught() {
         timed(4, 5, switched(1, "west", "s9")),
     ];
     assert!(check_group(&both, &first(), &history).unwrap_err().contains("no order"));
-    // While one is under way, no other is accepted.
+    // No switchover may be accepted while another is in progress.
     let history = [timed(0, 1, switched(1, "west", "s1")), timed(2, 3, switched(1, "west", "s9"))];
     assert!(check_group(&both, &first(), &history).is_err());
-    // One that ended before the other was asked for is fine.
+    // Valid if the first switchover ended without effect before the second was requested.
     let history = [timed(0, 1, switched(1, "west", "s9")), timed(2, 3, switched(1, "west", "s1"))];
     assert_eq!(check_group(&both, &first(), &history), Ok(()));
 }
 
 #[test]
-fn no_route_moves_before_its_switch_was_asked_for() {
+fn route_change_before_its_request_is_caught() {
     let history = [timed(0, 1, read(2, "west")), timed(2, 3, switched(1, "west", "s1"))];
     assert!(check_group(&truth(), &first(), &history).is_err());
 }
 
 #[test]
-fn a_freeze_is_a_register_beside_the_route() {
+fn freeze_is_checked_as_a_separate_register() {
     let freeze = |why: &str| GroupOp::Freeze { reason: Some(why.to_owned()) };
     let seen = |why: &str| GroupOp::Read {
         epoch: 1,
@@ -111,7 +112,7 @@ fn a_freeze_is_a_register_beside_the_route() {
 }
 
 #[test]
-fn a_drain_that_was_acknowledged_is_seen() {
+fn acknowledged_drain_must_be_visible_to_reads() {
     let timed = |call, op: DrainOp| {
         let words = format!("{op:?}");
         Timed { call, answer: Some(call + 1), op, words }

@@ -1,9 +1,9 @@
-//! What excuses an automatic switchover, and what does not.
+//! Tests which injected faults justify an automatic switchover.
 
 use super::blame::*;
 
 #[test]
-fn a_plane_that_was_out_is_a_cause_and_one_that_was_not_is_none() {
+fn only_recent_outage_of_source_plane_justifies_failover() {
     let mut harm = Harm::default();
     harm.plane_out(0, 10_000);
     harm.plane_back(0, 12_000);
@@ -15,7 +15,7 @@ fn a_plane_that_was_out_is_a_cause_and_one_that_was_not_is_none() {
 }
 
 #[test]
-fn one_node_that_cannot_reach_a_plane_is_no_cause_and_two_are() {
+fn failover_is_justified_by_two_cut_off_nodes_but_not_one() {
     let mut harm = Harm::default();
     harm.way_cut(0, 1, 1_000);
     assert!(!harm.excuses(1, 3_000));
@@ -26,7 +26,7 @@ fn one_node_that_cannot_reach_a_plane_is_no_cause_and_two_are() {
     harm.way_free(0, 1, 5_000);
     assert!(harm.excuses(1, 9_000));
     assert!(!harm.excuses(1, 12_000));
-    // One after the other is not both.
+    // Two cuts that do not overlap justify nothing.
     let mut turns = Harm::default();
     turns.way_cut(0, 0, 1_000);
     turns.way_free(0, 0, 2_000);

@@ -1,8 +1,9 @@
-//! The checker: good histories pass, and each kind of bad one is caught.
+//! Tests that the linearizability checker accepts valid histories and catches each kind of
+//! violation.
 
 use super::linear::*;
 
-/// A register.
+/// The model of a single read/write register.
 struct Register;
 
 #[derive(Clone, Copy, Debug)]
@@ -43,14 +44,14 @@ fn overlapping_operations_may_take_effect_in_either_order() {
 }
 
 #[test]
-fn a_stale_read_is_found_and_named() {
+fn stale_read_is_named_in_the_error() {
     let history = [timed(0, 1, Op::Write(1)), timed(2, 3, Op::Read(0))];
     let said = check(&Register, 0, &history).unwrap_err();
     assert!(said.contains("after 1 of 2") && said.contains("Read(0)"), "{said}");
 }
 
 #[test]
-fn two_readers_agree_on_the_order() {
+fn readers_must_agree_on_order_of_concurrent_writes() {
     let both = |second: [u8; 2]| {
         [
             timed(0, 100, Op::Write(1)),
@@ -66,7 +67,7 @@ fn two_readers_agree_on_the_order() {
 }
 
 #[test]
-fn an_unknown_write_takes_effect_late_or_never_but_not_before_it_was_asked() {
+fn write_with_unknown_outcome_applies_after_its_call_or_never() {
     let unknown = timed(10, None, Op::Write(7));
     let late = [unknown.clone(), timed(20, 21, Op::Read(0)), timed(90, 91, Op::Read(7))];
     assert_eq!(check(&Register, 0, &late), Ok(()));
@@ -79,7 +80,7 @@ fn an_unknown_write_takes_effect_late_or_never_but_not_before_it_was_asked() {
 }
 
 #[test]
-fn a_long_history_of_three_clients_with_lost_answers_is_searched_in_time() {
+fn long_history_with_lost_responses_stays_within_search_limit() {
     let mut history = Vec::new();
     for at in 0..2_000_u64 {
         let value = u8::try_from(at / 2 % 200).expect("small");

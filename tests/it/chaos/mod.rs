@@ -1,4 +1,5 @@
-//! The pure parts of the chaos suite (`tests/chaos`), tested: its runs need root and minutes, its checkers do not.
+//! Unit tests of the pure parts of the chaos suite (`tests/chaos`). The suite needs root and takes
+//! minutes, but its checkers can be tested alone.
 
 #[path = "../../chaos/admin_model.rs"]
 mod admin_model;

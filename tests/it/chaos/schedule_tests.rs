@@ -1,11 +1,12 @@
-//! Plans are repeatable, whole, and get in nobody's way.
+//! Tests that fault schedules are reproducible, cover every kind of fault, and contain no
+//! conflicts.
 
 use std::collections::BTreeSet;
 
 use super::schedule::*;
 
 #[test]
-fn one_seed_is_one_plan() {
+fn schedule_is_determined_by_seed() {
     let words = |seed| {
         let plan = Schedule::draw(seed, 45_000);
         plan.troubles.iter().map(ToString::to_string).collect::<Vec<_>>()
@@ -15,7 +16,7 @@ fn one_seed_is_one_plan() {
 }
 
 #[test]
-fn four_seeds_in_a_row_have_every_kind() {
+fn four_consecutive_seeds_cover_every_fault_kind() {
     for first in [1_u64, 100, 777] {
         let plans = (first..first + 4).map(|seed| Schedule::draw(seed, 45_000));
         let kinds: BTreeSet<Kind> =
@@ -26,7 +27,7 @@ fn four_seeds_in_a_row_have_every_kind() {
 }
 
 #[test]
-fn troubles_of_one_thing_do_not_overlap_and_end_in_time() {
+fn faults_do_not_conflict_and_end_within_the_run() {
     for seed in 0..200 {
         let plan = Schedule::draw(seed, 60_000);
         assert!(plan.troubles.len() > 15, "seed {seed}: {}", plan.troubles.len());

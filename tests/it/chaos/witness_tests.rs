@@ -1,4 +1,4 @@
-//! Which claims the answers of users contradict.
+//! Tests the check of verified switchovers against the responses that users got.
 
 use serde_json::json;
 
@@ -9,7 +9,7 @@ fn answer(epoch: u64, sent: u64, plane: usize) -> Answer {
 }
 
 #[test]
-fn a_verified_switchover_whose_users_got_the_other_plane_is_found() {
+fn verified_switchover_served_by_wrong_plane_is_caught() {
     let claim = [Claim { id: json!("s7"), group: 0, epoch: 2, to: 1 }];
     let mut answers =
         vec![answer(1, 100, 0), answer(2, 200, 0), answer(2, 300, 0), answer(3, 400, 0)];

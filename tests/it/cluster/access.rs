@@ -1,4 +1,4 @@
-//! Tokens and certificates of a running cluster.
+//! Tests authentication by tokens and certificates in a running cluster.
 
 use std::process::Command;
 
@@ -6,13 +6,13 @@ use super::super::process::{BIPLANE, Running, until};
 use super::super::world::{EAST, LIMIT, World};
 use super::alone;
 
-/// A client's directory of its own.
+/// A CLI client with its own configuration directory.
 pub(super) struct Client {
     dir: tempfile::TempDir,
 }
 
 impl Client {
-    /// Shows a token.
+    /// Creates a client that authenticates with `token`.
     pub(super) fn with_token(world: &World, token: &str) -> Self {
         let client = Self::of(world, "token = \"mine\"\n");
         std::fs::write(client.dir.path().join("mine"), token).unwrap();
@@ -41,9 +41,9 @@ impl Client {
     }
 }
 
-/// The admin's command; standard output only.
+/// Runs a command as the admin, retrying until it succeeds, and returns its standard output.
 pub(super) fn admin(world: &World, args: &[&str]) -> String {
-    // Until every member knows the rules, tokens are not taken.
+    // Token commands are refused until all members support the required ruleset.
     until(LIMIT, || {
         let mut command = Command::new(BIPLANE);
         let ended = command.args(args).env("BIPLANE_DIR", world.cluster_dir()).output().unwrap();
@@ -55,7 +55,7 @@ pub(super) fn admin(world: &World, args: &[&str]) -> String {
 }
 
 #[test]
-fn a_token_does_what_its_role_may_until_it_is_revoked_at_every_node() {
+fn token_is_limited_by_role_and_revoked_on_every_node() {
     let _turn = alone();
     let mut world = World::steady();
     let viewer = admin(&world, &["token", "create", "watcher", "--role", "viewer"]);
@@ -85,7 +85,7 @@ fn a_token_does_what_its_role_may_until_it_is_revoked_at_every_node() {
     follower.says("for the follower", LIMIT);
 
     admin(&world, &["token", "revoke", "night"]);
-    // Who was let in before is not served for ever either.
+    // Revocation also ends streams that were opened earlier.
     assert_eq!(follower.ended(LIMIT).code(), Some(1), "{:?}", follower.said);
     assert!(follower.said.join("\n").contains("was revoked"), "{:?}", follower.said);
     admin(&world, &["thaw", "shop"]);
@@ -96,7 +96,7 @@ fn a_token_does_what_its_role_may_until_it_is_revoked_at_every_node() {
         let gone = code == Some(1) && said.contains("was revoked");
         if gone { Ok(()) } else { Err(said) }
     });
-    // It is in the log: a restart of all does not forget it.
+    // The revocation is in the replicated log, so it survives a restart of all nodes.
     (0..3).for_each(|node| world.kill_node(node));
     (0..3).for_each(|node| world.start_node(node));
     world.is_well(EAST);
@@ -106,7 +106,8 @@ fn a_token_does_what_its_role_may_until_it_is_revoked_at_every_node() {
     who_was_revoked_is_not_let_in_by_a_node_that_has_just_started(&mut world);
 }
 
-/// It was away when he was revoked, and is asked before it hears of anybody: what it took then would reach the leader later.
+/// A node that was down during a revocation gets a request with the revoked token before it has
+/// contacted any peer. It must not accept the request, which it would later forward to the leader.
 fn who_was_revoked_is_not_let_in_by_a_node_that_has_just_started(world: &mut World) {
     let second = admin(world, &["token", "create", "second", "--role", "admin"]);
     let second = Client::with_token(world, &second);
@@ -123,14 +124,14 @@ fn who_was_revoked_is_not_let_in_by_a_node_that_has_just_started(world: &mut Wor
             if why.contains("was revoked") { Ok(()) } else { Err(why) }
         });
     });
-    // Not before it was asked.
+    // Give the request time to reach the node before the others start.
     until(LIMIT, || world.api_of(0).get("/v1/status?stale=true"));
     (1..3).for_each(|node| world.start_node(node));
     asking.join().expect("he is turned away");
 }
 
 #[test]
-fn a_certificate_is_the_other_way_in_and_its_name_can_be_revoked() {
+fn client_certificate_authenticates_until_its_name_is_revoked() {
     let _turn = alone();
     let world = World::steady();
     let client = Client::of(&world, "certificate = \"ann.crt\"\nkey = \"ann.key\"\n");
@@ -158,7 +159,8 @@ fn a_certificate_is_the_other_way_in_and_its_name_can_be_revoked() {
     });
 }
 
-/// The browser of whoever holds the certificate sends it with every request, also with one that a foreign page makes.
+/// Checks the CSRF protection. A browser sends its client certificate with every request, including
+/// those that another site triggers.
 fn a_page_of_another_site_cannot_use_it(world: &World, client: &Client) {
     let evacuate = |headers: &[&str]| {
         let url = format!("https://{}/v1/planes/west/evacuate", world.api_address(0));
@@ -180,9 +182,10 @@ fn a_page_of_another_site_cannot_use_it(world: &World, client: &Client) {
     assert_eq!(evacuate(&[]).as_deref(), Some("202"), "a program means it");
 }
 
-/// Signed by another authority: nobody is let in, it is said why, and it counts as a failed login.
+/// A certificate from another CA is rejected with an explanation, and is recorded as a failed
+/// login.
 #[test]
-fn a_strange_certificate_is_a_failed_login() {
+fn certificate_from_foreign_ca_counts_as_failed_login() {
     let _turn = alone();
     let world = World::steady();
     let client = Client::of(&world, "certificate = \"eve.crt\"\nkey = \"eve.key\"\n");
@@ -202,7 +205,7 @@ fn a_strange_certificate_is_a_failed_login() {
 }
 
 #[test]
-fn a_certificate_that_ends_soon_is_told_of_every_member_with_its_days() {
+fn status_warns_of_each_expiring_member_certificate() {
     let _turn = alone();
     let world = World::steady_with(&["--certificate-days", "20"]);
     until(LIMIT, || {

@@ -1,4 +1,5 @@
-//! Exclusive groups with real agents: of two planes that write, one does, whatever happens to the agents and their hosts.
+//! Tests exclusive groups with real agents. Only one plane may write at a time, whatever happens to
+//! the agents and their hosts.
 
 mod devices;
 mod gate;
@@ -19,10 +20,11 @@ use super::super::process::{Running, until};
 use super::super::world::{EAST, LIMIT, WEST, World};
 use super::alone;
 
-/// What a holder of these tests is waited for: 4 s, drift and margin.
+/// How long the cluster waits for a silent holder in these tests: the 4 s lease, plus clock drift
+/// and margin.
 pub(super) const WAIT_MS: u64 = 4_104;
 
-/// The cluster file with its group exclusive.
+/// Makes the group in a cluster file exclusive.
 pub(super) fn exclusive(text: String) -> String {
     let lease = "{ length = \"4s\", stop = \"300ms\", renew = \"200ms\", timeout = \"200ms\", start = \"5s\" }";
     text.replacen(
@@ -32,7 +34,7 @@ pub(super) fn exclusive(text: String) -> String {
     )
 }
 
-/// What both planes write to, a line a write: the plane and its epoch.
+/// A file that both planes append to. Each write is a line with the plane and its epoch.
 struct Storage(PathBuf);
 
 impl Storage {
@@ -42,7 +44,7 @@ impl Storage {
         text.lines().filter_map(line).collect()
     }
 
-    /// The planes that wrote, each run of the same one once.
+    /// Returns the sequence of planes that wrote, without consecutive duplicates.
     fn turns(&self) -> Vec<String> {
         let mut turns: Vec<String> = self.writes().into_iter().map(|(plane, _)| plane).collect();
         turns.dedup();
@@ -70,7 +72,7 @@ impl Storage {
 }
 
 impl Drop for Storage {
-    /// Agents that were killed leave what they started, and its cgroups.
+    /// Kills the processes that killed agents left behind, and removes their cgroups.
     fn drop(&mut self) {
         use std::os::unix::fs::MetadataExt as _;
         for plane in ["east", "west"] {
@@ -85,7 +87,7 @@ impl Drop for Storage {
     }
 }
 
-/// An agent's file, with hooks that start and stop something that writes.
+/// Writes the configuration of an agent whose hooks start and stop a writer, and returns its path.
 fn agent_file(world: &World, plane: &str, storage: &Storage) -> PathBuf {
     let (at, pid) = (storage.0.display(), world.file(&format!("{plane}.pid")));
     let pid = pid.display();
@@ -116,7 +118,8 @@ fn start(file: &Path) -> Running {
     Running::biplane(&["agent", file.to_str().expect("ASCII")])
 }
 
-/// A cluster whose group is exclusive, and an agent on each plane; the one of the east writes.
+/// Starts a cluster with an exclusive group and an agent on each plane, and waits until east
+/// writes.
 fn with_agents() -> (World, Storage, [Running; 2]) {
     let world = World::steady_of(exclusive);
     let storage = Storage(world.file("storage"));
@@ -125,12 +128,12 @@ fn with_agents() -> (World, Storage, [Running; 2]) {
     (world, storage, agents)
 }
 
-/// What the agent of a plane tells an application.
+/// Returns the response of a plane's agent to an application that asks whether it may act.
 fn may_act(world: &World, plane: &str) -> Value {
     json(&asked(world, plane, "/may-act/shop"))
 }
 
-/// How the agent of a plane stands.
+/// Returns the status of a plane's agent.
 fn status(world: &World, plane: &str) -> Value {
     json(&asked(world, plane, "/status"))
 }
@@ -142,7 +145,7 @@ fn json(body: &str) -> Value {
 fn asked(world: &World, plane: &str, what: &str) -> String {
     use std::io::{Read as _, Write as _};
     let path = world.file(&format!("{plane}.sock"));
-    // An agent that has just been started has none yet.
+    // An agent that has just started has no socket yet.
     let connect = || std::os::unix::net::UnixStream::connect(&path);
     let mut stream = until(LIMIT, || connect().map_err(|error| format!("{plane}.sock: {error}")));
     stream.write_all(format!("GET {what} HTTP/1.1\r\nHost: agent\r\n\r\n").as_bytes()).unwrap();
@@ -158,13 +161,13 @@ fn step(record: &Value, name: &str) -> u64 {
     found.unwrap_or_else(|| panic!("no step {name}: {record:#}"))["at"].as_u64().expect("a time")
 }
 
-/// How long a switchover waited for holders.
+/// Returns how long a switchover waited for holders to stop, in milliseconds.
 pub(super) fn waited(record: &Value) -> u64 {
     step(record, "fenced") - step(record, "fencing")
 }
 
 #[test]
-fn a_plane_that_writes_has_stopped_before_the_other_begins() {
+fn old_plane_stops_writing_before_new_plane_starts() {
     let _turn = alone();
     let (world, storage, mut agents) = with_agents();
     let east = may_act(&world, "east");
@@ -182,18 +185,18 @@ fn a_plane_that_writes_has_stopped_before_the_other_begins() {
         );
     }
     assert_eq!(storage.turns(), ["east", "west", "east", "west"]);
-    // An epoch is one plane's, and never comes again.
+    // Each epoch belongs to one plane and is never reused.
     let mut epochs: Vec<String> = storage.writes().into_iter().map(|(_, epoch)| epoch).collect();
     epochs.dedup();
     assert_eq!(epochs, ["1.1", "1.2", "1.3", "1.4"]);
-    // Who is asked to stop leaves nothing behind.
+    // On SIGTERM, the agent stops its service before it exits.
     agents[1].signal(Signal::TERM);
     assert!(agents[1].ended(LIMIT).success());
     storage.is_written_by_nobody(Duration::from_millis(300));
 }
 
 #[test]
-fn of_a_host_that_is_gone_the_end_of_its_lease_is_waited_for() {
+fn failover_from_dead_host_waits_for_lease_to_expire() {
     let _turn = alone();
     let (mut world, storage, mut agents) = with_agents();
     agents[0].kill();
@@ -209,7 +212,7 @@ fn of_a_host_that_is_gone_the_end_of_its_lease_is_waited_for() {
 }
 
 #[test]
-fn an_agent_that_starts_again_stops_first_what_the_one_before_it_left() {
+fn restarted_agent_first_stops_leftover_service() {
     let _turn = alone();
     let (world, storage, mut agents) = with_agents();
     let pid = || std::fs::read_to_string(world.file("east.pid")).unwrap_or_default();
@@ -223,7 +226,7 @@ fn an_agent_that_starts_again_stops_first_what_the_one_before_it_left() {
     });
     assert!(!Path::new(&format!("/proc/{}/fd/0", left.trim())).exists(), "both write");
     storage.is_written_by("east");
-    // Its lease is that of the new process; the group moves as before.
+    // The new process holds the lease, and the group still switches normally.
     let (code, said) = world.biplane(&["switch", "shop", "--to", "west"]);
     assert_eq!(code, Some(0), "{said}");
     storage.is_written_by("west");
@@ -231,7 +234,7 @@ fn an_agent_that_starts_again_stops_first_what_the_one_before_it_left() {
 }
 
 #[test]
-fn cut_off_from_every_controller_an_agent_stops_in_time_and_goes_on_when_they_are_back() {
+fn agent_stops_service_without_controllers_and_resumes_with_them() {
     let _turn = alone();
     let (mut world, storage, _agents) = with_agents();
     for node in 0..3 {
@@ -246,7 +249,8 @@ fn cut_off_from_every_controller_an_agent_stops_in_time_and_goes_on_when_they_ar
         world.signal_node(node, Signal::CONT);
     }
     storage.is_written_by("east");
-    // The death of a leader stops nobody: what it had granted has ended before this has.
+    // A leader crash does not stop the service. The loop outlasts every lease that the old leader
+    // granted.
     let leader = world.leader();
     world.kill_node(leader);
     let (began, mut last) = (std::time::Instant::now(), storage.writes().len());
@@ -261,9 +265,10 @@ fn cut_off_from_every_controller_an_agent_stops_in_time_and_goes_on_when_they_ar
     assert_eq!(storage.turns(), ["east"]);
 }
 
-/// Its service manager starts an agent again and again, and it never gets as far as its first fence.
+/// Otherwise a service manager could restart the agent for ever without it reaching its first
+/// fence.
 #[test]
-fn an_agent_that_cannot_start_stops_what_the_one_before_it_left() {
+fn agent_that_fails_to_start_still_stops_leftover_service() {
     let _turn = alone();
     let (world, storage, mut agents) = with_agents();
     agents[0].kill();

@@ -1,5 +1,5 @@
-//! A group that asks: a person is told by a signed webhook and by a program, answers on the command line, and the group
-//! moves.
+//! Tests alarms and approval requests. An operator is notified by a signed webhook and by a
+//! program, and responds on the command line.
 
 use std::io::{Read as _, Write as _};
 use std::net::{SocketAddr, TcpListener};
@@ -16,7 +16,7 @@ use super::config::{done, in_force, written};
 
 const SECRET: &str = "a secret of more than sixteen bytes";
 
-/// A webhook's receiver. The first message of each kind is turned away, so that it must come again.
+/// A webhook receiver. It rejects the first `raised` message, to force a retry.
 struct Pager {
     address: SocketAddr,
     messages: Receiver<(String, Value)>,
@@ -48,14 +48,14 @@ impl Pager {
                     }
                     "HTTP/1.1 204 Thanks\r\n\r\n"
                 };
-                // Who has gone away does not need the answer.
+                // The sender may have disconnected already.
                 let _ = stream.write_all(answer.as_bytes());
             }
         });
         Self { address, messages, turned_away }
     }
 
-    /// Waits for a message.
+    /// Waits for a message with this phase and kind. An empty `kind` matches any.
     fn hears(&self, phase: &str, kind: &str) -> Value {
         let began = Instant::now();
         let mut others = Vec::new();
@@ -93,7 +93,7 @@ fn field(head: &str, name: &str) -> String {
     line.and_then(|line| Some(line.split_once(": ")?.1.to_owned())).expect("the field")
 }
 
-/// The notice's id, if the signature is that of the body.
+/// Asserts that the signature matches the body, and returns the notice's id.
 fn checked(head: &str, body: &str) -> String {
     let given = field(head, "biplane-signature");
     let seconds = given[2..].split_once(',').expect("t=…,v1=…").0.parse().expect("seconds");
@@ -101,7 +101,7 @@ fn checked(head: &str, body: &str) -> String {
     field(head, "biplane-notice")
 }
 
-/// A cluster whose nodes know a secret and a program, and whose group asks.
+/// Starts a cluster that notifies `pager` and a program, and whose group has `mode = "ask"`.
 fn asking(pager: &Pager) -> World {
     let world = World::steady_prepared(&[], |world| {
         std::fs::write(world.file("pager.secret"), format!("{SECRET}\n")).unwrap();
@@ -123,7 +123,7 @@ fn asking(pager: &Pager) -> World {
         pager.address
     );
     let file = written(&world, &(text + &notify), &[("mode = \"auto\"", "mode = \"ask\"")]);
-    // Until every member knows the rules, it is not taken.
+    // The change is refused until all members support the required ruleset.
     until(LIMIT, || match world.biplane(&["config", "apply", &file, "--reason", "ask first"]) {
         (Some(0), _) => Ok(()),
         (_, said) => Err(said),
@@ -133,7 +133,7 @@ fn asking(pager: &Pager) -> World {
 }
 
 #[test]
-fn a_person_is_told_answers_and_the_group_moves() {
+fn group_fails_over_after_notified_operator_approves() {
     let _turn = alone();
     let pager = Pager::start();
     let mut world = asking(&pager);
@@ -141,7 +141,7 @@ fn a_person_is_told_answers_and_the_group_moves() {
     world.kill_plane(EAST);
     let raised = pager.hears("raised", "ask");
     assert_eq!((&raised["cluster"], &raised["group"]), (&"world".into(), &"shop".into()));
-    // Told again under the same id: who has it may drop it.
+    // The retry has the same id, so that receivers can deduplicate.
     assert_eq!(pager.turned_away.try_recv().as_ref(), Ok(&raised["id"]));
     until(LIMIT, || {
         let told = std::fs::read_to_string(world.file("told.log")).unwrap_or_default();
@@ -170,7 +170,7 @@ fn a_person_is_told_answers_and_the_group_moves() {
 }
 
 #[test]
-fn an_alarm_of_a_lost_member_is_told_by_whoever_leads_and_is_over_when_it_is_back() {
+fn new_leader_raises_member_lost_and_clears_it_on_return() {
     let _turn = alone();
     let pager = Pager::start();
     let mut world = asking(&pager);
@@ -190,7 +190,7 @@ fn an_alarm_of_a_lost_member_is_told_by_whoever_leads_and_is_over_when_it_is_bac
 }
 
 #[test]
-fn a_freeze_for_a_time_ends_by_itself_and_says_whose_it_is() {
+fn timed_freeze_expires_and_shows_its_author() {
     let _turn = alone();
     let world = World::steady();
     let said = until(LIMIT, || match world.biplane(&["freeze", "shop", "--for", "3s"]) {
@@ -218,7 +218,7 @@ fn a_freeze_for_a_time_ends_by_itself_and_says_whose_it_is() {
 }
 
 #[test]
-fn failed_logins_stand_in_the_log_and_wake_somebody() {
+fn failed_logins_are_logged_and_raise_alarm() {
     let _turn = alone();
     let world = World::steady();
     done(&world, &["status"]);
@@ -243,7 +243,7 @@ fn failed_logins_stand_in_the_log_and_wake_somebody() {
 }
 
 #[test]
-fn an_outage_that_ends_before_the_approval_has_a_report_with_its_cause() {
+fn outage_that_ends_before_approval_is_reported_with_its_cause() {
     let _turn = alone();
     let pager = Pager::start();
     let mut world = asking(&pager);
@@ -268,7 +268,7 @@ fn an_outage_that_ends_before_the_approval_has_a_report_with_its_cause() {
     }
     assert!(done(&world, &["report", "--outages"]).contains(id));
 
-    // A later switchover is the last incident, and the outage can still be named.
+    // A later switchover becomes the last incident, but the outage remains available by its id.
     done(&world, &["switch", "shop"]);
     assert!(done(&world, &["report"]).contains("Switchover of shop: s"));
     assert!(done(&world, &["report", id]).contains("The checks on east passed again"));

@@ -1,4 +1,5 @@
-//! The audit trail of a running cluster: exported, verified, and what is done to it is named.
+//! Tests that the audit log of a running cluster can be exported and verified, and that tampering
+//! is detected.
 
 use super::super::process::until;
 use super::super::world::{EAST, LIMIT, NODES, World};
@@ -6,21 +7,22 @@ use super::alone;
 use super::config::done;
 
 #[test]
-fn the_log_is_exported_whole_and_whatever_is_done_to_it_is_named() {
+fn audit_export_is_complete_and_verify_detects_tampering() {
     let _turn = alone();
     let mut world = World::steady();
     done(&world, &["switch", "shop", "--reason", "for the auditor"]);
     let noted = done(&world, &["audit", "head"]);
     let noted = noted.lines().next().expect("a head").to_owned();
     done(&world, &["switch", "shop", "--reason", "and back"]);
-    // One member forgets all, another one its last hours: the third has them.
+    // One member loses its audit files. The export must still be complete, from the other members'
+    // files.
     world.kill_node(1);
     std::fs::remove_dir_all(world.file(&format!("{}/data/audit", NODES[1]))).unwrap();
     world.start_node(1);
     world.is_well(EAST);
 
     let file = world.file("audit.jsonl").to_str().expect("ASCII").to_owned();
-    // What was applied in this moment may still be on its way to the files.
+    // Retry, because the latest applied entries may not have reached the files yet.
     let said = until(LIMIT, || match world.biplane(&["audit", "export", &file]) {
         (Some(0), said) => Ok(said),
         (_, said) => {

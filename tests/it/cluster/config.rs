@@ -1,4 +1,4 @@
-//! The configuration of a running cluster is changed, and put back.
+//! Tests changing and rolling back the configuration of a running cluster.
 
 use std::path::Path;
 
@@ -14,10 +14,10 @@ pub(super) fn done(world: &World, args: &[&str]) -> String {
     said
 }
 
-/// The cluster file in force, once a leader has logged its text.
+/// Returns the active cluster file, waiting until a leader has logged its text.
 pub(super) fn in_force(world: &World) -> String {
     until(LIMIT, || match world.biplane(&["config", "show"]) {
-        // Its number comes behind it, on standard error.
+        // The version number follows the text, on standard error.
         (Some(0), said) => match said.rsplit_once("biplane: configuration ") {
             Some((text, number)) if number.contains("--version") => Ok(text.to_owned()),
             _ => Err(said),
@@ -26,7 +26,8 @@ pub(super) fn in_force(world: &World) -> String {
     })
 }
 
-/// Writes a changed cluster file beside the others.
+/// Applies the replacements `change` to `text`, writes the result to `wanted.toml`, and returns its
+/// path.
 pub(super) fn written(world: &World, text: &str, change: &[(&str, &str)]) -> String {
     let mut text = text.to_owned();
     for (from, to) in change {
@@ -39,7 +40,7 @@ pub(super) fn written(world: &World, text: &str, change: &[(&str, &str)]) -> Str
     file.to_str().expect("ASCII").to_owned()
 }
 
-/// A second group with a name and a route of its own, beside the first one.
+/// Adds a second group, `blog`, with its own DNS name and route.
 fn with_blog(text: &str) -> String {
     let services = text.replacen(
         "services = [\"web\", \"cart\", \"pay\"]",
@@ -57,7 +58,7 @@ fn version(world: &World) -> Value {
 }
 
 #[test]
-fn a_running_cluster_takes_another_configuration_and_the_old_one_back() {
+fn running_cluster_applies_and_rolls_back_configuration() {
     let _turn = alone();
     let mut world = World::steady();
     let first = in_force(&world);
@@ -103,12 +104,12 @@ fn a_running_cluster_takes_another_configuration_and_the_old_one_back() {
     let said = done(&world, &["config", "show", "--list"]);
     assert!(said.contains("a blog"), "{said}");
 
-    // It is what the cluster works by: what is left of the group moves when its plane dies.
+    // The new configuration is in effect: the smaller `shop` group fails over when its plane dies.
     world.kill_plane(EAST);
     world.users_are_on(WEST);
     world.start_plane(EAST);
 
-    // Back to the first, which a restart of all leaves in force.
+    // Roll back to the first configuration, which must stay active after all nodes restart.
     done(&world, &["config", "apply", "--kept", "1", "--reason", "no blog"]);
     assert_eq!(in_force(&world), own);
     (0..3).for_each(|node| world.kill_node(node));
@@ -126,7 +127,7 @@ fn resolves(world: &World, node: usize, name: &str, plane: usize) -> Result<(), 
 }
 
 #[test]
-fn what_cannot_be_taken_is_refused_and_changes_nothing() {
+fn invalid_configuration_is_refused_and_differing_file_only_warns() {
     let _turn = alone();
     let mut world = World::steady();
     let first = in_force(&world);
@@ -143,7 +144,7 @@ fn what_cannot_be_taken_is_refused_and_changes_nothing() {
     refused(&["config", "apply", &good, "--version", "7"], "based on configuration 7");
     assert_eq!(version(&world), 1);
 
-    // A node whose file is another says so, and works by what is in force.
+    // A node whose cluster file differs warns about it, and uses the active configuration.
     let node = world.leader();
     world.kill_node(node);
     std::fs::copy(Path::new(&good), world.file("cluster.toml")).unwrap();
@@ -161,7 +162,7 @@ fn what_cannot_be_taken_is_refused_and_changes_nothing() {
         });
     };
     differs(false);
-    // The file is read again while the node runs; one that cannot be read changes nothing of what is said.
+    // A running node rereads the file, so the warning follows changes to it.
     std::fs::write(world.file("cluster.toml"), &first).unwrap();
     differs(true);
     std::fs::copy(Path::new(&good), world.file("cluster.toml")).unwrap();

@@ -1,11 +1,11 @@
-//! A disk that is full while its node runs.
+//! Tests a node whose disk fills up while it is running.
 
 use super::super::process::until;
 use super::super::world::{EAST, LIMIT, NODES, WEST, World};
 use super::alone;
 
 #[test]
-fn a_node_whose_disk_is_full_stands_apart_says_what_to_do_and_comes_back() {
+fn node_with_full_disk_leaves_consensus_and_rejoins_after_restart() {
     let _turn = alone();
     let mut world = World::steady();
     let full = world.leader();
@@ -22,16 +22,18 @@ fn a_node_whose_disk_is_full_stands_apart_says_what_to_do_and_comes_back() {
     });
     let said = world.node_mut(full).says("has left consensus", LIMIT);
     assert!(said.contains("make room") && said.contains("start the node again"), "{said}");
-    // The others carry on, and nobody is misled.
+    // The other nodes still carry out switchovers.
     let to = until(LIMIT, || {
-        // What was asked while the leader left may have been carried out by its successor.
+        // The new leader may have carried out a request that was sent while the old one was
+        // leaving.
         world.last_ended();
         let to = if plane_now(&world) == EAST { WEST } else { EAST };
         let moved = world.api().switch(to, &format!("carry-on-to-{to}"))?;
         let ended = world.last_ended()["id"].clone();
         if ended == moved.as_str() { Ok(to) } else { Err(format!("{ended} is not {moved}")) }
     });
-    // Its DNS server follows the others, its API shows what it last knew, and people are told.
+    // The full node's DNS server follows the others, its API serves its last known state, and an
+    // alarm is raised.
     until(LIMIT, || world.by_dns(full).is(to));
     let routes = world.api_of(full).get("/v1/routes?stale=true").unwrap();
     assert!(routes.to_string().contains("shop"), "{routes}");

@@ -1,4 +1,5 @@
-//! Drills with real processes: away and home, aborted, and interrupted by a plane that really dies.
+//! Tests drills with real processes, including an aborted drill and one that a real plane failure
+//! interrupts.
 
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
@@ -10,7 +11,8 @@ use super::metrics::metrics;
 use crate::process::until;
 use crate::world::{EAST, Heard, LIMIT, WEST, World, get};
 
-/// The newest drill with its switchovers, once it is so.
+/// Waits until `field` of the latest drill equals `value`, and returns the drill with its
+/// switchovers.
 fn drill_is(world: &World, field: &str, value: &str) -> Value {
     until(LIMIT, || {
         let last = world.api().get("/v1/drills/last")?;
@@ -19,7 +21,7 @@ fn drill_is(world: &World, field: &str, value: &str) -> Value {
 }
 
 #[test]
-fn a_drill_takes_users_away_and_home_and_none_of_them_notices() {
+fn drill_switches_there_and_back_without_failed_requests() {
     let _turn = alone();
     let world = World::steady();
     let (code, said) = world.biplane(&["drill", "plan", "shop"]);
@@ -54,7 +56,7 @@ fn a_drill_takes_users_away_and_home_and_none_of_them_notices() {
         let known = "biplane_drill_succeeded_timestamp_seconds{group=\"shop\"} ";
         if told.contains(known) { Ok(()) } else { Err(told) }
     });
-    // What the gateway says of it agrees with what users met.
+    // The gateway's count of lost connections matches what the users saw.
     until(LIMIT, || {
         let report = world.api().get("/v1/drills/last")?;
         let lost = ["there", "home_again"].map(|way| report[way]["connections_lost"].as_u64());
@@ -67,7 +69,7 @@ fn a_drill_takes_users_away_and_home_and_none_of_them_notices() {
 }
 
 #[test]
-fn an_aborted_drill_has_users_at_home_and_one_in_a_freeze_does_not_begin() {
+fn aborted_drill_switches_back_and_freeze_blocks_new_drill() {
     let _turn = alone();
     let world = World::steady();
     let (code, said) = world.biplane(&["drill", "start", "shop", "--stay", "1h", "--no-wait"]);
@@ -78,7 +80,7 @@ fn an_aborted_drill_has_users_at_home_and_one_in_a_freeze_does_not_begin() {
     assert!(said.contains("practises a switchover of shop"), "{said}");
     let (code, said) = world.biplane(&["drill", "start", "shop"]);
     assert!(code == Some(1) && said.contains("is in progress"), "{said}");
-    // That refusal is the newest one, and not the one that goes on.
+    // The latest drill is the refused one, but `abort` must find the running one.
     let (code, said) = world.biplane(&["drill", "abort", "--reason", "enough"]);
     assert!(code == Some(0) && said.contains("interrupted"), "{said}");
     world.is_well(EAST);
@@ -92,7 +94,7 @@ fn an_aborted_drill_has_users_at_home_and_one_in_a_freeze_does_not_begin() {
 }
 
 #[test]
-fn a_drill_begins_by_itself_at_its_minute_and_says_so() {
+fn scheduled_drill_runs_and_is_recorded_as_scheduled() {
     let _turn = alone();
     let regular = "[groups.shop.drill]\nat = \"* * * * *\"\nstay = \"1s\"\n";
     let world = World::steady_of(|text| format!("{text}\n{regular}"));
@@ -107,7 +109,7 @@ fn a_drill_begins_by_itself_at_its_minute_and_says_so() {
 }
 
 #[test]
-fn the_leader_hands_over_for_a_drill_and_nobody_is_moved() {
+fn controller_drill_changes_leader_without_switchover() {
     let _turn = alone();
     let world = World::steady();
     let before = world.leader();
@@ -121,7 +123,7 @@ fn the_leader_hands_over_for_a_drill_and_nobody_is_moved() {
 }
 
 #[test]
-fn a_plane_that_dies_in_a_drill_is_left_at_once() {
+fn plane_failure_during_drill_moves_users_back_immediately() {
     let _turn = alone();
     let mut world = World::steady();
     let (code, said) = world.biplane(&["drill", "start", "shop", "--stay", "1h", "--no-wait"]);
@@ -136,7 +138,7 @@ fn a_plane_that_dies_in_a_drill_is_left_at_once() {
 }
 
 #[test]
-fn an_outage_is_rehearsed_by_the_quorum_and_no_record_takes_it_for_a_real_one() {
+fn outage_drill_causes_failover_recorded_as_simulated() {
     let _turn = alone();
     let world = World::steady();
     let args = ["drill", "start", "shop", "--kind", "outage", "--stay", "1s"];

@@ -1,4 +1,4 @@
-//! Events of a cluster whose nodes come and go.
+//! Tests the event stream while nodes are killed and restarted.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -12,11 +12,12 @@ use super::super::process::{BIPLANE, until};
 use super::super::world::{EAST, LIMIT, NODES, World};
 use super::alone;
 
-/// How many things happen, and how often a node dies meanwhile.
+/// The number of events to generate, and the number of node kills among them.
 const EVENTS: usize = 1_000;
 const KILLS: usize = 5;
 
-/// Follows until it is told to stop and has heard `last`; gives what it heard, and how often it moved.
+/// Follows the event stream until `stop` is set and the stream is idle. The thread returns the ids
+/// of the events and the number of reconnections.
 fn follow(world: &World, stop: Arc<AtomicBool>) -> std::thread::JoinHandle<(Vec<String>, usize)> {
     let client = Arc::new(world.api().into_client());
     std::thread::spawn(move || {
@@ -29,7 +30,7 @@ fn follow(world: &World, stop: Arc<AtomicBool>) -> std::thread::JoinHandle<(Vec<
                     Ok(EventNews::Event(event)) => heard.push(event.id.to_string()),
                     Ok(EventNews::Lost { .. }) => moves += 1,
                     Ok(EventNews::Gap) => panic!("a gap after {:?}", heard.last()),
-                    // Silence: either nothing happens, or everything is over.
+                    // The stream is idle, which means the end only if `stop` is set.
                     Err(_) if stop.load(Ordering::Relaxed) => return (heard, moves),
                     Err(_) => {}
                 }
@@ -39,7 +40,7 @@ fn follow(world: &World, stop: Arc<AtomicBool>) -> std::thread::JoinHandle<(Vec<
 }
 
 #[test]
-fn a_watcher_moved_between_nodes_sees_no_gap_and_no_repeat() {
+fn event_stream_has_no_gaps_or_duplicates_across_reconnects() {
     let _turn = alone();
     let mut world = World::steady();
     let stop = Arc::new(AtomicBool::new(false));
@@ -76,14 +77,14 @@ fn a_watcher_moved_between_nodes_sees_no_gap_and_no_repeat() {
     assert_eq!(kept["gap"], false);
     let list = kept["events"].as_array().unwrap();
     let logged: Vec<&str> = list.iter().filter_map(|event| event["id"].as_str()).collect();
-    // Between the watcher's last silence and this list something may have happened that is none of ours.
+    // Unrelated events may have been logged after the watcher stopped.
     let (till_then, later) = logged.split_at(heard.len().min(logged.len()));
     assert_eq!(heard, till_then, "heard and kept");
     let after = &list[list.len() - later.len()..];
     assert!(after.iter().all(|event| event["kind"] != "freeze"), "not heard: {after:?}");
     let freezes = list.iter().filter(|event| event["kind"] == "freeze").count();
     assert!(freezes >= done, "{freezes} of {done}");
-    // The same at every node.
+    // Every node has the same newest event.
     for node in 0..NODES.len() {
         until(LIMIT, || {
             let here = world.api_of(node).get("/v1/events")?;
@@ -93,7 +94,7 @@ fn a_watcher_moved_between_nodes_sees_no_gap_and_no_repeat() {
 }
 
 #[test]
-fn a_follower_whose_reader_has_gone_ends() {
+fn events_follow_exits_when_its_pipe_is_closed() {
     let _turn = alone();
     let world = World::steady();
     let freeze = |on| {
@@ -102,7 +103,7 @@ fn a_follower_whose_reader_has_gone_ends() {
             &FreezeBody { on, reason: String::new(), for_ms: None, abort: false },
         )
     };
-    // Until every member knows the rules, events are not kept.
+    // Events are not stored until all members support the required ruleset.
     until(LIMIT, || {
         freeze(true)?;
         let kept = world.api().get("/v1/events")?;

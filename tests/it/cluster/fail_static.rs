@@ -1,4 +1,4 @@
-//! Without a quorum, and without any controller: what is, stays.
+//! Tests that the current routes keep working without a quorum, and without any controller.
 
 use std::time::{Duration, Instant};
 
@@ -6,7 +6,7 @@ use super::super::process::until;
 use super::super::world::{EAST, Heard, LIMIT, WEST, World};
 use super::{alone, only_automatic};
 
-/// Watches users for a while; every answer must be good.
+/// Sends requests for `span`, and asserts that each one leads to `plane`.
 fn all_good(span: Duration, mut ask: impl FnMut() -> Heard, plane: usize) {
     let began = Instant::now();
     while began.elapsed() < span {
@@ -15,7 +15,7 @@ fn all_good(span: Duration, mut ask: impl FnMut() -> Heard, plane: usize) {
 }
 
 #[test]
-fn with_two_nodes_dead_the_third_answers_on_and_moves_nobody() {
+fn last_node_keeps_serving_dns_but_cannot_switch() {
     let _turn = alone();
     let mut world = World::steady();
     world.kill_node(0);
@@ -32,14 +32,15 @@ fn with_two_nodes_dead_the_third_answers_on_and_moves_nobody() {
     world.users_are_on(WEST);
     world.start_plane(EAST);
     world.is_well(WEST);
-    // The refused command may have been carried out after all, or the quorum has switched: one move it is.
+    // Either the refused command took effect after all, or the quorum failed over. In both cases
+    // there is exactly one switchover.
     assert_eq!(world.switchovers().len(), 1);
 }
 
-/// Of three nodes `c` is left.
+/// Checks the CLI's output when `c` is the only node left.
 fn says_what_is_so_without_a_quorum(world: &World) {
     let said = until(LIMIT, || match world.biplane(&["status"]) {
-        // Fallen silent is who was not heard for a while.
+        // Retry, because a member is listed as missing only after a period of silence.
         (Some(1), said) if said.contains("missing:    a (site") && said.contains(", b (site") => {
             Ok(said)
         }
@@ -76,13 +77,13 @@ fn says_what_is_so_without_a_quorum(world: &World) {
         assert!(code == Some(1) && why, "{words:?}: {said}");
         assert!(!said.contains("stale=true"), "no command has this parameter: {said}");
     }
-    // A new cluster is made from this output.
+    // This must work without a quorum, because a replacement cluster is built from its output.
     let (code, said) = world.biplane(&["config", "show"]);
     assert!(code == Some(1) && said.contains("[groups.shop]"), "{said}");
 }
 
 #[test]
-fn with_all_nodes_dead_the_gateway_survives_a_dying_plane_and_the_due_switch_comes_later() {
+fn gateway_avoids_dead_plane_without_controllers_and_failover_follows_later() {
     let _turn = alone();
     let mut world = World::steady();
     (0..3).for_each(|node| world.kill_node(node));

@@ -1,4 +1,5 @@
-//! Exclusive groups with gateways that hold their leases: of two planes one is written to, whatever happens to the gateways.
+//! Tests exclusive groups whose leases are held by gateways. Only one plane may receive writes at a
+//! time, whatever happens to the gateways.
 
 use std::io::{Read as _, Write as _};
 use std::net::{Ipv4Addr, SocketAddr, TcpListener, TcpStream};
@@ -15,10 +16,10 @@ use super::alone;
 
 const PLANES: [&str; 2] = ["east", "west"];
 
-/// What arrived, in order: at which plane, and how many bytes.
+/// The chunks that the stores received, in order: the plane and the number of bytes.
 type Arrived = Arc<Mutex<Vec<(usize, usize)>>>;
 
-/// A small store on each plane: it takes what comes, and says nothing.
+/// A TCP sink on each plane, which records incoming data and never responds.
 struct Stores {
     addresses: [SocketAddr; 2],
     arrived: Arrived,
@@ -65,7 +66,7 @@ fn take(plane: usize, mut stream: TcpStream, arrived: &Arrived) {
     }
 }
 
-/// Somebody who writes through a gateway without a pause, and connects again when it is cut.
+/// A client that writes continuously through a gateway, and reconnects when its connection is cut.
 struct Writer {
     stop: Arc<AtomicBool>,
     cuts: Arc<AtomicU64>,
@@ -81,7 +82,7 @@ impl Writer {
                 let _ = stream.set_write_timeout(Some(Duration::from_millis(500)));
                 while !stopped.load(Ordering::Relaxed) {
                     match stream.write(&[7; 1024]) {
-                        // Nobody takes it for now.
+                        // The gateway is not reading at the moment.
                         Err(error) if error.kind() == std::io::ErrorKind::WouldBlock => {}
                         Err(_) => break,
                         Ok(_) => std::thread::sleep(Duration::from_millis(1)),
@@ -105,7 +106,8 @@ impl Drop for Writer {
     }
 }
 
-/// A cluster whose group is exclusive, and a gateway of its own for its stores; east is written to.
+/// Starts a cluster with an exclusive group, a dedicated gateway in front of the stores, and a
+/// writer. Waits until east receives writes.
 fn with_stores() -> (World, Stores, Running, Writer) {
     let stores = Stores::start();
     let [east, west] = stores.addresses;
@@ -121,7 +123,7 @@ fn with_stores() -> (World, Stores, Running, Writer) {
             1,
         )
     });
-    // Free for a moment is free enough: a gateway that cannot listen ends, and says so.
+    // The race for a released port is acceptable: a gateway that cannot listen exits with an error.
     let free = || {
         let probe = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).unwrap();
         probe.local_addr().unwrap()
@@ -140,21 +142,22 @@ fn with_stores() -> (World, Stores, Running, Writer) {
     (world, stores, gateway, writer)
 }
 
-/// How many bytes came to a plane after the first that came to the other one, since then.
+/// Returns the number of bytes that reached plane `old` after the first bytes reached the other
+/// plane.
 fn residue(arrived: &[(usize, usize)], old: usize) -> usize {
     let new = arrived.iter().position(|(at, _)| *at != old).unwrap_or(arrived.len());
     arrived[new..].iter().filter(|(at, _)| *at == old).map(|(_, bytes)| bytes).sum()
 }
 
 #[test]
-fn connections_of_the_time_when_a_group_was_shared_end_before_a_plane_may_act_for_it() {
+fn making_group_exclusive_cuts_connections_opened_while_shared() {
     let _turn = alone();
     let (world, stores, _gateway, writer) = with_stores();
     let apply = |text: &str| {
         let file = world.file("wanted.toml");
         std::fs::write(&file, text).unwrap();
         let file = file.to_str().expect("ASCII").to_owned();
-        // The old lease is waited for.
+        // Retry until the old lease has expired.
         until(LIMIT, || match world.biplane(&["config", "apply", &file]) {
             (Some(0), said) => Ok(said),
             (_, said) => Err(said),
@@ -182,7 +185,7 @@ fn connections_of_the_time_when_a_group_was_shared_end_before_a_plane_may_act_fo
 }
 
 #[test]
-fn a_gateway_that_holds_the_lease_carries_to_one_plane_and_then_to_the_other() {
+fn lease_holding_gateway_forwards_to_one_plane_at_a_time() {
     let _turn = alone();
     let (world, stores, mut gateway, writer) = with_stores();
     for (old, new) in [(EAST, WEST), (WEST, EAST)] {
@@ -201,7 +204,7 @@ fn a_gateway_that_holds_the_lease_carries_to_one_plane_and_then_to_the_other() {
         super::agents::waited(&last) < super::agents::WAIT_MS,
         "all gateways said that they carry nothing, and time was waited for: {last:#}"
     );
-    // One that leaves gives its seats back: nobody waits for it.
+    // A gateway that shuts down cleanly releases its lease, so the switchover does not wait for it.
     gateway.signal(Signal::TERM);
     assert!(gateway.ended(LIMIT).success());
     let (code, said) = world.biplane(&["switch", "shop", "--to", "west"]);
@@ -211,7 +214,7 @@ fn a_gateway_that_holds_the_lease_carries_to_one_plane_and_then_to_the_other() {
 }
 
 #[test]
-fn a_gateway_that_stood_still_for_longer_than_its_lease_passes_one_buffer_at_most() {
+fn gateway_paused_beyond_its_lease_forwards_at_most_one_buffer() {
     let _turn = alone();
     let (world, stores, gateway, writer) = with_stores();
     gateway.signal(Signal::STOP);
@@ -219,7 +222,7 @@ fn a_gateway_that_stood_still_for_longer_than_its_lease_passes_one_buffer_at_mos
     assert_eq!(code, Some(0), "{said}");
     let last = world.last_ended();
     assert!(super::agents::waited(&last) >= super::agents::WAIT_MS - 1, "{last:#}");
-    // What the writer wrote meanwhile waits at the gateway: more than it may pass.
+    // The writer has meanwhile queued more data at the gateway than the gateway may forward.
     let (before, cuts) = (stores.bytes_at(EAST), writer.cuts());
     gateway.signal(Signal::CONT);
     stores.is_written_to(WEST);
@@ -230,7 +233,7 @@ fn a_gateway_that_stood_still_for_longer_than_its_lease_passes_one_buffer_at_mos
 }
 
 #[test]
-fn cut_off_from_every_controller_a_gateway_carries_nothing_after_its_lease() {
+fn gateway_without_controllers_stops_forwarding_when_lease_ends() {
     let _turn = alone();
     let (world, stores, _gateway, writer) = with_stores();
     for node in 0..3 {
@@ -239,7 +242,7 @@ fn cut_off_from_every_controller_a_gateway_carries_nothing_after_its_lease() {
     let (began, cuts) = (Instant::now(), writer.cuts());
     until(LIMIT, || if writer.cuts() > cuts { Ok(()) } else { Err("it carries on".to_owned()) });
     assert!(began.elapsed() >= Duration::from_secs(3), "its lease was not used");
-    // A piece may be on its way.
+    // One chunk may still be in flight.
     std::thread::sleep(Duration::from_millis(100));
     let before = stores.all().len();
     std::thread::sleep(Duration::from_secs(1));

@@ -1,4 +1,5 @@
-//! Programs that switchovers run on the leader's host, and what an operator does to one with the command line.
+//! Tests the hooks that a switchover runs on the leader's host, and the CLI commands that pause,
+//! resume and skip them.
 
 use std::fs;
 use std::os::unix::fs::PermissionsExt as _;
@@ -10,7 +11,8 @@ use super::super::process::until;
 use super::super::world::{EAST, LIMIT, NODES, WEST, World};
 use super::alone;
 
-/// Puts a program where the cluster file says `/HOOKS/NAME`, and has every node allow it.
+/// Installs a script at the path that the cluster file calls `/HOOKS/NAME`, and allows every node
+/// to run it.
 pub(super) fn install(world: &World, name: &str, script: &str) {
     let dir = world.file("hooks");
     fs::create_dir(&dir).unwrap();
@@ -27,8 +29,8 @@ pub(super) fn install(world: &World, name: &str, script: &str) {
     }
 }
 
-/// A cluster whose group has a program before and one after, which note what they are told; the one before does as the file `manner`
-/// says.
+/// Starts a cluster whose group has `before` and `after` hooks, which log their environment and
+/// arguments. The file `manner` controls whether the `before` hook succeeds, fails or waits.
 fn hooked() -> World {
     let edit = |text: String| {
         let hooks = "[groups.shop.hooks]\nbefore = [\"/HOOKS/hook.sh\", \"one\"]\nafter = [\"/HOOKS/hook.sh\"]\n\
@@ -68,17 +70,17 @@ fn last_is(world: &World, state: &str) {
 }
 
 #[test]
-fn programs_run_before_and_after_a_switch_and_an_operator_pauses_and_skips_with_the_command_line() {
+fn hooks_run_around_switchover_and_can_be_paused_or_skipped() {
     let _turn = alone();
     let world = hooked();
     let manner = |words: &str| fs::write(world.file("manner"), words).unwrap();
-    // It does not end well: nothing is changed, and the command says why.
+    // The hook fails: the route stays, and the command says why.
     manner("badly");
     let (exit, said) = world.biplane(&["switch", "shop", "--to", "west"]);
     assert_eq!(exit, Some(1), "{said}");
     assert!(said.contains("hook `before` failed") && said.contains("night shift"), "{said}");
     assert!(world.seen_on(EAST).is_ok());
-    // It runs, and the operator thinks better of it; then better again.
+    // While the hook runs, the operator pauses and resumes the switchover, and then skips the hook.
     manner("waits");
     let (exit, said) = world.biplane(&["switch", "shop", "--to", "west", "--no-wait"]);
     assert_eq!(exit, Some(0), "{said}");
@@ -106,7 +108,7 @@ fn programs_run_before_and_after_a_switch_and_an_operator_pauses_and_skips_with_
     assert_eq!(record["hooks"][1]["text"], "everybody knows", "{record:#}");
     let (_, explained) = world.biplane(&["explain", "last"]);
     assert!(explained.contains("hook `before`: skipped by admin"), "{explained}");
-    // And back, with everything as it should be.
+    // Switch back, with both hooks succeeding.
     let (exit, said) = world.biplane(&["switch", "shop", "--to", "east"]);
     assert_eq!(exit, Some(0), "{said}");
     world.users_are_on(EAST);

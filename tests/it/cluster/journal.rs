@@ -1,4 +1,4 @@
-//! The journals of running nodes, read while they run, after a kill, and after damage.
+//! Tests replaying the journals of real nodes: while they run, after a kill, and after corruption.
 
 use std::fmt::Write as _;
 use std::path::Path;
@@ -7,7 +7,7 @@ use super::super::process::until;
 use super::super::world::{EAST, LIMIT, NODES, World};
 use super::alone;
 
-/// Bytes that do not get smaller when packed, as a comment of a cluster file.
+/// Returns a large, incompressible comment for a cluster file.
 fn comment(seed: u64) -> String {
     let mut text = String::from("# ");
     let mut word = seed;
@@ -30,14 +30,14 @@ fn bytes(dir: &Path) -> u64 {
 }
 
 #[test]
-fn a_journal_on_a_real_node_has_segments_that_follow_each_other() {
+fn journal_has_contiguous_segments_and_replay_detects_corruption() {
     let _turn = alone();
     let mut world = World::steady();
     let given = std::fs::read_to_string(world.file("cluster.toml")).unwrap();
     let wanted = world.file("wanted.toml");
     let segments = |node: &str| files(&world.journal(node)).len();
     let mut round = 0;
-    // A dry run of a large file is a large input.
+    // A dry run of a large file adds a large input to the journal.
     until(LIMIT * 2, || {
         round += 1;
         std::fs::write(&wanted, comment(round) + &given).unwrap();
@@ -46,7 +46,7 @@ fn a_journal_on_a_real_node_has_segments_that_follow_each_other() {
         assert!(NODES.iter().all(|node| bytes(&world.journal(node)) <= 1 << 20));
         if most >= 3 { Ok(()) } else { Err(format!("{most} segments after {round} rounds")) }
     });
-    // While they run.
+    // Replay while the nodes are running.
     let replayed = world.replay_all();
     let follow = replayed.iter().flat_map(|journal| journal.segments().windows(2));
     let followed = follow.filter(|pair| pair[0]["end"] == "continued" && pair[1]["gap"].is_null());
@@ -56,7 +56,7 @@ fn a_journal_on_a_real_node_has_segments_that_follow_each_other() {
         assert_eq!(pair[1]["from_start"], false);
     }
     assert!(followed.count() >= 2, "{replayed:#?}");
-    // After a kill, with a second process in the same ring.
+    // Replay after a kill, when the journal has segments of two processes.
     world.kill_node(0);
     world.start_node(0);
     world.is_well(EAST);
@@ -68,7 +68,7 @@ fn a_journal_on_a_real_node_has_segments_that_follow_each_other() {
         }
         (code, said) => Err(format!("{code:?}: {said}")),
     });
-    // A node that stops in good order ends its journal.
+    // A node that shuts down cleanly closes its journal.
     world.signal_node(0, rustix::process::Signal::TERM);
     world.node_ended(0);
     let (code, said) = world.biplane(&["replay", dir]);
@@ -76,7 +76,7 @@ fn a_journal_on_a_real_node_has_segments_that_follow_each_other() {
         code == Some(0) && said.contains("stopped") && said.contains("same outputs again"),
         "{said}"
     );
-    // One bit.
+    // Flip one bit.
     let last = files(Path::new(dir)).pop().unwrap();
     let good = std::fs::read(&last).unwrap();
     let mut bad = good.clone();

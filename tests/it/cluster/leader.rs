@@ -1,4 +1,4 @@
-//! The leader's death, pause and polite end.
+//! Tests a leader that is killed, paused or shut down cleanly.
 
 use std::io::Write as _;
 use std::time::Duration;
@@ -12,7 +12,7 @@ use super::super::process::until;
 use super::super::world::{EAST, LIMIT, NODES, PLANES, WEST, World};
 use super::{alone, only_automatic};
 
-/// Begins a switch that cannot be verified yet: the gateway is stopped and shows nothing. Gives its id.
+/// Starts a switchover that stays in `verifying`, because the gateway is paused. Returns its id.
 fn in_mid_switch(world: &World) -> String {
     world.gateway_process().signal(Signal::STOP);
     let id = world.api().switch(WEST, "mid-switch").unwrap();
@@ -20,7 +20,6 @@ fn in_mid_switch(world: &World) -> String {
     id
 }
 
-/// A switchover's record.
 struct Record(Value);
 
 impl Record {
@@ -38,7 +37,8 @@ fn state_of(world: &World, id: &str) -> Result<Record, String> {
     world.api().get(&format!("/v1/switchovers/{id}")).map(Record)
 }
 
-/// It was unfinished when a new leader took it over; the gateway wakes, and it ends as it was meant to.
+/// Asserts that a new leader takes over the unfinished switchover, and completes it once the
+/// gateway resumes.
 fn is_carried_out(world: &World, id: &str) {
     let taken_over = until(LIMIT, || {
         let record = state_of(world, id)?;
@@ -51,7 +51,7 @@ fn is_carried_out(world: &World, id: &str) {
 }
 
 #[test]
-fn the_leader_dies_in_mid_switch_and_what_was_acknowledged_is_carried_out() {
+fn new_leader_completes_switchover_after_leader_crash() {
     let _turn = alone();
     let mut world = World::steady();
     let leader = world.leader();
@@ -65,7 +65,7 @@ fn the_leader_dies_in_mid_switch_and_what_was_acknowledged_is_carried_out() {
 }
 
 #[test]
-fn all_three_are_restarted_in_mid_switch_and_carry_it_out() {
+fn switchover_completes_after_restart_of_all_nodes() {
     let _turn = alone();
     let mut world = World::steady();
     let id = in_mid_switch(&world);
@@ -77,7 +77,7 @@ fn all_three_are_restarted_in_mid_switch_and_carry_it_out() {
 }
 
 #[test]
-fn the_leader_dies_with_the_active_plane_and_the_others_switch() {
+fn failover_succeeds_when_leader_dies_with_active_plane() {
     let _turn = alone();
     let mut world = World::steady();
     let leader = world.leader();
@@ -91,7 +91,7 @@ fn the_leader_dies_with_the_active_plane_and_the_others_switch() {
 }
 
 #[test]
-fn a_leader_that_is_asked_to_stop_hands_over_first() {
+fn leader_transfers_leadership_on_sigterm() {
     let _turn = alone();
     let mut world = World::steady();
     let leader = world.leader();
@@ -112,12 +112,13 @@ fn a_leader_that_is_asked_to_stop_hands_over_first() {
     assert!(world.switchovers().is_empty());
 }
 
-/// So many rounds: `BIPLANE_ROUNDS`, or two.
+/// Returns the number of rounds: `BIPLANE_ROUNDS`, or 2.
 fn rounds() -> usize {
     std::env::var("BIPLANE_ROUNDS").ok().and_then(|n| n.parse().ok()).unwrap_or(2)
 }
 
-/// What is asked of a node that was stopped, and where the plane stands in the answer.
+/// The API paths to request from a paused node, each with the JSON pointer to the plane in its
+/// response.
 const QUESTIONS: [(&str, &str); 4] = [
     ("/v1/status", "/groups/0/plane"),
     ("/v1/groups", "/0/plane"),
@@ -125,7 +126,7 @@ const QUESTIONS: [(&str, &str); 4] = [
     ("/v1/switchovers/last", "/to"),
 ];
 
-/// Connections to a node, one for each question, greeted and ready.
+/// Connections to a node that have completed the TLS handshake, one for each request.
 struct Asker {
     open: Vec<Tls>,
     token: String,
@@ -143,7 +144,7 @@ impl Asker {
         Self { open: QUESTIONS.iter().map(connected).collect(), token }
     }
 
-    /// Sends the questions; they wait in the node's sockets while it is stopped.
+    /// Sends the requests. They wait in the node's sockets while it is paused.
     fn ask(&mut self) {
         for (open, (path, _)) in self.open.iter_mut().zip(QUESTIONS) {
             let token = &self.token;
@@ -155,7 +156,7 @@ impl Asker {
         }
     }
 
-    /// The answers that name a plane. The others are refusals.
+    /// Returns the path and plane of each successful response. Any other response must be a 503.
     fn answers(self) -> Vec<(&'static str, String)> {
         let mut planes = Vec::new();
         for (open, (path, place)) in self.open.into_iter().zip(QUESTIONS) {
@@ -174,7 +175,7 @@ impl Asker {
 }
 
 #[test]
-fn a_leader_that_was_paused_never_tells_the_old_route() {
+fn resumed_leader_never_serves_stale_route() {
     let _turn = alone();
     let world = World::steady();
     let (mut on, mut answered) = (EAST, 0);
@@ -194,9 +195,10 @@ fn a_leader_that_was_paused_never_tells_the_old_route() {
             let last = others[0].get("/v1/switchovers/last")?;
             if last["state"] == "done" { Ok(()) } else { Err(last["state"].to_string()) }
         });
-        // The pause is part of the promise: three seconds, whatever the others did meanwhile.
+        // The guarantee is stated for a pause of three seconds, so wait that long even if the
+        // others finished sooner.
         std::thread::sleep(Duration::from_secs(3).saturating_sub(stopped.elapsed()));
-        // The questions are there before it wakes: nothing can be asked sooner.
+        // Queue the requests before the leader resumes, so that they arrive as early as possible.
         asker.ask();
         world.signal_node(leader, Signal::CONT);
         for (path, plane) in asker.answers() {
@@ -211,13 +213,13 @@ fn a_leader_that_was_paused_never_tells_the_old_route() {
         "FIGURES paused leader: {} rounds, {answered} of {asked} questions answered",
         rounds()
     );
-    // A refusal is honest; nothing but refusals would prove nothing.
+    // A refusal is correct, but a run with only refusals would prove nothing.
     assert!(answered * 2 > asked, "{answered} of {asked} answered");
     assert_eq!(world.switchovers().len(), rounds());
 }
 
 #[test]
-fn a_key_is_one_switchover_at_another_node_after_the_leaders_death_and_no_other_request() {
+fn idempotency_key_survives_leader_crash_and_rejects_different_request() {
     let _turn = alone();
     let mut world = World::steady();
     let leader = world.leader();

@@ -1,4 +1,4 @@
-//! Users that keep sending requests while a test does something to the cluster.
+//! Generates user load while a test manipulates the cluster.
 
 use std::net::{SocketAddr, TcpStream};
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -6,7 +6,8 @@ use std::time::Duration;
 
 use super::super::world::LIMIT;
 
-/// Sends a request on a fresh stream. It waits long, so a busy machine is no failure.
+/// Sends a `GET` on a new stream, and expects status 200. Give the stream a long timeout, so that a
+/// busy machine does not cause failures.
 pub(super) fn answered(
     mut stream: impl std::io::Read + std::io::Write,
     path: &str,
@@ -24,7 +25,8 @@ pub(super) fn as_user(gateway: SocketAddr) -> Result<(), String> {
     answered(stream, "/")
 }
 
-/// Repeats a request at this interval until `stop`, and returns how many there were and the failures.
+/// Repeats `request` at the interval `every` until `stop` is set. Returns the number of requests
+/// and the failures.
 pub(super) fn load(
     stop: &AtomicBool,
     every: Duration,
@@ -39,7 +41,7 @@ pub(super) fn load(
     (sent, failures)
 }
 
-/// Ends the load, also when the test panics.
+/// Stops the load on drop, even if the test panics.
 pub(super) struct Stop<'a>(pub(super) &'a AtomicBool);
 
 impl Drop for Stop<'_> {

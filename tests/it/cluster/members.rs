@@ -1,4 +1,4 @@
-//! `biplane member`: controllers are replaced and moved while the cluster serves.
+//! Tests `biplane member`, which replaces and moves controllers while the cluster keeps serving.
 
 use std::sync::atomic::AtomicBool;
 use std::time::{Duration, Instant};
@@ -18,7 +18,8 @@ fn path(world: &World, name: &str) -> String {
     world.file(name).to_str().unwrap().to_owned()
 }
 
-/// Repeats a command until the cluster takes it: it must first notice that a controller is gone.
+/// Retries a command until the cluster accepts it. The cluster must first notice that a controller
+/// is gone.
 fn taken(world: &World, args: &[&str]) -> String {
     until(LIMIT, || match world.biplane(args) {
         (Some(0), said) => Ok(said),
@@ -31,7 +32,8 @@ fn refused(world: &World, args: &[&str], words: &str) {
     assert!(code == Some(1) && said.contains(words), "{args:?}: {code:?}: {said}");
 }
 
-/// Waits until the controllers have these names and ids, all take part, and nothing is left of a replacement.
+/// Waits until the voting controllers have exactly these names and ids, and every replacement has
+/// finished.
 fn members_are(world: &World, wanted: &[(&str, u64)]) {
     until(2 * LIMIT, || {
         let (members, changes) =
@@ -48,7 +50,8 @@ fn members_are(world: &World, wanted: &[(&str, u64)]) {
     });
 }
 
-/// The disk of a controller is lost, and a new controller starts in its place. The old directory is kept as `old`.
+/// Kills a controller and starts a replacement with an empty disk. The old directory is renamed to
+/// `old`.
 fn lose_and_start_anew(world: &mut World, node: usize) {
     let name = NODES[node];
     world.kill_node(node);
@@ -61,7 +64,7 @@ fn lose_and_start_anew(world: &mut World, node: usize) {
 
 /// `tests/campaign replace` runs more rounds.
 #[test]
-fn a_controller_with_a_deleted_disk_is_replaced_under_load_and_no_request_fails() {
+fn controller_with_lost_disk_is_replaced_without_failed_requests() {
     let _turn = alone();
     let rounds = std::env::var("BIPLANE_REPLACEMENTS").map_or(1, |rounds| rounds.parse().unwrap());
     let mut world = World::steady_of(patient);
@@ -99,7 +102,7 @@ fn a_controller_with_a_deleted_disk_is_replaced_under_load_and_no_request_fails(
 }
 
 #[test]
-fn after_all_founders_are_replaced_an_old_disk_is_sent_away_and_the_cluster_fails_over() {
+fn fully_replaced_cluster_rejects_old_disk_and_still_fails_over() {
     let _turn = alone();
     let mut world = World::steady_of(with_observer);
     world.start_observer("probe");
@@ -108,14 +111,14 @@ fn after_all_founders_are_replaced_an_old_disk_is_sent_away_and_the_cluster_fail
     // The observer has id 101.
     for (node, id) in (0..NODES.len()).zip(102..) {
         lose_and_start_anew(&mut world, node);
-        // The replacement may have ended by itself already.
+        // The replacement may have finished by itself already.
         world.biplane(&["member", "promote", NODES[node]]);
         ids[node].1 = id;
         members_are(&world, &ids);
         world.is_well(EAST);
     }
 
-    // The old disk of c starts beside its successor, with the cluster file that it had.
+    // Start the old disk of `c` alongside its successor, with its original cluster file.
     let text = read(&world, "old/node.toml").replace("../cluster.toml", "cluster.toml");
     let listens =
         [("member", world.member(2)), ("api", world.api_address(2)), ("dns", world.dns(2))];
@@ -127,7 +130,8 @@ fn after_all_founders_are_replaced_an_old_disk_is_sent_away_and_the_cluster_fail
     assert_eq!(old.ended(LIMIT).code(), REPLACED, "{}", old.said.join("\n"));
     members_are(&world, &ids);
 
-    // The observer's own file names none of them. With one controller dead, its vote is needed.
+    // The observer's cluster file lists none of the new controllers. With one controller dead, the
+    // failover needs the observer's vote.
     world.kill_observer("probe");
     std::fs::write(world.file("cluster.toml"), &first_file).unwrap();
     world.start_observer("probe");
@@ -139,7 +143,7 @@ fn after_all_founders_are_replaced_an_old_disk_is_sent_away_and_the_cluster_fail
 }
 
 #[test]
-fn a_running_controller_is_replaced_under_another_name_and_stops_by_itself_and_another_one_moves() {
+fn live_controllers_can_be_replaced_under_new_name_or_moved() {
     let _turn = alone();
     let mut world = World::steady();
     let out = path(&world, "d");
@@ -158,7 +162,7 @@ fn a_running_controller_is_replaced_under_another_name_and_stops_by_itself_and_a
     refused(&world, &[&replace[..], &["--site", "east", "--living"]].concat(), "--accept-site");
     assert!(!world.file("d").exists(), "the files of a refused request are removed");
 
-    // A learner that is cancelled stops, and its id is spent.
+    // A cancelled learner exits, and its id is never reused.
     let held = [&replace[..], &["--living", "--hold"]].concat();
     taken(&world, &held);
     let mut learner = Running::biplane(&["node", &format!("{out}/node.toml")]);
@@ -190,7 +194,8 @@ fn a_running_controller_is_replaced_under_another_name_and_stops_by_itself_and_a
     assert_eq!(world.node_mut(2).ended(LIMIT).code(), REPLACED, "it never starts again");
     members_are(&world, &[("a", 1), ("b", 2), ("d", 5)]);
 
-    // The others follow b to another address without a restart: without a, d needs it for a majority.
+    // The others follow `b` to a new address without a restart. The final freeze proves it: with
+    // `a` dead, `d` needs `b` for a majority.
     let named = format!("127.0.0.10:{}", world.member(1).port());
     let moved = path(&world, "moved");
     world.kill_node(1);

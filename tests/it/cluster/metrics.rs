@@ -1,4 +1,4 @@
-//! What a living cluster measures, and the page that says so.
+//! Compares the metrics of a running cluster with `docs/reference/metrics.md`.
 
 use std::collections::BTreeSet;
 
@@ -26,7 +26,7 @@ fn of_gateway(world: &World) -> String {
     String::from_utf8(exchange(connect(world.gateway_admin()).unwrap(), request)).unwrap()
 }
 
-/// Names of metrics in the text of an exposition, without the suffixes of histograms.
+/// Returns the metric names in a Prometheus exposition, without the suffixes of histograms.
 fn names(text: &str) -> BTreeSet<String> {
     let typed = text.lines().filter_map(|line| line.strip_prefix("# TYPE "));
     typed.filter_map(|line| line.split(' ').next().map(str::to_owned)).collect()
@@ -37,9 +37,10 @@ fn listed() -> BTreeSet<String> {
     let page = std::fs::read_to_string(path).unwrap();
     let rows = page.lines().filter_map(|line| line.strip_prefix("| `"));
     let named = rows.filter_map(|row| row.split('`').next().map(str::to_owned));
-    // What a holder measures is asked of holders, where those are tried, and a lag where somebody can say it; there was no drill.
-    // The guide to recovery has scheduled backups, and its test asks for them. The same holds for pull interfaces, zone transfers,
-    // drivers, `http` mode, and the load that the plane comparison has seen.
+    // This cluster does not export the following metrics. They need agents, a packet-filter fence,
+    // a replication lag source, a drill, scheduled backups, pull interfaces, zone transfers,
+    // drivers, `http` mode, or load for the plane comparison. The tests of those features check
+    // them.
     let others = [
         "biplane_agent_",
         "biplane_backup_",
@@ -61,7 +62,7 @@ fn listed() -> BTreeSet<String> {
 }
 
 #[test]
-fn a_living_cluster_measures_what_the_page_lists_and_nothing_else() {
+fn exported_metrics_match_the_reference_page() {
     let _turn = alone();
     let mut world = World::steady();
     world.kill_plane(EAST);

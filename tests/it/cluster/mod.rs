@@ -1,4 +1,5 @@
-//! Real processes under faults: what must happen happens, and nothing else does.
+//! End-to-end tests of a cluster of real processes under faults. They check that the expected
+//! actions happen, and no others.
 
 mod access;
 mod agents;
@@ -40,13 +41,15 @@ use serde_json::Value;
 
 use super::world::{EAST, WEST, World};
 
-/// One cluster at a time: two on two cores would disturb each other's elections.
+/// Takes the lock that serializes the cluster tests. Two clusters on two cores would disturb each
+/// other's elections.
 pub(crate) fn alone() -> MutexGuard<'static, ()> {
     static TURN: Mutex<()> = Mutex::new(());
     TURN.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
-/// The newest switchover was this one, automatic, and done; and there were no others.
+/// Asserts that there were exactly `count` switchovers, and that the last was automatic, completed
+/// and backed by at least two health votes. Returns its record.
 fn only_automatic(world: &World, count: usize) -> Value {
     let all = world.switchovers();
     assert_eq!(all.len(), count, "{all:#?}");
@@ -57,7 +60,7 @@ fn only_automatic(world: &World, count: usize) -> Value {
 }
 
 #[test]
-fn a_killed_plane_is_left_and_does_not_draw_users_back_when_it_returns() {
+fn killed_plane_causes_failover_without_failback() {
     let _turn = alone();
     let mut world = World::steady();
     world.kill_plane(EAST);
@@ -68,7 +71,7 @@ fn a_killed_plane_is_left_and_does_not_draw_users_back_when_it_returns() {
 }
 
 #[test]
-fn a_stopped_plane_is_left() {
+fn paused_plane_causes_failover() {
     let _turn = alone();
     let world = World::steady();
     world.signal_plane(EAST, Signal::STOP);
@@ -79,7 +82,7 @@ fn a_stopped_plane_is_left() {
 }
 
 #[test]
-fn a_wrong_port_another_ca_and_another_token_are_told_apart() {
+fn cli_distinguishes_wrong_port_ca_and_token() {
     let _turn = alone();
     let world = World::steady();
     let dir = world.cluster_dir();
@@ -114,7 +117,7 @@ fn a_wrong_port_another_ca_and_another_token_are_told_apart() {
 }
 
 #[test]
-fn an_operator_moves_users_there_and_back_on_the_command_line() {
+fn operator_freezes_drains_and_switches_with_the_cli() {
     let _turn = alone();
     let world = World::steady();
     let biplane = |args: &[&str]| world.biplane(args);
@@ -161,7 +164,7 @@ fn an_operator_moves_users_there_and_back_on_the_command_line() {
 }
 
 #[test]
-fn all_three_nodes_killed_at_once_come_back_with_everything_that_was_acknowledged() {
+fn acknowledged_switchover_survives_killing_all_nodes() {
     let _turn = alone();
     let mut world = World::steady();
     let moved = world.api().switch(WEST, "first").unwrap();

@@ -1,4 +1,4 @@
-//! Who may read what `init` and a node write.
+//! Tests the permissions of the files that `biplane init` and a node write.
 
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
@@ -8,7 +8,7 @@ use super::super::process::{BIPLANE, until};
 use super::super::world::{EAST, LIMIT, NODES, World};
 use super::alone;
 
-/// Everything below a directory, itself among it, with its mode.
+/// Returns the permission bits of `dir` and of everything below it.
 fn modes(dir: &Path) -> Vec<(PathBuf, u32)> {
     let mode = |path: &Path| std::fs::metadata(path).unwrap().permissions().mode() & 0o777;
     let mut all = vec![(dir.to_owned(), mode(dir))];
@@ -23,14 +23,14 @@ fn modes(dir: &Path) -> Vec<(PathBuf, u32)> {
     all
 }
 
-/// What anybody may read: certificates, and settings without secrets.
+/// Returns whether a file may be world-readable: certificates, and settings without secrets.
 fn is_public(path: &Path) -> bool {
     let kind = path.extension().and_then(|kind| kind.to_str());
     matches!(kind, Some("crt" | "toml"))
 }
 
 #[test]
-fn whatever_the_umask_secrets_and_what_a_node_keeps_are_for_their_owner_only() {
+fn secrets_and_node_data_are_owner_only_regardless_of_umask() {
     let _turn = alone();
     let temp = tempfile::tempdir().unwrap();
     let dir = temp.path().join("new");

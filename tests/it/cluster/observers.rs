@@ -1,4 +1,5 @@
-//! Three controllers and two observers beside them: n = 5, m = 3.
+//! Tests three controllers with two standalone observers, so that a quorum is three of five health
+//! votes.
 
 use std::process::Command;
 
@@ -29,7 +30,8 @@ fn watched() -> World {
     world
 }
 
-/// Waits until status shows an observer in this role, and its report of every service on the plane in use.
+/// Waits until the status shows the observer `name` in `role`, with `report` for every service on
+/// the active plane.
 fn is(world: &World, name: &str, role: &str, report: &str) {
     until(LIMIT, || {
         let status = world.api().get("/v1/status")?;
@@ -53,7 +55,7 @@ fn is(world: &World, name: &str, role: &str, report: &str) {
 }
 
 #[test]
-fn observers_make_a_majority_or_leave_it_to_the_members() {
+fn failover_quorum_forms_with_or_without_standalone_observers() {
     let _turn = alone();
     let mut world = watched();
     assert!(done(&world, &["status"]).contains("probe-1"));
@@ -63,7 +65,7 @@ fn observers_make_a_majority_or_leave_it_to_the_members() {
     }
     let status = done(&world, &["status"]);
     assert!(status.contains("standalone observer probe-1 is unreachable"), "{status}");
-    // Three of five, all of them members.
+    // The three controllers alone form a quorum.
     world.kill_plane(EAST);
     world.users_are_on(WEST);
     world.start_plane(EAST);
@@ -73,7 +75,7 @@ fn observers_make_a_majority_or_leave_it_to_the_members() {
         is(&world, name, "observer", "up");
     }
     world.is_well(WEST);
-    // Two members and two observers: without one of these it would be two of five.
+    // Two controllers and two observers remain, so the quorum of three needs an observer.
     world.kill_node(0);
     world.kill_plane(WEST);
     world.users_are_on(EAST);
@@ -83,7 +85,7 @@ fn observers_make_a_majority_or_leave_it_to_the_members() {
     world.start_node(0);
     world.start_plane(WEST);
     world.is_well(EAST);
-    // It is a new process each time, and its word counts again.
+    // A restarted observer's reports count again.
     world.kill_observer("probe-1");
     is(&world, "probe-1", "lost", "unknown");
     world.start_observer("probe-1");
@@ -91,10 +93,11 @@ fn observers_make_a_majority_or_leave_it_to_the_members() {
 }
 
 #[test]
-fn an_observer_comes_in_on_its_own_certificate_and_goes_with_the_configuration() {
+fn observer_needs_own_certificate_and_entry_in_configuration() {
     let _turn = alone();
     let mut world = watched();
-    // Another's certificate, a member's, and one made by hand.
+    // Another observer's certificate and a member's are refused. One from `biplane certificate` is
+    // accepted.
     let file = world.file("probe-2/observer.toml");
     let own = std::fs::read_to_string(&file).unwrap();
     world.kill_observer("probe-2");
@@ -120,7 +123,8 @@ fn an_observer_comes_in_on_its_own_certificate_and_goes_with_the_configuration()
     world.start_observer("probe-2");
     is(&world, "probe-2", "observer", "up");
 
-    // Out of the configuration: the members' doors are closed to it. Back in it: they are open again.
+    // The controllers refuse an observer that is removed from the configuration, and accept it when
+    // it is added back.
     let with = in_force(&world);
     let (without, _) = with.split_once("[observers.probe-2]").expect("it is the last");
     let file = written(&world, without, &[]);

@@ -1,4 +1,5 @@
-//! Nodes with another past than the cluster's: a file that lost members, disks put back to old copies.
+//! Tests nodes whose local state contradicts the cluster's history: a cluster file that lacks
+//! members, and disks rolled back to old copies.
 
 use std::fs;
 
@@ -7,7 +8,7 @@ use super::super::world::{EAST, LIMIT, NODES, WEST, World};
 use super::alone;
 
 #[test]
-fn a_node_whose_cluster_file_lost_its_members_does_not_start() {
+fn node_refuses_to_start_if_cluster_file_lacks_members() {
     let _turn = alone();
     let mut world = World::steady();
     let file = world.file("cluster.toml");
@@ -39,7 +40,7 @@ fn a_node_whose_cluster_file_lost_its_members_does_not_start() {
 }
 
 #[test]
-fn a_file_that_differs_is_told_in_the_log_and_in_the_status() {
+fn differing_cluster_file_is_reported_in_log_and_status() {
     let _turn = alone();
     let mut world = World::steady();
     let file = world.file("cluster.toml");
@@ -57,9 +58,10 @@ fn a_file_that_differs_is_told_in_the_log_and_in_the_status() {
     });
 }
 
-/// Raft cannot survive it; the member that remembers must not serve on as if nothing were.
+/// Raft cannot survive the rollback of a majority. The member that still has the newer log must not
+/// keep serving as if nothing had happened.
 #[test]
-fn the_member_that_remembers_stands_apart_from_a_majority_that_was_put_back() {
+fn member_with_newer_log_leaves_rolled_back_majority() {
     let _turn = alone();
     let mut world = World::steady();
     (0..3).for_each(|node| world.kill_node(node));
@@ -76,7 +78,7 @@ fn the_member_that_remembers_stands_apart_from_a_majority_that_was_put_back() {
         world.start_node(node);
     }
     until(LIMIT, || world.api().get("/v1/groups/shop").map(drop));
-    // They lead each other, on the old route; the third comes.
+    // The two rolled-back nodes have elected a leader and are on the old route. Start the third.
     world.start_node(2);
     world.node_mut(2).says("has forgotten what it had acknowledged", LIMIT);
     until(LIMIT, || match world.api_of(2).text("/readyz") {

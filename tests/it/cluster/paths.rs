@@ -1,4 +1,5 @@
-//! What Biplane says about users, compared with what a client gets from real processes with faulty wiring.
+//! Compares Biplane's readiness and verification results with what a real client gets when the
+//! paths are misconfigured.
 
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
@@ -11,7 +12,7 @@ use super::metrics::metrics;
 use crate::process::until;
 use crate::world::{EAST, Heard, LIMIT, WEST, World, get};
 
-/// A cluster whose users come only through the gateway: it has no DNS name and no public endpoint.
+/// Starts a cluster whose only path is the gateway: it has no DNS name and no public endpoint.
 fn with_gateway_only() -> World {
     let world = World::steady();
     let text = in_force(&world);
@@ -20,7 +21,7 @@ fn with_gateway_only() -> World {
     world
 }
 
-/// Applies the configuration in force with another host in the route's upstream of west.
+/// Changes the host of the route's upstream for west in the active configuration.
 fn set_west_upstream(world: &World, host: &str) {
     let text = in_force(world);
     let line = text.lines().find(|line| line.starts_with("upstream")).unwrap();
@@ -29,7 +30,8 @@ fn set_west_upstream(world: &World, host: &str) {
     done(world, &["config", "apply", &written(world, &text, &[(line, &changed)])]);
 }
 
-/// Waits until `biplane ready shop` has this exit code and says this. Returns its output as one line.
+/// Waits until `biplane ready shop` exits with `code` and prints `words`. Returns its output as one
+/// line.
 fn ready_says(world: &World, code: i32, words: &str) -> String {
     until(LIMIT, || {
         let (exit, said) = world.biplane(&["ready", "shop"]);
@@ -43,7 +45,8 @@ fn one_line(text: &str) -> String {
     text.split_whitespace().collect::<Vec<_>>().join(" ")
 }
 
-/// Runs a command while a user sends requests through the gateway. Returns the command's result and the user's answers.
+/// Runs a command while a user sends requests through the gateway. Returns the command's exit code
+/// and output, and the user's responses.
 fn with_user(world: &World, args: &[&str]) -> (Option<i32>, String, Vec<Heard>) {
     let (over, gateway) = (AtomicBool::new(false), world.gateway());
     std::thread::scope(|scope| {
@@ -62,7 +65,7 @@ fn with_user(world: &World, args: &[&str]) -> (Option<i32>, String, Vec<Heard>) 
 }
 
 #[test]
-fn a_wrong_upstream_makes_the_group_not_ready_and_stops_planned_moves_until_it_is_corrected() {
+fn wrong_upstream_blocks_readiness_and_planned_switchovers_until_fixed() {
     let _turn = alone();
     let world = World::steady();
     ready_says(&world, 0, "reaches west");
@@ -96,7 +99,7 @@ fn a_wrong_upstream_makes_the_group_not_ready_and_stops_planned_moves_until_it_i
 }
 
 #[test]
-fn a_failover_that_no_user_follows_is_not_verified_and_an_alarm_names_the_gateway() {
+fn failover_to_unreachable_upstream_is_unverified_and_raises_alarm() {
     let _turn = alone();
     let mut world = with_gateway_only();
     set_west_upstream(&world, "127.0.0.13");
@@ -134,7 +137,7 @@ fn a_failover_that_no_user_follows_is_not_verified_and_an_alarm_names_the_gatewa
 }
 
 #[test]
-fn a_forced_switchover_to_a_wrong_upstream_exits_with_1_and_can_be_reversed() {
+fn forced_switchover_to_wrong_upstream_exits_1_and_is_reversible() {
     let _turn = alone();
     let world = with_gateway_only();
     set_west_upstream(&world, "127.0.0.11");
@@ -148,7 +151,7 @@ fn a_forced_switchover_to_a_wrong_upstream_exits_with_1_and_can_be_reversed() {
 }
 
 #[test]
-fn a_drill_of_a_group_that_nothing_carries_exits_with_0_and_is_not_verified() {
+fn drill_of_group_without_paths_exits_0_but_is_unverified() {
     let _turn = alone();
     let world = World::steady_of(|text| {
         let services = text.replace("[\"web\", \"cart\", \"pay\"]", "[\"web\", \"cart\"]");
@@ -166,7 +169,7 @@ fn a_drill_of_a_group_that_nothing_carries_exits_with_0_and_is_not_verified() {
 }
 
 #[test]
-fn a_gateway_that_returns_with_a_wrong_token_is_named_and_no_switchover_is_verified() {
+fn gateway_restarted_with_wrong_token_is_reported_and_prevents_verification() {
     let _turn = alone();
     let mut world = with_gateway_only();
     ready_says(&world, 0, "reaches west");

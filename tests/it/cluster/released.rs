@@ -1,6 +1,8 @@
-//! Data directories that commit 6d0a95c wrote open with all that they hold. `tests/upgrade/record.py` made them.
+//! Checks that data directories written by commit 6d0a95c still open with all their contents.
+//! `tests/upgrade/record.py` recorded them.
 //!
-//! Their addresses are part of the replicated state, so each test runs in a room. Certificates are made for each run.
+//! The members' addresses are part of the replicated state, so each test runs in its own network
+//! namespace. Certificates are generated for each run.
 
 use std::fs;
 use std::net::TcpListener;
@@ -14,11 +16,12 @@ use super::alone;
 use crate::process::{BIPLANE, Running, until};
 use crate::room::in_a_room;
 
-/// Names and API ports.
+/// The members' names and API ports.
 const MEMBERS: [(&str, u16); 3] = [("a", 7401), ("b", 7402), ("c", 7403)];
 const PATIENCE: Duration = Duration::from_secs(60);
 
-/// Fields that are not stored: they depend on the running processes or the clock, or are worded when they are read.
+/// Response fields that are not stored. They depend on the running processes or the clock, or are
+/// rendered when they are read.
 const NOT_STORED: &[(&str, &[&str])] = &[
     ("/v1/status", &["node", "leader", "members", "gateways", "warnings", "alarms"]),
     ("/v1/status", &["ledger_time", "open_questions"]),
@@ -28,14 +31,14 @@ const NOT_STORED: &[(&str, &[&str])] = &[
     ("/v1/switchovers/guards", &["value"]),
     ("/v1/asks", &["left_ms"]),
 ];
-/// Numbers that may only grow.
+/// Numeric fields that may have grown since the recording.
 const GROWING: &[&str] =
     &["/v1/status/term", "/v1/status/applied", "/v1/status/ruleset", "/v1/routes/revision"];
 
-/// An unpacked archive.
+/// An unpacked archive of recorded data directories.
 struct Released {
     dir: TempDir,
-    /// What the released binary answered last, by path.
+    /// The last responses of the released binary, by API path.
     answers: Value,
 }
 
@@ -81,7 +84,7 @@ impl Released {
         until(PATIENCE, || self.try_get(port, path))
     }
 
-    /// Starts the services that were up, and the members.
+    /// Starts the members, and listeners for the services that were up during the recording.
     fn start(&self) -> [Running; 3] {
         for address in fs::read_to_string(self.path("services.txt")).unwrap().lines() {
             let listener = TcpListener::bind(address).unwrap();
@@ -99,7 +102,8 @@ impl Released {
         nodes
     }
 
-    /// Another build may decide otherwise, or not know the layout. It must say so, and must not blame the disk.
+    /// Checks `biplane replay` on an old journal. This build may decide differently or not know the
+    /// format, but it must say so and must not report corruption.
     fn check_replay(&self) {
         let ran = self.biplane(&["replay", "new/a/data", "--json"]).output().unwrap();
         let report: Value = serde_json::from_slice(&ran.stdout).expect("replay prints a report");
@@ -125,7 +129,7 @@ impl Released {
                 // `check_audit` finds this head in the chain.
                 "/v1/audit/head" => continue,
                 "/v1/events" => (old, new) = common_events(&old["events"], &new["events"]),
-                // More alarms may open, because no agent runs and the last drill grows old.
+                // New alarms may open, because no agent runs and the last drill becomes overdue.
                 "/v1/alarms" => new.as_array_mut().unwrap().retain(|alarm| has_id(&old, alarm)),
                 _ => {}
             }
@@ -151,7 +155,8 @@ impl Released {
     }
 
     fn check_audit(&self) {
-        // The trail is written after an entry is applied, so an export may miss the newest one.
+        // The audit log is written after an entry is applied, so an export may miss the newest
+        // entry.
         until(PATIENCE, || {
             let _ = fs::remove_file(self.path("audit.jsonl"));
             run(&mut self.biplane(&["audit", "export", "audit.jsonl"]))
@@ -169,7 +174,7 @@ impl Released {
     }
 }
 
-/// The standard output of a command, or all that it said if it fails.
+/// Returns a command's standard output, or an error with both output streams.
 fn run(command: &mut Command) -> Result<String, String> {
     let Output { status, stdout, stderr } = command.output().map_err(|error| error.to_string())?;
     let [out, err] = [stdout, stderr].map(|bytes| String::from_utf8_lossy(&bytes).into_owned());
@@ -184,7 +189,8 @@ fn has_id(list: &Value, item: &Value) -> bool {
     list.as_array().unwrap().iter().any(|other| other["id"] == item["id"])
 }
 
-/// Both lists without the events since the restart, and without the old ones that these pushed out.
+/// Returns the overlap of two event lists: without the events since the restart, and without the
+/// old events that those evicted.
 fn common_events(old: &Value, new: &Value) -> (Value, Value) {
     let (old, new) = (old.as_array().unwrap(), new.as_array().unwrap());
     assert!(new.len() >= old.len(), "{} events of {} are left", new.len(), old.len());
@@ -192,7 +198,8 @@ fn common_events(old: &Value, new: &Value) -> (Value, Value) {
     (old[pushed_out..].into(), new[..old.len() - pushed_out].into())
 }
 
-/// Notes each stored field of `old` that `new` lacks or has changed. `new` may have more fields.
+/// Adds an error to `faults` for each stored field of `old` that is missing or different in `new`.
+/// `new` may have more fields.
 fn compare(path: &str, old: &Value, new: &Value, faults: &mut Vec<String>) {
     match (old, new) {
         (Value::Object(fields), Value::Object(_)) => {
@@ -230,19 +237,19 @@ fn opens(name: &str, more: impl FnOnce(&Released)) {
 }
 
 #[test]
-fn released_directories_of_a_fresh_cluster_open() {
+fn opens_released_data_of_fresh_cluster() {
     let _turn = alone();
     in_a_room(|| opens("fresh", |_| {}));
 }
 
 #[test]
-fn released_directories_of_a_busy_cluster_that_was_killed_open() {
+fn opens_released_data_of_killed_busy_cluster() {
     let _turn = alone();
     in_a_room(|| opens("busy", Released::check_tokens));
 }
 
 #[test]
-fn released_directories_with_a_snapshot_after_ten_thousand_entries_open() {
+fn opens_released_data_with_snapshot_after_ten_thousand_entries() {
     let _turn = alone();
     in_a_room(|| {
         opens("long", |released| {

@@ -1,5 +1,5 @@
-//! Every kind of check, against the real thing: the nodes' own TLS and DNS, a health server of gRPC, a Prometheus, a
-//! program.
+//! Tests health checks against real servers: the nodes' own TLS and DNS, a gRPC health server,
+//! Prometheus and a program.
 
 use std::fs;
 use std::net::{SocketAddr, TcpListener};
@@ -17,12 +17,12 @@ use super::super::process::{Running, until};
 use super::super::world::{EAST, LIMIT, NAME, World};
 use super::alone;
 
-/// The service that all these checks are of; it is only shown, so no route moves by them.
+/// The service that has all these checks. It is not critical, so its checks never cause a failover.
 const SERVICE: &str = "senses";
-/// This node allows no programs.
+/// The node that does not allow `exec` checks.
 const STRICT: usize = 2;
 
-/// A health server of gRPC on a thread of its own.
+/// A gRPC health server on its own thread.
 struct Health {
     runtime: tokio::runtime::Runtime,
     reporter: HealthReporter,
@@ -46,7 +46,8 @@ impl Health {
     }
 }
 
-/// Debian's Prometheus, which watches itself or other targets; nothing where it is not installed.
+/// A Prometheus from Debian's package, which scrapes itself or another target. `start` returns
+/// `None` if it is not installed.
 pub(crate) struct Prometheus {
     _process: Running,
     pub(crate) address: SocketAddr,
@@ -72,7 +73,8 @@ impl Prometheus {
              scrape_configs:\n- job_name: itself\n  static_configs: [{{ targets: ['{target}'] }}]\n"
         );
         fs::write(&file, text).unwrap();
-        // Ends with the thread that started it, also when the tests are killed.
+        // `--pdeathsig` kills Prometheus with the thread that started it, even if the tests are
+        // killed.
         let mut command = Command::new("setpriv");
         command
             .args(["--pdeathsig", "KILL", "prometheus", "--config.file"])
@@ -85,8 +87,8 @@ impl Prometheus {
     }
 }
 
-/// Writes a program into a directory of its own. It fails while a file `fail` lies beside it; told so, it hangs, and
-/// notes its own number and that of its child.
+/// Writes the program for `exec` checks into its own directory. It fails while a file `fail` exists
+/// there. With `--hang`, it records its own pid and its child's, and hangs.
 fn write_program(world: &World) {
     let dir = world.file("checks");
     fs::create_dir(&dir).unwrap();
@@ -102,7 +104,7 @@ fn write_program(world: &World) {
     fs::set_permissions(&program, fs::Permissions::from_mode(0o755)).unwrap();
 }
 
-/// Lets the nodes run programs from that directory, one of them excepted.
+/// Allows all nodes except `STRICT` to run programs from that directory.
 fn allow(world: &World) {
     for node in ["a", "b"] {
         let file = world.file(node).join("node.toml");
@@ -112,7 +114,8 @@ fn allow(world: &World) {
     }
 }
 
-/// The cluster file with one more service, which has all these checks.
+/// Writes a cluster file with an additional service that has all these checks, and returns its
+/// path.
 fn with_senses(world: &World, health: &Health, prometheus: Option<&Prometheus>) -> String {
     let mut text = fs::read_to_string(world.file("cluster.toml")).unwrap();
     let services = "services = [\"web\", \"cart\", \"pay\"";
@@ -154,14 +157,14 @@ fn with_senses(world: &World, health: &Health, prometheus: Option<&Prometheus>) 
     file.to_str().expect("ASCII").to_owned()
 }
 
-/// What a node knows of a check on the first plane, in words.
+/// Returns a node's description of a check's result on the first plane.
 fn words(world: &World, node: usize, check: &str) -> Result<String, String> {
     let seen = world.api_of(node).get("/v1/explain/shop?stale=true")?;
     let words = &seen["probes"][SERVICE]["east"][check];
     words.as_str().map(str::to_owned).ok_or_else(|| format!("nothing of {check}: {seen}"))
 }
 
-/// Waits until a node says this of a check.
+/// Waits until a node's description of a check starts with `beginning` and contains `part`.
 fn says(world: &World, node: usize, check: &str, beginning: &str, part: &str) {
     until(LIMIT, || {
         let words = words(world, node, check)?;
@@ -171,7 +174,7 @@ fn says(world: &World, node: usize, check: &str, beginning: &str, part: &str) {
 }
 
 #[test]
-fn every_kind_of_check_sees_the_real_thing() {
+fn tls_dns_grpc_prometheus_and_exec_checks_work_against_real_targets() {
     let _turn = alone();
     let mut world = World::steady_prepared(&[], |world| {
         write_program(world);
@@ -210,7 +213,8 @@ fn every_kind_of_check_sees_the_real_thing() {
         drop(process);
         says(&world, 0, "up", "down: connection refused", "");
     }
-    // One check passes, others fail: degraded, and a supporting service moves nobody.
+    // Some checks pass and others fail, so the service is degraded. It is not critical, so nothing
+    // fails over.
     let status = until(LIMIT, || world.api().get("/v1/status"));
     let services = status["groups"][0]["services"].as_array().expect("a list");
     let senses = services.iter().find(|service| service["name"] == SERVICE).expect("it is shown");
@@ -218,7 +222,7 @@ fn every_kind_of_check_sees_the_real_thing() {
     world.users_are_on(EAST);
     assert!(world.switchovers().is_empty());
 
-    // What still runs when its node stops, ends with it.
+    // Checks that are still running when their node stops are killed with it.
     let file = world.file("checks/hanging");
     let hanging = || fs::read_to_string(&file).unwrap_or_default();
     until(LIMIT, || match hanging() {
@@ -237,7 +241,7 @@ fn every_kind_of_check_sees_the_real_thing() {
     });
 }
 
-/// Whether a process lives, and is not only waiting to be waited for.
+/// Returns whether a process exists and is not a zombie.
 fn lives(pid: &str) -> bool {
     let stat = fs::read_to_string(format!("/proc/{pid}/stat")).unwrap_or_default();
     let state = stat.rsplit(')').next().unwrap_or_default().trim();

@@ -1,4 +1,4 @@
-//! A node under a service manager.
+//! Tests the notifications that a node sends to its service manager (`sd_notify`).
 
 use std::os::unix::net::UnixDatagram;
 use std::process::Command;
@@ -11,7 +11,7 @@ use super::super::world::{EAST, LIMIT, NODES, World};
 use super::alone;
 
 #[test]
-fn a_node_tells_its_service_manager_that_it_is_ready_lives_and_stops() {
+fn node_sends_ready_watchdog_and_stopping_notifications() {
     let _turn = alone();
     let mut world = World::steady();
     world.kill_node(0);
@@ -24,7 +24,7 @@ fn a_node_tells_its_service_manager_that_it_is_ready_lives_and_stops() {
         let len = manager.recv(&mut text).unwrap();
         String::from_utf8_lossy(&text[..len]).trim().to_owned()
     };
-    // As systemd does it: the variable names the process that is watched.
+    // Set `WATCHDOG_PID` to the node's own pid, as systemd does.
     let mut command = Command::new("sh");
     command
         .args(["-c", "WATCHDOG_PID=$$ exec \"$@\"", "sh", BIPLANE])
@@ -35,7 +35,7 @@ fn a_node_tells_its_service_manager_that_it_is_ready_lives_and_stops() {
     let mut node = Running::start(&mut command);
     assert_eq!(hear(), "READY=1");
     assert_eq!((hear(), hear()), ("WATCHDOG=1".to_owned(), "WATCHDOG=1".to_owned()));
-    // A process that stands still is not called alive.
+    // A paused process sends no watchdog pings.
     node.signal(Signal::STOP);
     manager.set_read_timeout(Some(Duration::from_millis(600))).unwrap();
     let mut text = [0; 64];

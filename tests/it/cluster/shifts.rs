@@ -1,4 +1,4 @@
-//! Shifts with real processes and real users, of many addresses.
+//! Tests gradual shifts with real processes, and with clients from many source addresses.
 
 use std::io::{Read as _, Write as _};
 use std::net::{Ipv4Addr, SocketAddr, TcpListener, TcpStream};
@@ -12,10 +12,11 @@ use super::alone;
 use crate::process::until;
 use crate::world::{EAST, LIMIT, WEST, World};
 
-/// Where users meet west: a door of its own, whose answers can be bad while all checks of the plane pass.
+/// The gateway's upstream for west. It is separate from the plane, so it can return errors while
+/// all health checks pass.
 struct Door {
     address: SocketAddr,
-    /// Of a hundred answers so many are errors.
+    /// The percentage of responses that are errors.
     bad: Arc<AtomicUsize>,
 }
 
@@ -29,7 +30,8 @@ impl Door {
             let asked = Arc::new(AtomicUsize::new(0));
             for stream in listener.incoming().flatten() {
                 let (asked, errors) = (Arc::clone(&asked), Arc::clone(&errors));
-                // The controllers knock at the door, too: they say nothing, and want it to stay open.
+                // Use a thread for each connection, because the controllers also connect, send
+                // nothing, and expect the connection to stay open.
                 std::thread::spawn(move || serve(stream, &asked, &errors));
             }
         });
@@ -50,12 +52,12 @@ fn serve(mut stream: TcpStream, asked: &AtomicUsize, errors: &AtomicUsize) {
     );
 }
 
-/// Users that ask 500 times a second, each from its own address.
+/// Clients that send 500 requests a second, each from a different source address.
 #[derive(Default)]
 struct Users {
     next: AtomicU32,
     over: AtomicBool,
-    /// Answered by east, by west, and not well.
+    /// The numbers of requests that east served, that west served, and that failed.
     seen: [AtomicUsize; 3],
 }
 
@@ -72,7 +74,7 @@ impl Users {
                 _ => 2,
             };
             self.seen[place].fetch_add(1, Ordering::Relaxed);
-            // Two threads ask.
+            // Each of the two threads sends a request every 4 ms.
             asked += 1;
             std::thread::sleep(
                 (began + Duration::from_millis(4 * asked))
@@ -112,7 +114,7 @@ fn share(shift: &Value) -> u64 {
 }
 
 #[test]
-fn no_request_of_ten_thousand_is_lost_while_a_shared_group_is_switched_there_and_back() {
+fn repeated_switchovers_lose_none_of_ten_thousand_requests() {
     let _turn = alone();
     let world = World::steady();
     let (gateway, users) = (world.gateway(), Users::default());
@@ -139,7 +141,7 @@ fn no_request_of_ten_thousand_is_lost_while_a_shared_group_is_switched_there_and
 }
 
 #[test]
-fn users_follow_the_share_go_back_from_a_plane_that_turns_bad_and_all_move_to_one_that_is_well() {
+fn shift_rolls_back_on_errors_and_completes_on_healthy_plane() {
     let _turn = alone();
     let door = Door::open();
     let world = World::steady_of(|text| {
@@ -152,7 +154,7 @@ fn users_follow_the_share_go_back_from_a_plane_that_turns_bad_and_all_move_to_on
         for _ in 0..2 {
             scope.spawn(|| users.ask(gateway));
         }
-        // A failed assertion must not leave them asking for ever.
+        // Catch panics, so that a failed assertion still stops the client threads.
         let outcome = std::panic::catch_unwind(std::panic::AssertUnwindSafe(|| {
             turns_bad(&world, &door, &users);
             goes_well(&world, &users);
@@ -164,7 +166,8 @@ fn users_follow_the_share_go_back_from_a_plane_that_turns_bad_and_all_move_to_on
     });
 }
 
-/// A quarter of them is there when one answer of ten is an error.
+/// Shifts a quarter of the users to west, makes 10% of west's responses fail, and asserts that the
+/// shift is rolled back.
 fn turns_bad(world: &World, door: &Door, users: &Users) {
     let args = ["shift", "start", "shop", "--steps", "25,50", "--bake", "1h", "--no-wait"];
     let (code, said) = world.biplane(&args);

@@ -1,4 +1,4 @@
-//! The units of `config/` under a real systemd, put in place by the commands of the guides.
+//! Runs the units in `config/` under a real systemd, installed with the commands from the guides.
 
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -10,22 +10,22 @@ use super::super::process::{BIPLANE, Running, until};
 use super::super::world::{LIMIT, World};
 use super::alone;
 
-/// A unit's WatchdogSec, RestartSec, and what a start takes.
+/// Timeout for the restart of a hung unit. It covers `WatchdogSec`, `RestartSec` and the startup.
 const HANGS: Duration = Duration::from_secs(60);
 
 const NODE: &str = "biplane-node";
 const AGENT: &str = "biplane-agent";
 
-/// systemd as process 1 of namespaces of its own.
+/// A container that runs systemd as PID 1 in its own namespaces.
 struct Machine {
     _unshare: Running,
-    /// Its process 1, as seen from here.
+    /// The pid of the container's systemd, as seen from the host.
     one: String,
     _dir: tempfile::TempDir,
 }
 
 impl Machine {
-    /// Boots with these files in its /root.
+    /// Boots the container with copies of `files` in its `/root`.
     fn boot(files: &[&Path]) -> Self {
         let dir = tempfile::tempdir().unwrap();
         let root = dir.path().join("seed/root");
@@ -52,7 +52,7 @@ impl Machine {
         machine
     }
 
-    /// A script inside: what it printed.
+    /// Runs a shell script in the container, and returns its standard output.
     fn does(&self, script: &str) -> Result<String, String> {
         let cannot = |error: std::io::Error| error.to_string();
         let ended = Command::new("nsenter")
@@ -70,7 +70,7 @@ impl Machine {
         self.does(&format!("systemctl show -p {property} --value {unit}")).unwrap()
     }
 
-    /// What stands still is killed and started anew.
+    /// Pauses the unit's main process, and asserts that systemd kills and restarts it.
     fn is_started_anew_when_it_hangs(&self, unit: &str) {
         let main = self.shows(unit, "MainPID");
         self.does(&format!("kill -STOP {main}")).unwrap();
@@ -84,12 +84,12 @@ impl Machine {
     }
 }
 
-/// A file of the tree.
+/// Returns the absolute path of a file in the repository.
 fn of_tree(path: &str) -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join(path)
 }
 
-/// The commands that a guide gives.
+/// Returns the commands in the "Under systemd" section of a guide.
 fn guide(name: &str) -> String {
     let text = std::fs::read_to_string(of_tree(&format!("docs/guides/{name}.md"))).unwrap();
     let (_, section) = text.split_once("### Under systemd").expect("the guide has the section");
@@ -100,7 +100,7 @@ fn guide(name: &str) -> String {
     commands.join("\n")
 }
 
-/// Says so where it is left out.
+/// Returns whether these tests can run here, and prints `SKIPPED` if not.
 fn can() -> bool {
     let runs = |script: &str| Command::new("sh").args(["-c", script]).status().unwrap().success();
     let can = std::env::var_os("BIPLANE_SYSTEMD").is_some()
@@ -114,7 +114,7 @@ fn can() -> bool {
 }
 
 #[test]
-fn the_unit_runs_a_member_that_may_write_its_data_only_and_is_started_anew_when_it_hangs() {
+fn node_unit_is_sandboxed_and_restarts_after_hang() {
     if !can() {
         return;
     }
@@ -143,7 +143,7 @@ fn the_unit_runs_a_member_that_may_write_its_data_only_and_is_started_anew_when_
     assert!(has(&format!("Uid: {user} {user} {user} {user}")), "{status}");
     assert!(has("NoNewPrivs: 1") && has("Seccomp: 2"), "{status}");
     assert!(has("CapBnd: 0000000000000400"), "only ports below 1024: {status}");
-    // In what the process sees, not even root may write anywhere else.
+    // In the process's mount namespace, not even root can write outside the data directory.
     let may_write =
         |dir: &str| machine.does(&format!("nsenter -t {main} -m test -w {dir}")).is_ok();
     assert!(may_write("/var/lib/biplane") && !may_write("/etc/biplane") && !may_write("/var/lib"));
@@ -156,11 +156,11 @@ fn the_unit_runs_a_member_that_may_write_its_data_only_and_is_started_anew_when_
     present(2);
 }
 
-/// What an exclusive group runs: a unit that nothing but its hooks starts.
+/// The exclusive group's service: a unit that only the agent's hooks start.
 const WRITER: &str = "[Service]\nExecStart=/bin/sleep infinity\n";
 
 #[test]
-fn the_unit_of_an_agent_lets_its_hooks_start_and_stop_a_unit_and_is_started_anew_when_it_hangs() {
+fn agent_unit_controls_another_unit_and_restarts_after_hang() {
     if !can() {
         return;
     }
@@ -207,7 +207,7 @@ fn the_unit_of_an_agent_lets_its_hooks_start_and_stop_a_unit_and_is_started_anew
 }
 
 #[test]
-fn the_unit_of_a_driver_writes_a_file_only_where_a_drop_in_allows_it() {
+fn driver_unit_writes_files_only_where_drop_in_allows() {
     if !can() {
         return;
     }

@@ -1,11 +1,12 @@
-//! A plane that is left by one command, and switchovers as they are told to those who were not there.
+//! Tests evacuation, failback, safety rules, two-person approval and incident reports in a running
+//! cluster.
 
 use super::access::{Client, admin};
 use super::alone;
 use crate::world::{EAST, WEST, World};
 
 #[test]
-fn all_leave_a_plane_by_one_command_and_the_record_says_who() {
+fn evacuation_moves_groups_and_records_author_and_reason() {
     let _turn = alone();
     let world = World::steady();
     let (code, said) = world.biplane(&["evacuate", "east", "--reason", "fire"]);
@@ -19,7 +20,7 @@ fn all_leave_a_plane_by_one_command_and_the_record_says_who() {
     let record = world.api().get("/v1/evacuations/last").unwrap();
     assert_eq!((&record["moved"][0], &record["reason"]), (&"shop".into(), &"fire".into()));
     assert_eq!(world.last_ended()["evacuation"], record["id"]);
-    // Nobody goes back there, and a plane that nobody can leave is told as such.
+    // Evacuating west fails with an explanation, because east is drained.
     let (code, said) = world.biplane(&["evacuate", "west"]);
     assert!(code == Some(1) && said.contains("drained"), "{said}");
     let (code, said) = world.biplane(&["evacuate", "--abort"]);
@@ -27,7 +28,7 @@ fn all_leave_a_plane_by_one_command_and_the_record_says_who() {
 }
 
 #[test]
-fn what_an_outage_moved_goes_home_when_that_is_well_again() {
+fn group_fails_back_when_preferred_plane_recovers() {
     let _turn = alone();
     let home = "[groups.shop]\nfailback = { after = \"2s\" }\n";
     let mut world = World::steady_of(|text| text.replacen("[groups.shop]\n", home, 1));
@@ -41,7 +42,7 @@ fn what_an_outage_moved_goes_home_when_that_is_well_again() {
 }
 
 #[test]
-fn a_switch_that_breaks_a_safety_rule_is_refused_until_a_person_names_the_rule() {
+fn switch_that_breaks_safety_rule_requires_override() {
     let _turn = alone();
     let rule = "[rules.stays]\nat_least = 1\nof = [\"shop\"]\non = \"east\"\n";
     let world = World::steady_of(|text| format!("{text}\n{rule}"));
@@ -62,7 +63,7 @@ fn a_switch_that_breaks_a_safety_rule_is_refused_until_a_person_names_the_rule()
 }
 
 #[test]
-fn a_group_that_two_persons_move_waits_for_the_second_one() {
+fn two_person_group_switches_only_after_second_approval() {
     let _turn = alone();
     let two = "[groups.shop]\ntwo_persons = true\n";
     let world = World::steady_of(|text| text.replacen("[groups.shop]\n", two, 1));
@@ -83,7 +84,7 @@ fn a_group_that_two_persons_move_waits_for_the_second_one() {
 }
 
 #[test]
-fn an_outage_is_told_in_plain_words_from_its_record_in_each_format() {
+fn outage_report_is_rendered_in_every_format() {
     let _turn = alone();
     let mut world = World::steady();
     world.kill_plane(EAST);

@@ -1,4 +1,5 @@
-//! Members at two sites: nothing moves by itself, everybody says so, and people move what they want.
+//! Tests a cluster whose members are at only two sites. Automatic failover is off, the CLI says so,
+//! and operators can still switch.
 
 use super::super::process::until;
 use super::super::world::{EAST, LIMIT, WEST, World};
@@ -7,13 +8,13 @@ use super::config::{done, in_force, written};
 
 const OFF: &str = "automation is off: ";
 
-/// The third member stands at the site of the second.
+/// Moves the third member to the site of the second.
 fn at_two_sites(text: String) -> String {
     text.replacen("site = \"third\"", "site = \"west\"", 1)
 }
 
 #[test]
-fn at_two_sites_nothing_moves_by_itself_and_people_switch_and_approve() {
+fn two_sites_disable_automatic_failover_but_allow_switch_and_approval() {
     let _turn = alone();
     let mut world = World::steady_of(at_two_sites);
     let file = world.file("cluster.toml");

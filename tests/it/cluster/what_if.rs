@@ -1,4 +1,5 @@
-//! An incident of real processes, replayed under its own policy and under others, and its minutes in the monthly report.
+//! Records an incident with real processes, and replays it under its own policy and under others.
+//! Also checks its downtime in the monthly report.
 
 use std::path::Path;
 use std::time::Duration;
@@ -9,10 +10,12 @@ use super::super::process::until;
 use super::super::world::{EAST, LIMIT, WEST, World};
 use super::alone;
 
-/// How far a replay may be from the recording: the probes of a busy machine are late, and those of the simulator are not.
+/// The tolerance between a replay and the recording. Health checks run late on a busy machine, but
+/// not in the simulator.
 pub(super) const CLOSE_MS: u64 = 1_500;
 
-/// The recorded checks need 2 s to declare a failure, so that a policy can be faster or slower.
+/// Starts a cluster whose checks need 2 s to declare a failure, so that another policy can be
+/// either faster or slower.
 fn world(mode: &str) -> World {
     let edit = |text: String| {
         let text = text
@@ -23,19 +26,19 @@ fn world(mode: &str) -> World {
     World::steady_of(edit)
 }
 
-/// Lets the incident last.
+/// Sleeps to prolong the incident.
 pub(super) fn last(seconds: u64) {
     std::thread::sleep(Duration::from_secs(seconds));
 }
 
-/// Stops controller `a`, which completes its journal.
+/// Stops controller `a`, which completes its journal, and returns the journal's path.
 pub(super) fn journal(world: &mut World) -> String {
     world.signal_node(0, rustix::process::Signal::TERM);
     world.node_ended(0);
     world.journal("a").to_str().expect("ASCII").to_owned()
 }
 
-/// The recorded and the simulated course of `shop`.
+/// Replays a journal with `options`, and returns the recorded and the simulated timeline of `shop`.
 pub(super) fn courses(world: &World, journal: &str, options: &[&str]) -> (Value, Value) {
     let (code, said) = world.biplane(&[&["replay", journal, "--json"], options].concat());
     assert_eq!(code, Some(0), "{said}");
@@ -49,7 +52,7 @@ pub(super) fn down(course: &Value) -> u64 {
     course["without_service_ms"].as_u64().unwrap()
 }
 
-/// One field of each of a course's moves or holds.
+/// Returns `field` of each entry in a timeline's `list`, which is `moves` or `holds`.
 fn all<'a>(course: &'a Value, list: &str, field: &str) -> Vec<&'a str> {
     course[list].as_array().unwrap().iter().map(|it| it[field].as_str().unwrap()).collect()
 }
@@ -60,7 +63,7 @@ fn refused(world: &World, args: &[&str], why: &str) {
 }
 
 #[test]
-fn a_recorded_failover_is_replayed_under_its_own_policy_and_under_others() {
+fn recorded_failover_replays_under_same_and_different_policies() {
     let _turn = alone();
     let mut world = world("auto");
     let (file, live) = (world.file("cluster.toml"), world.journal("a"));
@@ -126,7 +129,8 @@ fn the_monthly_report_has_both_times(world: &World) {
     assert!(text.contains("MINUTES WITHOUT FAILOVER"), "{text}");
 }
 
-/// Wherever the journal is cut, the replay either refuses or says what is missing.
+/// Asserts that the replay of a truncated journal either fails or says that the journal is
+/// incomplete.
 fn a_cut_journal_is_named(world: &World, journal: &Path) {
     let first = std::fs::read_dir(journal).unwrap().map(|it| it.unwrap().path()).min().unwrap();
     let (whole, dir) = (std::fs::read(&first).unwrap(), tempfile::tempdir().unwrap());
@@ -144,7 +148,7 @@ fn a_cut_journal_is_named(world: &World, journal: &Path) {
 }
 
 #[test]
-fn a_recorded_freeze_approval_and_manual_switch_happen_again() {
+fn replay_reproduces_freeze_approval_and_manual_switch() {
     let _turn = alone();
     let mut world = world("ask");
     let run = |world: &World, args: &[&str]| {

@@ -1,4 +1,5 @@
-//! Two controllers and a witness: it votes and probes, and serves nobody.
+//! Tests two controllers and a witness, which votes and runs health checks but serves neither DNS
+//! nor the API.
 
 use std::net::TcpStream;
 use std::time::Duration;
@@ -8,10 +9,10 @@ use super::super::world::{EAST, Heard, LIMIT, NODES, WEST, World};
 use super::config::done;
 use super::{alone, only_automatic};
 
-/// The witness among [`NODES`].
+/// The witness's index in [`NODES`].
 const WITNESS: usize = 2;
 
-/// `c` is a witness: its `api` and `dns` go.
+/// Makes `c` a witness, and removes its `api` and `dns` addresses.
 fn with_witness(text: String) -> String {
     let (before, after) = text.split_once("[members.c]\n").expect("it has a third member");
     let (own, rest) = after.split_once("[services.").expect("services follow");
@@ -21,7 +22,7 @@ fn with_witness(text: String) -> String {
 }
 
 #[test]
-fn two_controllers_and_a_witness_leave_a_dead_plane_and_outlive_a_controller() {
+fn cluster_with_witness_fails_over_even_after_losing_a_controller() {
     let _turn = alone();
     let mut world = World::steady_of(with_witness);
     let made = std::fs::read_to_string(world.file("client.toml")).unwrap();
@@ -42,7 +43,8 @@ fn two_controllers_and_a_witness_leave_a_dead_plane_and_outlive_a_controller() {
     world.start_plane(EAST);
     world.is_well(WEST);
 
-    // The site of a controller is lost with its plane: one controller and the witness decide.
+    // A controller's site is lost together with its plane. The other controller and the witness
+    // decide.
     world.kill_node(1);
     world.kill_plane(WEST);
     world.users_are_on(EAST);
@@ -54,10 +56,10 @@ fn two_controllers_and_a_witness_leave_a_dead_plane_and_outlive_a_controller() {
 }
 
 #[test]
-fn a_witness_leads_when_it_must_and_refuses_addresses_of_its_own() {
+fn witness_can_lead_but_refuses_api_listener() {
     let _turn = alone();
     let mut world = World::steady_of(with_witness);
-    // Whoever leads goes, until it is the witness.
+    // Restart each leader until the witness is elected.
     until(LIMIT * 3, || {
         let leader = world.leader();
         if leader == WITNESS {

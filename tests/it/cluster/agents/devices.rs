@@ -1,4 +1,5 @@
-//! Hosts whose agents say nothing any more, and which are cut off: by a device, or by the word of two people.
+//! Tests fencing a host whose agent is unresponsive, either by a device or by the confirmation of
+//! two operators.
 
 use std::path::{Path, PathBuf};
 use std::time::Duration;
@@ -12,7 +13,7 @@ use super::super::access::{Client, admin};
 use super::super::alone;
 use super::{Storage, agent_file, start, waited};
 
-/// Longer than anything in these tests takes: who waits for it fails.
+/// A lease that outlasts these tests, so a test fails if the cluster waits for it.
 const LEASE_MS: u64 = 120_000;
 
 fn exclusive(on_loss: &str, device: bool) -> impl FnOnce(String) -> String {
@@ -29,8 +30,9 @@ fn exclusive(on_loss: &str, device: bool) -> impl FnOnce(String) -> String {
     move |text: String| text.replacen("[groups.shop]\n", &group, 1) + device
 }
 
-/// What cuts off a host of these tests: it kills the agent and what that started, sees that both are gone, and notes what it was
-/// told. It does as the file `manner` says.
+/// Writes a fake fencing device, and returns its path. The script logs its environment, kills the
+/// host's agent and service, and waits until both are gone. The file `manner` can make it fail or
+/// hang instead.
 fn device(world: &World) -> PathBuf {
     let at = |name: &str| world.file(name).display().to_string();
     let (told, manner, pids) =
@@ -48,7 +50,8 @@ fn device(world: &World) -> PathBuf {
     file
 }
 
-/// A cluster whose group is exclusive, and an agent on each plane, which write down who they are.
+/// Starts a cluster with an exclusive group, a fencing device and an agent on each plane. The
+/// agents' pids are written to files for the device.
 fn with_device(on_loss: &str, manner: &str) -> (World, Storage, [Running; 2]) {
     let prepare = |world: &World| {
         std::fs::write(world.file("manner"), manner).unwrap();
@@ -79,7 +82,7 @@ fn with_agents(world: World) -> (World, Storage, [Running; 2]) {
     (world, storage, agents)
 }
 
-/// What the device was told, a line a request.
+/// Returns the device's log, with one line for each request.
 fn told(world: &World) -> Vec<String> {
     let text = std::fs::read_to_string(world.file("told")).unwrap_or_default();
     text.lines().map(str::to_owned).collect()
@@ -94,9 +97,10 @@ fn alarms(world: &World, kind: &str) -> Vec<Value> {
     all.as_array().expect("a list").iter().filter(|alarm| alarm["kind"] == kind).cloned().collect()
 }
 
-/// The agent stands still, and what it started goes on: nobody would know before its lease ends, which is long.
+/// The agent is paused while its service keeps running. Without the device, the failover would have
+/// to wait for the long lease.
 #[test]
-fn a_host_whose_agent_stands_still_is_cut_off_and_its_lease_is_not_waited_for() {
+fn device_fences_paused_agent_without_waiting_for_lease() {
     let _turn = alone();
     let (mut world, storage, agents) = with_device("stop", "well");
     agents[0].signal(Signal::STOP);
@@ -117,7 +121,7 @@ fn a_host_whose_agent_stands_still_is_cut_off_and_its_lease_is_not_waited_for() 
         assert!(told[0].contains(word), "{told:?}");
     }
     assert!(told[0].contains("BIPLANE_FENCE=") && told[0].contains("BIPLANE_DEADLINE_MS=2"));
-    // It is switched on again, and takes a seat like anybody who is new; a switch back waits for nobody.
+    // The host returns and registers as a new holder. The switch back need not wait for a lease.
     world.start_plane(EAST);
     let agent = start(&world.file("agent-east.toml"));
     std::fs::write(world.file("east.agent"), format!("{}\n", agent.pid())).unwrap();
@@ -129,9 +133,10 @@ fn a_host_whose_agent_stands_still_is_cut_off_and_its_lease_is_not_waited_for() 
     assert!(explained.contains("ACTIVE  FENCED BY") && explained.contains("rack"), "{explained}");
 }
 
-/// Its holders go on until they are fenced: no time opens the other plane, and a device that fails does not either.
+/// With `on_loss = "keep"`, holders keep running until they are fenced. Neither a timeout nor a
+/// failing device may let the other plane start.
 #[test]
-fn where_no_time_ends_a_fence_the_other_plane_opens_when_the_device_has_cut_off_the_host() {
+fn on_loss_keep_blocks_failover_until_device_succeeds() {
     let _turn = alone();
     let (mut world, storage, mut agents) = with_device("keep", "fails");
     agents[0].kill();
@@ -167,9 +172,9 @@ fn where_no_time_ends_a_fence_the_other_plane_opens_when_the_device_has_cut_off_
     });
 }
 
-/// Nothing cuts a host off here but people, and it takes two.
+/// Without a device, only operators can confirm that a host is off, and it takes two of them.
 #[test]
-fn two_people_say_that_a_host_is_off_and_the_other_plane_opens() {
+fn failover_proceeds_after_two_operators_certify_fencing() {
     let _turn = alone();
     let (mut world, storage, mut agents) =
         with_agents(World::steady_of_prepared(exclusive("keep", false), |_| {}));
@@ -186,7 +191,7 @@ fn two_people_say_that_a_host_is_off_and_the_other_plane_opens() {
         Some("fencing") => Ok(()),
         state => Err(format!("{state:?}")),
     });
-    // Somebody has pulled its plug.
+    // Simulate an operator unplugging the host.
     kill_writer(&world.file("east.pid"));
     let (code, said) = night.run(&certify);
     assert!(code == Some(0) && said.contains("biplane approve p"), "{said}");
@@ -200,7 +205,7 @@ fn two_people_say_that_a_host_is_off_and_the_other_plane_opens() {
     );
     std::thread::sleep(Duration::from_secs(1));
     assert_eq!(last(&world)["state"], "fencing", "one is not enough");
-    // Who names the group may mean what an older alarm asked.
+    // Approval by group name is refused, because the operator might mean an older request.
     let (code, said) = world.biplane(&["approve", "shop", "--reason", "I saw it"]);
     assert!(code == Some(1) && said.contains("biplane pending"), "{said}");
     let (code, said) = world.biplane(&["approve", &ask, "--reason", "I saw it"]);

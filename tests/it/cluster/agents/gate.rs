@@ -1,5 +1,7 @@
-//! An agent whose kernel gate fails: it renews nothing, says so, and stops in time; and goes on when the gate works again. A
-//! program stands in for nft here, so that it takes no root; real packets are counted in `tests/fence`.
+//! Tests an agent whose packet-filter fence (kernel gate) fails. It must stop renewing, report the
+//! failure, stop its service in time, and resume when the fence works again.
+//!
+//! A script replaces `nft`, so that the tests need no root. `tests/fence` counts real packets.
 
 use std::os::unix::fs::PermissionsExt as _;
 use std::time::Duration;
@@ -9,7 +11,7 @@ use super::super::super::world::{LIMIT, World};
 use super::super::alone;
 use super::{Storage, agent_file, asked, exclusive, start, status};
 
-/// A program in the place of nft: while there is a file `fails` it does nothing, and says so.
+/// Writes a fake `nft` that fails while the file `fails` exists, and returns its path.
 fn in_place_of_nft(world: &World) -> String {
     let (file, fails) = (world.file("nft"), world.file("fails"));
     let script = format!(
@@ -37,7 +39,7 @@ fn with_gate(world: &World, storage: &Storage) -> std::path::PathBuf {
 }
 
 #[test]
-fn an_agent_whose_kernel_gate_fails_renews_nothing_says_so_and_stops_in_time() {
+fn agent_stops_service_while_packet_filter_fence_fails() {
     let _turn = alone();
     let world = World::steady_of(exclusive);
     let storage = Storage(world.file("storage"));
@@ -57,7 +59,7 @@ fn an_agent_whose_kernel_gate_fails_renews_nothing_says_so_and_stops_in_time() {
         let phase = status(&world, "east")["groups"][0]["may_act"].clone();
         if phase == false { Ok(()) } else { Err("it may act without a renewal".to_owned()) }
     });
-    // The fence has the rest of the lease.
+    // The `fence` hook has the rest of the lease to finish.
     std::thread::sleep(Duration::from_millis(500));
     storage.is_written_by_nobody(Duration::from_secs(1));
 
@@ -67,7 +69,7 @@ fn an_agent_whose_kernel_gate_fails_renews_nothing_says_so_and_stops_in_time() {
 }
 
 #[test]
-fn an_agent_whose_kernel_gate_cannot_be_made_does_not_start_and_says_why() {
+fn agent_exits_with_reason_if_packet_filter_setup_fails() {
     let _turn = alone();
     let world = World::steady_of(exclusive);
     let storage = Storage(world.file("storage"));

@@ -1,4 +1,5 @@
-//! The example of the guide, as it stands there: who copies it sees what it says.
+//! Runs the example in `docs/guides/exclusive-groups.md` as written, and checks that it behaves as
+//! the guide says.
 
 use std::os::unix::process::CommandExt as _;
 use std::path::Path;
@@ -15,7 +16,7 @@ use super::super::alone;
 const GUIDE: &str =
     include_str!(concat!(env!("CARGO_MANIFEST_DIR"), "/docs/guides/exclusive-groups.md"));
 
-/// The lines of a shell between these words of the guide.
+/// Returns the shell commands between the texts `from` and `to` in the guide.
 fn commands(from: &str, to: &str) -> String {
     let (_, rest) = GUIDE.split_once(from).expect("the guide has it");
     let (part, _) = rest.split_once(to).expect("the guide has it");
@@ -24,7 +25,7 @@ fn commands(from: &str, to: &str) -> String {
         .fold(String::new(), |all, line| all + line + "\n")
 }
 
-/// A directory in which somebody tries it.
+/// A temporary directory in which the example runs.
 struct Try {
     dir: TempDir,
     shell: Option<u32>,
@@ -40,7 +41,8 @@ impl Try {
         command
     }
 
-    /// In the directory that the example made.
+    /// Runs a script in the directory that the example created, and returns its exit code and
+    /// output.
     fn then(&self, script: &str) -> (Option<i32>, String) {
         let script = format!("cd try && export BIPLANE_DIR=$PWD/prod && {script}");
         let ended = self.sh(&script).output().expect("there is a shell");
@@ -67,7 +69,7 @@ impl Drop for Try {
 }
 
 #[test]
-fn the_example_of_a_service_that_runs_on_one_plane_only_does_what_the_guide_says() {
+fn exclusive_group_example_behaves_as_the_guide_says() {
     let _turn = alone();
     let block = Block::claim();
     let dir = tempfile::tempdir().expect("a directory");
@@ -84,7 +86,8 @@ fn the_example_of_a_service_that_runs_on_one_plane_only_does_what_the_guide_says
         "the active plane is healthy [cooperative: east is active at epoch 1.1; 1 of job-east running]",
     );
     example.says("kill -0 $(cat east.pid) && echo runs", "runs");
-    // West's agent may start much later than east's. Until it is ready, a switch to west is abandoned.
+    // West's agent may start much later than east's. Until it is ready, a switch to west is
+    // abandoned.
     until(LIMIT, || {
         let (_, said) = example.then("biplane status --json");
         let status: Value = serde_json::from_str(&said).map_err(|_| said.clone())?;

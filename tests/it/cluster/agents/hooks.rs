@@ -1,4 +1,4 @@
-//! What becomes of hooks when their agent is killed.
+//! Tests what happens to running hooks when their agent is killed.
 
 use std::path::Path;
 use std::time::Duration;
@@ -8,8 +8,9 @@ use super::super::super::world::{LIMIT, World};
 use super::super::alone;
 use super::{Storage, agent_file, exclusive, start, status};
 
-/// An agent of the east whose `activate` takes long while the file `slow` is there, and whose `fence` writes to `trace` when one of
-/// these still runs. `detached`: it takes long in a session of its own.
+/// Configures east's agent with an `activate` hook that is slow while the file `slow` exists, and a
+/// `fence` hook that writes to `trace` if a slow `activate` is still running. With `detached`, the
+/// slow part runs in its own session.
 fn slow_agent(world: &World, storage: &Storage, kill_by: &str, detached: bool) {
     let file = agent_file(world, "east", storage);
     let at = |name: &str| world.file(name).display().to_string();
@@ -43,7 +44,7 @@ fn an_orphan_starts_nothing(world: &World, storage: &Storage, kill_by: &str, det
     std::fs::remove_file(world.file("slow")).unwrap();
     let mut next = start(&file);
     storage.is_written_by("east");
-    // Longer than it would have taken.
+    // Wait longer than the orphaned hook would have needed to finish.
     std::thread::sleep(Duration::from_millis(2_500));
     let trace = std::fs::read_to_string(world.file("trace")).unwrap_or_default();
     assert_eq!(trace, "", "by {kill_by}: an activate of an agent that was killed went on");
@@ -54,12 +55,12 @@ fn an_orphan_starts_nothing(world: &World, storage: &Storage, kill_by: &str, det
 }
 
 #[test]
-fn an_activate_whose_agent_was_killed_is_killed_before_the_next_one_fences() {
+fn new_agent_kills_orphaned_activate_hook_before_fencing() {
     let _turn = alone();
     let world = World::steady_of(exclusive);
     let storage = Storage(world.file("storage"));
     an_orphan_starts_nothing(&world, &storage, "process-group", false);
-    // Without one the agent does not start.
+    // Probe for cgroup support: without a usable cgroup, this agent refuses to start.
     slow_agent(&world, &storage, "cgroup", true);
     let mut probe = start(&world.file("agent-east.toml"));
     if !probe.says_or_ends("hooks are killed as a cgroup", LIMIT) {
