@@ -1,4 +1,5 @@
-//! An agent: the shell around the machine that holds leases. It does what the machine says, and makes no choices.
+//! The agent process: the I/O around the lease state machine. It carries out the state machine's
+//! outputs and makes no decisions of its own.
 
 mod access;
 mod guard;
@@ -35,50 +36,47 @@ use listen::listen;
 use teller::Teller;
 use unheld::Unheld;
 
-/// Why an agent does not run.
+/// An error that prevents an agent from starting.
 #[derive(Debug, thiserror::Error)]
 pub enum AgentError {
-    /// The authority's certificate.
+    /// The CA certificate cannot be loaded.
     #[error(transparent)]
     Identity(#[from] IdentityError),
-    /// The token.
+    /// The API token cannot be read.
     #[error(
         "no token in {file} (`token` in agent.toml): {why}; `biplane token create {name} --role gateway --group GROUP` prints one"
     )]
     Token {
-        /// The file that should hold it.
+        /// The path of the token file.
         file: String,
-        /// Why it cannot be had.
         why: String,
-        /// Who needs it.
+        /// The agent's name.
         name: HolderName,
     },
-    /// What was fenced.
+    /// The stored state, which records the fenced epochs, cannot be used.
     #[error(transparent)]
     Kept(#[from] KeptError),
-    /// No cgroup for its hooks, where its file asks for one.
+    /// The configuration requires a cgroup for hooks, but none is available.
     #[error("hooks cannot be killed as a cgroup: {0}; or write kill_hooks_by = \"process-group\"")]
     Cgroup(#[from] NoCgroup),
-    /// The watchdog device.
+    /// The watchdog device cannot be used.
     #[error(transparent)]
     Watchdog(#[from] WatchdogError),
-    /// The kernel gate.
+    /// The packet-filter fence cannot be set up.
     #[error(transparent)]
     Gate(#[from] GateError),
-    /// Where applications ask.
+    /// The listener for applications cannot be bound.
     #[error("cannot listen at {at}: {why}; {next}")]
     Listen {
-        /// Where.
         at: String,
-        /// Why.
         why: std::io::Error,
-        /// What to do.
+        /// Advice for the operator.
         next: String,
     },
 }
 
-/// Runs an agent until `stop` is cancelled; then it stops what it holds, and ends when nothing of it runs.
-/// `metrics`: the process's, if it has any.
+/// Runs an agent until `stop` is cancelled. It then stops its services, and returns once none is
+/// running. `metrics` is the process's recorder, if it has one.
 pub fn run(
     settings: AgentSettings,
     metrics: Option<Metrics>,
@@ -97,7 +95,7 @@ async fn run_until_stopped(
     Ok(())
 }
 
-/// One agent, before and while it runs.
+/// The state of a started agent.
 #[derive(Debug)]
 struct RunningAgent {
     settings: Arc<AgentSettings>,
@@ -107,7 +105,7 @@ struct RunningAgent {
     hooks: Arc<HookHands>,
     guard: Arc<Guard>,
     gate: Option<KernelGate>,
-    /// The groups that its watchdog cannot watch, as was told.
+    /// The groups already logged as not covered by the watchdog.
     unwatched: SortedSet<GroupName>,
     unheld: Arc<Unheld>,
     speaker: Arc<HolderClient>,
@@ -115,7 +113,7 @@ struct RunningAgent {
     into: mpsc::Sender<AgentInput>,
     kills: SortedMap<GroupName, CancellationToken>,
     tasks: TaskTracker,
-    /// Ends what serves applications and follows the controllers.
+    /// Cancels the tasks that serve applications and talk to the controllers.
     end: CancellationToken,
     wake: Moment,
 }
@@ -127,7 +125,8 @@ impl RunningAgent {
         let hooks = Arc::new(HookHands::open(Arc::clone(&settings)).await?);
         let started = Self::start_with(settings, kept, Arc::clone(&hooks), metrics).await;
         if let Err(why) = &started {
-            // The disk is this process's alone: nobody else would stop what one before it left.
+            // This process holds the lock on the data directory, so no other agent would stop
+            // services left by an earlier run.
             tracing::error!(
                 "the agent cannot start, and stops services that an earlier agent may have left running: {why}"
             );
@@ -149,7 +148,7 @@ impl RunningAgent {
         let speaks = Arc::new(access::client(&settings, LEASE_ANSWER)?.sharing(&newest));
         let run = new_run();
         let holder = Holder { name: settings.name.clone(), run };
-        // Nothing passes from here on that the file names, whatever a process before left open.
+        // Block all traffic that the configuration names, even if an earlier process left it open.
         let gate = kernel_gate::shut(settings.kernel_gate.as_ref(), &holder).await?;
         let now = Clock.now();
         let machine = machine(&settings, &kept, &holder, now);
@@ -169,7 +168,8 @@ impl RunningAgent {
             metrics,
         };
         listen(&settings, Arc::new(told), &tasks, &end).await?;
-        // When nothing more can keep it from running, and before it is known to anybody: the next process must know of it.
+        // Record this run after the last step that can fail, but before any controller learns of
+        // it. The next process must know about it.
         let after = kept.begin(run)?;
         let kept = Arc::new(Mutex::new(kept));
         let earlier = Arc::new(Earlier::new(Arc::clone(&kept), after.clone()));
@@ -211,7 +211,7 @@ impl RunningAgent {
 
     async fn until(mut self, stop: CancellationToken) {
         let mut leaves = false;
-        // Its clock is looked at once in this time at least, and the service manager told that it lives.
+        // Maximum time between clock checks and between keep-alives to the service manager.
         let look = service::watched_every().map_or(AGENT_LOOK, |every| every.min(AGENT_LOOK));
         let mut alive = service::watched_every().map(|every| (Clock.now(), every));
         service::ready();
@@ -224,7 +224,7 @@ impl RunningAgent {
             if leaves && locked(&self.machine).is_over() {
                 break;
             }
-            // The runtime's timers do not count the time that the machine is suspended for; leases do.
+            // Tokio's timers do not count time in suspend, but leases do, so cap the sleep.
             let wait = self.wake.since(Clock.now()).min(look);
             let input = tokio::select! {
                 () = stop.cancelled(), if !leaves => {
@@ -239,7 +239,7 @@ impl RunningAgent {
             if let AgentInput::Followed(leases) = &input {
                 self.speaker.follow(leases);
             }
-            // Read after the input was taken.
+            // The clock must be read after the input was received.
             locked(&self.machine).handle(Clock.now(), input);
             if follows {
                 self.tell_unwatched();
@@ -256,7 +256,7 @@ impl RunningAgent {
         tracing::info!("the agent has stopped its services");
     }
 
-    /// Says which groups the watchdog cannot watch, when that is new.
+    /// Logs each group that the watchdog has stopped covering since the last call.
     fn tell_unwatched(&mut self) {
         let machine = locked(&self.machine);
         let unwatched = machine.groups().filter(|group| machine.is_watched(group) == Some(false));
@@ -312,10 +312,10 @@ impl RunningAgent {
             gate.starts(&way, epoch);
         }
         self.tasks.spawn(task::boxed(async move {
-            // One that there is not has nothing to tell.
+            // A hook that is not configured cannot confirm anything, so it counts as failed.
             let order = HookOrder { group, hook, epoch, reason, by };
             let well = !none && hands.run(order, kill).await.well;
-            // What has stopped has stopped when nothing of it passes.
+            // A service counts as stopped only once the packet-filter fence blocks its traffic.
             let well = well
                 && match gate {
                     Some(gate) => gate.close(way).await.is_ok(),
@@ -325,7 +325,8 @@ impl RunningAgent {
         }));
     }
 
-    /// Until it is written it is tried again: before that nobody hears that it has stopped.
+    /// Persists the fenced epoch, retrying until it succeeds. The stop is not reported to the
+    /// controllers before that.
     fn keep(&self, group: GroupName, epoch: Epoch) {
         let (kept, into) = (Arc::clone(&self.kept), self.into.clone());
         let end = self.end.clone();
@@ -346,7 +347,7 @@ impl RunningAgent {
         })));
     }
 
-    /// Says something to the controllers. What is not answered is said again by the machine.
+    /// Sends a request to the controllers. The state machine repeats requests that get no response.
     fn say(&self, said: AgentOutput) {
         let (speaker, into, end) = (Arc::clone(&self.speaker), self.into.clone(), self.end.clone());
         let (settings, earlier) = (Arc::clone(&self.settings), Arc::clone(&self.earlier));
@@ -374,7 +375,7 @@ fn machine(settings: &AgentSettings, kept: &Kept, holder: &Holder, now: Moment) 
     }
 }
 
-/// 128 random bits: no two processes are one holder.
+/// Returns a run id of 128 random bits, so that no two processes are the same holder.
 fn new_run() -> Run {
     let bytes = Clock.entropy();
     let mut first = [0; 16];
@@ -386,7 +387,7 @@ fn locked<T>(machine: &Mutex<T>) -> std::sync::MutexGuard<'_, T> {
     machine.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
-/// Hands on what the controllers say of leases.
+/// Forwards lease updates from the controllers to the state machine.
 async fn follow(
     mut watch: Watch,
     into: mpsc::Sender<AgentInput>,
@@ -402,7 +403,7 @@ async fn follow(
                 unheld.judge(&groups, &table);
                 let _ = into.send(AgentInput::Followed(table.leases)).await;
             }
-            // Leases come with a whole table.
+            // Only full tables carry leases.
             WatchEvent::Route { .. } | WatchEvent::Names(_) => {}
             WatchEvent::Lost { controller, why } => {
                 if !std::mem::replace(&mut lost, true) {

@@ -1,5 +1,5 @@
-//! The API's own threads. What clients ask for, and their handshakes, must never stand between the members' frames and the
-//! kernel: a crowd of clients would cost an election.
+//! A separate tokio runtime for the API. Client requests and handshakes must never delay Raft
+//! messages on their way to the kernel, or a burst of clients could cause an election.
 
 use std::io;
 
@@ -7,31 +7,32 @@ use tokio::runtime::{Builder, Handle, Runtime};
 
 use super::limits::{API_NICE, API_RENDERS};
 
-/// The running threads. They end soon after this is dropped.
+/// The API's runtime. Its threads end soon after this is dropped.
 #[derive(Debug)]
 pub(super) struct ApiThreads(Option<Runtime>);
 
 impl ApiThreads {
-    /// Starts them: as many as there are processors, each behind the kernel's thread in the queue for one.
+    /// Starts one thread per processor, each with a lower priority than the kernel's thread.
     pub(super) fn start() -> io::Result<Self> {
         let mut threads = Builder::new_multi_thread();
-        // Each thread has a heap of its own: hundreds of them would hold hundreds of megabytes.
+        // Each thread has its own heap arena, so hundreds of them would hold hundreds of megabytes.
         threads.max_blocking_threads(API_RENDERS);
         threads.enable_all().thread_name("api").on_thread_start(|| {
-            // Of this thread alone. Comfort, not need: without it the scheduler deals evenly.
+            // This affects only the current thread. A failure is harmless, because the threads then
+            // get equal priority.
             let _ = rustix::process::nice(API_NICE);
         });
         Ok(Self(Some(threads.build()?)))
     }
 
-    /// Where the API's tasks are spawned.
+    /// Returns the handle for spawning API tasks.
     pub(super) fn handle(&self) -> &Handle {
         self.0.as_ref().expect("it is there until it is dropped").handle()
     }
 }
 
 impl Drop for ApiThreads {
-    /// A runtime that is dropped would wait for its threads, which asynchronous code must not.
+    /// Dropping a runtime would block until its threads end, which async code must not do.
     fn drop(&mut self) {
         if let Some(threads) = self.0.take() {
             threads.shutdown_background();
@@ -48,7 +49,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn so_many_answers_are_made_at_once_and_one_more_waits() {
+    fn blocking_tasks_beyond_the_limit_wait() {
         const PATIENCE: Duration = Duration::from_secs(20);
         let threads = ApiThreads::start().unwrap();
         let (begun, begins) = channel();

@@ -1,5 +1,5 @@
-//! The audit trail's own thread: writes each applied entry down. Whatever happens to it, the node goes on; what it misses,
-//! other members have.
+//! The thread that writes each applied entry to the audit log. Its failures never stop the
+//! controller, because other members have the entries that it misses.
 
 use std::io;
 use std::path::{Path, PathBuf};
@@ -14,7 +14,7 @@ use crate::edge::audit::Archive;
 use crate::edge::telemetry::names::QUEUE_DROPPED;
 use crate::kernel::ledger::AuditRecord;
 
-/// Where the kernel's thread puts records. Never waits.
+/// The queue from the kernel's thread to the audit thread. It never blocks.
 #[derive(Debug)]
 pub struct AuditQueue {
     records: SyncSender<AuditRecord>,
@@ -22,7 +22,7 @@ pub struct AuditQueue {
 }
 
 impl AuditQueue {
-    /// Takes a record; one that has no room is lost here, and the archive shows a gap.
+    /// Enqueues a record. If the queue is full, the record is dropped and the archive has a gap.
     pub fn push(&self, record: AuditRecord) {
         let size = record.data.len();
         let room = self.bytes.load(Ordering::Relaxed) + size <= AUDIT_BYTES;
@@ -34,17 +34,18 @@ impl AuditQueue {
     }
 }
 
-/// The running thread. It ends when its queue is gone, after the last record.
+/// The audit thread. It ends after the last record once its queue is dropped.
 #[derive(Debug)]
 pub struct AuditThread {
     thread: JoinHandle<()>,
 }
 
 impl AuditThread {
-    /// Starts the thread for the archive in a data directory.
+    /// Starts the thread for the archive in `data_dir`.
     ///
     /// # Errors
-    /// When no thread can be started.
+    ///
+    /// Fails if the thread cannot be spawned.
     pub fn start(data_dir: &Path, limit: u64) -> io::Result<(AuditQueue, Self)> {
         let (records, queue) = mpsc::sync_channel(AUDIT_RECORDS);
         let bytes = Arc::<AtomicUsize>::default();
@@ -61,9 +62,9 @@ impl AuditThread {
         Ok((AuditQueue { records, bytes }, Self { thread }))
     }
 
-    /// Waits until the last record is written; the queue must have been dropped.
+    /// Waits until the last record is written. The queue must have been dropped.
     pub fn join(self) {
-        // A panic of it was told by the hook, and has cost the archive only.
+        // The panic hook has already logged any panic, which affects only the archive.
         let _ = self.thread.join();
     }
 }
@@ -73,7 +74,7 @@ struct Writer {
     limit: u64,
     bytes: Arc<AtomicUsize>,
     archive: Option<Archive>,
-    /// When the disk failed last.
+    /// Time of the last disk error, until a write succeeds again.
     failed: Option<Instant>,
 }
 
@@ -97,7 +98,7 @@ impl Writer {
             }
         }
         if let Some(mut archive) = self.archive {
-            // The process ends: what is lost now is written again at its next start.
+            // The process is exiting. Records lost here are written again at the next start.
             let _ = archive.sync();
         }
     }
@@ -112,7 +113,8 @@ impl Writer {
         self.archive.as_mut().map_or(Ok(()), |archive| archive.append(record))
     }
 
-    /// A disk that fails is tried again after a while; it is told once until it is well again.
+    /// Handles the result of a write. After an error, the archive is closed and retried later. Each
+    /// failure and recovery is logged once.
     fn judge(&mut self, written: io::Result<()>) {
         match written {
             Ok(()) if self.archive.is_some() && self.failed.take().is_some() => {
@@ -149,7 +151,7 @@ mod tests {
     }
 
     #[test]
-    fn what_was_queued_is_written_before_the_thread_ends() {
+    fn queued_records_are_written_before_thread_ends() {
         let dir = tempfile::tempdir().unwrap();
         let (queue, thread) = AuditThread::start(dir.path(), 1 << 20).unwrap();
         let mut audit = Audit::default();
@@ -160,7 +162,7 @@ mod tests {
     }
 
     #[test]
-    fn a_disk_that_takes_nothing_stops_nobody() {
+    fn unwritable_audit_directory_does_not_block() {
         let dir = tempfile::tempdir().unwrap();
         std::fs::write(dir.path().join(crate::edge::audit::AUDIT_DIR), "a file").unwrap();
         let (queue, thread) = AuditThread::start(dir.path(), 1 << 20).unwrap();
@@ -171,7 +173,7 @@ mod tests {
     }
 
     #[test]
-    fn what_waits_is_bounded() {
+    fn audit_queue_is_bounded_by_bytes_and_records() {
         let (records, queue) = mpsc::sync_channel(AUDIT_RECORDS);
         let audit_queue = AuditQueue { records, bytes: Arc::default() };
         let mut audit = Audit::default();

@@ -1,4 +1,4 @@
-//! The node behind the admin API.
+//! The controller's implementation of the admin API's backend.
 
 use std::path::PathBuf;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -25,42 +25,45 @@ use crate::kernel::controller::{
 use crate::kernel::domain::{Lineage, Moment, WallTime};
 use crate::kernel::ledger::AuditPage;
 
-/// So many pages of the audit trail are read at once.
+/// Returns the semaphore that limits concurrent reads of the audit log.
 pub fn audit_reads() -> Arc<Semaphore> {
     Arc::new(Semaphore::new(AUDIT_READS))
 }
 
-/// Channels to the kernel's thread.
+/// The API's channels to the kernel's thread.
 #[derive(Debug)]
 pub struct NodeBackend {
-    /// To the kernel.
+    /// Carries requests to the kernel.
     pub inbox: Inbox,
-    /// From the kernel.
+    /// Carries replies from the kernel.
     pub replies: Replies,
     /// The last published view.
     pub view: watch::Receiver<Option<Arc<View>>>,
-    /// The clock that the kernel is told.
+    /// The clock that the kernel also uses.
     pub clock: Clock,
-    /// A reply that has not come after this long will not come: longer than the cluster's own request timeout.
+    /// Timeout for the kernel's reply. It is longer than the cluster's request timeout, so no reply
+    /// is expected after it.
     pub patience: Duration,
-    /// Where the audit trail lies; none in a process that keeps none.
+    /// The directory of the audit log, or `None` if this process has none.
     pub data_dir: Option<PathBuf>,
-    /// Room for reading it: a disk that hangs must not keep every thread that makes answers.
+    /// Limits reads of the audit log, so that a hung disk cannot occupy all of the API's blocking
+    /// threads.
     pub audit_reads: Arc<Semaphore>,
-    /// The process's metrics; none in a process that has no recorder.
+    /// The process's metrics, or `None` if it has no recorder.
     pub metrics: Option<Metrics>,
-    /// Whether this process has known once what the cluster had agreed.
+    /// Tracks whether this process has caught up with the cluster at least once.
     pub caught_up: Arc<CaughtUp>,
-    /// What its DNS server answers from, if it has one.
+    /// The source of the DNS server's zones, if there is a DNS server.
     pub desk: Option<Arc<Desk>>,
-    /// Who uses which certificate or token, if it serves the API.
+    /// Tracks which client uses which certificate or token, if this process serves the API.
     pub parties: Option<Arc<Parties>>,
-    /// The history that its store belongs to.
+    /// The history (lineage) that this controller's store belongs to.
     pub lineage: Lineage,
 }
 
-/// Whether a process has known once what the cluster had agreed, and the question about it while that is under way. Whoever
-/// comes meanwhile waits for the same answer: they are not known yet, and must not fill the kernel's queue.
+/// Whether this process has caught up with the cluster at least once, and the read that is finding
+/// out. Concurrent callers share that read, because they are not authenticated yet and must not
+/// fill the kernel's queue.
 #[derive(Debug, Default)]
 pub struct CaughtUp {
     done: AtomicBool,
@@ -89,7 +92,7 @@ impl Backend for NodeBackend {
         Box::pin(async move {
             match tokio::time::timeout(patience, awaited.reply()).await {
                 Ok(Some(response)) => response,
-                // The kernel took it and said nothing: it may have happened.
+                // The kernel accepted the request but did not reply, so it may have taken effect.
                 Ok(None) | Err(_) => Response::Unknown { settle },
             }
         })
@@ -112,7 +115,7 @@ impl Backend for NodeBackend {
         let patience = self.patience;
         let asked: BoxFuture<'static, bool> = Box::pin(async move {
             let Response::Read(seen) = asked.await else { return false };
-            // An answer overtakes what is published in the same turn.
+            // A reply can arrive before the view that is published in the same turn.
             let shown = view
                 .wait_for(|view| view.as_ref().is_some_and(|view| view.applied >= seen.applied));
             let shown = tokio::time::timeout(patience, shown).await;
@@ -123,7 +126,8 @@ impl Backend for NodeBackend {
             there
         });
         let asked = asked.shared();
-        // It ends though whoever asked first has gone: its answer must not wait for the next one to come.
+        // Drive the read even if the first caller goes away, so that it does not stall until the
+        // next one comes.
         task::spawn(asked.clone());
         Box::pin(under_way.insert(asked).clone())
     }
@@ -190,7 +194,8 @@ impl Backend for NodeBackend {
     }
 }
 
-/// Ready is a node that knows the cluster's settings and its leader, and takes part in consensus.
+/// A controller is ready if it knows the cluster's configuration and leader, and takes part in
+/// consensus.
 fn readiness(view: Option<&View>) -> Result<(), String> {
     let Some(view) = view else { return Err("it is starting".to_owned()) };
     if view.cluster.is_none() {
@@ -239,9 +244,9 @@ mod tests {
         }
     }
 
-    /// A segment that gives nothing and does not end stands for a disk that hangs.
+    /// A FIFO without a writer simulates a segment on a hung disk.
     #[test]
-    fn readers_of_a_disk_that_hangs_leave_room_for_other_answers() {
+    fn hung_audit_reads_do_not_starve_other_requests() {
         const PATIENCE: Duration = Duration::from_secs(20);
         let dir = tempfile::tempdir().unwrap();
         std::fs::create_dir(dir.path().join("audit")).unwrap();
@@ -260,7 +265,7 @@ mod tests {
         let (sender, made) = std::sync::mpsc::channel();
         threads.handle().spawn_blocking(move || sender.send("an answer"));
         assert_eq!(made.recv_timeout(PATIENCE), Ok("an answer"));
-        // The disk answers again: each reader opens the segment twice, and finds its end.
+        // Unblock the readers. Each opens the segment twice and reads end of file.
         while reads.iter().any(|read| !read.is_finished()) {
             let open = std::fs::OpenOptions::new().read(true).write(true).open(&segment);
             drop(open.unwrap());
@@ -269,7 +274,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_request_reaches_the_kernel_and_its_reply_comes_back() {
+    async fn request_reaches_the_kernel_and_its_reply_comes_back() {
         let backend = backend();
         let answer = backend.ask("ann".to_owned(), Action::Read);
         let taken = backend.inbox.take(Duration::ZERO);
@@ -280,7 +285,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_silent_kernel_makes_the_outcome_unknown_never_failed() {
+    async fn reply_timeout_yields_unknown_outcome() {
         let answer = backend().ask("ann".to_owned(), Action::Read).await;
         assert!(matches!(answer, Response::Unknown { .. }), "{answer:?}");
     }
@@ -296,7 +301,7 @@ mod tests {
     }
 
     #[test]
-    fn a_node_without_a_view_or_a_leader_is_not_ready() {
+    fn node_without_a_view_or_a_leader_is_not_ready() {
         assert!(readiness(None).is_err());
         let view = super::super::fixture::view(None);
         assert!(readiness(Some(&view)).is_err());

@@ -20,14 +20,14 @@ use crate::kernel::domain::Order as _;
 use crate::kernel::domain::{WallTime, whole_ms};
 use crate::kernel::ledger::{Backup, Ledger};
 
-/// How the name of a backup ends.
+/// The suffix of a backup's file name.
 const SUFFIX: &str = "Z.backup";
 
-/// The schedule, and what came of it.
+/// The backup schedule and its latest results.
 #[derive(Debug)]
 pub(super) struct Backups {
     settings: BackupSettings,
-    /// How the names of this controller's backups begin: controllers may share a directory.
+    /// The prefix of this controller's backup files. Controllers may share a directory.
     prefix: String,
     started: Instant,
     last: Mutex<Last>,
@@ -35,7 +35,7 @@ pub(super) struct Backups {
 
 #[derive(Debug, Default)]
 struct Last {
-    /// A moment, and the age of the newest backup then.
+    /// An instant, and the age of the newest backup at that instant.
     made: Option<(Instant, Duration)>,
     /// Why the last attempt failed.
     failure: Option<String>,
@@ -47,7 +47,7 @@ impl Backups {
         Self { settings, prefix, started: Instant::now(), last: Mutex::default() }
     }
 
-    /// Makes each backup when it is due. Runs until it is dropped.
+    /// Makes each backup when it is due. Runs until the future is dropped.
     pub(super) async fn run(self: Arc<Self>, kernel: NodeBackend) {
         metrics::counter!(BACKUP_FAILURES).increment(0);
         let this = Arc::clone(&self);
@@ -56,7 +56,7 @@ impl Backups {
         let interval = self.settings.interval;
         loop {
             tokio::time::sleep(interval.saturating_sub(self.age().unwrap_or(interval))).await;
-            // Without a quorum the state may be old, and must not push out good backups.
+            // Without a quorum the state may be stale, and must not displace good backups.
             let made = match kernel.ask(String::new(), Action::Read).await {
                 Response::Read(view) => self.make(Ledger::clone(&view.ledger)).await,
                 _ => false,
@@ -67,7 +67,7 @@ impl Backups {
         }
     }
 
-    /// Whether the backup is on the disk.
+    /// Writes a backup of `ledger` and returns whether it succeeded.
     async fn make(self: &Arc<Self>, ledger: Ledger) -> bool {
         let Some(backup) = Backup::of(ledger, Clock.wall()) else { return false };
         let this = Arc::clone(self);
@@ -90,7 +90,7 @@ impl Backups {
         last.failure.is_none()
     }
 
-    /// Writes one, then deletes the oldest ones beyond `keep`.
+    /// Writes a backup, then deletes the oldest ones beyond `keep`.
     fn write(&self, bytes: &[u8], at: WallTime) -> io::Result<()> {
         let BackupSettings { directory, keep, .. } = &self.settings;
         DirBuilder::new().mode(0o700).recursive(true).create(directory)?;
@@ -98,12 +98,12 @@ impl Backups {
             at.to_string().chars().take(19).filter(char::is_ascii_alphanumeric).collect();
         let file = directory.join(format!("{}{time}{SUFFIX}", self.prefix));
         write_whole(&file, bytes)?;
-        // The new one stays even if the clock was set back.
+        // The new backup is retained even if the clock was set back.
         let others = self.own_files()?.into_iter().rev().filter(|other| *other != file);
         others.skip(keep.saturating_sub(1)).try_for_each(fs::remove_file)
     }
 
-    /// This controller's backups, oldest first.
+    /// Returns this controller's backups, oldest first.
     fn own_files(&self) -> io::Result<Vec<PathBuf>> {
         let mut files = Vec::new();
         for entry in fs::read_dir(&self.settings.directory)? {
@@ -129,7 +129,7 @@ impl Backups {
         self.last().made.map(|(at, age)| age + at.elapsed())
     }
 
-    /// What is wrong now. Also sets the metric of the age.
+    /// Returns the current problem with backups, if any. Also updates the age metric.
     pub(super) fn trouble(&self) -> Option<BackupTrouble> {
         let (age, running) = (self.age(), self.started.elapsed());
         if let Some(age) = age {
@@ -173,7 +173,7 @@ mod tests {
     }
 
     #[test]
-    fn an_old_backup_is_overdue_once_the_node_has_had_time_to_make_one() {
+    fn old_backup_is_overdue_only_after_startup_grace() {
         let mut backups = backups(PathBuf::new(), "a");
         backups.last().made = Some((Instant::now(), Duration::from_secs(3600)));
         assert_eq!(backups.trouble(), None);

@@ -1,4 +1,4 @@
-//! The certificates of a controller or an observer, kept equal to its files.
+//! The certificates of a controller or an observer, reloaded when their files change.
 
 use std::sync::Arc;
 
@@ -8,25 +8,26 @@ use crate::edge::identity::{
     ApiTls, Current, IdentityError, MemberTls, OwnCertificate, TlsFiles, key_is_exposed,
 };
 
-/// The TLS settings in force. Clones share them.
+/// The current TLS settings. Clones share them.
 #[derive(Clone, Debug)]
 pub struct Certificates {
     files: TlsFiles,
     /// The DNS names and IP addresses that a new certificate must have.
     names: Vec<String>,
-    /// Whether others connect to this process.
+    /// Whether this process accepts connections, and so needs a server certificate.
     serves: bool,
     pub(super) own: Current<Arc<OwnCertificate>>,
     pub(super) member: Current<MemberTls>,
     pub(super) api: Current<ApiTls>,
     pub(super) follow: Current<Arc<rustls::ClientConfig>>,
-    /// Why changed files are not in use.
+    /// The reason why changed files were rejected, if they were.
     pub(super) fault: Current<Option<String>>,
 }
 
 impl Certificates {
-    /// Reads the files at the start. Of `names`, a later certificate must keep those that this one has. An expired certificate
-    /// is accepted here: the process runs, and waits for a new one.
+    /// Reads the files at startup. A later certificate must keep those of `names` that this one
+    /// has. An expired certificate is accepted here, so that the process runs and waits for a new
+    /// one.
     pub(super) fn read(
         files: TlsFiles,
         mut names: Vec<String>,
@@ -51,7 +52,7 @@ impl Certificates {
         })
     }
 
-    /// Loads the files whenever they change. Runs until it is dropped.
+    /// Reloads the files whenever they change. Runs until the future is dropped.
     pub(super) async fn keep_current(self) {
         let mut reload = Reload::new();
         loop {
@@ -62,7 +63,7 @@ impl Certificates {
         }
     }
 
-    /// Replaces all settings, or none.
+    /// Loads the files and replaces all settings. On an error, none is replaced.
     fn load(&self) -> Result<(), String> {
         let own = OwnCertificate::read(&self.files).map_err(|error| error.to_string())?;
         if own == *self.own.get() {

@@ -1,5 +1,6 @@
-//! The cluster file of this node. It is read again when it changes, only to say whether it differs from what is in force. After a
-//! change through the log the node writes it anew, unless a person has changed it meanwhile.
+//! Watches this controller's cluster file. A changed file is read only to report whether it differs
+//! from the active configuration. After a configuration change through the log, the controller
+//! rewrites the file, unless an operator has edited it meanwhile.
 
 use std::fs::{self, File};
 use std::io::{self, Write as _};
@@ -19,29 +20,30 @@ use crate::kernel::ledger::{Cluster, Ledger};
 
 type Views = watch::Receiver<Option<Arc<View>>>;
 
-/// What a file looked like: when it was changed, and its size.
+/// A file's modification time and size.
 type Stamp = Option<(SystemTime, u64)>;
 
-/// What there is to tell the kernel about the file.
+/// The result of checking the cluster file.
 enum Found {
-    /// What it says.
+    /// The configuration in the file.
     Says(Arc<Cluster>),
-    /// It said what was in force before, and was written anew.
+    /// The file held an earlier configuration, and was updated to this version.
     Written(u64),
-    /// It says what was in force before, and this node may not write it.
+    /// The file holds an earlier configuration and cannot be written. Carries the active
+    /// configuration and the error.
     Behind(Arc<Cluster>, String),
 }
 
-/// Looks at the file now and then, and tells the kernel when it is another. Runs until it is dropped.
+/// Polls the file and notifies the kernel when it changes. Runs until the future is dropped.
 pub(super) async fn watch(file: PathBuf, inbox: Inbox, views: Views) {
     let mut turn = tokio::time::interval(CLUSTER_FILE_EVERY);
     turn.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
     let mut last = (stamp(&file).await, 0);
     loop {
         turn.tick().await;
-        // What a node has that is out of touch may be old.
+        // Without a quorum, this controller's configuration may be stale.
         let in_touch = views.borrow().clone().filter(|view| {
-            // A controller that was replaced would not find itself in the new file, and may still be needed.
+            // A replaced controller is not in the new file, and may still be needed.
             view.in_quorum && !view.ledger.members().retired.contains_key(&view.member)
         });
         let Some(ledger) = in_touch.map(|view| Arc::clone(&view.ledger)) else { continue };
@@ -59,7 +61,7 @@ pub(super) async fn watch(file: PathBuf, inbox: Inbox, views: Views) {
                 tracing::info!(
                     "{shown} was updated to configuration {version}, which is now in force"
                 );
-                // It is read in the next turn.
+                // Read the new file on the next tick.
                 last.0 = None;
             }
             Ok(Ok(Found::Behind(in_force, why))) => {
@@ -96,7 +98,8 @@ fn look(file: &Path, ledger: &Ledger) -> Result<Found, String> {
     }
 }
 
-/// The text in force, if the file says what an earlier configuration said and nobody has touched it since.
+/// Returns the active configuration's text if the file holds an earlier configuration and has not
+/// been modified since the change.
 fn newer<'a>(file: &Path, text: &str, ledger: &'a Ledger) -> Option<&'a str> {
     let kept = ledger.configs();
     let in_force = kept.get(&ledger.config_version())?;
@@ -107,7 +110,7 @@ fn newer<'a>(file: &Path, text: &str, ledger: &'a Ledger) -> Option<&'a str> {
     (text != in_force.text && earlier && untouched).then_some(in_force.text.as_str())
 }
 
-/// Whoever reads finds the former file or the new one. Owner and mode stay.
+/// Replaces the file atomically, preserving its owner and mode.
 fn replace(file: &Path, text: &str) -> io::Result<()> {
     let file = fs::canonicalize(file)?;
     let next = file.with_extension(format!("new-{}", std::process::id()));

@@ -1,10 +1,10 @@
-//! The certificate that a controller shows to browsers, kept equal to its files.
+//! The certificate that a controller presents to browsers, reloaded when its files change.
 
 use super::clock::Clock;
 use super::reload::{Reload, off_thread};
 use crate::edge::identity::{CompanyFiles, CompanyTls, Current};
 
-/// The settings in force. Clones share them.
+/// The console's current TLS settings. Clones share them.
 #[derive(Clone, Debug)]
 pub struct ConsoleCertificate {
     files: CompanyFiles,
@@ -12,10 +12,11 @@ pub struct ConsoleCertificate {
 }
 
 impl ConsoleCertificate {
-    /// Reads the files at the start.
+    /// Reads the files at startup.
     ///
     /// # Errors
-    /// Why they cannot be used, and what to do.
+    ///
+    /// Returns a message that says why the files are unusable and what to do.
     pub fn read(files: CompanyFiles) -> Result<Self, String> {
         let tls = CompanyTls::read(&files)?;
         if tls.until().is_some_and(|until| until <= Clock.wall()) {
@@ -25,7 +26,7 @@ impl ConsoleCertificate {
         Ok(Self { files, tls: Current::new(tls) })
     }
 
-    /// Loads the files whenever they change. Runs until it is dropped.
+    /// Reloads the files whenever they change. Runs until the future is dropped.
     pub(super) async fn keep_current(self) {
         let mut reload = Reload::new();
         loop {

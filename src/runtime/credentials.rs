@@ -1,4 +1,4 @@
-//! Tells the kernel what this controller knows about certificates and tokens.
+//! Reports this controller's view of certificates and tokens to the kernel.
 
 use std::sync::Arc;
 
@@ -8,7 +8,7 @@ use super::limits::CERTIFICATE_FILES_EVERY;
 use super::parties::Parties;
 use crate::kernel::controller::CredentialReport;
 
-/// Tells of every change. Runs until it is dropped.
+/// Polls for changes and reports each to the kernel. Runs until the future is dropped.
 pub(super) async fn tell_kernel(
     certificates: Certificates,
     parties: Arc<Parties>,

@@ -1,8 +1,10 @@
-//! How many descriptors a process may have: systemd starts a service with 1,024, and lets it take many more by itself.
+//! Raises the limit on open file descriptors. systemd starts a service with a soft limit of 1,024,
+//! and a much higher hard limit.
 
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 
-/// Takes as many as the bounds of its servers may need, as far as it may. Says so where it may not; `who` needs them, in words.
+/// Raises the soft limit to `needed`, or as far as the hard limit allows, and warns if that is too
+/// low. `who` names the process in the warning.
 pub(super) fn take(who: &str, needed: u64) {
     let Rlimit { current, maximum } = getrlimit(Resource::Nofile);
     let wanted = maximum.map_or(needed, |maximum| maximum.min(needed));
@@ -32,9 +34,9 @@ mod tests {
     use super::super::limits::DESCRIPTORS;
     use super::*;
 
-    /// In a process of its own: the limit is the whole process's.
+    /// Runs in a child process, because the limit applies to the whole process.
     #[test]
-    fn a_process_takes_the_descriptors_that_it_may_have() {
+    fn descriptor_limit_is_raised_as_far_as_allowed() {
         const CHILD: &str = "BIPLANE_TEST_DESCRIPTORS";
         if std::env::var_os(CHILD).is_some() {
             let Rlimit { maximum, .. } = getrlimit(Resource::Nofile);

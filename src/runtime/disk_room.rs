@@ -1,5 +1,6 @@
-//! A node whose disk was full. Its store takes no more writes until it is opened anew, so it shows what it knows and waits until there is
-//! room again; then its process ends, and whoever supervises it starts it again.
+//! Recovery from a full disk. The store accepts no more writes until it is reopened, so the
+//! controller keeps serving what it knows and waits for free space. It then exits, so that its
+//! supervisor restarts it.
 
 use std::fs::{self, File};
 use std::io::{self, Write as _};
@@ -12,10 +13,11 @@ use super::limits::{ROOM_BYTES, ROOM_LOOK};
 use crate::edge::storage::STORE_FILE;
 use crate::edge::task;
 
-/// What is written to see whether there is room. It is removed at once.
+/// A temporary file that is written to test for free space.
 const PROBE_FILE: &str = "room.probe";
 
-/// Waits until the disk was full and has room again; for ever where it never is.
+/// Waits until the disk has been full and has space again. Never returns if the disk never fills
+/// up.
 pub(super) async fn again(data_dir: &Path, mut full: watch::Receiver<bool>) {
     if full.wait_for(|full| *full).await.is_err() {
         std::future::pending::<()>().await;
@@ -23,7 +25,7 @@ pub(super) async fn again(data_dir: &Path, mut full: watch::Receiver<bool>) {
     wait(data_dir, ROOM_LOOK).await;
 }
 
-/// Looks from time to time until there is room.
+/// Polls at intervals of `pause` until there is space.
 async fn wait(data_dir: &Path, pause: Duration) {
     loop {
         tokio::time::sleep(pause).await;
@@ -34,7 +36,8 @@ async fn wait(data_dir: &Path, pause: Duration) {
     }
 }
 
-/// Whether a file as long as the store, and so many bytes longer, can be written there: a limit of a file's size counts as a full disk, too.
+/// Checks that a file `more` bytes longer than the store can be written, because a file size limit
+/// also counts as a full disk.
 fn has_room(dir: &Path, more: usize) -> io::Result<()> {
     let path = dir.join(PROBE_FILE);
     let written = write_probe(&path, fs::metadata(dir.join(STORE_FILE))?.len(), more);
@@ -42,7 +45,8 @@ fn has_room(dir: &Path, more: usize) -> io::Result<()> {
     written.and(removed)
 }
 
-/// What lies before the last bytes is a hole, which takes no room.
+/// Writes `more` bytes at offset `from`. The file is sparse up to there, so that part takes no
+/// space.
 fn write_probe(path: &Path, from: u64, more: usize) -> io::Result<()> {
     let mut file = File::create(path)?;
     file.set_len(from)?;
@@ -59,7 +63,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn room_is_where_so_much_more_can_be_written_and_nothing_stays() {
+    fn space_probe_detects_unwritable_directory_and_leaves_no_file() {
         let dir = tempfile::tempdir().unwrap();
         assert!(has_room(dir.path(), 1).is_err(), "there is no store");
         fs::write(dir.path().join(STORE_FILE), [1; 5000]).unwrap();
@@ -70,7 +74,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn who_was_never_full_waits_for_ever_and_who_was_until_there_is_room() {
+    async fn wait_ends_only_after_full_disk_has_space_again() {
         let dir = tempfile::tempdir().unwrap();
         let (told, full) = watch::channel(false);
         let short = Duration::from_millis(20);

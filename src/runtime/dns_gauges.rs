@@ -1,4 +1,4 @@
-//! What the metrics say of the DNS server.
+//! Exports the DNS server's counters as metrics.
 
 use std::sync::Weak;
 
@@ -8,7 +8,7 @@ use crate::edge::telemetry::names::{
     DNS_ANSWERS, DNS_DROPPED, DNS_LIMITED, DNS_PANICS, DNS_QUERIES,
 };
 
-/// Writes the server's counters now and then, for as long as it lives.
+/// Copies the server's counters to the metrics periodically, until the server is dropped.
 pub(super) async fn write(server: Weak<DnsServer>) {
     let mut turn = tokio::time::interval(GAUGES_EVERY);
     turn.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);

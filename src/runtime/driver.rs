@@ -1,7 +1,8 @@
 //! `biplane driver`: follows the routes as a gateway does, and keeps each target on its route.
 //!
-//! Each target has its own task, and reports to the controllers as a gateway of its own. So switchovers wait for it, the alarms of
-//! gateways name it, and no target delays another. A driver that stops sends no farewell: its targets still have traffic.
+//! Each target has its own task and reports to the controllers as a separate gateway. So
+//! switchovers wait for it, gateway alarms name it, and no target delays another. A stopping driver
+//! does not deregister, because its targets still carry traffic.
 
 mod access;
 mod admin;
@@ -33,10 +34,11 @@ use crate::gateway::serve_pages;
 use crate::kernel::controller::{GatewayReport, RouteEntry, RouteTable};
 use crate::kernel::domain::{Epoch, GatewayName, Incarnation, ServiceName, SortedMap};
 
-/// Reported for a target that is not known to serve any route, or that the driver may not write to. It is behind every route.
+/// The epoch reported for a target that is not known to serve any route, or that the driver may not
+/// write to. It is lower than every route's.
 const UNCONFIRMED: Epoch = Epoch { generation: 0, counter: 0 };
 
-/// Why a driver does not start or go on, with what to do.
+/// An error that stops a driver, with advice for the operator.
 #[derive(Debug, thiserror::Error)]
 #[error("{0}")]
 pub struct DriverError(String);
@@ -107,7 +109,7 @@ async fn run_until_stopped(
     ended
 }
 
-/// Passes each route from the controllers to its targets. They ignore older epochs themselves.
+/// Passes each route from the controllers to its targets, which ignore older epochs themselves.
 async fn follow(mut watch: Watch, owner: String, routes: Routes) {
     let mut lost = false;
     let mut faults: SortedMap<ServiceName, Failure> = SortedMap::new();
@@ -127,7 +129,7 @@ async fn follow(mut watch: Watch, owner: String, routes: Routes) {
     };
     while let Some(event) = watch.next().await {
         match event {
-            // A controller that knows nothing yet.
+            // Revision 0 comes from a controller that has no routes yet.
             WatchEvent::Table(RouteTable { revision: 0, .. }) | WatchEvent::Names(_) => {}
             WatchEvent::Table(table) => {
                 if std::mem::take(&mut lost) {
@@ -157,7 +159,8 @@ fn wanted(owner: &str, route: &ServiceName, entry: Option<&RouteEntry>) -> Resul
     })
 }
 
-/// Tells the controllers which epoch one target serves: at once when that changes, and regularly.
+/// Reports the epoch that one target serves to the controllers, periodically and whenever it
+/// changes.
 async fn report(
     client: Arc<ApiClient>,
     gateway: GatewayName,
@@ -195,11 +198,12 @@ async fn report(
     }
 }
 
-/// Reads the routes, then reads each target and checks its permissions, all at once. Changes nothing, so it can run beside a driver.
-/// The results are in the order of the settings' targets.
+/// Reads the routes, then reads all targets concurrently and checks their permissions. It changes
+/// nothing, so it can run beside a driver. The results are in the order of `settings.targets`.
 ///
 /// # Errors
-/// If no controller answers.
+///
+/// Fails if no controller responds.
 pub async fn check(
     settings: &DriverSettings,
 ) -> Result<Vec<Result<Inspection, Failure>>, DriverError> {

@@ -1,4 +1,5 @@
-//! Carries out the effects that the kernel orders, each under its timeout, each answered by one receipt.
+//! Carries out the effects that the kernel orders. Each runs under its timeout and yields exactly
+//! one receipt.
 
 use std::fmt;
 use std::net::SocketAddr;
@@ -26,42 +27,43 @@ use crate::kernel::domain::{MetricSample, ProbeTarget};
 use crate::kernel::health::limits::TRAVEL;
 use crate::kernel::zone::EpochRecord;
 
-/// Asks a DNS server for the epoch record of a name, within a time. Errors are for people.
+/// Queries a DNS server for the epoch record of a name, within a timeout. Errors are
+/// human-readable.
 pub type AskDns = Arc<
     dyn Fn(SocketAddr, String, Duration) -> BoxFuture<'static, Result<EpochRecord, String>>
         + Send
         + Sync,
 >;
 
-/// Runs a check once, within its own time. Errors are for people.
+/// Runs a check once, within its own timeout. Errors are human-readable.
 pub type RunCheck =
     Arc<dyn Fn(ProbeTarget) -> BoxFuture<'static, Result<(), String>> + Send + Sync>;
 
-/// Runs a query once, within its own time, and returns these two labels of each sample. Errors are for people.
+/// Runs a metrics query once, within its own timeout, and returns the samples with the two given
+/// labels. Errors are human-readable.
 pub type RunQuery = Arc<
     dyn Fn(ProbeTarget, [String; 2]) -> BoxFuture<'static, Result<Vec<MetricSample>, String>>
         + Send
         + Sync,
 >;
 
-/// By what a node carries effects out.
+/// The services with which a controller carries out effects.
 #[derive(Clone)]
 pub struct Tools {
-    /// Finds members by their names.
+    /// Resolves the host names of members.
     pub names: Names,
-    /// Asks DNS servers.
     pub ask_dns: AskDns,
-    /// Runs checks beside the prober's.
+    /// Runs one-off checks, outside the prober's schedule.
     pub check: RunCheck,
-    /// Runs checks of front doors.
+    /// Runs checks of public endpoints.
     pub front_door: RunCheck,
-    /// Runs queries for the comparison of the planes.
+    /// Runs queries for the plane comparison.
     pub query: RunQuery,
-    /// Tells people.
+    /// Delivers notifications.
     pub notifier: Notifier,
-    /// Runs programs of switchovers.
+    /// Runs the hooks of switchovers.
     pub programs: Programs,
-    /// Cuts hosts off.
+    /// Drives fencing devices.
     pub devices: Devices,
 }
 
@@ -74,7 +76,7 @@ impl fmt::Debug for Tools {
     }
 }
 
-/// Where the kernel's thread puts orders. Never waits.
+/// The queue of effect orders from the kernel's thread. It never blocks.
 #[derive(Clone, Debug)]
 pub struct Effects {
     orders: mpsc::Sender<(Instant, EffectOrder)>,
@@ -82,14 +84,15 @@ pub struct Effects {
 }
 
 impl Effects {
-    /// Starts to carry out orders on `handle`'s runtime, until every copy of this is dropped.
+    /// Starts carrying out orders on `handle`'s runtime, until every clone of this value is
+    /// dropped.
     pub fn start(handle: &Handle, inbox: Inbox, tools: Tools) -> Self {
         let (orders, queue) = mpsc::channel(EFFECT_ORDERS);
         handle.spawn(task::boxed(perform_all(queue, inbox.clone(), tools)));
         Self { orders, inbox }
     }
 
-    /// Takes an order; its time runs from now. One that has no room is answered at once.
+    /// Enqueues an order, whose timeout starts now. If the queue is full, the order fails at once.
     pub fn perform(&self, order: EffectOrder) {
         let deadline = Instant::now() + order.timeout;
         let id = order.id;
@@ -108,7 +111,8 @@ async fn perform_all(
 ) {
     let places = Arc::new(Semaphore::new(EFFECTS_AT_ONCE));
     while let Some((deadline, order)) = queue.recv().await {
-        // A program may take an hour, and there is one at most for each group: verification, notices and devices do not wait for it.
+        // Hooks take no permit, so that verification, notifications and fencing do not wait for
+        // them. A hook may run for an hour, and each group has at most one.
         let place = match order.effect {
             Effect::Hook(_) => None,
             _ => Some(Arc::clone(&places).acquire_owned().await),
@@ -116,7 +120,8 @@ async fn perform_all(
         let (inbox, tools) = (inbox.clone(), tools.clone());
         task::spawn(async move {
             let EffectOrder { id, effect, timeout } = order;
-            // What cuts off hosts keeps its own time, and says then how far it came. So do checks of a front door.
+            // Fencing devices and public endpoint checks enforce their own timeout, and then report
+            // how far they got.
             let keeps_time =
                 matches!(effect, Effect::CutOff { .. } | Effect::KnockFrontDoor { .. });
             let left = deadline.saturating_duration_since(Instant::now());
@@ -137,7 +142,7 @@ async fn perform_all(
     }
 }
 
-/// What a program of a switchover is told in its environment.
+/// Returns the environment variables for a switchover's hook.
 fn environment(order: &HookOrder, timeout: Duration) -> Vec<(&'static str, String)> {
     let switchover = order.switchover.map(|id| ("BIPLANE_SWITCHOVER", id.to_string()));
     let others = [
@@ -197,7 +202,8 @@ async fn perform(
     }
 }
 
-/// One check that passes is enough. What is told is why the first did not: it asks as users do.
+/// Runs all checks of a public endpoint, and succeeds if any passes. Otherwise returns the error of
+/// the first in the list, which is the one that connects as users do.
 pub(super) async fn knock(checks: Vec<ProbeTarget>, check: &RunCheck) -> Result<(), String> {
     let asked = checks.into_iter().enumerate().map(|(place, target)| {
         let outcome = check(target);
@@ -273,14 +279,14 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_dns_answer_becomes_a_receipt() {
+    async fn dns_answer_becomes_a_receipt() {
         let outcome = outcome_of(dns(), PATIENCE, answers()).await;
         assert_eq!(outcome, Ok(ReceiptOutcome::Dns(record())));
     }
 
-    /// Nothing is taken from the queue meanwhile: this test never gives its only thread away.
+    /// The queue is not drained meanwhile, because this test never yields its only thread.
     #[tokio::test]
-    async fn orders_beyond_the_bound_are_answered_at_once() {
+    async fn orders_beyond_queue_limit_fail_at_once() {
         let inbox = Inbox::new();
         let effects = Effects::start(&Handle::current(), inbox.clone(), tools(answers()));
         let order = |id| EffectOrder { id: EffectId(id), effect: dns(), timeout: PATIENCE };
@@ -293,7 +299,7 @@ mod tests {
         assert!(receipt.outcome.unwrap_err().contains("too many effects"));
     }
 
-    /// Lets everything else run until nothing has more to do: there is one thread.
+    /// Yields often enough for all other tasks on the single thread to become idle.
     async fn settle() {
         for _ in 0..10 * EFFECTS_AT_ONCE {
             tokio::task::yield_now().await;
@@ -301,7 +307,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn so_many_effects_are_under_way_and_one_more_waits_for_a_place() {
+    async fn effects_beyond_concurrency_limit_wait() {
         let (inbox, asked) = (Inbox::new(), Arc::new(Semaphore::new(0)));
         let (started, answered) = (Arc::clone(&asked), Arc::new(Semaphore::new(0)));
         let answer = Arc::clone(&answered);
@@ -325,14 +331,14 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn an_effect_that_hangs_is_answered_at_its_timeout() {
+    async fn hung_effect_fails_at_its_timeout() {
         let hangs: AskDns = Arc::new(|_, _, _| Box::pin(std::future::pending()));
         let outcome = outcome_of(dns(), Duration::from_millis(10), hangs).await;
         assert_eq!(outcome, Err("timed out after 10 ms".to_owned()));
     }
 
     #[tokio::test]
-    async fn a_front_door_is_open_when_one_of_its_checks_passes_and_else_the_first_says_why() {
+    async fn public_endpoint_passes_if_any_check_does_or_reports_first_error() {
         let at = |port: u16| ProbeTarget {
             endpoint: Endpoint { host: "door.test".to_owned(), port },
             kind: ProbeKind::Tcp,
@@ -342,7 +348,7 @@ mod tests {
             Box::pin(async move {
                 match target.endpoint.port {
                     80 => Ok(()),
-                    // Later than the others.
+                    // The first check finishes last.
                     1 => {
                         tokio::task::yield_now().await;
                         Err("status 503".to_owned())

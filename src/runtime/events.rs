@@ -1,4 +1,4 @@
-//! Events from the kernel to the log, without making the kernel wait for whoever reads the log.
+//! Passes events from the kernel to the log, so that a slow log reader never blocks the kernel.
 
 use std::io;
 use std::sync::mpsc::{Receiver, SyncSender, TrySendError, sync_channel};
@@ -8,14 +8,14 @@ use crate::edge::telemetry::names::QUEUE_DROPPED;
 use crate::edge::telemetry::record_event;
 use crate::kernel::controller::Event;
 
-/// Where the kernel's thread puts events. Never waits.
+/// The queue of events from the kernel's thread. It never blocks.
 #[derive(Clone, Debug)]
 pub struct Events {
     sender: SyncSender<Event>,
 }
 
 impl Events {
-    /// Starts a thread that logs and counts, until every copy of this is dropped.
+    /// Starts a thread that logs and counts events until every clone of this value is dropped.
     pub fn start() -> io::Result<Self> {
         let (events, told) = Self::channel();
         std::thread::Builder::new()
@@ -24,7 +24,7 @@ impl Events {
         Ok(events)
     }
 
-    /// Takes an event; one that has no room is dropped and counted.
+    /// Enqueues an event. If the queue is full, the event is dropped and counted.
     pub fn tell(&self, event: Event) {
         if let Err(TrySendError::Full(_)) = self.sender.try_send(event) {
             metrics::counter!(QUEUE_DROPPED, "queue" => "events").increment(1);
@@ -43,7 +43,7 @@ mod tests {
     use crate::kernel::controller::Level;
 
     #[test]
-    fn a_log_that_nobody_reads_does_not_stop_the_kernel() {
+    fn full_event_queue_drops_events_without_blocking() {
         let (events, told) = Events::channel();
         for _ in 0..2 * EVENTS {
             let text = "a change".to_owned();

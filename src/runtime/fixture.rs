@@ -14,7 +14,7 @@ use crate::kernel::ledger::{Cluster, Group, Ledger, Member, OnSwitch, Plane, Rol
 use crate::kernel::policy::{ASK_EXPIRES, Mode, OutWhen, Policy, WhenBothDown};
 use crate::kernel::zone::{CutOff, Fixed, NameServer, Soa, ZoneName, ZoneSettings};
 
-/// What member 1 shows in a fresh cluster.
+/// Returns the view of member 1 in a new cluster.
 pub(super) fn view(leader: Option<u64>) -> View {
     View {
         learned: Arc::default(),
@@ -79,8 +79,8 @@ fn shop(home: PlaneName) -> Group {
     }
 }
 
-/// A cluster of three members at three sites, in a hurry: one service, one group at home on `east`, moved
-/// automatically to `west`.
+/// Returns a cluster of three members at three sites, with short timings. It has one service and
+/// one group, which prefers `east` and fails over to `west` automatically.
 pub(super) fn cluster(addresses: &[SocketAddr; 3]) -> Cluster {
     let (east, west) = (name(PlaneName::new("east")), name(PlaneName::new("west")));
     let site = |site: &str| name(SiteName::new(site));
@@ -182,13 +182,13 @@ fn zone() -> ZoneSettings {
     }
 }
 
-/// The last octet of what DNS answers for the first plane.
+/// Last octet of the test cluster's DNS address for the first plane.
 pub(super) const EAST_ADDRESS: u8 = 11;
-/// And for the second.
+/// Last octet of the test cluster's DNS address for the second plane.
 pub(super) const WEST_ADDRESS: u8 = 12;
 
 const MS: Duration = Duration::from_millis(1);
-/// The port that stands for the service on the first plane.
+/// Port that identifies the test service on the first plane.
 pub(super) const EAST: u16 = 1;
-/// And on the second.
+/// Port that identifies the test service on the second plane.
 pub(super) const WEST: u16 = 2;

@@ -1,5 +1,6 @@
-//! A node's DNS server while the node may be behind: the shell of [`Following`]. It follows the other controllers' routes, asks
-//! their DNS servers for serials, and puts what comes of it before the node's own server.
+//! The I/O around [`Following`], which keeps a controller's DNS answers current while the
+//! controller may be behind. It watches the other controllers' routes, queries their DNS servers
+//! for serials, and publishes the resulting zones to the local DNS server.
 
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
@@ -24,20 +25,20 @@ use crate::edge::task;
 use crate::kernel::controller::{Following, NameTable, Offer, SerialQuestion, Served, View};
 use crate::kernel::domain::{Address, MemberId, Moment};
 
-/// What the DNS server answers from, and who decides it.
+/// The zones that the DNS server answers from, and the state machine that selects them.
 #[derive(Debug)]
 pub struct Desk {
     following: Mutex<Following>,
-    /// A view for which the kernel's thread found the lock taken.
+    /// The latest view that the kernel's thread could not apply because the lock was held.
     missed: ArcSwapOption<View>,
     published: Arc<ArcSwap<Published>>,
     pulse: Arc<Pulse>,
-    /// Wakes the task when the node begins to doubt.
+    /// Wakes the task when the controller begins to suspect that its routes are stale.
     doubts: Notify,
 }
 
 impl Desk {
-    /// Of a process that starts.
+    /// Creates the state for a process that has just started.
     pub fn new(me: MemberId, published: Arc<ArcSwap<Published>>) -> Self {
         Self {
             following: Mutex::new(Following::new(me)),
@@ -48,7 +49,8 @@ impl Desk {
         }
     }
 
-    /// On the kernel's thread, which must not wait: when the lock is taken, the task looks at the view, soon.
+    /// Applies a new view. The kernel's thread calls this and must not block, so if the lock is
+    /// held, the task applies the view shortly afterwards.
     pub fn show(&self, view: &Arc<View>) {
         let Ok(mut following) = self.following.try_lock() else {
             self.missed.store(Some(Arc::clone(view)));
@@ -63,7 +65,8 @@ impl Desk {
         }
     }
 
-    /// A gateway tells what it follows, or only as of which revision.
+    /// Handles a gateway's report of the name table that it follows, or of only that table's
+    /// revision.
     pub fn relayed(&self, revision: u64, table: Option<&NameTable>) -> Offer {
         let now = Clock.now();
         self.change(|following| {
@@ -88,7 +91,7 @@ impl Desk {
         changed
     }
 
-    /// Under the lock, so that what is older never comes after what is newer.
+    /// Publishes the zones. The caller holds the lock, so older zones never overwrite newer ones.
     fn publish(&self, following: &Following) {
         let Served { zones, withheld } = following.served();
         let since = self.published.load().cut_off_since;
@@ -105,23 +108,23 @@ impl Desk {
     }
 }
 
-/// What the task hears.
+/// A message to the task.
 enum News {
-    /// From a controller that is followed.
+    /// An event from a watched controller.
     Told(MemberId, WatchEvent),
-    /// What came of a round of questions that began then.
+    /// The start time and the results of a round of serial queries.
     Serials(Moment, Vec<(String, u32)>),
 }
 
-/// The task.
+/// The task that keeps the DNS zones current.
 pub struct Follower {
-    /// What it keeps up to date.
+    /// The state that the task updates.
     pub desk: Arc<Desk>,
-    /// Finds the others by their names.
+    /// Resolves the host names of other controllers.
     pub names: Names,
-    /// Whether the kernel turns.
+    /// Used to detect a stuck kernel.
     pub inbox: Inbox,
-    /// Shows the node's own certificate.
+    /// The client TLS settings, with this controller's certificate.
     pub tls: Current<Arc<rustls::ClientConfig>>,
 }
 
@@ -132,7 +135,7 @@ impl std::fmt::Debug for Follower {
 }
 
 impl Follower {
-    /// Looks after the desk until it is dropped.
+    /// Runs until the future is dropped.
     pub async fn run(self) {
         let (sender, mut news) = mpsc::channel(FOLLOW_NEWS);
         let mut turn = interval(FOLLOW_LOOK);
@@ -193,15 +196,15 @@ impl Follower {
                 following.woke(now);
             }
             following.stuck(now, stuck);
-            // Nobody to ask: what is there is all that there is.
+            // With no other controller to query, the local state is all there is.
             if following.doubts() && following.is_alone() {
                 following.answered(now, now, []);
             }
         });
     }
 
-    /// Says once that zones are withheld, and once that they are not any more. Of a process that has just started nobody needs
-    /// to know.
+    /// Logs once when zones are withheld, and once when they are served again. Withholding right
+    /// after startup is not logged.
     fn tell(&self, told: &mut bool) {
         let withheld = Arc::clone(&self.desk.published.load().withheld.zones);
         let late = !withheld.is_empty() && !self.desk.lock().is_blank();
@@ -234,7 +237,8 @@ impl Follower {
         }
     }
 
-    /// Follows one controller until that is dropped. Each has a watch of its own: one that is silent holds up no other.
+    /// Watches one controller until the handle is dropped. Each controller has its own watch, so a
+    /// silent one delays no other.
     fn follow(
         &self,
         (member, api): (MemberId, Address),
@@ -259,7 +263,8 @@ impl Follower {
     }
 }
 
-/// One round: all are asked at once, and who does not answer in time does not answer.
+/// Queries all servers for their serials concurrently. A server that does not respond in time is
+/// left out.
 async fn ask(
     began: Moment,
     names: Names,
@@ -274,6 +279,6 @@ async fn ask(
         Some((origin, serial))
     });
     let serials = join_all(asked).await.into_iter().flatten().collect();
-    // Nobody hears it when the node ends.
+    // The receiver is gone if the controller is shutting down.
     let _ = news.send(News::Serials(began, serials)).await;
 }

@@ -1,4 +1,5 @@
-//! A gateway: follows the route table of whichever controller lives, and tells all of them what it sees.
+//! Connects a gateway to the cluster: it follows the route table of any live controller, and
+//! reports its observations to the controllers.
 
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
@@ -29,36 +30,38 @@ use crate::gateway::{Gateway, GatewayError, Sockets, Successor};
 use crate::kernel::controller::RouteTable;
 use crate::kernel::domain::{GroupName, Incarnation, SortedSet};
 
-/// Bytes that a directory must have room for before the gateway that uses it is replaced.
+/// Free bytes that a gateway's data directory must have before a new process takes over.
 const ROOM: usize = 64 << 10;
 
-/// A gateway with its ties to the controllers.
+/// A gateway with its connections to the controllers.
 #[derive(Debug)]
 pub struct RunningGateway {
     gateway: Arc<Gateway>,
     parts: GatewayParts,
-    /// Ends what only a gateway does that accepts connections: reports, hints, leases.
+    /// Cancels the tasks that run only while the gateway accepts connections: reports, hints and
+    /// leases.
     stop: CancellationToken,
     tasks: TaskTracker,
-    /// Follows the routes as long as a connection is open.
+    /// The task that follows the routes. It runs as long as a connection is open.
     following: Ties,
-    /// Tells every controller what the zones' names follow.
+    /// The tasks that relay the DNS name table to every controller.
     telling: Ties,
-    /// That, as the controllers say it.
+    /// The name table as last received from the controllers.
     names: Known,
-    /// Keeps the routes on the disk.
+    /// The task that saves the routes to disk.
     stored: Option<Ties>,
     followed: watch::Receiver<Arc<RouteTable>>,
-    /// Everybody who asks controllers: the first one reports.
+    /// All API clients. The first one sends reports.
     clients: Vec<Arc<ApiClient>>,
     kernel_gate: Arc<OnceLock<KernelGate>>,
-    /// Who speaks for it where it holds leases.
+    /// The client for lease requests, once the gateway holds leases.
     speaker: Option<Arc<HolderClient>>,
 }
 
 impl RunningGateway {
-    /// Takes its ports, accepts connections and starts to follow. Needs a tokio runtime. It starts without any controller too: then it
-    /// carries what it kept, or nothing until one answers.
+    /// Binds the ports, accepts connections and starts following routes. Needs a tokio runtime. If
+    /// no controller is reachable, it serves the stored routes, or nothing until a controller
+    /// responds.
     pub fn start(parts: GatewayParts) -> Result<Self, GatewayStartError> {
         let mut running = Self::prepare(parts, &mut Sockets::default())?;
         running.begin();
@@ -66,7 +69,7 @@ impl RunningGateway {
         Ok(running)
     }
 
-    /// Takes its ports, or the sockets that it was given, and starts to follow.
+    /// Binds the ports, or adopts the `given` sockets, and starts following routes.
     pub(super) fn prepare(
         parts: GatewayParts,
         given: &mut Sockets,
@@ -85,7 +88,8 @@ impl RunningGateway {
         let (hints, leases) = (client(HINT_ANSWER), client(LEASE_ANSWER));
 
         let mut settings = parts.settings.clone();
-        // Greater at every start, as far as its wall clock goes forward: reports are only shown, never counted.
+        // The incarnation grows with every start unless the wall clock goes back. That is enough,
+        // because reports are only displayed, never counted.
         settings.incarnation = Incarnation(Clock.wall().0);
         let (first, source) = gateway_stored::begin(parts.stored().as_ref());
         newest.remember(first.routes.values().map(|route| route.epoch));
@@ -135,7 +139,7 @@ impl RunningGateway {
         })
     }
 
-    /// Accepts connections from now on.
+    /// Starts accepting connections.
     pub(super) fn begin(&self) {
         self.gateway.begin();
         for (address, route) in self.gateway.listening() {
@@ -143,7 +147,7 @@ impl RunningGateway {
         }
     }
 
-    /// Holds leases from now on, and keeps its routes: no other process of this gateway does.
+    /// Starts holding leases and saving routes. Only one process of a gateway may do this.
     pub(super) fn hold_leases(&mut self) -> Result<(), GatewayStartError> {
         let GatewayParts { host, data_dir, .. } = &self.parts;
         let stand = Stand { host: host.clone(), data_dir: data_dir.clone() };
@@ -164,22 +168,23 @@ impl RunningGateway {
         Ok(())
     }
 
-    /// Tries what failed before: a disk has room again some day.
+    /// Retries `hold_leases` if it failed before, for example because the disk was full.
     pub(super) fn hold_leases_again(&mut self) {
         if self.speaker.is_none() && self.hold_leases().is_ok() {
             tracing::info!("its data_dir can be used: exclusive groups are served, too");
         }
     }
 
-    /// Whether something passes through this host under leases alone.
+    /// Returns whether a packet-filter fence (kernel gate) is configured.
     pub(super) const fn has_kernel_gate(&self) -> bool {
         self.parts.kernel_gate.is_some()
     }
 
-    /// Whether its directory can be written.
+    /// Checks that the data directory is writable.
     ///
     /// # Errors
-    /// When it cannot.
+    ///
+    /// Fails if a test file cannot be written or removed.
     pub(super) fn can_write(&self) -> Result<(), GatewayStartError> {
         let Some(dir) = &self.parts.data_dir else { return Ok(()) };
         let file = dir.join("room");
@@ -194,7 +199,8 @@ impl RunningGateway {
         self.stored = self.parts.stored().map(keep);
     }
 
-    /// The kernel drops what the file names.
+    /// Installs the packet-filter fence, if one is configured, so that the traffic it names is
+    /// dropped.
     pub(super) async fn make_kernel_gate(&self) -> Result<(), GateError> {
         match self.kernel_gate.get() {
             Some(gate) => kernel_gate::is_made(gate).await,
@@ -202,7 +208,7 @@ impl RunningGateway {
         }
     }
 
-    /// Checks that other authorities still let it reach the same controllers.
+    /// Checks that a changed CA file still gives access to the same controllers.
     pub(super) async fn may_trust(&self, parts: &GatewayParts) -> Result<(), String> {
         if parts.trust == self.parts.trust || parts.controllers != self.parts.controllers {
             return Ok(());
@@ -211,10 +217,11 @@ impl RunningGateway {
         tried.map_err(|error| format!("its changed `ca` gives no access to a controller: {error}"))
     }
 
-    /// Goes by other settings, except for those that need a new process.
+    /// Applies new settings, except those that need a new process.
     ///
     /// # Errors
-    /// When a port cannot be taken: then nothing has changed.
+    ///
+    /// Fails if a port cannot be bound. Nothing has changed in that case.
     pub(super) async fn change(&mut self, mut parts: GatewayParts) -> Result<(), GatewayError> {
         self.gateway.change(parts.settings.clone())?;
         parts.settings.name = self.parts.settings.name.clone();
@@ -225,7 +232,7 @@ impl RunningGateway {
         let telling = tell_each(&self.clients[0], &parts, &self.names);
         std::mem::replace(&mut self.telling, telling).end().await;
         self.parts = GatewayParts { kernel_gate, host, data_dir, ..parts };
-        // What is stored is that of the authority's cluster.
+        // The stored routes belong to the cluster of the CA, so restart saving them if it changed.
         if other && let Some(before) = self.stored.take() {
             before.end().await;
             self.keep_routes();
@@ -233,20 +240,21 @@ impl RunningGateway {
         Ok(())
     }
 
-    /// The gateway itself.
     pub fn gateway(&self) -> &Gateway {
         &self.gateway
     }
 
-    /// The same, to be held for a moment: a gateway ends when nobody holds it.
+    /// Returns a shared handle. Drop it promptly, because the gateway shuts down only when no
+    /// handle is left.
     pub(super) fn gateway_handle(&self) -> Arc<Gateway> {
         Arc::clone(&self.gateway)
     }
 
-    /// Accepts nothing more, lets connections end, and goes.
+    /// Stops accepting connections, drains the open ones and shuts down.
     pub async fn leave(mut self) {
         self.end_ties().await;
-        // Nobody shall wait for it at the next switch. If nobody hears, they find out by its silence.
+        // Deregister, so that the next switchover does not wait for this gateway. If that fails,
+        // the controllers notice its silence.
         let path = format!("/v1/gateways/{}", self.parts.settings.name);
         let last = self.gateway.farewell();
         let _ = timeout(FAREWELL, self.clients[0].put_json(&path, &last)).await;
@@ -261,12 +269,13 @@ impl RunningGateway {
         tracing::info!("gateway stopped");
     }
 
-    /// Another process has its sockets, and is ready: this one accepts nothing more, gives its leases back, and carries the
-    /// connections that it has until they end, or their time does.
+    /// Hands over to a successor that has the sockets and is ready. This process stops accepting,
+    /// returns its leases, and serves its open connections until they end or time out.
     pub(super) async fn hand_over(mut self, successor: Successor, stop: &CancellationToken) {
         let pid = successor.pid;
         self.gateway.close().await;
-        // Before the other one says that it is ready: the service manager believes its main process alone.
+        // This must precede the successor's ready message, because the service manager trusts only
+        // its main process.
         service::successor(pid);
         let told = task::spawn_blocking(move || successor.go()).await;
         if let Ok(Err(error)) = told {
@@ -303,7 +312,7 @@ impl RunningGateway {
         tracing::info!(cut, "gateway stopped: another process had taken over");
     }
 
-    /// Ends everything but following.
+    /// Stops all tasks except those that follow routes and relay names.
     async fn end_ties(&mut self) {
         self.stop.cancel();
         self.tasks.close();
@@ -314,7 +323,7 @@ impl RunningGateway {
     }
 }
 
-/// Tells each of the controllers that `parts` names what the zones' names follow.
+/// Starts relaying the DNS name table to each controller in `parts`.
 fn tell_each(reports: &ApiClient, parts: &GatewayParts, names: &Known) -> Ties {
     let path = format!("/v1/gateways/{}/names", parts.settings.name);
     let controllers = parts.controllers.iter().cloned();
@@ -323,17 +332,18 @@ fn tell_each(reports: &ApiClient, parts: &GatewayParts, names: &Known) -> Ties {
     Ties::start(async move { while telling.join_next().await.is_some() {} })
 }
 
-/// Gives the leases of these groups back.
+/// Returns the leases of these groups to the controllers.
 async fn resign(speaker: Option<&HolderClient>, exclusive: SortedSet<GroupName>) {
     let Some(speaker) = speaker.filter(|_| !exclusive.is_empty()) else { return };
-    // Else it may have something under way: a fence waits.
+    // Unless the packet filter is closed, traffic may still pass, so fencing must wait for the
+    // leases to expire.
     if is_shut(speaker.gate.as_ref()).await {
-        // If nobody hears, a fence waits until its last lease has ended.
+        // If the request is lost, fencing waits until the last lease has expired.
         let _ = timeout(FAREWELL, speaker.resign(exclusive)).await;
     }
 }
 
-/// Has nothing pass any more, on any way.
+/// Closes the packet-filter fence for every group and plane, and returns whether that succeeded.
 async fn is_shut(gate: Option<&KernelGate>) -> bool {
     let Some(gate) = gate else { return true };
     for (way, _) in gate.ways() {

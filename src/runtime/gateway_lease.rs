@@ -1,5 +1,6 @@
-//! A gateway as a holder of leases: for each plane the same machine that agents run, whose hooks open and shut ways. What it holds
-//! is known to no disk: with the process its connections end.
+//! A gateway as a lease holder. For each plane it runs the agents' state machine, whose hooks here
+//! admit or refuse connections. Leases are not persisted, because the connections end with the
+//! process.
 
 use std::path::PathBuf;
 use std::sync::{Arc, Mutex};
@@ -24,38 +25,39 @@ use crate::kernel::domain::{
 };
 use crate::kernel::lease::{Agent, AgentInput, AgentOutput, Holder, HookKind, Run};
 
-/// What one plane's machine is told.
+/// An input for one plane's state machine.
 type Told = (PlaneName, AgentInput);
 
-/// One plane: its machine, and when it wants to be woken.
+/// One plane's state machine and its next wake-up time.
 struct Side {
     machine: Agent,
     wake: Moment,
     hooks: SortedMap<GroupName, CancellationToken>,
 }
 
-/// The holder of one gateway.
+/// The leases of one gateway.
 pub(super) struct GatewayLeases {
     gateway: Arc<Gateway>,
     speaker: Arc<HolderClient>,
     sides: SortedMap<PlaneName, Side>,
-    /// Where it has a directory of its own.
+    /// The gateway's earlier runs, if it has a data directory.
     earlier: Option<Arc<Earlier>>,
     inputs: mpsc::Receiver<Told>,
     into: mpsc::Sender<Told>,
     tasks: TaskTracker,
 }
 
-/// Where a gateway stands.
+/// The host and data directory of a gateway.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Stand {
-    /// The host that a fencing device knows; called like the gateway where nothing else is said.
+    /// The host name that fencing devices use. Defaults to the gateway's name.
     pub(super) host: Option<HostName>,
-    /// Where it keeps which processes of it ran: without it each that was killed is waited for by itself.
+    /// The directory that records this gateway's runs. Without it, the lease of each killed process
+    /// must be waited out separately.
     pub(super) data_dir: Option<PathBuf>,
 }
 
-/// As what a gateway holds leases, and on which host where nothing else is said: both are called like itself.
+/// Returns the gateway's holder name and default host name. Both equal the gateway's name.
 fn called(gateway: &Gateway) -> (HolderName, HostName) {
     let name = gateway.report().gateway;
     let proof = "a gateway's name is a name like that of a holder and of a host";
@@ -63,7 +65,7 @@ fn called(gateway: &Gateway) -> (HolderName, HostName) {
 }
 
 impl GatewayLeases {
-    /// Its holder is called like the gateway itself.
+    /// Creates a holder with the gateway's name.
     pub(super) fn new(
         gateway: Arc<Gateway>,
         client: Arc<ApiClient>,
@@ -100,26 +102,26 @@ impl GatewayLeases {
         Ok(Self { gateway, speaker: Arc::new(speaker), sides, earlier, inputs, into, tasks })
     }
 
-    /// Who speaks for it, when it holds nothing any more too.
+    /// Returns the client for lease requests, which remains usable after the lease task ends.
     pub(super) fn speaker(&self) -> Arc<HolderClient> {
         Arc::clone(&self.speaker)
     }
 
-    /// The kernel gate, where its file names one.
+    /// Returns the packet-filter fence, if one is configured.
     pub(super) fn gate(&self) -> Option<KernelGate> {
         self.speaker.gate.clone()
     }
 
-    /// Holds what there is to be held, until it is dropped.
+    /// Acquires and renews leases until the future is dropped.
     pub(super) async fn run(mut self, mut table: watch::Receiver<Arc<RouteTable>>) {
         let mut changes = self.gateway.changes();
         loop {
             let wake = self.sides.values().map(|side| side.wake).min().unwrap_or(Moment::NEVER);
-            // The runtime's timers do not count the time that the machine is suspended for; leases do.
+            // Tokio's timers do not count time in suspend, but leases do, so cap the sleep.
             let wait = wake.since(Clock.now()).min(AGENT_LOOK);
             tokio::select! {
                 Some((plane, input)) = self.inputs.recv() => self.tell(&plane, input),
-                // Which groups it carries is known when the gateway has taken the table.
+                // The gateway's exclusive groups are known only after it has applied the table.
                 changed = changes.changed() => {
                     if changed.is_err() {
                         return;
@@ -164,7 +166,7 @@ impl GatewayLeases {
 
     fn tell(&mut self, plane: &PlaneName, input: AgentInput) {
         let Some(side) = self.sides.get_mut(plane) else { return };
-        // Read after the input was taken.
+        // The clock must be read after the input was received.
         side.machine.handle(Clock.now(), input);
         while let Some(output) = self.sides.get_mut(plane).and_then(|side| side.machine.poll()) {
             self.carry_out(plane, output);
@@ -172,7 +174,7 @@ impl GatewayLeases {
         self.open_what_is_held(plane);
     }
 
-    /// Whoever may act lets connections pass until its right ends.
+    /// Admits connections for each group with a valid lease, until that lease ends.
     fn open_what_is_held(&self, plane: &PlaneName) {
         let Some(side) = self.sides.get(plane) else { return };
         let now = Clock.now();
@@ -201,7 +203,7 @@ impl GatewayLeases {
                 }
             }
             AgentOutput::Pet { .. } | AgentOutput::Disarm => {}
-            // Nothing of it outlives the process.
+            // Nothing needs persisting, because no connection outlives the process.
             AgentOutput::Keep { group, epoch } => {
                 self.hear(plane.clone(), AgentInput::Kept { group, epoch });
             }
@@ -214,7 +216,8 @@ impl GatewayLeases {
         self.tasks.spawn(task::boxed(async move { into.send((plane, input)).await }));
     }
 
-    /// To act is to let pass, which begins with the right to it; to stop is to have nobody inside.
+    /// Emulates a hook. Activation needs no work, because the lease itself admits connections.
+    /// Stopping succeeds once no connection is left.
     fn run_hook(
         &self,
         plane: &PlaneName,
@@ -233,7 +236,7 @@ impl GatewayLeases {
                 Some(empty) => kill.run_until_cancelled(empty).await.is_some(),
                 None => true,
             };
-            // Nobody is inside when nothing passes.
+            // The stop is complete only once the packet-filter fence blocks the traffic.
             let closes = gate.filter(|_| well && hook != HookKind::Activate);
             let well = well
                 && match closes {
@@ -244,7 +247,7 @@ impl GatewayLeases {
         }));
     }
 
-    /// Where it takes seats.
+    /// Returns the (plane, group) pairs for which the gateway registers.
     fn seats(&self) -> SortedSet<Place> {
         let sides = self.sides.iter();
         let of = |(plane, side): (&PlaneName, &Side)| {
@@ -253,7 +256,7 @@ impl GatewayLeases {
         sides.flat_map(of).collect()
     }
 
-    /// Says something to the controllers. What is not answered is said again by the machine.
+    /// Sends a request to the controllers. The state machine repeats requests that get no response.
     fn say(&self, plane: PlaneName, said: AgentOutput) {
         let (speaker, into) = (Arc::clone(&self.speaker), self.into.clone());
         let (earlier, seats) = (self.earlier.clone(), self.seats());

@@ -1,4 +1,5 @@
-//! The life of a gateway's process: it starts, reads its file again, hands its listening sockets to the next process, and ends.
+//! The lifecycle of a gateway process: startup, configuration reload, handover of its listening
+//! sockets to a successor, and shutdown.
 
 use std::io;
 use std::path::{Path, PathBuf};
@@ -24,18 +25,19 @@ use crate::gateway::{
     Gateway, HttpMode, Predecessor, Sockets, Successor, TakeoverDesk, TakeoverFault, hand_over,
 };
 
-/// How a gateway's process begins.
+/// The start options of a gateway process.
 #[derive(Debug)]
 pub struct Begin {
-    /// gateway.toml, which is read again when it changes.
+    /// The path of `gateway.toml`, which is reloaded when it changes.
     pub file: PathBuf,
-    /// Whether it takes the place of the process that runs with this file, if one does.
+    /// Whether to take over from a process that is running with this file, if there is one.
     pub takeover: bool,
-    /// Listening sockets that it was given.
+    /// Inherited listening sockets.
     pub given: Sockets,
 }
 
-/// Runs a gateway until `stop` is cancelled, or another process has taken over and the connections of this one have ended.
+/// Runs a gateway until `stop` is cancelled, or until another process has taken over and this one's
+/// connections have ended.
 pub fn run(
     begin: Begin,
     settings: config::GatewaySettings,
@@ -52,9 +54,9 @@ async fn run_until_stopped(
     stop: CancellationToken,
 ) -> Result<(), GatewayStartError> {
     let signals = Signals::catch()?;
-    // Before the file behind it is replaced by a newer version.
+    // Resolve the path now, before an upgrade replaces the executable.
     let program = own_program();
-    // What changes from now on is read.
+    // Any later change of these files triggers a reload.
     let seen = stamps(&file_names(&begin.file, &settings)).await;
     let parts = GatewayParts::read(&settings, Some(metrics.clone()))?;
     let needed = u64::try_from(settings.connections).unwrap_or(u64::MAX).saturating_mul(2);
@@ -68,7 +70,7 @@ async fn run_until_stopped(
     Ok(())
 }
 
-/// Starts it, in the place of the process that runs where that is wanted.
+/// Starts the gateway. With `takeover`, it replaces the running process.
 async fn start(
     takeover: bool,
     given: Sockets,
@@ -91,7 +93,7 @@ async fn start(
         running.make_kernel_gate().await?;
         return Ok(running);
     };
-    // Else there would be no gateway when the former process has let go.
+    // Check this first, or no gateway would be left once the old process has let go.
     running.can_write()?;
     has_routes(running.gateway()).await;
     blocking(move || former.ready()).await?;
@@ -102,7 +104,7 @@ async fn start(
     Ok(running)
 }
 
-/// Asks the process that runs, if one does, for its sockets.
+/// Requests the listening sockets of the running process, if there is one.
 async fn ask(parts: &GatewayParts) -> Result<Option<(Predecessor, Sockets)>, GatewayStartError> {
     let dir = parts.data_dir.clone().ok_or(GatewayStartError::NoDirectory)?;
     let name = parts.settings.name.clone();
@@ -120,7 +122,7 @@ async fn blocking<T: Send + 'static>(
     done.unwrap_or_else(|error| Err(io::Error::other(error).into()))
 }
 
-/// Waits until each listener knows where to, or long enough.
+/// Waits until every listener has a route, or until a timeout.
 async fn has_routes(gateway: &Gateway) {
     let mut changes = gateway.changes();
     let lacking = || gateway.unknown_routes();
@@ -132,12 +134,13 @@ async fn has_routes(gateway: &Gateway) {
     }
 }
 
-/// The former process lets go of its directory when it has given its leases back.
+/// Starts holding leases after a takeover. The old process unlocks the data directory once it has
+/// returned its leases.
 async fn hold_leases_after(running: &mut RunningGateway) -> Result<(), GatewayStartError> {
     let (began, mut told) = (Instant::now(), false);
     loop {
         match running.hold_leases() {
-            // Users are served meanwhile, but for those of exclusive groups.
+            // Meanwhile all but the exclusive groups are served.
             Err(GatewayStartError::Kept(error @ KeptError::Taken { .. })) => {
                 if began.elapsed() > TAKEOVER_DIRECTORY && !std::mem::replace(&mut told, true) {
                     tracing::error!(
@@ -151,8 +154,8 @@ async fn hold_leases_after(running: &mut RunningGateway) -> Result<(), GatewaySt
     }
 }
 
-/// Users of shared groups are served by a gateway that cannot use its directory, too: of what passes under leases alone it lets
-/// nothing through.
+/// Tolerates an unusable data directory, unless a packet-filter fence is configured. The gateway
+/// then serves shared groups but no exclusive ones.
 fn or_without(
     running: &RunningGateway,
     held: Result<(), GatewayStartError>,
@@ -170,7 +173,8 @@ fn or_without(
     }
 }
 
-/// The program's file as it was called, where that leads to this program: a link may lead to a newer version some day.
+/// Returns the path by which this executable was invoked, if it resolves to it. That path may be a
+/// symlink that later points to a newer version.
 fn own_program() -> Option<PathBuf> {
     let own = std::env::current_exe().ok()?;
     let called = PathBuf::from(std::env::args_os().next()?);
@@ -183,7 +187,7 @@ fn own_program() -> Option<PathBuf> {
     Some(places.into_iter().find(leads_here).unwrap_or(own))
 }
 
-/// The files that a gateway goes by.
+/// Returns the files that the gateway's configuration depends on.
 fn file_names(file: &Path, settings: &config::GatewaySettings) -> Vec<PathBuf> {
     let http = settings.listen.iter().filter_map(|listen| listen.http.as_ref());
     let own = [file, &settings.ca, &settings.token];
@@ -208,10 +212,10 @@ fn open_desk(dir: &Path) -> Option<TakeoverDesk> {
     opened.inspect_err(why).ok()
 }
 
-/// What a file looked like: when it was changed, and its size.
+/// A file's modification time and size.
 type Stamp = Option<(SystemTime, u64)>;
 
-/// Signals that ask a gateway for something else than its end.
+/// The signals that a gateway handles, other than those for termination.
 struct Signals {
     /// SIGHUP.
     reload: Signal,
@@ -220,24 +224,25 @@ struct Signals {
 }
 
 impl Signals {
-    /// From now on they do not end the process.
+    /// Installs the handlers, so that these signals do not terminate the process.
     fn catch() -> io::Result<Self> {
         let (reload, replace) = (SignalKind::hangup(), SignalKind::user_defined2());
         Ok(Self { reload: signal(reload)?, replace: signal(replace)? })
     }
 }
 
-/// A process that runs.
+/// The state of a running gateway process.
 struct Life {
     file: PathBuf,
     program: Option<PathBuf>,
     metrics: Metrics,
-    /// What it goes by.
+    /// The settings in effect.
     settings: config::GatewaySettings,
     running: RunningGateway,
-    /// Its files as they were read last.
+    /// The stamps of the configuration files when they were last read.
     seen: Vec<Stamp>,
-    /// Whether its `ca` gave no access when it was tried last. That may change without a change of the file.
+    /// Whether the changed `ca` gave no access at the last attempt. That may change without a
+    /// change of the file, so it is retried.
     distrusted: bool,
 }
 
@@ -280,7 +285,7 @@ impl Life {
                     task::spawn(give(self.running.gateway_handle(), stream, ready.clone()));
                 }
                 Some(successor) = successors.recv() => {
-                    // Its file is that of the other process now.
+                    // The takeover socket's file belongs to the successor, so do not remove it.
                     drop(desk);
                     return self.running.hand_over(successor, &stop).await;
                 }
@@ -293,7 +298,7 @@ impl Life {
         self.running.leave().await;
     }
 
-    /// Goes by what the file says now. A faulty one changes nothing.
+    /// Reloads the configuration. An invalid file changes nothing.
     async fn reload(&mut self) {
         let (file, metrics) = (self.file.clone(), self.metrics.clone());
         let read = task::spawn_blocking(move || read(&file, metrics)).await;
@@ -324,7 +329,7 @@ impl Life {
                 let later = needs_restart(&self.settings, &settings);
                 if !later.is_empty() {
                     let keys = later.join(", ");
-                    // A new process finds this one through its directory.
+                    // A new process finds this one through the data directory.
                     let how = if later.contains(&"data_dir") {
                         "stop this one, and start it again"
                     } else {
@@ -335,7 +340,7 @@ impl Life {
                 let listeners = settings.listen.len();
                 tracing::info!(listeners, "reloaded {file}");
                 service::status("");
-                // What this process was started with goes on to count for it.
+                // Keys that need a restart keep their values from startup.
                 let config::GatewaySettings {
                     name, admin, host, data_dir, kernel_gate, log, ..
                 } = self.settings.clone();
@@ -356,7 +361,8 @@ impl Life {
         }
     }
 
-    /// Starts the next process, which takes over: that of a new version, where the program's file was replaced.
+    /// Spawns a successor that takes over. If the executable was replaced, the successor runs the
+    /// new version.
     fn start_next(&self) {
         tracing::info!(signal = "SIGUSR2", "starts a process that takes over");
         let Some(program) = &self.program else {
@@ -368,7 +374,7 @@ impl Life {
             Ok(mut next) => {
                 task::spawn(async move {
                     match next.wait().await {
-                        // It had taken over, and another one has after it.
+                        // The successor took over, and was later replaced in turn.
                         Ok(ended) if ended.success() => {}
                         ended => tracing::error!(
                             ?ended,
@@ -382,24 +388,24 @@ impl Life {
     }
 }
 
-/// The same command, to take over.
+/// Returns this process's command line with `--takeover` added.
 fn successor(program: &Path) -> Command {
     let mut command = Command::new(program);
     let mut args = std::env::args_os().skip(1);
     while let Some(arg) = args.next() {
-        // It outlives this process.
+        // Drop `--parent`, because the successor must outlive this process.
         if arg == "--parent" {
             args.next();
         } else if arg != "--takeover" && !arg.as_encoded_bytes().starts_with(b"--parent=") {
             command.arg(arg);
         }
     }
-    // The watchdog is for whichever process is the main one.
+    // The service manager's watchdog must follow the main process, whose PID changes.
     command.arg("--takeover").env_remove("WATCHDOG_PID");
     command
 }
 
-/// Gives the sockets to a process that asks, and tells when it is ready.
+/// Passes the sockets to a requesting process, and sends it to `ready` once it is ready.
 async fn give(
     gateway: Arc<Gateway>,
     stream: std::os::unix::net::UnixStream,
@@ -435,7 +441,7 @@ fn read(file: &Path, metrics: Metrics) -> Result<(config::GatewaySettings, Gatew
     Ok((settings, parts))
 }
 
-/// Keys that differ, and hold for a whole process.
+/// Returns the changed keys that take effect only in a new process.
 fn needs_restart(
     old: &config::GatewaySettings,
     new: &config::GatewaySettings,

@@ -1,4 +1,4 @@
-//! The runtime (F7): the tokio shell around the kernel.
+//! The runtime (layer F7), which runs the kernel on tokio with real clocks and I/O.
 
 #![allow(
     clippy::disallowed_types,
@@ -66,6 +66,7 @@ pub mod shutdown;
 mod upkeep;
 mod visitors;
 
-/// The whole life of a server process. Boxed, because Rust compiles an `async fn` in the crate that polls it: the servers
-/// would be compiled with the command line, again after each change there, and with its lower optimisation.
+/// The future that runs a server process to its end. It is boxed because Rust compiles an
+/// `async fn` in the crate that polls it. Otherwise the servers would be compiled with the CLI
+/// crate, after each change there and at its lower optimisation level.
 pub type Process<'a, E> = futures_util::future::LocalBoxFuture<'a, Result<(), E>>;

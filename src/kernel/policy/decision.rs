@@ -1,25 +1,27 @@
-//! The decision: stay, hold, ask, switch.
+//! The decision for a group: stay, hold, request approval or switch.
 
 use std::fmt;
 
 use super::guard::{Facts, Hold, holds, source_holds, target_holds};
 use super::settings::Mode;
 
-/// What to do with a group now.
+/// The action that the policy chooses for a group.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Decision {
-    /// The source is well.
+    /// The active plane is healthy.
     Stay,
-    /// Something is wrong, and moving is held: the reasons, most important first.
+    /// The active plane is not known to be healthy, but a failover is blocked. The most important
+    /// reason comes first.
     Hold(Vec<Hold>),
-    /// The source is out, the target is good: a person is asked.
+    /// The active plane has failed and the target is healthy, but an operator must approve the
+    /// failover.
     Ask,
-    /// The source is out, the target is good, every guard is open.
+    /// The active plane has failed, the target is healthy, and all conditions are met.
     Switch,
 }
 
 impl Decision {
-    /// The word for programs.
+    /// Returns the machine-readable name of the decision.
     pub const fn word(&self) -> &'static str {
         match self {
             Self::Stay => "stay",
@@ -53,7 +55,8 @@ impl fmt::Display for Decision {
     }
 }
 
-/// Decides. Pure: the same facts give the same decision on every node.
+/// Returns the decision for these facts. The function is pure, so every member gets the same
+/// result.
 pub fn decide(facts: &Facts<'_>) -> Decision {
     if facts.source.good() {
         return Decision::Stay;

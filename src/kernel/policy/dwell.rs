@@ -1,19 +1,22 @@
-//! Dwell: how long a group stays where Biplane has moved it.
+//! The cooldown (dwell): how long a group stays on a plane after an automatic switchover.
 //!
-//! It damps flapping, which is one automatic move after another. Since ruleset 8:
+//! The cooldown damps flapping, which is one automatic move after another. From ruleset 8 on:
 //!
-//! - **Only an automatic move starts it, and a person's move ends it.** A planned switch, a drill and an evacuation leave a plane that is
-//!   well. To go back there is no flapping, and the minutes after a release are those in which a plane fails most often.
-//! - **A plane on which every critical service is down is left at once**, if the other one is good: to wait there helps nobody.
-//! - **That holds once within a dwell.** A fault that follows the traffic, such as a plane that is too small for it, kills each plane in
-//!   turn. Without this it would spend the whole budget within a minute, and the group would be held for the rest of the budget's window.
+//! - **Only an automatic move starts it, and a manual move ends it.** A planned switchover, a drill
+//!   and an evacuation leave a healthy plane, so returning there is not flapping. Planes also fail
+//!   most often in the minutes after a release.
+//! - **A group leaves a plane at once if all its critical services are down there** and the other
+//!   plane is healthy, because waiting would not help.
+//! - **This exception applies once per cooldown.** A fault that follows the traffic, such as too
+//!   little capacity, takes down each plane in turn. Without the limit it would use up the budget
+//!   within a minute and block the group for the rest of the budget's window.
 //!
-//! The budget and the flap limit hold in each of these cases.
+//! The budget and the flap limit apply in all of these cases.
 
 use super::guard::{Facts, left_until};
 
 impl Facts<'_> {
-    /// Milliseconds of ledger time for which the dwell holds the group.
+    /// Returns the milliseconds of ledger time for which the cooldown still blocks a failover.
     pub fn dwell_left_ms(&self) -> u64 {
         let left = self.dwell_runs_ms();
         if !self.left_at_once || !self.source.dead() {
@@ -23,12 +26,13 @@ impl Facts<'_> {
         left.min(before.map_or(0, |at| left_until(self.now, *at, self.policy.dwell)))
     }
 
-    /// Milliseconds of ledger time until the dwell is over, whether or not it holds the group.
+    /// Returns the milliseconds of ledger time until the cooldown ends, even if it is waived.
     fn dwell_runs_ms(&self) -> u64 {
         self.changed_at.map_or(0, |at| left_until(self.now, at, self.policy.dwell))
     }
 
-    /// Whether the dwell runs and does not hold the group, because its plane is dead.
+    /// Returns whether the cooldown is running but waived, because all critical services are down
+    /// on the active plane.
     pub fn dwell_waived(&self) -> bool {
         self.dwell_runs_ms() > 0 && self.dwell_left_ms() == 0
     }

@@ -1,5 +1,6 @@
-//! The hard guards: what must hold for an automatic switch, from replicated state alone. Every node checks
-//! them when it applies a decision; the leader checks them before it proposes one.
+//! The conditions (guards) for an automatic switchover, evaluated from replicated state alone. The
+//! leader checks them before it proposes a decision, and every member checks them again when it
+//! applies one.
 
 use std::fmt;
 use std::time::Duration;
@@ -11,113 +12,114 @@ use super::sum::PlaneSum;
 use crate::kernel::domain::{Field, LedgerTime, PlaneName, Reason, RuleName, ServiceName, reasons};
 use crate::kernel::mutants::{self, Mutant};
 
-/// What is known of a group when a decision is due.
+/// The inputs to the decision for one group.
 #[derive(Clone, Debug)]
 pub struct Facts<'a> {
-    /// The group's policy.
     pub policy: &'a Policy,
-    /// When its source counts as out.
+    /// The rule for when the active plane counts as failed.
     pub out_when: OutWhen,
-    /// The plane that serves it.
+    /// Health of the active plane.
     pub source: PlaneSum,
-    /// The other plane.
+    /// Health of the standby plane.
     pub target: PlaneSum,
-    /// Its name.
     pub target_name: PlaneName,
-    /// Ledger time.
     pub now: LedgerTime,
-    /// When the change of the route was made from which the dwell counts; absent where there was none.
+    /// Time of the route change that started the cooldown, if any.
     pub changed_at: Option<LedgerTime>,
-    /// Whether a plane on which every critical service is down is left within the dwell. Since ruleset 8.
+    /// Whether the group may leave a plane during the cooldown if all its critical services are
+    /// down there. True from ruleset 8 on.
     pub left_at_once: bool,
-    /// When automatic switchovers of this group were decided, oldest first.
+    /// Decision times of the group's automatic switchovers, oldest first.
     pub automatic: &'a [LedgerTime],
-    /// Why the group is frozen, if it is.
+    /// The reason for the group's freeze, if it is frozen.
     pub frozen: Option<&'a Reason>,
-    /// Why the target is drained, if it is.
+    /// The reason for the target's exclusion (drain), if it is excluded.
     pub target_drained: Option<&'a Reason>,
-    /// Whether the target flapped too often.
+    /// Whether the target has exceeded the flap limit.
     pub target_unstable: bool,
     /// Whether a switchover of the group is under way.
     pub in_flight: bool,
-    /// At how many sites observers stand, members among them.
+    /// Number of sites that have an observer, including controllers.
     pub member_sites: usize,
-    /// Whether the ballots against the source come from two sites, one of them not the target's.
+    /// Whether the votes against the active plane come from two sites, one of which is not the
+    /// target's.
     pub two_sites_voted: bool,
-    /// Whether a person was asked and approved, before the question whose ballots these are.
+    /// Whether an operator approved the failover before the current confirmation round began.
     pub approved: bool,
-    /// Whether drills have shown of late that moving works, where the policy wants that.
+    /// Whether the drill requirement is met, or the policy has none.
     pub licensed: bool,
-    /// What both planes use and is down.
+    /// A failed service that both planes depend on, if any.
     pub shared_down: Option<&'a ServiceName>,
     /// The safety rules that the move would break, and how.
     pub rules: Vec<(&'a RuleName, Reason)>,
 }
 
 impl Facts<'_> {
-    /// Whether a person stands for the move: what only bars Biplane from moving by itself does not bar it.
+    /// Returns whether an operator approved the move, which lifts the holds that apply only to
+    /// automatic moves.
     const fn by_a_person(&self) -> bool {
         matches!(self.mode(), Mode::Ask) && self.approved
     }
 
-    /// The safety rules that the move would break, and what both planes use and is down, in words.
+    /// Returns a reason for the failed shared dependency, if any, and for each safety rule that the
+    /// move would break.
     pub fn forbidden(&self) -> Vec<Reason> {
         let shared = self.shared_down.map(|service| Hold::SharedDown(service.clone()));
         let rules = self.rules.iter().map(|(rule, why)| Hold::Rule((*rule).clone(), why.clone()));
         shared.into_iter().chain(rules).map(|hold| hold.reason()).collect()
     }
 
-    /// Who decides now.
+    /// Returns the mode in effect, taking the drill requirement into account.
     pub const fn mode(&self) -> Mode {
         self.policy.decides(self.licensed)
     }
 }
 
-/// Why an automatic switch is held.
+/// A reason that blocks an automatic switchover.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 #[serde(rename_all = "kebab-case")]
 pub enum Hold {
     /// A switchover of the group is under way.
     InFlight,
-    /// Too few observers can say anything of the source.
+    /// Too few observers have a result for the active plane.
     NoData,
-    /// Observers see the source differently: a path is broken, not the plane.
+    /// Observers disagree about the active plane, which points to a broken network path.
     Partial,
-    /// The source is degraded, and the policy does not count that as out.
+    /// The active plane is degraded, and the policy does not count that as a failure.
     Degraded,
-    /// Fewer critical services are down than the group demands.
+    /// Fewer critical services are down than `out_when` requires.
     NotEnoughDown,
-    /// Both planes are bad: switching would not help.
+    /// Both planes are unhealthy, so switching would not help.
     BothDown,
-    /// The target is not known to be good; the text says what is missing.
+    /// The target is not known to be healthy. The text says what is missing.
     TargetNotGood(Reason),
-    /// The target is drained; the text says why.
+    /// The target is excluded (drained), for this reason.
     TargetDrained(Reason),
-    /// The target flapped too often.
+    /// The target has exceeded the flap limit.
     TargetUnstable,
-    /// The group is frozen; the text says why.
+    /// The group is frozen, for this reason.
     Frozen(Reason),
-    /// The last change of the route was too short a time ago.
+    /// The group is in its cooldown.
     Dwell {
-        /// Milliseconds of ledger time that are left.
+        /// Remaining milliseconds of ledger time.
         left_ms: u64,
     },
     /// The budget of automatic switchovers is used up.
     Budget {
-        /// How many there were in the window.
+        /// Number of automatic switchovers in the budget's window.
         used: u32,
-        /// Milliseconds of ledger time until the oldest of them leaves it.
+        /// Milliseconds of ledger time until the oldest of them leaves the window.
         left_ms: u64,
     },
-    /// The members stand at fewer than three sites: automation is off.
+    /// Observers run at fewer than three sites, which disables automatic failover.
     TooFewSites,
-    /// The ballots against the source come from one site, or from the target's only.
+    /// The votes against the active plane come from one site, or only from the target's site.
     OneSiteVoted,
-    /// The group is only observed.
+    /// The group is in `observe` mode.
     Observed,
-    /// The group asks a person first.
+    /// The group needs an operator's approval.
     Asks,
-    /// A safety rule forbids the move; the text says how it would be broken.
+    /// A safety rule forbids the move. The text says how it would be broken.
     Rule(RuleName, Reason),
     /// This service, which both planes use, is down.
     SharedDown(ServiceName),
@@ -155,7 +157,7 @@ impl Field for Hold {
 }
 
 impl Hold {
-    /// What would have to be true for this hold to go.
+    /// Returns what must become true for this hold to be lifted.
     pub fn remedy(&self) -> &'static str {
         match self {
             Self::InFlight => "the switchover under way ends",
@@ -184,8 +186,8 @@ impl Hold {
     }
 }
 
-/// Everything that speaks against moving the group now by itself; empty when nothing does. The order is that
-/// of importance: people read the first.
+/// Returns every hold that blocks an automatic switchover, or none if it may proceed. The most
+/// important comes first, because operators read that one.
 pub fn holds(facts: &Facts<'_>) -> Vec<Hold> {
     let mut holds = Vec::new();
     holds.extend(source_holds(facts));
@@ -205,12 +207,12 @@ pub fn holds(facts: &Facts<'_>) -> Vec<Hold> {
     holds
 }
 
-/// Everything that speaks against a drill now. One that rehearses an outage needs all that lets Biplane move the group by itself,
-/// but for the word of the observers.
+/// Returns every hold that blocks a drill. An outage drill must meet all conditions for an
+/// automatic failover, except for the observers' votes.
 pub fn drill_holds(facts: &Facts<'_>, outage: bool) -> Vec<Hold> {
     let mut holds = target_holds(facts);
     for hold in holds.iter_mut().filter(|hold| **hold == Hold::BothDown) {
-        // The other one is well, or that is told by itself.
+        // In a drill the active plane is healthy, or its failure is reported separately.
         *hold = Hold::TargetNotGood(facts.target.reason());
     }
     holds.extend(facts.in_flight.then_some(Hold::InFlight));
@@ -229,8 +231,8 @@ pub fn drill_holds(facts: &Facts<'_>, outage: bool) -> Vec<Hold> {
     holds
 }
 
-/// What the policy would hold back if every critical service failed now on the active plane. The health of the target is not
-/// among it.
+/// Returns the holds that would apply if every critical service failed on the active plane. The
+/// target's health is ignored.
 pub fn holds_in_outage(mut facts: Facts<'_>) -> Vec<Hold> {
     let critical = facts.source.critical;
     facts.source = PlaneSum { critical, down: critical, ..PlaneSum::default() };
@@ -243,13 +245,13 @@ pub fn holds_in_outage(mut facts: Facts<'_>) -> Vec<Hold> {
     all
 }
 
-/// What speaks against an exercise that moves nobody.
+/// Returns the holds that block a drill that moves no users.
 pub fn still_holds(facts: &Facts<'_>) -> Vec<Hold> {
     let in_flight = facts.in_flight.then_some(Hold::InFlight);
     in_flight.into_iter().chain(facts.frozen.map(|why| Hold::Frozen(why.clone()))).collect()
 }
 
-/// What bars Biplane from moving the group by itself, whatever the planes are like.
+/// Returns the holds that apply only to automatic moves, whatever the health of the planes.
 fn own_holds(facts: &Facts<'_>) -> Vec<Hold> {
     let mut holds = Vec::new();
     if let Some(why) = facts.frozen
@@ -267,7 +269,7 @@ fn own_holds(facts: &Facts<'_>) -> Vec<Hold> {
     holds
 }
 
-/// Why the source does not count as out; nothing when it does.
+/// Returns why the active plane does not count as failed, or `None` if it does.
 pub(super) fn source_holds(facts: &Facts<'_>) -> Option<Hold> {
     let source = &facts.source;
     if source.out(facts.out_when, facts.policy.degraded_is_out) {
@@ -284,7 +286,7 @@ pub(super) fn source_holds(facts: &Facts<'_>) -> Option<Hold> {
     })
 }
 
-/// Why the target cannot be one; nothing when it can.
+/// Returns the holds that rule out the target, or none if it is eligible.
 pub(super) fn target_holds(facts: &Facts<'_>) -> Vec<Hold> {
     let mut holds = Vec::new();
     let target = &facts.target;
@@ -316,7 +318,8 @@ fn dwell(facts: &Facts<'_>) -> Option<Hold> {
 }
 
 impl Facts<'_> {
-    /// Milliseconds of ledger time until the budget has room; zero while it has, or when there is none.
+    /// Returns the milliseconds of ledger time until the budget allows another switchover. Returns
+    /// zero if it already does, or if there is no budget.
     pub fn budget_left_ms(&self) -> u64 {
         let Some(budget) = self.policy.budget else { return 0 };
         if self.used(budget) < budget.switches {
@@ -326,7 +329,7 @@ impl Facts<'_> {
         self.automatic.iter().map(left).find(|left| *left > 0).unwrap_or(0)
     }
 
-    /// How many automatic switchovers count against a budget now.
+    /// Returns the number of automatic switchovers within the budget's window.
     pub fn used(&self, budget: Budget) -> u32 {
         let counts = |at: &&LedgerTime| left_until(self.now, **at, budget.window) > 0;
         u32::try_from(self.automatic.iter().filter(counts).count()).unwrap_or(u32::MAX)
@@ -348,7 +351,7 @@ mod tests {
     use super::reasons;
 
     #[test]
-    fn what_is_left_is_told_in_a_unit_that_people_read() {
+    fn remaining_cooldown_is_shown_in_readable_unit() {
         let spans = [1, 9_999, 10_001, 57_626, 600_000, 86_400_000].map(|ms: u64| {
             let text = reasons::hold_dwell(&ms).legacy();
             text.replace("dwell: ", "").replace(" left since the last change", "")

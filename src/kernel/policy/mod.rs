@@ -1,4 +1,5 @@
-//! Policy (F2): verdict → decision. Pure; the reason of a decision is data.
+//! Failover policy (layer F2): pure functions from verdicts to a decision. The reasons for a
+//! decision are data.
 
 mod decision;
 mod dwell;

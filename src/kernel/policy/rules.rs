@@ -1,7 +1,8 @@
-//! Safety rules over groups: how many of them may be on a plane, how many must stay there, and which go there after which. Pure.
+//! Safety rules over sets of groups: how many may be on a plane, how many must stay there, and in
+//! which order they move. All functions are pure.
 //!
-//! They bind whoever moves a group that is well where it is. Nobody is kept on a plane that is out but the groups that a rule names
-//! as those that give way.
+//! The rules restrict every move of a healthy group. They keep a group on a failed plane only if a
+//! rule lists it in `yields`.
 
 use biplane_wire::{Decode, Encode};
 
@@ -9,31 +10,28 @@ use crate::kernel::domain::{
     GroupName, PlaneName, Reason, RuleName, SortedMap, SortedSet, reasons,
 };
 
-/// What a rule wants of its groups.
+/// The constraint that a rule places on its groups.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 #[serde(rename_all = "kebab-case")]
 pub enum Demand {
-    /// At least so many stay on the plane.
+    /// At least `count` of the groups must stay on the plane.
     AtLeast {
-        /// How many.
         count: usize,
     },
-    /// At most so many are on the plane.
+    /// At most `count` of the groups may be on the plane.
     AtMost {
-        /// How many.
         count: usize,
-        /// Those that stay out when their plane is out and there is no room on the other; they do not count against the others then.
+        /// Groups that stay on a failed plane if the other has no room. They do not count against
+        /// the failover of the remaining groups.
         #[serde(default, skip_serializing_if = "SortedSet::is_empty")]
         yields: SortedSet<GroupName>,
     },
-    /// Where all move, they go after these: when a plane is left by all, and on the way home.
+    /// In an evacuation or a failback, the rule's groups move after `groups`.
     After {
-        /// Which.
         groups: SortedSet<GroupName>,
     },
-    /// They go to the plane only where all of these are there.
+    /// The rule's groups may move to a plane only if all of `groups` are already there.
     Gate {
-        /// Which.
         groups: SortedSet<GroupName>,
     },
 }
@@ -41,36 +39,35 @@ pub enum Demand {
 /// A safety rule.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 pub struct Rule {
-    /// What it wants.
     pub demand: Demand,
-    /// Of which groups.
+    /// The groups that the rule applies to.
     pub of: SortedSet<GroupName>,
-    /// On which plane; on each when absent.
+    /// The plane that the rule applies to, or `None` for both.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub on: Option<PlaneName>,
 }
 
-/// On which planes a group counts, in the order of the cluster file: where it is, where it goes, and where it may come back to.
+/// The planes on which a group counts, in the order of the cluster file: where it is, where it is
+/// moving, and where it may return.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Presence(pub [bool; 2]);
 
 impl Presence {
-    /// Whether it is there and nowhere else, and nothing moves it.
+    /// Returns whether the group is on `plane` only, and is not moving.
     const fn stays(self, plane: usize) -> bool {
         self.0[plane] && !self.0[1 - plane]
     }
 }
 
-/// A move that is wanted.
+/// A proposed move, to be checked against the rules.
 #[derive(Clone, Copy, Debug)]
 pub struct Going<'a> {
-    /// Of which group.
     pub group: &'a GroupName,
     /// The planes, in the order of the cluster file.
     pub planes: [&'a PlaneName; 2],
-    /// To which of them.
+    /// Index of the target in `planes`.
     pub to: usize,
-    /// Whether the group is out where it is.
+    /// Whether the group's active plane has failed.
     pub out: bool,
 }
 
@@ -79,7 +76,7 @@ impl Rule {
         self.on.as_ref().is_none_or(|on| on == plane)
     }
 
-    /// How a move would break the rule; nothing when it would not.
+    /// Returns how the move would break this rule, or `None` if it would not.
     pub fn against(
         &self,
         going: &Going<'_>,
@@ -114,7 +111,8 @@ impl Rule {
         }
     }
 
-    /// How the rule is broken as things are; nothing while it is kept. An order is kept or broken by moves alone.
+    /// Returns how the current placement breaks this rule, or `None` if it does not. Only a move
+    /// can break an ordering rule.
     pub fn broken(
         &self,
         planes: [&PlaneName; 2],
@@ -141,12 +139,12 @@ impl Rule {
         })
     }
 
-    /// Whether the group gives way to others on this plane.
+    /// Returns whether `group` yields to other groups on the plane `to`.
     pub fn gives_way(&self, group: &GroupName, to: &PlaneName) -> bool {
         matches!(&self.demand, Demand::AtMost { yields, .. } if yields.contains(group) && self.binds(to))
     }
 
-    /// The groups after which its own go.
+    /// Returns the groups that must move before this rule's groups, if this is an ordering rule.
     pub const fn first(&self) -> Option<&SortedSet<GroupName>> {
         match &self.demand {
             Demand::After { groups } | Demand::Gate { groups } => Some(groups),
@@ -154,7 +152,7 @@ impl Rule {
         }
     }
 
-    /// The groups that have to be on a plane before this one goes there.
+    /// Returns the groups that must be on `to` before `group` moves there.
     pub fn before(&self, group: &GroupName, to: &PlaneName) -> Option<&SortedSet<GroupName>> {
         self.first().filter(|_| self.of.contains(group) && self.binds(to))
     }
@@ -164,22 +162,23 @@ fn words<'a>(groups: impl IntoIterator<Item = &'a GroupName>) -> String {
     groups.into_iter().map(GroupName::as_str).collect::<Vec<_>>().join(", ")
 }
 
-/// Why a set of rules cannot be taken.
+/// A defect that makes a set of rules unacceptable.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Trap {
-    /// The rule that is to be changed.
+    /// The rule to change.
     pub rule: RuleName,
-    /// What would happen, with the example.
+    /// A description of the problem, with an example.
     pub what: String,
-    /// What to write instead.
+    /// The suggested fix.
     pub write: String,
 }
 
-/// Where rules would keep users on a plane that is out, whatever plane each group is on and whichever of the two is out; and groups of
-/// which none could ever go first.
+/// Finds rules that could keep users on a failed plane, for any placement of the groups and either
+/// plane failing. Also finds cycles of ordering rules, in which no group could move first.
 ///
-/// Moves away from a plane that is out only add to the other one, and `at_least` and `gate` bind nobody who is out: so users are trapped
-/// exactly where an `at_most` has more groups that do not give way than it lets in.
+/// Moves away from a failed plane only add groups to the other one, and `at_least` and `gate` do
+/// not apply to failovers. So users are trapped exactly when an `at_most` rule has more groups that
+/// do not yield than its `count`.
 pub fn traps(rules: &SortedMap<RuleName, Rule>, planes: [&PlaneName; 2]) -> Vec<Trap> {
     let full = rules.iter().filter_map(|(name, rule)| no_room(name, rule, planes));
     let circles = [0, 1].into_iter().filter_map(|to| circle(rules, planes[to]));
@@ -188,7 +187,7 @@ pub fn traps(rules: &SortedMap<RuleName, Rule>, planes: [&PlaneName; 2]) -> Vec<
     traps
 }
 
-/// More groups that do not give way than there is room for.
+/// Detects an `at_most` rule with more groups that do not yield than it has room for.
 fn no_room(name: &RuleName, rule: &Rule, planes: [&PlaneName; 2]) -> Option<Trap> {
     let Demand::AtMost { count, yields } = &rule.demand else { return None };
     let firm: Vec<&GroupName> = rule.of.difference(yields).collect();
@@ -210,7 +209,7 @@ fn no_room(name: &RuleName, rule: &Rule, planes: [&PlaneName; 2]) -> Option<Trap
     })
 }
 
-/// Groups that would wait for each other.
+/// Detects groups that would wait for each other on a move to `to`.
 fn circle(rules: &SortedMap<RuleName, Rule>, to: &PlaneName) -> Option<Trap> {
     let mut waits: SortedMap<&GroupName, SortedSet<&GroupName>> = SortedMap::new();
     for rule in rules.values() {
@@ -218,7 +217,7 @@ fn circle(rules: &SortedMap<RuleName, Rule>, to: &PlaneName) -> Option<Trap> {
             waits.entry(group).or_default().extend(rule.before(group, to).into_iter().flatten());
         }
     }
-    // Who waits for nobody goes, until nobody is left who can.
+    // Repeatedly remove the groups that wait for no remaining group.
     loop {
         let goes = |group: &GroupName| {
             waits
@@ -233,7 +232,7 @@ fn circle(rules: &SortedMap<RuleName, Rule>, to: &PlaneName) -> Option<Trap> {
             waits.remove(group);
         }
     }
-    // Whoever is left waits for one that is left: following them leads back to one that was met before.
+    // Each remaining group waits for another remaining one, so following them leads into a cycle.
     let mut met: Vec<&GroupName> = Vec::new();
     let mut next = *waits.keys().next()?;
     while !met.contains(&next) {

@@ -1,4 +1,4 @@
-//! What the cluster file says of how a group may be moved.
+//! The failover policy of a group, as configured in the cluster file.
 
 use std::time::Duration;
 
@@ -8,88 +8,89 @@ use crate::kernel::domain::named;
 use crate::kernel::schema::JsonSchema;
 
 named! {
-    /// Who decides.
+    /// Whether a failover is automatic, needs approval, or is off.
     #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Encode, Decode, JsonSchema)]
     pub enum Mode {
-        /// Biplane judges, a person confirms.
+        /// Biplane detects the failure, and an operator approves the failover.
         #[default]
         Ask = "ask",
-        /// Biplane decides.
+        /// Biplane fails over without approval.
         Auto = "auto",
-        /// Biplane only shows what it sees.
+        /// Biplane only reports what it observes.
         Observe = "observe",
     }
 }
 
-/// When the source counts as out.
+/// The rule for when the active plane counts as failed.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Encode, Decode)]
 #[serde(rename_all = "snake_case")]
 pub enum OutWhen {
-    /// A critical service is down there.
+    /// Any critical service is down.
     #[default]
     AnyCritical,
-    /// At least this many critical services are.
+    /// At least this many critical services are down.
     AtLeast(usize),
 }
 
-/// What happens when neither plane is good.
+/// The behaviour when neither plane is healthy.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Encode, Decode)]
 #[serde(rename_all = "lowercase")]
 pub enum WhenBothDown {
-    /// The route stays and DNS goes on answering it.
+    /// The route stays, and DNS keeps serving it.
     #[default]
     Keep,
-    /// The route stays, and an operator's planned switch is refused at once instead of being prechecked. A forced
-    /// one is not.
+    /// The route stays, and a planned switchover is refused at once instead of being prechecked. A
+    /// forced one is still accepted.
     Refuse,
 }
 
 /// At most `switches` automatic switchovers of a group within `window`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode)]
 pub struct Budget {
-    /// How many.
     pub switches: u32,
-    /// Within this time of the ledger.
+    /// Measured in ledger time.
     pub window: Duration,
 }
 
-/// A plane whose verdict went down `downs` times within `window` is unstable: no target until calm.
+/// A plane whose verdict went down `downs` times within `window` is unstable, and is not a target
+/// until it is stable again.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode)]
 pub struct FlapLimit {
-    /// How many times.
     pub downs: u32,
-    /// Within this time of the ledger; also how long it must be calm.
+    /// Measured in ledger time. The plane must also be stable for this long to become a target
+    /// again.
     pub window: Duration,
 }
 
-/// How a group may be moved without a person.
+/// The settings that govern automatic moves of a group.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 pub struct Policy {
-    /// Who decides.
     pub mode: Mode,
-    /// Shortest time between the last change of the route and an automatic one.
+    /// The cooldown: minimum time between the last route change and an automatic one.
     pub dwell: Duration,
-    /// Automatic switchovers allowed; none counted when absent.
+    /// Limit on automatic switchovers, or `None` for no limit.
     pub budget: Option<Budget>,
-    /// Flap damping of planes; none when absent.
+    /// Flap damping of planes, or `None` to disable it.
     pub flap_limit: Option<FlapLimit>,
-    /// When neither plane is good.
     pub when_both_down: WhenBothDown,
-    /// Whether a degraded source counts as out.
+    /// Whether a degraded active plane counts as failed.
     pub degraded_is_out: bool,
-    /// How long a person who is asked has time to answer.
+    /// Time after which an approval request expires.
     #[serde(default = "usual_ask", skip_serializing_if = "is_usual_ask")]
     pub ask_expires: Duration,
-    /// For so long after a drill that succeeded the mode `auto` is that; then a person is asked.
+    /// The drill requirement: `auto` mode applies for this long after a successful drill. After
+    /// that, a failover needs approval.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub license: Option<Duration>,
-    /// A group that an outage moved goes home when that has been well for so long; absent: a person sends it.
+    /// After a failover, the group returns once its preferred plane has been healthy for this long.
+    /// With `None`, an operator must move it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub failback: Option<Duration>,
 }
 
 impl Policy {
-    /// Who decides now: without a licence a person does, where the quorum would.
+    /// Returns the mode in effect. `Auto` becomes `Ask` unless the drill requirement is met
+    /// (`licensed`).
     pub const fn decides(&self, licensed: bool) -> Mode {
         match self.mode {
             Mode::Auto if !licensed => Mode::Ask,
@@ -98,7 +99,7 @@ impl Policy {
     }
 }
 
-/// How long an ask waits for an answer where the policy says nothing.
+/// Default time after which an unanswered approval request expires.
 pub const ASK_EXPIRES: Duration = Duration::from_secs(15 * 60);
 
 const fn usual_ask() -> Duration {

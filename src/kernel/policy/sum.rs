@@ -1,27 +1,24 @@
-//! Verdicts of services → what a plane is worth to a group.
+//! Summarises the verdicts of a group's services into the health of a plane.
 
 use crate::kernel::domain::{Reason, ServiceName, reasons};
 use crate::kernel::health::Verdict;
 use crate::kernel::policy::settings::OutWhen;
 
-/// A group's critical services on one plane, counted by verdict. Supporting services are not in it.
+/// A group's critical services on one plane, counted by verdict. Other services are not counted.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct PlaneSum {
-    /// How many critical services there are.
+    /// Total number of critical services.
     pub critical: usize,
-    /// Of them: up.
     pub up: usize,
-    /// Of them: degraded.
     pub degraded: usize,
-    /// Of them: down.
     pub down: usize,
-    /// Of them: seen differently by different observers.
+    /// Services on which the observers disagree.
     pub partial: usize,
-    /// Of them: not seen by enough observers.
+    /// Services for which too few observers have a result.
     pub no_data: usize,
-    /// Whether it counts as out though it is well: an outage is rehearsed.
+    /// Whether an outage drill makes this healthy plane count as failed.
     pub rehearsed: bool,
-    /// The first that is not up, for people.
+    /// The first service that is not up, for messages.
     pub first_not_up: Option<(ServiceName, Verdict)>,
 }
 
@@ -41,12 +38,13 @@ impl PlaneSum {
         }
     }
 
-    /// Lets a plane of which all is up count as out. Where anything else is seen, that is what counts.
+    /// Makes a fully healthy plane count as failed, for an outage drill. On any other plane the
+    /// real verdicts apply.
     pub const fn rehearse(&mut self) {
         self.rehearsed = self.good();
     }
 
-    /// Whether the plane counts as out for the group.
+    /// Returns whether the plane counts as failed for the group.
     pub const fn out(&self, out_when: OutWhen, degraded_is_out: bool) -> bool {
         if self.rehearsed {
             return true;
@@ -58,22 +56,23 @@ impl PlaneSum {
         }
     }
 
-    /// Whether the plane is good enough to be a target: every critical service is up.
+    /// Returns whether the plane can be a target, which requires every critical service to be up.
     pub const fn good(&self) -> bool {
         self.critical > 0 && self.up == self.critical && !self.rehearsed
     }
 
-    /// Whether every critical service is down there: nobody is served.
+    /// Returns whether every critical service is down.
     pub const fn dead(&self) -> bool {
         self.critical > 0 && self.down == self.critical
     }
 
-    /// In words: `all 3 critical services up`, or the first that is not.
+    /// Returns a text such as `all 3 critical services up`, or one that names the first service
+    /// that is not up.
     pub fn words(&self) -> String {
         self.reason().to_string()
     }
 
-    /// The health of the plane, as records store it.
+    /// Returns the health of the plane in the form that records store.
     pub fn reason(&self) -> Reason {
         match &self.first_not_up {
             None if self.rehearsed => reasons::outage_rehearsed(&self.critical),
@@ -99,7 +98,7 @@ mod tests {
     }
 
     #[test]
-    fn only_down_takes_a_plane_out_unless_the_policy_says_otherwise() {
+    fn only_down_services_fail_a_plane_unless_policy_counts_degraded() {
         use Verdict::{Degraded, Down, NoData, Partial, Up};
         assert!(sum(&[Up, Down]).out(OutWhen::AnyCritical, false));
         assert!(!sum(&[Up, Degraded]).out(OutWhen::AnyCritical, false));
@@ -110,7 +109,7 @@ mod tests {
     }
 
     #[test]
-    fn a_target_is_good_only_when_all_is_up() {
+    fn target_is_healthy_only_when_all_critical_services_are_up() {
         use Verdict::{Degraded, NoData, Up};
         assert!(sum(&[Up, Up]).good());
         assert!(!sum(&[Up, Degraded]).good());

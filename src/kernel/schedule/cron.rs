@@ -1,10 +1,10 @@
-//! Cron expressions: `MINUTE HOUR DAY MONTH WEEKDAY`, as crontab(5) has them.
+//! Cron expressions in the format of crontab(5): `MINUTE HOUR DAY MONTH WEEKDAY`.
 
 use std::str::FromStr;
 
 use jiff::civil::Date;
 
-/// What a field may hold, and the names of its values.
+/// The range of a cron field and the names of its values.
 struct Field {
     name: &'static str,
     least: u32,
@@ -24,7 +24,7 @@ const FIELDS: [Field; 5] = [
             "jan", "feb", "mar", "apr", "may", "jun", "jul", "aug", "sep", "oct", "nov", "dec",
         ],
     },
-    // Sunday is 0 and 7.
+    // Both 0 and 7 mean Sunday.
     Field {
         name: "day of the week",
         least: 0,
@@ -33,7 +33,7 @@ const FIELDS: [Field; 5] = [
     },
 ];
 
-/// Short forms of crontab(5), and what each stands for.
+/// The short forms of crontab(5) and their expansions.
 const SHORT: [(&str, &str); 7] = [
     ("@yearly", "0 0 1 1 *"),
     ("@annually", "0 0 1 1 *"),
@@ -44,23 +44,24 @@ const SHORT: [(&str, &str); 7] = [
     ("@hourly", "0 * * * *"),
 ];
 
-/// The five fields that a short form such as `@weekly` stands for; any other text as it is.
+/// Expands a short form such as `@weekly` to its five fields, and returns any other text unchanged.
 pub(super) fn in_full(text: &str) -> &str {
     let short = SHORT.iter().find(|(short, _)| short.eq_ignore_ascii_case(text.trim()));
     short.map_or(text, |(_, full)| full)
 }
 
-/// The minutes at which something is done.
+/// A parsed cron expression.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Cron {
-    /// A bit for each value, by field.
+    /// For each field, a bit set of the matching values.
     fields: [u64; 5],
-    /// Whether the days of the month, and those of the week, are all named by a `*`.
+    /// Whether the day-of-month and the day-of-week field each begin with `*`.
     every: [bool; 2],
 }
 
 impl Cron {
-    /// Whether it falls on this day. Where both kinds of days are named, either will do.
+    /// Returns whether the expression matches this day. If both day fields are restricted, either
+    /// may match.
     pub(super) fn falls_on(&self, day: Date) -> bool {
         let has = |field: usize, value: i8| self.fields[field] >> value & 1 == 1;
         let (of_month, of_week) =
@@ -70,7 +71,7 @@ impl Cron {
         has(3, day.month()) && day_fits
     }
 
-    /// The hours and minutes of such a day, in order.
+    /// Returns the matching times of day as (hour, minute), in order.
     pub(super) fn times(&self) -> impl Iterator<Item = (i8, i8)> {
         let [minutes, hours, ..] = self.fields;
         let of = |set: u64, most: i8| (0..=most).filter(move |value| set >> value & 1 == 1);
@@ -107,7 +108,7 @@ impl Field {
         text.split(',').try_fold(0, |set, part| Ok(set | self.read_part(part)?))
     }
 
-    /// `*`, `3`, `1-5`, each with or without a step as in `*/15`.
+    /// Parses `*`, `3` or `1-5`, each with an optional step as in `*/15`, into a bit set.
     fn read_part(&self, part: &str) -> Result<u64, String> {
         let wrong = |what: &str| format!("`{part}` is no {}: {what}", self.name);
         let (range, step) = part.split_once('/').map_or((part, None), |(a, b)| (a, Some(b)));

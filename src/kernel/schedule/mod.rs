@@ -1,7 +1,7 @@
-//! Schedules (F1): when something is done by itself, by the calendar of a time zone.
+//! Schedules (layer F1): cron expressions evaluated in a time zone.
 //!
-//! The rules of time zones change with the version of this program. So who leads says when it is time, and the log holds that
-//! moment; no member finds it out for itself as it applies an entry.
+//! The bundled time zone rules differ between versions of this program. So the leader decides when
+//! a schedule is due and logs that time. Members never compute it while they apply an entry.
 
 mod cron;
 
@@ -17,48 +17,51 @@ use crate::kernel::domain::{Reason, WallTime, reasons};
 use crate::kernel::schema::JsonSchema;
 use cron::Cron;
 
-/// So far ahead the next time is looked for: the 29th of February may be eight years away.
+/// Number of days searched for the next time of a schedule. The next 29 February can be eight years
+/// away.
 const DAYS_AHEAD: usize = 9 * 366;
 
-/// A part of the calendar, by the clocks of the schedule's time zone: `2026-12-20`, or `2026-12-20T18:00`.
+/// A date range in the schedule's time zone. Each bound is written as `2026-12-20` or
+/// `2026-12-20T18:00`.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Encode, Decode, JsonSchema)]
 pub struct Window {
-    /// From here on.
+    /// Start of the range, inclusive.
     pub from: String,
-    /// Until here; a day without a time does not belong to it.
+    /// End of the range, exclusive. A date without a time excludes that whole day.
     pub to: String,
 }
 
-/// When, as a person wrote it.
+/// A schedule as written in the configuration, before parsing.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Encode, Decode)]
 pub struct Written {
-    /// `MINUTE HOUR DAY MONTH WEEKDAY`.
+    /// A cron expression: `MINUTE HOUR DAY MONTH WEEKDAY`.
     pub at: String,
-    /// The name of a time zone, as IANA has them.
+    /// An IANA time zone name.
     pub zone: String,
-    /// Only in these, if there are any.
+    /// If not empty, the schedule applies only within these ranges.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub only: Vec<Window>,
-    /// Not in these.
+    /// Ranges in which the schedule does not apply.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub except: Vec<Window>,
 }
 
-/// The five fields that a short form such as `@weekly` stands for; any other text as it is. Members of every version read the fields.
+/// Expands a short form such as `@weekly` to its five fields, and returns any other text unchanged.
+/// Members of every version can read the five fields.
 pub fn in_full(at: &str) -> &str {
     cron::in_full(at)
 }
 
-/// What of a schedule cannot be used.
+/// An error in one key of a schedule.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Unusable {
     /// The key: `at`, `zone`, `only` or `except`.
     pub key: &'static str,
-    /// What is wrong.
+    /// The error message.
     pub what: String,
 }
 
-/// When, as a calendar tells it.
+/// A parsed schedule.
 #[derive(Clone, Debug)]
 pub struct Schedule {
     cron: Cron,
@@ -68,10 +71,11 @@ pub struct Schedule {
 }
 
 impl Schedule {
-    /// What was written.
+    /// Parses a schedule.
     ///
     /// # Errors
-    /// Every part that cannot be used, or that names no time at all.
+    ///
+    /// Returns an error for every invalid key, or for an expression that never matches.
     pub fn read(written: &Written) -> Result<Self, Vec<Unusable>> {
         let Written { at, zone, only, except } = written;
         let mut faults = Vec::new();
@@ -95,11 +99,12 @@ impl Schedule {
         Ok(schedule)
     }
 
-    /// The first time after this one. A time that clocks skip in spring is as much later as they skip; one that comes twice in
-    /// autumn is the first of the two.
+    /// Returns the first scheduled time after `after`. A local time that is skipped in spring moves
+    /// later by the length of the gap. A local time that occurs twice in autumn matches only the
+    /// first time.
     pub fn next(&self, after: WallTime) -> Option<WallTime> {
         let now = Timestamp::from_millisecond(i64::try_from(after.0).ok()?).ok()?;
-        // Skipped times of the day before may be later than this.
+        // A skipped time of the previous day may have moved past `after`.
         let first = now.to_zoned(self.zone.clone()).date().yesterday().ok()?;
         first.series(1.day()).take(DAYS_AHEAD).filter(|day| self.cron.falls_on(*day)).find_map(
             |day| {
@@ -115,7 +120,7 @@ impl Schedule {
         u64::try_from(zoned.timestamp().as_millisecond()).ok().map(WallTime)
     }
 
-    /// Why nothing is done at this time though the schedule names it, in words.
+    /// Returns why `only` or `except` rules out this time, or `None` if it is allowed.
     pub fn barred(&self, at: WallTime) -> Option<Reason> {
         let local = Timestamp::from_millisecond(i64::try_from(at.0).ok()?).ok()?;
         let local = local.to_zoned(self.zone.clone()).datetime();
@@ -127,7 +132,7 @@ impl Schedule {
         outside.then(reasons::schedule_outside_windows)
     }
 
-    /// A time as the clocks of its zone show it.
+    /// Formats a time in the schedule's time zone.
     pub fn local(&self, at: WallTime) -> String {
         let zoned = i64::try_from(at.0).ok().and_then(|ms| Timestamp::from_millisecond(ms).ok());
         let zoned = zoned.map(|at| at.to_zoned(self.zone.clone()));
@@ -135,7 +140,7 @@ impl Schedule {
     }
 }
 
-/// Without the seconds, and without midnight.
+/// Formats a time without seconds, and as a bare date at midnight.
 fn short(at: DateTime) -> String {
     let midnight = at.time() == jiff::civil::Time::midnight();
     at.strftime(if midnight { "%Y-%m-%d" } else { "%Y-%m-%dT%H:%M" }).to_string()

@@ -1,4 +1,4 @@
-//! Schedules over days on which clocks are changed, and over years.
+//! Tests of schedules, including daylight saving changes and leap years.
 
 use super::*;
 
@@ -12,7 +12,7 @@ fn wall(text: &str) -> WallTime {
     WallTime(u64::try_from(at.as_millisecond()).expect("after 1970"))
 }
 
-/// The next times after one, each in UTC.
+/// Returns the next `count` scheduled times after `after`, in UTC.
 fn next(at: &str, zone: &str, after: &str, count: usize) -> Vec<String> {
     let schedule = schedule(at, zone);
     let mut from = wall(after);
@@ -24,21 +24,21 @@ fn next(at: &str, zone: &str, after: &str, count: usize) -> Vec<String> {
 }
 
 #[test]
-fn a_time_that_clocks_skip_comes_once_and_later() {
+fn time_skipped_by_daylight_saving_fires_once_after_the_gap() {
     // Europe/Berlin goes from 02:00 to 03:00 on 2026-03-29, at 01:00 UTC.
     let found = next("30 2 * * *", "Europe/Berlin", "2026-03-27T12:00:00Z", 4);
     assert_eq!(
         found,
         ["2026-03-28T01:30Z", "2026-03-29T01:30Z", "2026-03-30T00:30Z", "2026-03-31T00:30Z"]
     );
-    // What is skipped and what stands there already is one time.
+    // The skipped 02:30 moves to 03:30, which is also scheduled, and fires only once.
     let found = next("30 2,3 * * *", "Europe/Berlin", "2026-03-28T12:00:00Z", 3);
     assert_eq!(found, ["2026-03-29T01:30Z", "2026-03-30T00:30Z", "2026-03-30T01:30Z"]);
 }
 
 #[test]
-fn a_time_that_comes_twice_is_the_first_of_the_two() {
-    // And from 03:00 back to 02:00 on 2026-10-25, at 01:00 UTC.
+fn repeated_local_time_fires_only_at_first_occurrence() {
+    // Europe/Berlin goes from 03:00 back to 02:00 on 2026-10-25, at 01:00 UTC.
     let found = next("30 2 * * *", "Europe/Berlin", "2026-10-24T12:00:00Z", 2);
     assert_eq!(found, ["2026-10-25T00:30Z", "2026-10-26T01:30Z"]);
     let found = next("*/30 * * * *", "Europe/Berlin", "2026-10-25T00:00:00Z", 3);
@@ -46,7 +46,7 @@ fn a_time_that_comes_twice_is_the_first_of_the_two() {
 }
 
 #[test]
-fn fields_mean_what_crontab_says() {
+fn cron_fields_follow_crontab_semantics() {
     let after = "2026-12-20T11:31:00Z";
     for (at, expected) in [
         ("0 3 * * tue", "2026-12-22T03:00Z"),
@@ -56,7 +56,7 @@ fn fields_mean_what_crontab_says() {
         ("*/15 * * * *", "2026-12-20T11:45Z"),
         ("31,32 11 * * *", "2026-12-20T11:32Z"),
         ("5/20 9-17/4 * * *", "2026-12-20T13:05Z"),
-        // Of days of both kinds either will do.
+        // If both day fields are restricted, either may match.
         ("0 0 13 * fri", "2026-12-25T00:00Z"),
         ("0 0 1 jan *", "2027-01-01T00:00Z"),
         ("0 0 29 2 *", "2028-02-29T00:00Z"),
@@ -66,7 +66,7 @@ fn fields_mean_what_crontab_says() {
 }
 
 #[test]
-fn what_cannot_be_used_is_told_all_at_once() {
+fn all_schedule_errors_are_reported_together() {
     for (at, words) in [
         ("0 3 * *", "has 4 fields"),
         ("60 3 * * *", "`60` is no minute: write 0 to 59"),
@@ -93,7 +93,7 @@ fn what_cannot_be_used_is_told_all_at_once() {
 }
 
 #[test]
-fn windows_go_by_the_clocks_of_the_zone() {
+fn date_ranges_use_local_time_of_schedule() {
     let window = |from: &str, to: &str| Window { from: from.to_owned(), to: to.to_owned() };
     let written = Written {
         at: "0 3 * * *".to_owned(),
@@ -112,7 +112,7 @@ fn windows_go_by_the_clocks_of_the_zone() {
 }
 
 #[test]
-fn short_forms_of_crontab_stand_for_their_fields() {
+fn crontab_short_forms_expand_to_five_fields() {
     let after = "2026-12-20T11:31:00Z";
     for (short, expected) in [
         ("@hourly", "2026-12-20T12:00Z"),

@@ -1,14 +1,17 @@
-//! Whether a plane serves its users worse than the other one, from what gateways counted. Whole numbers only: every leader finds the
-//! same.
+//! Statistical tests of whether the target serves users worse than the source, based on the
+//! gateways' counts. They use only integer arithmetic, so every leader gets the same result.
 //!
-//! - Failures: the χ² test of two rates with Yates' correction. The target is worse when it fails significantly more often, and by half a
-//!   percentage point at least. Failures that come in bursts prove less than as many that come one by one: the test is widened by how much
-//!   they clump (see `windows`), and before it can be told whether they do it finds nothing.
-//! - Waits: the rank test of Wilcoxon, Mann and Whitney, corrected for ties. The target is worse when it answers significantly later than
-//!   the other plane would if that took 9 % longer than it does. Waits that nobody feels are all the same.
+//! - Failures: the χ² test of two rates with Yates' correction. The target is worse if it fails
+//!   significantly more often, by at least half a percentage point. Failures in bursts are weaker
+//!   evidence than independent ones, so the threshold is scaled by their overdispersion (see
+//!   `windows`). An interim check finds nothing until that can be estimated.
+//! - Latency: the Wilcoxon-Mann-Whitney rank test, corrected for ties. The target is worse if it is
+//!   significantly slower than the source's latency plus 9 %. Latencies too short to notice count
+//!   as equal.
 //!
-//! A step is judged at its end by the 0.5 % bound of one side. Before it ends it is looked at again and again, and each look would add a
-//! chance to be wrong; so these turn it back only beyond four standard deviations (Haybittle 1971, Peto 1976).
+//! The check at the end of a step uses a one-sided significance level of 0.5 %. Interim checks are
+//! repeated, and each would add a chance of a false alarm, so they roll back only beyond four
+//! standard deviations (Haybittle 1971, Peto 1976).
 
 use std::time::Duration;
 
@@ -17,17 +20,17 @@ use super::windows::Windows;
 use crate::kernel::domain::{Reason, reasons};
 use crate::kernel::mutants::{self, Mutant};
 
-/// When it is looked.
+/// The point in a step at which the planes are compared.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Look {
-    /// While a step lasts.
+    /// An interim check, while the step is running.
     Early,
-    /// At its end.
+    /// The final check, at the end of the step.
     Last,
 }
 
 impl Look {
-    /// Hundredths of the squared deviation that is beyond chance.
+    /// Returns the critical value of the squared z-score, in hundredths.
     const fn bound(self) -> u128 {
         match self {
             Self::Early => 1_600,
@@ -35,7 +38,7 @@ impl Look {
         }
     }
 
-    /// Fewer failures than this prove nothing.
+    /// Returns the minimum number of failures that can be significant.
     const fn failures(self) -> u64 {
         match self {
             Self::Early => 10,
@@ -43,8 +46,9 @@ impl Look {
         }
     }
 
-    /// By how much failures clump, in hundredths. Windows are looked at in pairs so many times over: for bursts of a few seconds while a step
-    /// lasts, and at its end for longer ones, which look like a plane that has just become worse.
+    /// Returns the overdispersion factor of the failures, in hundredths. Interim checks merge
+    /// windows twice, to catch bursts of a few seconds. The final check merges them once more for
+    /// longer bursts, which during the step look like a plane that has just become worse.
     fn clumped(self, windows: &Windows) -> Option<u128> {
         match self {
             Self::Early => windows.factor(2),
@@ -53,25 +57,29 @@ impl Look {
     }
 }
 
-/// How many connections each plane has to answer before nothing found means that there is nothing to find: the more of them fail anyway, the
-/// more it takes to see two more in a hundred, nineteen times out of twenty (Fleiss, Levin and Paik 2003, chapter 4).
+/// Returns how many connections each plane must answer before finding no difference is conclusive.
+/// The higher the source's failure rate, the more it takes to detect two more percentage points
+/// with 95 % power (Fleiss, Levin and Paik 2003, chapter 4).
 pub fn needed(answers: u64, home: &Tally) -> u64 {
     let (all, bad) = (u128::from(home.all().max(1)), u128::from(home.failed));
     let two = all / 50;
     let spread = |bad: u128| bad * all.saturating_sub(bad);
     let more = (spread(bad) + spread(bad + two)).saturating_sub(spread(two));
-    // (2.576 + 1.645)² / 0.02², for planes of which each answered as many.
+    // 44,500 is (2.576 + 1.645)² / 0.02², for equal sample sizes on both planes.
     let extra = more.saturating_mul(44_500) / (all * all);
     answers.saturating_add(u64::try_from(extra).unwrap_or(u64::MAX))
 }
 
-/// Beyond so many connections all counts are halved until they are below: the products fit, and nobody needs more of them.
+/// Connection count from which all counts are halved until they are below it. This prevents
+/// overflow, and the comparison needs no larger sample.
 const COUNTS: u64 = 1 << 18;
 
-/// Whoever waits less does not feel it: half a millisecond more to another building is no reason to turn back.
+/// Latencies below this count as equal, because users do not notice them. Half a millisecond more
+/// to another building is no reason to roll back.
 const UNFELT: Duration = Duration::from_millis(2);
 
-/// Why the target is worse than the plane that the users come from; nothing where that is not proved.
+/// Returns why the target is worse than the source (`home`), or `None` if the difference is not
+/// significant.
 pub fn worse(home: &Tally, target: &Tally, windows: &Windows, look: Look) -> Option<Reason> {
     if mutants::active(Mutant::M67WorseIsFit) {
         return None;
@@ -103,13 +111,14 @@ fn fails_more(home: &Tally, target: &Tally, windows: &Windows, look: Look) -> bo
     let (here, there) = (bad1 * n2, bad2 * n1);
     let all = n1 + n2;
     let Some(more) = here.checked_sub(there) else { return false };
-    // By half a percentage point.
+    // The rates must differ by at least half a percentage point.
     if n1 * n2 == 0 || more * 200 < n1 * n2 {
         return false;
     }
     let corrected = more.saturating_sub(all / 2);
     let bad = bad1 + bad2;
-    // Both sides in ten-thousandths. Beyond a clump of a million nothing is proved, and the products fit.
+    // Both sides are in ten-thousandths. Capping the factor at a million prevents overflow, and
+    // nothing is significant beyond that.
     let bound = look.bound() * clumped.min(100_000_000);
     corrected * corrected * all * 10_000 >= bound * n1 * n2 * bad * (all - bad)
 }
@@ -122,17 +131,18 @@ fn answers_later(home: &Tally, target: &Tally, look: Look) -> bool {
         counts[felt(wait)].0 += u128::from(count >> halvings);
     }
     for (wait, count) in home.waits.buckets() {
-        // One bucket later than it was.
+        // Move the source one bucket later, which grants the target a margin of 9 %.
         counts[felt(wait) + 1].1 += u128::from(count >> halvings);
     }
     let n1: u128 = counts.iter().map(|(target, _)| target).sum();
     let n2: u128 = counts.iter().map(|(_, home)| home).sum();
     let all = n1 + n2;
     if n1 < 30 || n2 < 30 {
-        // Ranks of a few are not spread like a bell.
+        // The normal approximation does not hold for small samples.
         return false;
     }
-    // Twice the number of pairs in which the target was later; a tie counts for half.
+    // `later` is twice the number of pairs in which the target was slower. A tie counts as half a
+    // pair.
     let (mut later, mut below, mut ties) = (0, 0, 0);
     for (target, home) in counts {
         later += target * (2 * below + home);
@@ -146,7 +156,7 @@ fn answers_later(home: &Tally, target: &Tally, look: Look) -> bool {
         && more > 0
 }
 
-/// How often the largest count is to be halved.
+/// Returns how often `largest` must be halved to be below `MAX_SAMPLE_SIZE`.
 const fn halvings(mut largest: u64) -> u32 {
     let mut halvings = 0;
     while largest >= COUNTS {

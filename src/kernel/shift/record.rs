@@ -1,4 +1,4 @@
-//! What is known of a shift: kept in the ledger, and shown as it is kept.
+//! The record of a gradual shift. The ledger stores it, and the API shows the same structure.
 
 use biplane_wire::{Decode, Encode};
 
@@ -10,29 +10,29 @@ use crate::kernel::domain::{
 };
 use crate::kernel::schema::JsonSchema;
 
-/// What the leader found when it compared the planes.
+/// The result of the leader's comparison of the planes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
 #[serde(rename_all = "kebab-case")]
 pub enum Found {
-    /// The other plane is not worse.
+    /// The target plane is not worse.
     Fit,
-    /// It is.
+    /// The target plane is worse.
     Worse,
-    /// Too little was answered to tell.
+    /// Too few connections were answered to decide.
     Unsure,
 }
 
-/// What gateways saw of one plane during a step.
+/// The gateways' measurements of one plane during a step.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Encode, Decode, JsonSchema)]
 pub struct Seen {
-    /// Connections that the plane answered.
+    /// Number of connections that the plane answered.
     pub answered: u64,
-    /// Connections that it failed.
+    /// Number of connections that failed.
     pub failed: u64,
-    /// Half of them were answered within so many microseconds.
+    /// Median response time, in microseconds.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub half_us: Option<u64>,
-    /// And 99 of a hundred within so many.
+    /// 99th percentile of the response time, in microseconds.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub most_us: Option<u64>,
 }
@@ -48,49 +48,49 @@ impl From<&Tally> for Seen {
     }
 }
 
-/// How the planes compared at the end of a step.
+/// The comparison of the planes at the end of a step.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
 pub struct Compared {
-    /// What was found.
+    /// The result of the comparison.
     pub found: Found,
-    /// In words, where it is not `fit`.
+    /// An explanation, unless the result is `fit`.
     #[serde(default, skip_serializing_if = "Reason::is_empty")]
     pub why: Reason,
-    /// The plane that the users come from.
+    /// Measurements of the plane that the users come from.
     pub home: Seen,
-    /// The other one.
+    /// Measurements of the target plane.
     pub to: Seen,
     /// The structured form of the text fields.
     #[serde(default, skip_serializing_if = "Reasons::is_empty")]
     pub reasons: Reasons,
 }
 
-/// One step of a shift, there or back.
+/// One step of a gradual shift or of its rollback.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
 pub struct Rung {
-    /// Of a hundred users so many were on the other plane.
+    /// Percentage of users on the target plane.
     pub share: u8,
-    /// Since this epoch of the route.
+    /// The route's epoch at the start of the step.
     pub epoch: Epoch,
-    /// Since when.
+    /// When the step began.
     pub since: Stamp,
-    /// How the planes compared, where they were.
+    /// The comparison of the planes, if one was made.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub compared: Option<Compared>,
 }
 
-/// What the last trial of a group's other plane came to.
+/// The result of the last trial shift to a group's standby plane.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
 pub struct Tried {
-    /// The shift that tried it.
+    /// The trial shift.
     pub shift: ShiftId,
-    /// The plane that was tried.
+    /// The plane that was tested.
     pub plane: PlaneName,
-    /// When it ended.
+    /// When the trial ended.
     pub at: WallTime,
-    /// Whether users were served there as at home.
+    /// Whether the plane served users as well as the active plane.
     pub well: bool,
-    /// How many there were, or what was worse.
+    /// The share of users that was served, or how the plane was worse.
     pub why: Reason,
     /// The structured form of the text fields.
     #[serde(default, skip_serializing_if = "Reasons::is_empty")]
@@ -98,7 +98,8 @@ pub struct Tried {
 }
 
 impl Tried {
-    /// The record as the API shows it: every reason is text, and its structured form is in `reasons`.
+    /// Returns the record as the API shows it: every reason is text, and its structured form is in
+    /// `reasons`.
     pub fn shown(&self) -> Self {
         let mut shown = self.clone();
         shown.reasons.render("why", &mut shown.why);
@@ -106,59 +107,62 @@ impl Tried {
     }
 }
 
-/// A shift of one group: `GET /v1/shifts/{id}`.
+/// A gradual shift of one group: `GET /v1/shifts/{id}`.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
 pub struct Shift {
-    /// Its id.
+    /// The id of the shift.
     pub id: ShiftId,
-    /// The group.
+    /// The group whose users are shifted.
     pub group: GroupName,
-    /// The plane that its users come from, and go back to if need be.
+    /// The plane that the users come from, and return to in a rollback.
     pub home: PlaneName,
-    /// The other one.
+    /// The target plane.
     pub to: PlaneName,
-    /// Who wanted it.
+    /// The name of the requester.
     pub by: String,
-    /// Why.
+    /// The reason that the requester gave.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub reason: String,
-    /// Of a hundred users so many are sent to the other plane, one step after the other; then all.
+    /// Percentage of users on the target plane at each step. After the last step, all users move.
     pub steps: Vec<u8>,
-    /// For so many milliseconds the planes are compared at each step.
+    /// Time for which the planes are compared at each step, in milliseconds.
     pub bake_ms: u64,
-    /// Each plane has to have answered so many connections by then, or it is waited for them.
+    /// Number of connections that each plane must answer in a step. The step is extended to wait
+    /// for them.
     pub answers: u64,
-    /// More users are admitted there only while it answers so many of a thousand connections well.
+    /// Minimum success rate of the target plane, per thousand connections, for admitting more
+    /// users.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub admit_permille: Option<u16>,
-    /// Whether its users come home after the last step, as good as it went: it was to show that the other plane serves them.
+    /// Whether this is a trial. A trial only tests the target plane, so its users return after the
+    /// last step even if it succeeds.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub trial: bool,
-    /// Where it stands.
+    /// The current state.
     pub state: State,
-    /// What was done, in order.
+    /// The steps taken so far, in order.
     pub rungs: Vec<Rung>,
-    /// When it began.
+    /// When the shift began.
     pub began: Stamp,
-    /// When it ended.
+    /// When the shift ended.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub ended: Option<Stamp>,
-    /// When the step is over; on the way back: when the next one begins.
+    /// When the current step ends. In a rollback, when the next step begins.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub until: Option<LedgerTime>,
-    /// The switchover that takes the last users there.
+    /// The switchover that moves the remaining users.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub switchover: Option<SwitchoverId>,
-    /// What it waits for a person for.
+    /// Why the shift is paused for an operator.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub paused: Option<Reason>,
-    /// What will have come of it when its users are back.
+    /// In a rollback, the verdict and explanation that the shift will have once all users are back.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub turned: Option<(Verdict, Reason)>,
-    /// What came of it, once it has ended.
+    /// The result, once the shift has ended.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub verdict: Option<Verdict>,
-    /// Why that verdict.
+    /// The explanation of the verdict.
     #[serde(default, skip_serializing_if = "Reason::is_empty")]
     pub why: Reason,
     /// The structured form of the text fields.
@@ -167,7 +171,8 @@ pub struct Shift {
 }
 
 impl Shift {
-    /// The record as the API shows it: every reason is text, and its structured form is in `reasons`.
+    /// Returns the record as the API shows it: every reason is text, and its structured form is in
+    /// `reasons`.
     pub fn shown(&self) -> Self {
         let mut shown = self.clone();
         shown.reasons.render("why", &mut shown.why);
@@ -183,17 +188,17 @@ impl Shift {
         shown
     }
 
-    /// The share of the step that it is at.
+    /// Returns the percentage of users on the target at the current step.
     pub fn share(&self) -> u8 {
         self.rungs.last().map_or(0, |rung| rung.share)
     }
 
-    /// The next greater share; nothing where all users are next.
+    /// Returns the next higher share, or `None` if all users move next.
     pub fn higher(&self) -> Option<u8> {
         self.steps.iter().copied().find(|step| *step > self.share())
     }
 
-    /// The next smaller one; nothing where nobody is left.
+    /// Returns the next lower share, or `None` if all remaining users return next.
     pub fn lower(&self) -> Option<u8> {
         self.steps.iter().rev().copied().find(|step| *step < self.share())
     }

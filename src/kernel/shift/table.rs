@@ -1,4 +1,5 @@
-//! The state machine of a shift. The picture in `docs/reference/shift.dot` is made from the table and compared by a test.
+//! The state machine of a gradual shift. `docs/reference/shift.dot` is generated from the table,
+//! and a test keeps it current.
 
 use biplane_wire::{Decode, Encode};
 
@@ -6,44 +7,44 @@ use crate::kernel::domain::{named, transitions};
 use crate::kernel::schema::JsonSchema;
 
 named! {
-    /// Where a shift stands.
+    /// The state of a gradual shift.
     #[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
     pub enum State {
-        /// Some users are on the other plane, and the planes are compared.
+        /// Some users are on the target plane, and the planes are being compared.
         Comparing = "comparing",
-        /// It waits for a person.
+        /// The shift is waiting for an operator.
         Paused = "paused",
-        /// All that is left is to switch: a planned switchover is under way.
+        /// A planned switchover is moving the remaining users.
         Switching = "switching",
-        /// Users go back, a step at a time.
+        /// Users are moving back, one step at a time.
         Returning = "returning",
-        /// There is a verdict.
+        /// The shift has ended and has a verdict.
         Ended = "ended",
     }
 }
 
 named! {
-    /// What can happen to it.
+    /// An event that changes the state of a gradual shift.
     #[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode)]
     pub enum Event {
-        /// More users go to the other plane.
+        /// More users move to the target.
         Raise = "raise",
-        /// It could not be told whether that plane is worse, or a person wants to look.
+        /// The comparison was inconclusive, or an operator paused the shift.
         Pause = "pause",
-        /// A person has looked.
+        /// An operator resumed the shift.
         Resume = "resume",
-        /// The last step was well.
+        /// The last step passed.
         Switch = "switch",
-        /// The other plane is worse, or a person wants the users back.
+        /// The target is worse, or an operator aborted the shift.
         Return = "return",
-        /// Some of them are back.
+        /// Some users moved back.
         Lower = "lower",
-        /// All are on one plane.
+        /// All users are on one plane.
         End = "end",
     }
 }
 
-/// Every legal step: from, event, to.
+/// Every legal transition, as (from, event, to).
 pub const TABLE: &[(State, Event, State)] = &[
     (State::Comparing, Event::Raise, State::Comparing),
     (State::Comparing, Event::Pause, State::Paused),
@@ -60,13 +61,13 @@ pub const TABLE: &[(State, Event, State)] = &[
 ];
 
 impl State {
-    /// The state after an event; nothing where the table has none.
+    /// Returns the state after `event`, or `None` if the transition is illegal.
     pub fn next(self, event: Event) -> Option<Self> {
         transitions::next(TABLE, self, event)
     }
 }
 
-/// The table as a Graphviz picture.
+/// Renders the table as a Graphviz graph.
 pub fn picture() -> String {
     transitions::picture("shift", &State::ALL.map(|state| (state, state == State::Ended)), TABLE)
 }
@@ -76,7 +77,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn every_state_of_a_shift_is_reached_and_only_the_end_is_final() {
+    fn every_shift_state_is_reachable_and_only_ended_is_final() {
         for state in State::ALL {
             assert!(TABLE.iter().any(|(_, _, to)| *to == state), "{state}");
             let left = TABLE.iter().any(|(from, _, _)| *from == state);
@@ -87,7 +88,7 @@ mod tests {
     }
 
     #[test]
-    fn the_picture_of_shifts_in_docs_is_this_table() {
+    fn shift_diagram_in_docs_matches_table() {
         let path = concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs/reference/shift.dot");
         if std::env::var_os("REWRITE").is_some() {
             std::fs::write(path, picture()).expect("docs/reference can be written");

@@ -1,4 +1,4 @@
-//! What gateways count of a group's connections to one plane.
+//! The gateways' counts and latency histograms of a group's connections to one plane.
 
 use std::time::Duration;
 
@@ -7,41 +7,45 @@ use biplane_wire::{Decode, Encode};
 use crate::kernel::domain::{Epoch, PlaneName, SortedMap};
 use crate::kernel::schema::JsonSchema;
 
-/// The finest wait that is told from others.
+/// Start of the first bucket of the latency histogram, in microseconds. Shorter latencies also
+/// count in that bucket.
 const FIRST: u128 = 64;
-/// Where the eight buckets of a doubling begin, in 1,024ths: powers of the eighth root of two.
+/// Starts of the eight buckets within one doubling, in units of 1/1024. They are powers of the
+/// eighth root of two.
 const EIGHTHS: [u128; 8] = [1_024, 1_117, 1_218, 1_328, 1_448, 1_579, 1_722, 1_878];
-/// How many buckets there are: the last one begins at 19 minutes.
+/// Number of buckets in the latency histogram. The last one begins at about 33 minutes.
 pub const BUCKETS: u8 = 200;
 
-/// How long a plane took to answer: connections by bucket. Each bucket begins 9 % later than the one before it.
+/// A histogram of a plane's response times: the number of connections per bucket. Each bucket
+/// begins 9 % later than the previous one.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Encode, Decode, JsonSchema)]
 #[serde(transparent)]
 pub struct Waits(SortedMap<u8, u64>);
 
 impl Waits {
-    /// Counts one.
+    /// Records one response time.
     pub fn add(&mut self, wait: Duration) {
         self.put(bucket(wait), 1);
     }
 
-    /// Counts so many in a bucket; what is beyond the last one counts there.
+    /// Adds `count` to a bucket. An index beyond the last bucket counts in the last.
     pub fn put(&mut self, bucket: u8, count: u64) {
         let bucket = self.0.entry(bucket.min(BUCKETS - 1)).or_default();
         *bucket = bucket.saturating_add(count);
     }
 
-    /// How many.
+    /// Returns the total number of samples.
     pub fn count(&self) -> u64 {
         self.0.values().fold(0, |sum, count| sum.saturating_add(*count))
     }
 
-    /// By bucket, the shortest first.
+    /// Returns (bucket, count) pairs, fastest first.
     pub fn buckets(&self) -> impl Iterator<Item = (u8, u64)> {
         self.0.iter().map(|(bucket, count)| (*bucket, *count))
     }
 
-    /// Within how many microseconds so many of a hundred were answered; nothing where there were none.
+    /// Returns the given percentile in microseconds, rounded up to the end of its bucket, or `None`
+    /// if the histogram is empty.
     pub fn within_us(&self, percent: u64) -> Option<u64> {
         let wanted = u128::from(self.count()) * u128::from(percent);
         let mut seen = 0;
@@ -55,7 +59,7 @@ impl Waits {
     }
 }
 
-/// Into which bucket a wait falls.
+/// Returns the bucket for a response time.
 pub(super) fn bucket(wait: Duration) -> u8 {
     let wait = wait.as_micros().max(FIRST);
     let doublings = (wait / FIRST).ilog2();
@@ -65,31 +69,32 @@ pub(super) fn bucket(wait: Duration) -> u8 {
     u8::try_from(bucket).unwrap_or(u8::MAX).min(BUCKETS - 1)
 }
 
-/// Where a bucket begins, in microseconds.
+/// Returns the start of a bucket, in microseconds.
 fn begin(bucket: u8) -> u128 {
     let (doublings, eighth) = (u32::from(bucket) / 8, usize::from(bucket) % 8);
     ((FIRST << doublings) * EIGHTHS[eighth]) >> 10
 }
 
-/// What became of a group's connections to one plane.
+/// The outcomes of a group's connections to one plane.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Encode, Decode, JsonSchema)]
 pub struct Tally {
-    /// The plane answered them.
+    /// Number of connections that the plane answered.
     pub answered: u64,
-    /// It took none of them, broke them before an answer, or answered with a server's error (HTTP 5xx).
+    /// Number of connections that the plane did not accept, broke before responding, or answered
+    /// with a server error (HTTP 5xx).
     pub failed: u64,
-    /// How long it took until it answered.
+    /// Response times of the answered connections.
     #[serde(default)]
     pub waits: Waits,
 }
 
 impl Tally {
-    /// All of them.
+    /// Returns the total number of connections.
     pub const fn all(&self) -> u64 {
         self.answered.saturating_add(self.failed)
     }
 
-    /// What was counted after `earlier`.
+    /// Returns the counts added since the snapshot `earlier`.
     #[must_use]
     pub fn since(&self, earlier: &Self) -> Self {
         let before = |bucket| earlier.waits.0.get(&bucket).copied().unwrap_or_default();
@@ -101,7 +106,7 @@ impl Tally {
         }
     }
 
-    /// Adds what another gateway counted.
+    /// Adds the counts of another gateway.
     pub fn add(&mut self, other: &Self) {
         self.answered = self.answered.saturating_add(other.answered);
         self.failed = self.failed.saturating_add(other.failed);
@@ -109,12 +114,12 @@ impl Tally {
     }
 }
 
-/// What one gateway counted of a group since its route has an epoch.
+/// One gateway's counts for a group since its route reached the given epoch.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
 pub struct Traffic {
-    /// Which epoch.
+    /// The epoch of the route.
     pub epoch: Epoch,
-    /// By plane.
+    /// The counts for each plane.
     pub planes: SortedMap<PlaneName, Tally>,
 }
 
@@ -123,7 +128,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn every_bucket_begins_a_little_later_than_the_one_before_and_holds_what_begins_there() {
+    fn buckets_grow_geometrically_and_contain_their_start() {
         for number in 1..BUCKETS {
             let (before, at) = (begin(number - 1), begin(number));
             assert!(at > before && at * 100 <= before * 112, "{number}: {before} {at}");
@@ -136,7 +141,7 @@ mod tests {
     }
 
     #[test]
-    fn half_of_them_were_answered_within_the_middle_one() {
+    fn histogram_reports_median_and_99th_percentile() {
         let mut waits = Waits::default();
         assert_eq!(waits.within_us(50), None);
         for ms in 1..=99 {

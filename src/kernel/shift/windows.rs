@@ -1,32 +1,35 @@
-//! Failures come in bursts: a client that tries again, a pause of the plane. Many failures in one second are then one mishap, and no more
-//! proof than that. How much they clump is estimated from the counts of each window of time, as an overdispersion factor.
+//! Estimates how bursty failures are, as an overdispersion factor, from the counts in each time
+//! window. A retrying client or a pause of the plane causes many failures in one second, but is
+//! only one incident and no more evidence than that.
 //!
-//! The factor is the variance of the difference of both rates as the windows show it (the ratio estimator for clusters; Cochran 1977,
-//! chapter 9), over the variance that independent failures would have. It counts only where the windows of a plane differ by more than
-//! chance: two standard deviations of the dispersion.
+//! The factor is the variance of the difference between both failure rates across windows (the
+//! ratio estimator for clusters; Cochran 1977, chapter 9), divided by the variance that independent
+//! failures would have. It applies only if a plane's windows vary by more than chance, that is, by
+//! two standard deviations of the dispersion.
 
 use biplane_wire::{Decode, Encode};
 
 use super::limits;
 
-/// What both planes did in one window: all connections and the failed ones, where users come from and where they go.
+/// The (total, failed) connections in one window, for the source and the target.
 type Window = [(u64, u64); 2];
 
-/// Fewer windows say nothing of clumps.
+/// Minimum number of time windows needed to estimate whether failures come in bursts.
 const FEWEST: usize = 8;
-/// The counts of a step, window by window, each as long as the others.
+/// The counts of one step, in time windows of equal length.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Encode, Decode)]
 pub struct Windows {
     full: Vec<Window>,
-    /// The one that is being filled, and of how many parts it has so many.
+    /// The window being filled. It holds `parts` intervals so far.
     open: Window,
     parts: u32,
-    /// Each window has two to the power of so many parts.
+    /// Each full window consists of `2^doublings` intervals.
     doublings: u32,
 }
 
 impl Windows {
-    /// What was counted in the next part of the time: of the plane that the users come from, and of the other one.
+    /// Adds the (total, failed) connections of the next interval, for the source (`home`) and the
+    /// target.
     pub fn add(&mut self, home: (u64, u64), target: (u64, u64)) {
         self.open = sum(&[self.open, [home, target]]);
         self.parts += 1;
@@ -41,8 +44,11 @@ impl Windows {
         }
     }
 
-    /// By how much the variance exceeds that of independent failures, in hundredths, at least 100; nothing where there are too few windows to
-    /// tell. `paired`: so many times over windows are also looked at in pairs, for a burst may be longer than one of them.
+    /// Returns the ratio of the observed variance to that of independent failures, in hundredths
+    /// and at least 100. Returns `None` if there are too few windows.
+    ///
+    /// A burst may span several windows, so neighbouring windows are also merged up to `paired`
+    /// times, and the largest factor counts.
     pub fn factor(&self, paired: u32) -> Option<u128> {
         let mut windows = self.full.clone();
         if self.parts > 0 {
@@ -71,7 +77,8 @@ fn in_pairs(windows: &[Window]) -> Vec<Window> {
     windows.chunks(2).map(sum).collect()
 }
 
-/// One plane: all its connections, the failed ones, and the variance of their number in 65,536ths.
+/// One plane's total and failed connections, and the variance of its failure count in units of
+/// 1/65,536.
 struct Spread {
     all: u128,
     failed: u128,
@@ -88,7 +95,7 @@ impl Spread {
             .collect();
         let all: i128 = counts.iter().map(|(all, _)| all).sum();
         let failed: i128 = counts.iter().map(|(_, failed)| failed).sum();
-        // How far each window is from its share of the failures, in 256ths.
+        // The deviation of each window from its expected failures, in units of 1/256.
         let off = |(of, bad): &(i128, i128)| 256 * bad - 256 * of * failed / all.max(1);
         let squares: u128 = counts.iter().map(|one| off(one).unsigned_abs().pow(2)).sum();
         let count = counts.len() as u128;
@@ -96,7 +103,8 @@ impl Spread {
         Self { all: all.unsigned_abs(), failed: failed.unsigned_abs(), variance }
     }
 
-    /// Whether its windows differ by more than so many standard deviations of what independent failures would show.
+    /// Returns whether the dispersion exceeds that of independent failures by more than
+    /// `deviations` standard deviations.
     fn clumps(&self, windows: u128, deviations: u128) -> bool {
         let chance = self.failed * (self.all - self.failed);
         if chance == 0 {
@@ -110,7 +118,7 @@ impl Spread {
 
 fn factor(windows: &[Window], deviations: u128) -> u128 {
     let counted = |plane: usize| windows.iter().map(|it| u128::from(it[plane].0)).sum::<u128>();
-    // The products fit, and the finest of so many counts does not matter.
+    // Scale large counts down to prevent overflow. Their low bits do not matter.
     let halvings =
         (u128::BITS - counted(0).max(counted(1)).leading_zeros()).saturating_sub(30).min(63);
     let [home, target] = [0, 1].map(|plane| Spread::of(windows, plane, halvings));
@@ -125,7 +133,8 @@ fn factor(windows: &[Window], deviations: u128) -> u128 {
     }
     let seen = target.variance * home.all / target.all + home.variance * target.all / home.all;
     let factor = seen * all / chance * 100 / 65_536;
-    // Few windows tell their variance roughly: the tails are wider than those of a bell.
+    // A variance estimated from few windows has heavier tails than the normal distribution, so
+    // widen the factor.
     (factor * (count + 11) / (count - 1)).max(100)
 }
 
@@ -133,7 +142,8 @@ fn factor(windows: &[Window], deviations: u128) -> u128 {
 mod tests {
     use super::*;
 
-    /// So many windows of 100 connections to each plane, with these failures of the other one.
+    /// Returns one window for each item of `failed`, with 100 connections per plane and that many
+    /// failures on the target.
     fn windows(failed: impl IntoIterator<Item = u64>) -> Windows {
         let mut windows = Windows::default();
         failed.into_iter().for_each(|failed| windows.add((100, 1), (100, failed)));
@@ -141,17 +151,17 @@ mod tests {
     }
 
     #[test]
-    fn failures_that_come_now_and_then_do_not_clump_and_bursts_do() {
+    fn bursts_raise_overdispersion_and_scattered_failures_do_not() {
         assert_eq!(windows([1; 7]).factor(3), None, "too few to tell");
         assert_eq!(windows([0, 1, 2, 1, 0, 1, 1, 2, 0, 1]).factor(3), Some(100));
         let burst = windows([0, 0, 0, 20, 0, 0, 0, 0, 0, 0]).factor(3).expect("enough");
         assert!(burst > 1_000, "{burst}");
-        // A plane that always fails so many is worse, however many.
+        // A constant failure rate is not a burst, however high it is.
         assert_eq!(windows([30; 20]).factor(3), Some(100));
     }
 
     #[test]
-    fn a_step_has_so_many_windows_at_the_most_and_then_they_are_longer() {
+    fn windows_double_in_length_at_the_limit() {
         let mut long = windows(std::iter::repeat_n(1, limits::WINDOWS - 1));
         assert_eq!((long.full.len(), long.doublings), (limits::WINDOWS - 1, 0));
         long.add((100, 1), (100, 1));
@@ -162,7 +172,7 @@ mod tests {
     }
 
     #[test]
-    fn the_largest_counts_fit() {
+    fn huge_counts_do_not_overflow() {
         let mut windows = Windows::default();
         for at in 0..20 {
             windows.add(

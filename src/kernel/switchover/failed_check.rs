@@ -1,4 +1,4 @@
-//! What a failed health check saw, as records keep it.
+//! The result of a failed health check, as stored in records.
 
 use std::fmt;
 
@@ -9,30 +9,32 @@ use crate::kernel::domain::{
 };
 use crate::kernel::schema::JsonSchema;
 
-/// One result of a failed or slow check, and who saw it.
+/// One result of a failed or slow check, and the observers that reported it.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
 pub struct FailedCheck {
-    /// The service.
+    /// The service that was checked.
     pub service: ServiceName,
-    /// The plane.
+    /// The plane on which it was checked.
     pub plane: PlaneName,
-    /// The name of the check; absent if many services failed at once, each in another way.
+    /// The name of the check. Absent if many services failed at once, each in a different way.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub check: Option<CheckName>,
-    /// For example `connection refused`. It may quote the service: treat it as untrusted text.
+    /// The error, for example `connection refused`. It may quote the service, so treat it as
+    /// untrusted text.
     pub saw: String,
-    /// The observers that saw it.
+    /// The observers that reported this result.
     pub observers: SortedSet<MemberName>,
 }
 
 impl FailedCheck {
-    /// Whether the two differ in their observers at most.
+    /// Returns whether both are equal, ignoring their observers.
     pub fn is_same_result(&self, other: &Self) -> bool {
         (&self.service, &self.plane, &self.check, &self.saw)
             == (&other.service, &other.plane, &other.check, &other.saw)
     }
 
-    /// `all` as the detail of a sentence that names their plane, and their service if there is only one.
+    /// Summarises `all` for a sentence that already names their plane, and their service if there
+    /// is only one.
     pub fn brief(all: &[Self]) -> Reason {
         let several = all.iter().any(|it| it.service != all[0].service);
         let brief = |it: &Self| {

@@ -1,64 +1,69 @@
-//! What each guard said of a group at one moment, as values: kept in the record of a switchover that was decided then.
+//! A snapshot of a group's failover conditions (guards), stored in a switchover's record when it is
+//! decided.
 
 use crate::kernel::domain::{Form, Reason};
 use biplane_wire::{Decode, Encode};
 
-/// The guards of a group. Spans are milliseconds of ledger time.
+/// The values of a group's failover conditions at one moment. Durations are milliseconds of ledger
+/// time.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Encode, Decode)]
 pub struct Guards {
-    /// The rules that were in force.
+    /// The ruleset in force.
     pub ruleset: u32,
-    /// The number of the configuration that was.
+    /// The version of the active configuration.
     pub config: u64,
-    /// Who decides: `ask`, `auto`, `observe`.
+    /// The group's mode: `ask`, `auto` or `observe`.
     pub mode: String,
-    /// Whether a person was asked and had approved.
+    /// Whether an operator had approved the failover.
     pub approved: bool,
-    /// The group's critical services on the plane that served it, in words.
+    /// A summary of the critical services on the active plane.
     pub source: Reason,
-    /// Whether that plane counted as out.
+    /// Whether the active plane counted as failed.
     pub source_out: bool,
-    /// The same services on the other plane, in words.
+    /// A summary of the critical services on the target.
     pub target: Reason,
-    /// Whether every one of them was up there.
+    /// Whether all critical services were up on the target.
     pub target_good: bool,
-    /// Why the other plane was drained, if it was.
+    /// Why the target was excluded (drained), if it was.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub drained: Option<Reason>,
-    /// Whether it had flapped too often.
+    /// Whether the target had exceeded the flap limit.
     pub unstable: bool,
     /// Why the group was frozen, if it was.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub frozen: Option<Reason>,
-    /// The dwell of the policy.
+    /// The configured cooldown.
     pub dwell_ms: u64,
-    /// What was left of it.
+    /// The remaining cooldown.
     pub dwell_left_ms: u64,
-    /// Whether it ran and did not hold the group, because every critical service was down on its plane.
+    /// Whether a running cooldown was waived, because every critical service was down on the active
+    /// plane.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub dwell_waived: bool,
-    /// How many automatic switchovers the budget allows in its window; absent without a budget.
+    /// Number of automatic switchovers that the budget allows per window, or `None` without a
+    /// budget.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub budget: Option<u32>,
-    /// That window.
+    /// Length of the budget's window.
     pub budget_window_ms: u64,
-    /// How many were used in it.
+    /// Number of automatic switchovers in that window.
     pub budget_used: u32,
-    /// Until one was free again; zero while one was.
+    /// Time until the budget allowed another switchover, or zero if it already did.
     pub budget_left_ms: u64,
-    /// What else forbade the move: safety rules, and what both planes use.
+    /// Other reasons against the move: safety rules and failed shared dependencies.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub forbidden: Vec<Reason>,
     /// Whether another switchover of the group was under way.
     pub in_flight: bool,
-    /// At how many sites observers stood.
+    /// Number of sites that had an observer.
     pub sites: u64,
-    /// Whether the words against the source came from two sites, one of them not the target's.
+    /// Whether the votes against the active plane came from two sites, one of which was not the
+    /// target's.
     pub two_sites_voted: bool,
 }
 
 impl Guards {
-    /// The same guards, with their reasons in `form`.
+    /// Converts all reasons to `form`.
     pub(crate) fn in_form(mut self, form: Form) -> Self {
         let Self { source, target, drained, frozen, forbidden, .. } = &mut self;
         let optional = forbidden.iter_mut().chain(drained).chain(frozen);

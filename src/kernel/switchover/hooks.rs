@@ -1,4 +1,5 @@
-//! Programs that a switchover runs on the host of the leader, what came of them, and what an operator may do to it.
+//! Hooks that a switchover runs on the leader's host, their results, and the ways in which an
+//! operator can intervene in a switchover.
 
 use std::fmt;
 use std::str::FromStr;
@@ -11,66 +12,68 @@ use crate::kernel::domain::{Reason, lag_in_words};
 use crate::kernel::schema::JsonSchema;
 
 named! {
-    /// Which.
+    /// The kind of hook.
     #[derive(
         Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Encode, Decode, JsonSchema,
     )]
     pub enum Hook {
-        /// Before anything is changed. Of a planned switchover only; one that does not end well ends it.
+        /// Runs before a planned switchover changes anything. If it fails, the switchover ends.
         Before = "before",
-        /// How far the target's data is behind the source's. Its first line of output is a span of time: `0s`, `350ms`, `12s`.
+        /// Measures how far the target's data lags behind the source's. Its first line of output is
+        /// a duration: `0s`, `350ms`, `12s`.
         Replication = "replication",
-        /// After everything is verified.
+        /// Runs after the switchover is verified.
         After = "after",
     }
 }
 
-/// A program, and how long it may take.
+/// A hook's program and timeout.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 pub struct HookProgram {
-    /// An absolute path and arguments; no shell reads them. It runs only on nodes that allow its directory.
+    /// An absolute path and arguments, not interpreted by a shell. The program runs only on
+    /// controllers that allow its directory.
     pub program: Vec<String>,
-    /// Killed after this long.
+    /// The program is killed after this time.
     pub timeout: Duration,
 }
 
-/// Begins the legacy sentence of the outcome of a switchover whose target did not catch up in time.
+/// Prefix of the legacy outcome text of a switchover whose target did not catch up in time.
 pub const LAGGED: &str = "replication lag";
 
-/// How far behind a target may be when it is opened.
+/// The limit on the target's replication lag at activation, and how the lag is measured.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 pub struct Replication {
-    /// Says how far.
+    /// The program that prints the lag.
     pub program: HookProgram,
-    /// At most so far.
     pub max_lag: Duration,
-    /// For so long a planned switchover waits for that while nobody acts, before it goes back.
+    /// How long a planned switchover waits for the target to catch up, with neither plane active,
+    /// before it is undone.
     pub within: Duration,
-    /// So often it is asked while no switchover is under way: what was said last is all that is known when the source dies.
+    /// Interval for measuring the lag between switchovers. If the source dies, the last measurement
+    /// is all that is known.
     pub every: Duration,
 }
 
-/// The programs of a group.
+/// The hooks of a group.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Encode, Decode)]
 pub struct Hooks {
-    /// Before a planned switchover changes anything.
+    /// Runs before a planned switchover changes anything.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub before: Option<HookProgram>,
-    /// After any that is done.
+    /// Runs after any completed switchover.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub after: Option<HookProgram>,
-    /// Of an exclusive group: before its target is opened.
+    /// Runs before the target of an exclusive group is activated.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub replication: Option<Replication>,
 }
 
 impl Hooks {
-    /// Whether there is none.
     pub const fn is_empty(&self) -> bool {
         self.before.is_none() && self.after.is_none() && self.replication.is_none()
     }
 
-    /// One of them.
+    /// Returns the program of `hook`, if one is configured.
     pub fn get(&self, hook: Hook) -> Option<&HookProgram> {
         match hook {
             Hook::Before => self.before.as_ref(),
@@ -80,56 +83,54 @@ impl Hooks {
     }
 }
 
-/// What came of one, as the record keeps it: of several attempts the last.
+/// The recorded result of a hook's last attempt.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 pub struct HookNote {
-    /// Whether it ended well.
+    /// Whether the hook succeeded.
     pub passed: bool,
-    /// How it ended, in words.
+    /// A description of how the hook ended.
     pub text: Reason,
-    /// Of `replication`: how far the target was behind; absent when that is not known.
+    /// For `replication`: the target's lag, or `None` if it is unknown.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub lag_ms: Option<u64>,
-    /// Of `replication`: the entry that fenced; it was run after that was applied.
+    /// For `replication`: the index of the fencing entry. The hook ran after that entry was
+    /// applied.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub fence: Option<u64>,
-    /// Who went on without it.
+    /// The operator who skipped the hook, if any.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub skipped_by: Option<String>,
-    /// Ledger time.
     pub at: LedgerTime,
-    /// Wall clock of the leader that logged it.
+    /// Wall clock time of the leader that logged the result.
     pub wall: WallTime,
 }
 
-/// How far a plane's data was behind that of the plane that acts, as it was said last between switchovers.
+/// The last replication lag of the standby plane that was measured between switchovers.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 pub struct KnownLag {
-    /// The plane that is behind.
+    /// The lagging plane.
     pub plane: PlaneName,
-    /// By so many milliseconds.
     pub lag_ms: u64,
-    /// Ledger time.
     pub at: LedgerTime,
-    /// Wall clock of the leader that logged it.
+    /// Wall clock time of the leader that logged the measurement.
     pub wall: WallTime,
 }
 
-/// The hooks of a record.
+/// The hook results of a switchover.
 pub type HookNotes = SortedMap<Hook, HookNote>;
 
-/// How much of what the source wrote a person is ready to lose.
+/// The loss of the source's writes that an operator accepts.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode)]
 #[serde(rename_all = "kebab-case")]
 pub enum AcceptedLoss {
-    /// What was written in so many milliseconds at the most.
+    /// At most the writes of this period. Serialised in milliseconds.
     AtMost(#[serde(with = "millis")] Duration),
-    /// Whatever it is, known or not.
+    /// Any loss, even if the lag is unknown.
     Any,
 }
 
 impl AcceptedLoss {
-    /// Whether it covers a target that is so far behind, or of which that is not known.
+    /// Returns whether this lag is acceptable. `None` means that the lag is unknown.
     pub fn covers(self, lag_ms: Option<u64>) -> bool {
         match (self, lag_ms) {
             (Self::Any, _) => true,
@@ -160,7 +161,8 @@ impl FromStr for AcceptedLoss {
     }
 }
 
-/// Reads a span of time as a `replication` hook says it: a whole number with `ms`, `s`, `m` or `h`; in milliseconds.
+/// Parses the output of a `replication` hook, an integer followed by `ms`, `s`, `m` or `h`, into
+/// milliseconds.
 pub fn parse_lag(text: &str) -> Option<u64> {
     let digits = text.bytes().take_while(u8::is_ascii_digit).count();
     let (number, unit) = text.split_at(digits);
@@ -176,18 +178,18 @@ pub fn parse_lag(text: &str) -> Option<u64> {
 }
 
 named! {
-    /// What an operator does to a switchover.
+    /// An operator's action on a switchover.
     #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Encode, Decode, JsonSchema)]
     pub enum Intervention {
-        /// The step at which it is stuck is done again.
+        /// Repeats the step at which the switchover is stuck.
         Retry = "retry",
-        /// What it waits for is not waited for any more.
+        /// Stops waiting for the current step and continues.
         Skip = "skip",
-        /// It ends where it began, as far as nothing would be lost by that.
+        /// Ends the switchover on its original plane, provided that no data would be lost.
         Abort = "abort",
-        /// Nothing more is done until it is resumed; it gives way to any other.
+        /// Suspends the switchover until it is resumed. Any other switchover may replace it.
         Pause = "pause",
-        /// It goes on, from its prechecks.
+        /// Continues the switchover from its prechecks.
         Resume = "resume",
     }
 }
@@ -208,7 +210,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_lag_is_a_whole_number_with_its_unit() {
+    fn lag_is_parsed_as_integer_with_unit() {
         let read = ["0s", "350ms", "12s", "2m", "1h"].map(parse_lag);
         assert_eq!(read, [Some(0), Some(350), Some(12_000), Some(120_000), Some(3_600_000)]);
         for text in
@@ -219,7 +221,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_accepted_covers_so_much_and_not_a_millisecond_more() {
+    fn accepted_loss_covers_lag_up_to_its_limit() {
         let accepted: AcceptedLoss = "12s".parse().expect("a span");
         assert!(accepted.covers(Some(12_000)) && !accepted.covers(Some(12_001)));
         assert!(!accepted.covers(None), "who accepts 12 s does not accept what nobody knows");

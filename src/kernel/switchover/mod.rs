@@ -1,4 +1,5 @@
-//! Switchover (F2): decision → plan → steps → verification, as a saga whose state machine is a table.
+//! Switchovers (layer F2): the plan, steps and verification that follow a decision. A switchover is
+//! a saga whose state machine is a table.
 
 mod failed_check;
 mod guards;

@@ -1,4 +1,5 @@
-//! What a switchover will do, in words: nothing is left to choose at execution time.
+//! Descriptions of the steps that a switchover will take. They are fixed, so no choice is left at
+//! execution time.
 
 use crate::kernel::domain::{Reason, reasons};
 /// The steps of a planned switchover.
@@ -8,7 +9,7 @@ pub const PLANNED_STEPS: &[&str] = &[
     "verify: ask every DNS server, every gateway and the public endpoint for the new epoch",
 ];
 
-/// The steps of a forced one.
+/// The steps of a forced switchover.
 pub const FORCED_STEPS: &[&str] = &[
     "route: change the group's route at a new epoch; DNS and gateways follow, old connections are cut",
     "verify: ask every DNS server, every gateway and the public endpoint for the new epoch",
@@ -23,7 +24,7 @@ pub const PLANNED_STEPS_EXCLUSIVE: &[&str] = &[
     "verify: ask every DNS server, every gateway and the public endpoint for the new epoch",
 ];
 
-/// The steps of a forced one.
+/// The steps of a forced switchover of an exclusive group.
 pub const FORCED_STEPS_EXCLUSIVE: &[&str] = &[
     "fence: stop renewing leases; wait until each holder confirms the stop or its lease expires, even with --forced",
     "activate: make the target active at a new epoch; its holders start",
@@ -31,7 +32,7 @@ pub const FORCED_STEPS_EXCLUSIVE: &[&str] = &[
     "verify: ask every DNS server, every gateway and the public endpoint for the new epoch",
 ];
 
-/// What a forced switchover skips, as its record lists it.
+/// Returns the prechecks that a forced switchover skips, as its record lists them.
 pub fn forced_skips() -> Vec<Reason> {
     vec![reasons::skipped_target_verdict(), reasons::skipped_drain(), reasons::skipped_flap_limit()]
 }

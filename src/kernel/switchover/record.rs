@@ -1,4 +1,4 @@
-//! A switchover and its record: they are one thing, kept in the ledger.
+//! The record of a switchover. The ledger stores it, and it is also the switchover's live state.
 
 use std::sync::Arc;
 
@@ -17,62 +17,61 @@ use crate::kernel::lease::{Enforcement, FencedBy};
 use crate::kernel::schema::JsonSchema;
 
 named! {
-    /// Who set it off, and how much is checked first.
+    /// The origin of a switchover, which determines its prechecks.
     #[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode)]
     pub enum Kind {
-        /// By an operator, with every precheck.
+        /// Requested by an operator, with all prechecks.
         Planned = "planned",
-        /// By an operator, with none.
+        /// Requested by an operator, without prechecks.
         Forced = "forced",
-        /// By the quorum.
+        /// Decided by the quorum.
         Automatic = "automatic",
-        /// By the quorum, after a person who was asked had approved.
+        /// Decided by the quorum after an operator approved it.
         Approved = "approved",
     }
 }
 
 impl Kind {
-    /// Whether ballots against the source stand behind it.
+    /// Returns whether the switchover is based on health votes (ballots) against the source.
     pub const fn by_ballots(self) -> bool {
         matches!(self, Self::Automatic | Self::Approved)
     }
 }
 
-/// When something was done.
+/// The time at which a step was taken.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 pub struct StepTime {
-    /// `detected`, `decided`, `fenced`, `routed`, `verified`, or an event of the table.
+    /// The step's name: `detected`, `decided`, `fenced`, `routed`, `verified`, or a name for
+    /// another event of the table.
     pub step: String,
-    /// Ledger time.
     pub at: LedgerTime,
-    /// Wall clock of the leader that logged it.
+    /// Wall clock time of the leader that logged the step.
     pub wall: WallTime,
     /// Raft term of the entry.
     pub term: u64,
 }
 
-/// One attempt to make sure that a host acts no more.
+/// One attempt to make sure that a host has stopped running the service.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 pub struct Fencing {
-    /// Which host.
     pub host: HostName,
-    /// Who says so.
+    /// The device or the operators that report the result.
     pub by: FencedBy,
-    /// Whether it is sure.
+    /// Whether the host is confirmed to be fenced.
     pub well: bool,
-    /// What the device said, or what the people gave as a reason.
+    /// The device's output, or the reason that the operators gave.
     #[serde(default, skip_serializing_if = "Reason::is_empty")]
     pub said: Reason,
-    /// Wall clock of the leader that logged it.
+    /// Wall clock time of the leader that logged the attempt.
     pub wall: WallTime,
 }
 
-/// What kept a group on a plane that was out.
+/// A delay that kept a group on a failed plane.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
 pub struct Delay {
-    /// In words, as they were when it began.
+    /// The cause, as it was described when the delay began.
     pub why: Reason,
-    /// For so many milliseconds.
+    /// The length of the delay, in milliseconds.
     pub ms: u64,
     /// The structured form of the text fields.
     #[serde(default, skip_serializing_if = "Reasons::is_empty")]
@@ -80,7 +79,8 @@ pub struct Delay {
 }
 
 impl Delay {
-    /// The record as the API shows it: every reason is text, and its structured form is in `reasons`.
+    /// Returns the record as the API shows it: every reason is text, and its structured form is in
+    /// `reasons`.
     pub fn shown(&self) -> Self {
         let mut shown = self.clone();
         shown.reasons.render("why", &mut shown.why);
@@ -88,135 +88,132 @@ impl Delay {
     }
 }
 
-/// One move of one group.
+/// One move of a group to the other plane.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 pub struct Switchover {
-    /// Its id.
     pub id: SwitchoverId,
-    /// The group.
     pub group: GroupName,
-    /// From this plane.
     pub from: PlaneName,
-    /// To this one.
     pub to: PlaneName,
-    /// Who set it off.
     pub kind: Kind,
-    /// Where it stands.
     pub state: State,
-    /// The epoch of the route that it was based on.
+    /// The route's epoch on which the decision was based.
     pub base: Epoch,
-    /// The epoch of the route that it made.
+    /// The epoch of the new route, once there is one.
     pub epoch: Option<Epoch>,
-    /// A principal, or `quorum`.
+    /// The requesting principal, or `quorum`.
     pub by: Reason,
-    /// Why, in words.
+    /// The reason for the switchover.
     pub cause: Reason,
-    /// The question whose ballots decided it.
+    /// The confirmation round whose votes decided it.
     pub question: Option<QuestionId>,
-    /// Those ballots, for the group's services: two letters a service, one a plane.
+    /// The votes of that round on the group's services, by observer. Each has one letter per plane.
     pub ballots: SortedMap<MemberId, SortedMap<ServiceName, StatePair>>,
-    /// What each guard said when it was decided; records of earlier rules do not say it.
+    /// The failover conditions at the time of the decision. Absent in records of older rulesets.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub guards: Option<Arc<Guards>>,
-    /// How a switchover hands the service over: enforcement, hooks and replication lag.
     #[serde(flatten)]
     pub handover: Handover,
-    /// The drill that it belongs to.
+    /// The drill that started this switchover, if any.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub drill: Option<DrillId>,
-    /// The evacuation that it belongs to.
+    /// The evacuation that started this switchover, if any.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub evacuation: Option<EvacuationId>,
-    /// The shift that it belongs to.
+    /// The gradual shift that started this switchover, if any.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub shift: Option<ShiftId>,
-    /// What a switchover cost its users.
     #[serde(flatten)]
     pub impact: Impact,
-    /// In which state it got stuck.
+    /// The state in which the switchover got stuck.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub stuck_in: Option<State>,
-    /// What was done to cut off hosts of the plane that was fenced.
+    /// The attempts to fence hosts of the source.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub fencing: Vec<Fencing>,
     /// Prechecks that were skipped.
     pub skipped: Vec<Reason>,
-    /// What colleagues had put in place or begun, and this one passed over or ended: a freeze, a drill. One sentence each.
+    /// Other operators' measures that this switchover overrode or ended, such as a freeze or a
+    /// drill. One sentence each.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub passed_over: Vec<Reason>,
-    /// What was done when.
+    /// The steps taken, with their times.
     pub steps: Vec<StepTime>,
-    /// Who had not shown the new epoch at the end.
+    /// The parties, such as gateways, that had not shown the new epoch by the end.
     pub converging: Vec<Reason>,
-    /// How it ended, or what a person has to do.
+    /// How the switchover ended, or what an operator must do.
     pub outcome: Reason,
 }
 
 /// How a switchover hands the service over: enforcement, hooks and replication lag.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Encode, Decode)]
 pub struct Handover {
-    /// What keeps a plane of an exclusive group from acting after its lease, as the settings said when it was decided.
+    /// How an exclusive group is kept from running after its lease ends, as configured at the time
+    /// of the decision.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub enforcement: Option<Enforcement>,
-    /// What came of the programs that it ran.
+    /// The results of the hooks that ran.
     #[serde(default, skip_serializing_if = "SortedMap::is_empty")]
     pub hooks: HookNotes,
-    /// How far the target was behind when it was last asked before the source was fenced.
+    /// The target's replication lag, as last measured before the source was fenced.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub known_lag: Option<KnownLag>,
-    /// How much of what the source wrote somebody is ready to lose.
+    /// The loss of the source's writes that an operator has accepted.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub accepted_loss: Option<AcceptedLoss>,
-    /// Whether it is done and has still to run the program that comes after: one that was configured later is not for it.
+    /// Whether the switchover is done and must still run the `after` hook. A hook that is
+    /// configured later does not run for it.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub owes_after: bool,
 }
 
-/// What a switchover cost its users.
+/// The effect of a switchover on users.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Encode, Decode)]
 pub struct Impact {
-    /// How many connections gateways lost for it.
+    /// Number of connections that gateways lost because of the switchover.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub connections_lost: Option<u64>,
-    /// What kept it from beginning for longest, if anything did for long. Since ruleset 8.
+    /// The longest delay before the switchover began, if it was significant. Since ruleset 8.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub delayed: Option<Delay>,
-    /// What the comparison of the planes had found when it began. Since ruleset 11.
+    /// The finding of the plane comparison when the switchover began. Since ruleset 11.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub worse: Option<WorsePlane>,
     /// Whether users reached the new plane. Since ruleset 12.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub verification: Option<Arc<Verification>>,
-    /// What the checks saw on the plane that failed. Since ruleset 12.
+    /// The failed health checks on the source. Since ruleset 12.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub failed_checks: Vec<FailedCheck>,
 }
 
-/// A plane that did worse than usual, compared with the other.
+/// A plane that performed worse than usual, relative to the other.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 pub struct WorsePlane {
-    /// Which.
     pub plane: PlaneName,
-    /// What was measured.
+    /// The measurement that showed it.
     pub finding: Reason,
 }
 
-/// The names of the steps with which a switchover becomes done.
+/// The names of the steps that complete a switchover.
 pub const DONE_STEPS: [&str; 4] = ["verified", "unverified", "broken", "accepted"];
-/// Most steps that a record keeps. Further ones, such as repeated attempts by an operator, are not recorded.
+/// Maximum number of steps in a switchover's record. Further steps, such as an operator's repeated
+/// retries, are not recorded.
 const STEPS_MAX: usize = 24;
-/// Most attempts to cut off hosts that a record keeps. The oldest failed attempt is removed first.
+/// Maximum number of fencing attempts in a switchover's record. The oldest failed attempt is
+/// removed first.
 const FENCINGS_MAX: usize = 64;
 
 impl Switchover {
-    /// Brings the reasons of the record itself into `form`. Guards, hooks and fencing are converted where they are added.
+    /// Converts the record's own reasons to `form`. Those of conditions, hooks and fencing are
+    /// converted where they are added.
     pub(crate) fn convert_reasons(&mut self, form: Form) {
         let Self { by, cause, outcome, skipped, passed_over, converging, .. } = self;
         let lists = skipped.iter_mut().chain(passed_over).chain(converging);
         lists.chain([by, cause, outcome]).for_each(|it| form.convert(it));
     }
 
-    /// Takes an event of the table and notes its time.
+    /// Applies a transition of the table and records its time.
     pub fn advance(
         &mut self,
         event: Event,
@@ -254,14 +251,14 @@ impl Switchover {
         Ok(())
     }
 
-    /// Notes a time.
+    /// Records a step, unless the record is full.
     pub fn note(&mut self, step: &str, at: LedgerTime, wall: WallTime, term: u64) {
         if self.steps.len() < STEPS_MAX {
             self.steps.push(StepTime { step: step.to_owned(), at, wall, term });
         }
     }
 
-    /// Notes what was done to cut off a host.
+    /// Records an attempt to fence a host.
     pub fn note_fencing(&mut self, fencing: Fencing) {
         if self.fencing.len() >= FENCINGS_MAX {
             let failed = self.fencing.iter().position(|known| !known.well);
@@ -270,22 +267,23 @@ impl Switchover {
         self.fencing.push(fencing);
     }
 
-    /// Whether the source is left though it is well: then nothing is done to it that it need not bear.
+    /// Returns whether the source is healthy when the group leaves it, in which case it is spared
+    /// avoidable disruption.
     pub const fn graceful(&self) -> bool {
         matches!(self.kind, Kind::Planned) || self.drill.is_some()
     }
 
-    /// Whether a path was found not to lead users to the new plane.
+    /// Returns whether verification found a path that does not lead to the new plane.
     pub fn is_broken(&self) -> bool {
         self.impact.verification.as_ref().is_some_and(|it| it.is_broken())
     }
 
-    /// The step with which it became done, whether or not users were shown to arrive.
+    /// Returns the step that completed the switchover, whether or not verification succeeded.
     pub fn done_step(&self) -> Option<&StepTime> {
         self.steps.iter().rfind(|it| DONE_STEPS.contains(&it.step.as_str()))
     }
 
-    /// The term in which its route was logged.
+    /// Returns the Raft term in which the route change was logged.
     pub fn routed_in(&self) -> Option<u64> {
         self.steps.iter().find(|step| step.step == "routed").map(|step| step.term)
     }
@@ -297,7 +295,7 @@ mod tests {
     use crate::kernel::domain::{Epoch, SwitchoverId};
 
     #[test]
-    fn a_record_keeps_so_many_steps_and_not_one_more() {
+    fn recorded_steps_and_fencing_attempts_are_bounded() {
         let mut record = Switchover {
             id: SwitchoverId { index: 1, nth: 0 },
             group: GroupName::new("shop").expect("a good name"),

@@ -1,86 +1,90 @@
-//! The state machine of a switchover. A `shared` group goes from its prechecks to its route, an `exclusive` one by way of
-//! its fence. The table is the machine; the picture in
-//! `docs/reference/switchover.dot` is made from it and compared by a test.
+//! The state machine of a switchover. A shared group goes from its prechecks straight to routing,
+//! and an exclusive group is fenced in between. `docs/reference/switchover.dot` is generated from
+//! the transition table, and a test keeps it current.
 
 use biplane_wire::{Decode, Encode};
 
 use crate::kernel::domain::{named, transitions};
 
 named! {
-    /// Where a switchover stands.
+    /// The state of a switchover.
     #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Encode, Decode)]
     pub enum State {
-        /// Accepted; nothing done.
+        /// Accepted, but not started.
         Planned = "planned",
-        /// Its ballots are being gathered or are checked.
+        /// Health votes are being collected or checked.
         Prechecking = "prechecking",
-        /// The hook `before` runs. Nothing is changed yet.
+        /// The `before` hook is running. Nothing has changed yet.
         Preparing = "preparing",
-        /// An operator wants nothing more to be done. Nothing is changed yet.
+        /// Paused by an operator. Nothing has changed yet.
         Paused = "paused",
-        /// Nobody may act: those who could are waited for.
+        /// Neither plane may run the service. Waiting for the old holders to stop.
         Fencing = "fencing",
-        /// The target may act: its holders are waited for.
+        /// The target may run the service. Waiting for its holders to start.
         Activating = "activating",
         /// The route has changed in the ledger.
         Routing = "routing",
-        /// The effect is asked for from outside.
+        /// Checking from outside that the route has taken effect.
         Verifying = "verifying",
-        /// Verified.
+        /// Completed.
         Done = "done",
-        /// The route goes back.
+        /// The route is being reverted.
         Undoing = "undoing",
-        /// Ended where it began.
+        /// Ended on the original plane.
         Undone = "undone",
-        /// A person is needed.
+        /// An operator must intervene.
         Stuck = "stuck",
-        /// A newer decision took its place.
+        /// Replaced by a newer switchover.
         Overtaken = "overtaken",
     }
 }
 
 named! {
-    /// What can happen to it. Each is a command in the log.
+    /// An event that advances a switchover. Each is a command in the log.
     #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Encode, Decode)]
     pub enum Event {
-        /// Prechecks begin, or begin anew after the hook `before`.
+        /// Prechecks begin, or begin again after the `before` hook.
         Precheck = "precheck",
-        /// Prechecks passed: the hook `before` runs.
+        /// Prechecks passed, and the `before` hook runs.
         Prepare = "prepare",
-        /// An operator wants nothing more to be done.
+        /// An operator pauses the switchover.
         Pause = "pause",
-        /// An operator wants it to go on.
+        /// An operator resumes the switchover.
         Resume = "resume",
-        /// Prechecks passed (or are skipped by force): from here on nobody may act for an exclusive group.
+        /// Prechecks passed or were skipped by force. From here on, neither plane may run the
+        /// exclusive group.
         Fence = "fence",
-        /// Nobody acts any more: the target may, at a new epoch.
+        /// All old holders have stopped, so the target may run the service at a new epoch.
         Activate = "activate",
-        /// Prechecks passed (or are skipped by force), or the target acts: the route changes.
+        /// The route changes, after prechecks passed or were skipped by force, or after the target
+        /// became active.
         Route = "route",
-        /// Prechecks failed, or new ballots do not suffice.
+        /// Prechecks failed, or new votes no longer support the switchover.
         Abandon = "abandon",
-        /// The leader shows the new route; the world is asked.
+        /// The leader serves the new route, and external verification begins.
         Verify = "verify",
-        /// Everybody who must shows the new epoch.
+        /// All required parties show the new epoch.
         Verified = "verified",
-        /// They do not, and the source is up: the route goes back. Or the target was lost before it was activated.
+        /// Verification failed and the source is healthy, so the route is reverted. Also used if
+        /// the target fails before activation.
         Undo = "undo",
-        /// They do not, and there is no way back; or no gateway follows, and nothing else says that users did not.
+        /// The switchover needs an operator, for example because verification failed and it cannot
+        /// be undone, or because no gateway follows the new route.
         Strand = "strand",
-        /// The old plane is routed again.
+        /// The route points to the old plane again.
         UndoRouted = "undo-routed",
-        /// A newer decision takes its place.
+        /// A newer switchover replaces this one.
         Overtake = "overtake",
-        /// An operator wants the target to be waited for once more.
+        /// An operator retries waiting for the target to start.
         RetryActivating = "retry-activating",
-        /// An operator wants the world to be asked once more.
+        /// An operator retries the verification.
         RetryVerifying = "retry-verifying",
-        /// An operator takes it as done, though the world was not seen to follow.
+        /// An operator accepts the switchover as done, although verification did not succeed.
         Accept = "accept",
     }
 }
 
-/// Every legal step: from, event, to.
+/// Every legal transition, as (from, event, to).
 pub const TABLE: &[(State, Event, State)] = &[
     (State::Planned, Event::Precheck, State::Prechecking),
     (State::Planned, Event::Abandon, State::Undone),
@@ -119,35 +123,35 @@ pub const TABLE: &[(State, Event, State)] = &[
     (State::Stuck, Event::Overtake, State::Overtaken),
 ];
 
-/// An event that the table does not know in this state.
+/// An event that the table does not allow in the current state.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("a switchover that is {state} does not accept `{event}`")]
 pub struct IllegalEvent {
-    /// The state it is in.
     pub state: State,
-    /// The event.
     pub event: Event,
 }
 
 impl State {
-    /// The state after an event.
+    /// Returns the state after `event`.
     pub fn next(self, event: Event) -> Result<Self, IllegalEvent> {
         transitions::next(TABLE, self, event).ok_or(IllegalEvent { state: self, event })
     }
 
-    /// Whether it bars a newer decision for its group. `Verifying` and `Stuck` give way, and what has changed nothing and waits
-    /// for a program or a person: `Preparing` and `Paused`.
+    /// Returns whether this state blocks a newer decision for the group. `Verifying` and `Stuck` do
+    /// not. Neither do `Preparing` and `Paused`, which have changed nothing and wait for a hook or
+    /// an operator.
     pub fn in_flight(self) -> bool {
         !matches!(self, Self::Verifying | Self::Preparing | Self::Paused) && !self.ended()
     }
 
-    /// Whether nothing more happens to it by itself, and nobody waits for it.
+    /// Returns whether the switchover makes no further progress by itself, because it is finished
+    /// or stuck.
     pub fn ended(self) -> bool {
         self == Self::Stuck || !TABLE.iter().any(|(from, _, _)| *from == self)
     }
 }
 
-/// The table as a Graphviz picture.
+/// Renders the table as a Graphviz graph.
 pub fn picture() -> String {
     transitions::picture("switchover", &State::ALL.map(|state| (state, state.ended())), TABLE)
 }
@@ -157,7 +161,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn every_state_can_be_reached_and_every_pair_is_decided_once() {
+    fn every_state_is_reachable_and_transitions_are_unique() {
         for state in State::ALL {
             assert!(
                 state == State::Planned || TABLE.iter().any(|(_, _, to)| *to == state),
@@ -171,19 +175,19 @@ mod tests {
     }
 
     #[test]
-    fn an_event_that_is_not_in_the_table_is_refused() {
+    fn event_that_is_not_in_the_table_is_refused() {
         let refused = State::Done.next(Event::Route).expect_err("done is done");
         assert_eq!(refused.to_string(), "a switchover that is done does not accept `route`");
     }
 
     #[test]
-    fn only_stuck_and_the_ends_have_ended() {
+    fn only_stuck_and_final_states_count_as_ended() {
         let ended: Vec<_> = State::ALL.into_iter().filter(|state| state.ended()).collect();
         assert_eq!(ended, [State::Done, State::Undone, State::Stuck, State::Overtaken]);
     }
 
     #[test]
-    fn the_picture_in_docs_is_this_table() {
+    fn switchover_diagram_in_docs_matches_table() {
         let path = concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs/reference/switchover.dot");
         if std::env::var_os("REWRITE").is_some() {
             std::fs::write(path, picture()).expect("docs/reference can be written");

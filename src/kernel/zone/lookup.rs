@@ -1,27 +1,27 @@
-//! A name → what a zone has for it (RFC 1034, section 4.3.2; RFC 4592 for wildcards).
+//! Name lookup in a zone (RFC 1034, section 4.3.2; RFC 4592 for wildcards).
 
 use std::sync::Arc;
 
 use super::records::DomainName;
 use super::render::{RecordSet, Zone};
 
-/// So many CNAMEs of a zone are followed, one after the other.
+/// Maximum length of a CNAME chain that is followed within a zone.
 pub const CNAMES: usize = 8;
 
-/// What a zone has for a name.
+/// The result of looking up a name in a zone.
 #[derive(Debug)]
 pub enum Found<'z> {
-    /// Records, or none where only deeper names have any. They stand at this name: the one that was looked for, or the
-    /// wildcard that covers it.
+    /// The owner name and its records. The owner is the queried name or the wildcard that covers
+    /// it. The set is empty for an empty non-terminal.
     Records(&'z DomainName, &'z Arc<RecordSet>),
-    /// Other servers answer for this name and everything below it.
+    /// The name is at or below this delegation, so other servers are authoritative.
     Delegated(&'z DomainName, &'z Arc<RecordSet>),
-    /// There is no such name.
+    /// The name does not exist.
     Nothing,
 }
 
 impl Zone {
-    /// Looks for a lower-case name that is the apex or below it.
+    /// Looks up a lower-case name, which must be the apex or below it.
     pub fn find(&self, name: &str) -> Found<'_> {
         if let Some((cut, set)) = self.delegation(name) {
             return Found::Delegated(cut, set);
@@ -35,7 +35,7 @@ impl Zone {
         }
     }
 
-    /// The highest delegation at or above a name: what is deeper is another server's affair.
+    /// Returns the highest delegation at or above `name`. Deeper ones belong to another server.
     fn delegation(&self, name: &str) -> Option<(&DomainName, &Arc<RecordSet>)> {
         if self.delegations.is_empty() {
             return None;
@@ -44,14 +44,15 @@ impl Zone {
         self.names.get_key_value(at_or_above)
     }
 
-    /// The wildcard right below the closest name that exists: no other one covers a name (RFC 4592, section 3.3.1).
+    /// Returns the wildcard directly below the closest existing ancestor. No other wildcard covers
+    /// `name` (RFC 4592, section 3.3.1).
     fn wildcard(&self, name: &str) -> Option<(&DomainName, &Arc<RecordSet>)> {
         let closest = ancestors(name).skip(1).find(|name| self.names.contains_key(*name))?;
         self.names.get_key_value(format!("*.{closest}").as_str())
     }
 }
 
-/// A name, the one above it, and so on, but for the root.
+/// Returns `name` and its ancestors, excluding the root.
 pub fn ancestors(name: &str) -> impl Iterator<Item = &str> {
     std::iter::successors(Some(name), |name| name.split_once('.').map(|(_, above)| above))
 }

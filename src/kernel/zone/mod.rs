@@ -1,4 +1,5 @@
-//! Zones (F1): names → records, from routes and TTL policy. Pure, no wire format.
+//! DNS zones (layer F1): builds the records of each name from routes and TTL settings. This module
+//! is pure and knows no wire format.
 
 mod lookup;
 mod records;

@@ -1,4 +1,4 @@
-//! Records that follow no group, as the cluster file has them.
+//! Static DNS records from the cluster file, which do not depend on any route.
 
 use std::net::{Ipv4Addr, Ipv6Addr};
 
@@ -6,17 +6,18 @@ use biplane_wire::{Decode, Encode};
 
 use crate::kernel::domain::SortedMap;
 
-/// Lower-case domain name without a trailing dot, every label 1–63 octets, 253 octets at most.
-/// `config` checks it; below it is taken as given.
+/// A lower-case domain name without a trailing dot, with labels of 1–63 octets and at most 253
+/// octets in total. `config` validates this, and lower layers rely on it.
 pub type DomainName = String;
 
-/// TTL of what does not move, in seconds, unless the file says another: an hour.
+/// Default TTL of records that do not follow a route, in seconds.
 pub const FIXED_TTL: u32 = 3600;
 
-/// What of a zone follows no group.
+/// The static part of a zone, which does not depend on any route.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 pub struct Fixed {
-    /// TTL in seconds of NS, SOA, the name servers' addresses, and of records without one of their own.
+    /// TTL in seconds of NS and SOA records, of the name servers' addresses, and of static records
+    /// without their own TTL.
     #[serde(default = "usual_ttl", skip_serializing_if = "is_usual_ttl")]
     pub ttl: u32,
     /// Records by full name; one set of each type.
@@ -31,7 +32,7 @@ impl Default for Fixed {
 }
 
 impl Fixed {
-    /// Whether a zone has it without a word in the file.
+    /// Returns whether this equals the default.
     pub fn is_usual(&self) -> bool {
         is_usual_ttl(&self.ttl) && self.records.is_empty()
     }
@@ -49,14 +50,14 @@ const fn is_usual_ttl(ttl: &u32) -> bool {
 /// The records of one type at one name.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 pub struct FixedSet {
-    /// Their TTL in seconds; [`Fixed::ttl`] when absent.
+    /// The TTL in seconds. Defaults to [`Fixed::ttl`].
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub ttl: Option<u32>,
-    /// The records.
     pub data: FixedData,
 }
 
-/// Records of one type, never none of them. Names are full names; an empty one is the root (`.`), "no host".
+/// A non-empty list of records of one type. Names are fully qualified, and an empty name is the
+/// root (`.`), meaning "no host".
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 #[serde(rename_all = "lowercase")]
 pub enum FixedData {
@@ -64,58 +65,56 @@ pub enum FixedData {
     A(Vec<Ipv4Addr>),
     /// IPv6 addresses.
     Aaaa(Vec<Ipv6Addr>),
-    /// The name that this one stands for.
+    /// The canonical name.
     Cname(DomainName),
-    /// Servers that answer from this name down: a delegation.
+    /// The name servers to which this name is delegated.
     Ns(Vec<DomainName>),
-    /// Who takes mail.
+    /// Mail exchangers.
     Mx(Vec<Mx>),
-    /// Texts: each is one record, of one or more strings. A string may be longer than the 255 octets of the wire.
+    /// Text records, each of one or more strings. A string may exceed the wire format's 255 octets.
     Txt(Vec<Vec<String>>),
-    /// Who may issue certificates.
+    /// The authorities that may issue certificates.
     Caa(Vec<Caa>),
-    /// Where a service is.
+    /// Service locations.
     Srv(Vec<Srv>),
 }
 
 /// A mail exchanger (RFC 1035, section 3.3.9).
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 pub struct Mx {
-    /// The lowest is tried first.
+    /// Lower values are tried first.
     pub preference: u16,
-    /// The host; the root: no mail is taken (RFC 7505).
+    /// The mail host. The root means that the domain accepts no mail (RFC 7505).
     pub exchange: DomainName,
 }
 
-/// A certification authority's authorisation (RFC 8659).
+/// A certification authority authorisation (RFC 8659).
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 pub struct Caa {
-    /// 128: an authority that does not know the tag must not issue.
+    /// With 128 (critical), an authority that does not know the tag must not issue.
     pub flags: u8,
-    /// `issue`, `issuewild`, `iodef` and others: letters and digits.
+    /// A tag of letters and digits, such as `issue`, `issuewild` or `iodef`.
     pub tag: String,
-    /// The tag's value.
     pub value: String,
 }
 
-/// Where a service is (RFC 2782).
+/// A service location (RFC 2782).
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 pub struct Srv {
-    /// The lowest is tried first.
+    /// Lower values are tried first.
     pub priority: u16,
-    /// Among those of one priority: its part of the clients.
+    /// The relative share of clients among records of equal priority.
     pub weight: u16,
-    /// The port.
     pub port: u16,
-    /// The host; the root: there is no such service.
+    /// The host. The root means that the service is not available.
     pub target: DomainName,
 }
 
-/// The types, as the keys of the file name them.
+/// The record types, as keys of the cluster file.
 pub const RECORD_TYPES: [&str; 8] = ["a", "aaaa", "cname", "ns", "mx", "txt", "caa", "srv"];
 
 impl FixedData {
-    /// The type: one of [`RECORD_TYPES`].
+    /// Returns the record type, one of [`RECORD_TYPES`].
     pub const fn kind(&self) -> &'static str {
         match self {
             Self::A(_) => "a",
@@ -129,7 +128,7 @@ impl FixedData {
         }
     }
 
-    /// The names that the records lead to.
+    /// Returns the names that the records point to.
     pub fn targets(&self) -> Vec<&DomainName> {
         match self {
             Self::A(_) | Self::Aaaa(_) | Self::Txt(_) | Self::Caa(_) => Vec::new(),
@@ -140,7 +139,7 @@ impl FixedData {
         }
     }
 
-    /// Each record as a zone file and the cluster file write it.
+    /// Formats each record as in a zone file or the cluster file.
     pub fn to_texts(&self) -> Vec<String> {
         fn texts<T>(all: &[T], text: impl Fn(&T) -> String) -> Vec<String> {
             all.iter().map(text).collect()
@@ -168,17 +167,17 @@ impl FixedData {
     }
 }
 
-/// A full name with its final dot.
+/// Returns `name` with a trailing dot.
 pub fn absolute(name: &str) -> String {
     format!("{name}.")
 }
 
-/// Whether a text without quotes is read as it is: see `config`.
+/// Returns whether `config` would read `text` back unchanged without quotes.
 fn is_plain(text: &str) -> bool {
     text.starts_with(|first: char| first.is_ascii_graphic() && first != '"') && text.trim() == text
 }
 
-/// A string in the quotes of a zone file (RFC 1035, section 5.1).
+/// Quotes a string for a zone file (RFC 1035, section 5.1).
 fn quoted(text: &str) -> String {
     let mut quoted = String::from("\"");
     for sign in text.chars() {

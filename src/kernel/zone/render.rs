@@ -1,4 +1,4 @@
-//! Settings and routes → the records of a zone.
+//! Renders the records of a zone from its settings and the current routes.
 
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 use std::sync::Arc;
@@ -20,46 +20,44 @@ pub struct RecordSet {
     pub aaaa: Vec<Ipv6Addr>,
     /// NS records (the apex only).
     pub ns: Vec<DomainName>,
-    /// TXT records, one character-string each: an epoch record.
+    /// TXT records of one character-string each. Only epoch records use this field.
     pub txt: Vec<String>,
-    /// The name that a group's plane has instead of addresses.
+    /// The CNAME target, if the active plane has an alias instead of addresses.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub cname: Option<DomainName>,
-    /// Whether the addresses follow no route: a name server's.
+    /// Whether the addresses belong to a name server, and so follow no route.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub still: bool,
-    /// Records of the file that follow no route.
+    /// Static records from the cluster file.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub fixed: Vec<FixedSet>,
 }
 
-/// While a group is shifted: the records that some of those who ask for a name are answered instead.
+/// The records that a share of clients receives instead of the usual ones during a gradual shift.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 pub struct Share {
-    /// So many of a hundred.
+    /// Percentage of clients that receive these records.
     pub percent: u8,
-    /// Those of the other plane.
+    /// The records of the shift's target plane.
     pub records: Arc<RecordSet>,
 }
 
-/// Which route a name shows: served as TXT at `_biplane.NAME`.
+/// The route that a name currently reflects, served as TXT at `_biplane.NAME`.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 pub struct EpochRecord {
-    /// The group.
     pub group: GroupName,
-    /// The plane that it is routed to.
+    /// The group's active plane.
     pub plane: PlaneName,
-    /// As of this epoch.
     pub epoch: Epoch,
 }
 
 impl EpochRecord {
-    /// The TXT record's text: `group=shop plane=west epoch=1.7`.
+    /// Returns the text of the TXT record, such as `group=shop plane=west epoch=1.7`.
     pub fn to_text(&self) -> String {
         format!("group={} plane={} epoch={}", self.group, self.plane, self.epoch)
     }
 
-    /// Reads what [`Self::to_text`] wrote.
+    /// Parses the output of [`Self::to_text`].
     pub fn from_text(text: &str) -> Option<Self> {
         let mut words = text.split(' ');
         let group = words.next()?.strip_prefix("group=")?;
@@ -73,7 +71,7 @@ impl EpochRecord {
     }
 }
 
-/// A zone as it is served: equal serial ⇒ equal content, on every node.
+/// A zone as it is served. Equal serials imply equal content on every controller.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 pub struct Zone {
     /// The apex.
@@ -82,20 +80,20 @@ pub struct Zone {
     pub serial: u32,
     /// SOA fields.
     pub soa: Soa,
-    /// TTL of what follows a route, in seconds.
+    /// TTL of records that follow a route, in seconds.
     pub ttl: u32,
-    /// TTL of the rest, unless a record has its own.
+    /// TTL of other records, unless they have their own.
     #[serde(default = "usual_ttl")]
     pub fixed_ttl: u32,
-    /// Records by full lower-case name; empty non-terminals are there with an empty set.
+    /// Records by full lower-case name. Empty non-terminals have an empty set.
     pub names: SortedMap<DomainName, Arc<RecordSet>>,
-    /// The names from which on other servers answer.
+    /// The names that are delegated to other servers.
     #[serde(default, skip_serializing_if = "SortedSet::is_empty")]
     pub delegations: SortedSet<DomainName>,
-    /// By name, of groups that are shifted.
+    /// Alternative records for the names of groups in a gradual shift.
     #[serde(default)]
     pub shares: SortedMap<DomainName, Share>,
-    /// When cut off from the quorum.
+    /// The behaviour while the controller is cut off from the quorum.
     pub cut_off: CutOff,
 }
 
@@ -103,11 +101,12 @@ const fn usual_ttl() -> u32 {
     FIXED_TTL
 }
 
-/// Renders a zone. A name whose group has no route is left out whole: no record set is ever published empty.
-/// So is a name without a target on the plane of its route, and one outside the zone.
+/// Renders a zone. A name is omitted if its group has no route, if it has no target on the active
+/// plane, or if it is outside the zone. So no routed name is ever published with an empty record
+/// set.
 ///
-/// Takes for granted what `config` checks: names are distinct, a CNAME has no other records beside it, and a name
-/// server follows no route (if one does, its own addresses stand).
+/// Assumes what `config` validates: names are distinct, a CNAME has no other records beside it, and
+/// no name server follows a route. If one does, its own addresses win.
 pub fn render<'a>(
     settings: &ZoneSettings,
     serial: u32,
@@ -134,10 +133,11 @@ pub fn render<'a>(
     zone
 }
 
-/// The zone after the routes of `changed` groups have changed: equal to [`render`] of everything, but what did
-/// not change is shared with `previous`.
+/// Updates a zone after the routes of the `changed` groups have changed. The result equals a full
+/// [`render`], but shares unchanged record sets with `previous`.
 ///
-/// `previous` must have been rendered from these same `settings`; after a change of settings use [`render`].
+/// `previous` must have been rendered from the same `settings`. After a change of settings, use
+/// [`render`].
 pub fn render_changed<'a>(
     previous: &Zone,
     settings: &ZoneSettings,
@@ -149,15 +149,16 @@ pub fn render_changed<'a>(
     for name in settings.names.iter().filter(|name| changed.contains(&name.group)) {
         let put = route_of(&name.group).is_some_and(|route| zone.put_name(settings, name, route));
         if !put && previous.names.contains_key(&epoch_name(&name.name)) {
-            // A name goes: the empty non-terminals that only it needed go too. Rare, so render all.
+            // A removed name may leave empty non-terminals that must go too. This is rare, so
+            // render everything.
             return render(settings, serial, route_of);
         }
     }
     zone
 }
 
-/// Whether two zones show resolvers the same records: everything but the serial. What a zone does when it
-/// is cut off is not among its records.
+/// Returns whether two zones serve the same records. The serial and the `cut_off` behaviour are
+/// ignored.
 pub fn same_records(a: &Zone, b: &Zone) -> bool {
     a.origin == b.origin
         && a.soa == b.soa
@@ -167,7 +168,7 @@ pub fn same_records(a: &Zone, b: &Zone) -> bool {
 }
 
 impl Zone {
-    /// The apex, and the addresses of name servers inside the zone.
+    /// Adds the apex and the addresses of the name servers inside the zone.
     fn put_name_servers(&mut self, settings: &ZoneSettings) {
         let ns = settings.name_servers.iter().map(|server| server.name.clone()).collect();
         let apex = RecordSet { ns, ..RecordSet::default() };
@@ -180,7 +181,7 @@ impl Zone {
         }
     }
 
-    /// The records that follow no route.
+    /// Adds the static records.
     fn put_fixed(&mut self, settings: &ZoneSettings) {
         let inside = |name: &str| is_under(name, &settings.origin);
         for (name, sets) in settings.fixed.records.iter().filter(|(name, _)| inside(name)) {
@@ -191,7 +192,8 @@ impl Zone {
         }
     }
 
-    /// What a name has by its route, and its epoch record. Says whether there is anything to show.
+    /// Adds the records of a routed name and its epoch record. Returns `false` if the name cannot
+    /// be published.
     fn put_name(&mut self, settings: &ZoneSettings, name: &ZoneName, route: &Route) -> bool {
         let Some(target) = Target::on(name, &route.plane) else { return false };
         let is_server = |server: &NameServer| server.name == name.name;
@@ -210,7 +212,8 @@ impl Zone {
         true
     }
 
-    /// What a share of those who ask is answered, where the route has one.
+    /// Sets or removes the name's alternative records, depending on whether the route has a shifted
+    /// share.
     fn put_share(&mut self, name: &ZoneName, route: &Route) {
         let planes = name.addresses.keys().chain(name.aliases.keys());
         let other = planes.filter(|plane| **plane != route.plane).find_map(|p| Target::on(name, p));
@@ -225,8 +228,8 @@ impl Zone {
         self.shares.insert(name.name.clone(), Share { percent, records });
     }
 
-    /// Replaces the records of `name`. The names between it and the apex come to exist (RFC 8020: an empty
-    /// non-terminal is no NXDOMAIN).
+    /// Replaces the records of `name`, and creates the names between it and the apex (RFC 8020: an
+    /// empty non-terminal is not NXDOMAIN).
     fn put(&mut self, name: &str, change: impl FnOnce(&RecordSet) -> RecordSet) {
         let mut parent = name;
         while let Some((_, rest)) = parent.split_once('.')
@@ -244,7 +247,7 @@ impl Zone {
     }
 }
 
-/// Where a plane serves a name.
+/// The addresses or alias of a name on one plane.
 #[derive(Clone, Copy)]
 enum Target<'a> {
     Addresses(&'a [IpAddr]),
@@ -258,7 +261,8 @@ impl<'a> Target<'a> {
         alias.or_else(|| addresses().map(|all| Self::Addresses(all)))
     }
 
-    /// The records of a name when it leads here; what follows no route (NS at the apex, and others) stays.
+    /// Returns `old` with this target's addresses or alias. Records that follow no route, such as
+    /// NS at the apex, are retained.
     fn beside(self, old: &RecordSet) -> RecordSet {
         let (mut a, mut aaaa) = (Vec::new(), Vec::new());
         let (addresses, cname) = match self {
@@ -276,7 +280,8 @@ impl<'a> Target<'a> {
 }
 
 impl RecordSet {
-    /// Whether the name exists only because a deeper one does.
+    /// Returns whether the name is an empty non-terminal, which exists only because a deeper name
+    /// does.
     pub const fn is_empty(&self) -> bool {
         self.a.is_empty()
             && self.aaaa.is_empty()
@@ -287,13 +292,13 @@ impl RecordSet {
     }
 }
 
-/// Whether `name` is `origin` or below it.
+/// Returns whether `name` is `origin` or below it.
 pub fn is_under(name: &str, origin: &str) -> bool {
     let inside = |rest: &str| rest.is_empty() || rest.ends_with('.') || origin.is_empty();
     name.strip_suffix(origin).is_some_and(inside)
 }
 
-/// Where a name's epoch record stands.
+/// Returns the owner name of the epoch record for `name`.
 fn epoch_name(name: &str) -> DomainName {
     format!("{EPOCH_LABEL}.{name}")
 }

@@ -1,7 +1,7 @@
 //! Serial numbers of zones (RFC 1982).
 
-/// The serial after `serial`: one more, in the circle of RFC 1982, section 3.1. Zero is skipped, because
-/// some software takes it for "no serial yet".
+/// Returns the next serial, wrapping as in RFC 1982, section 3.1. Zero is skipped, because some
+/// software takes it for "no serial yet".
 pub const fn next_serial(serial: u32) -> u32 {
     match serial.wrapping_add(1) {
         0 => 1,
@@ -9,7 +9,7 @@ pub const fn next_serial(serial: u32) -> u32 {
     }
 }
 
-/// Whether serial `a` is newer than `b` (RFC 1982, section 3.2).
+/// Returns whether serial `a` is newer than `b` (RFC 1982, section 3.2).
 pub const fn is_newer(a: u32, b: u32) -> bool {
     a != b && a.wrapping_sub(b) < 1 << 31
 }
@@ -29,7 +29,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn the_next_serial_is_always_newer(serial: u32) {
+        fn next_serial_is_always_newer(serial: u32) {
             prop_assert!(is_newer(next_serial(serial), serial));
             prop_assert_ne!(next_serial(serial), 0);
         }

@@ -1,4 +1,4 @@
-//! What the cluster file says of a zone.
+//! The settings of a DNS zone, as configured in the cluster file.
 
 use std::net::IpAddr;
 use std::time::Duration;
@@ -8,13 +8,13 @@ use biplane_wire::{Decode, Encode};
 use super::records::{DomainName, Fixed};
 use crate::kernel::domain::{GroupName, PlaneName, SortedMap};
 
-/// What a node answers for a zone after it has been cut off from the quorum for longer than a bound.
+/// How a controller answers for a zone while it is cut off from the quorum.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode)]
 #[serde(rename_all = "kebab-case")]
 pub enum CutOff {
-    /// Go on with the last known records (RFC 8767 in spirit).
+    /// Keep serving the last known records, in the spirit of RFC 8767.
     ServeStale,
-    /// SERVFAIL after this long.
+    /// Answer SERVFAIL after being cut off for this long.
     Servfail(Duration),
 }
 
@@ -27,45 +27,44 @@ pub struct Soa {
     pub rname: DomainName,
     /// Seconds between a secondary's checks.
     pub refresh: u32,
-    /// Seconds between its retries.
+    /// Seconds between a secondary's retries.
     pub retry: u32,
-    /// Seconds after which it stops to answer.
+    /// Seconds after which a secondary stops answering.
     pub expire: u32,
-    /// Seconds for which a negative answer is kept (RFC 2308).
+    /// Seconds for which a negative answer is cached (RFC 2308).
     pub negative_ttl: u32,
 }
 
 /// A name server of the zone.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 pub struct NameServer {
-    /// Its name.
     pub name: DomainName,
-    /// Its addresses, for names inside the zone.
+    /// The server's addresses, published only if its name is inside the zone.
     pub addresses: Vec<IpAddr>,
 }
 
-/// A name that follows a group's route: on each plane it has addresses, or another name that it stands for.
+/// A name that follows a group's route. On each plane it has addresses or an alias.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 pub struct ZoneName {
-    /// The full name; `*.NAME` for all names below NAME that there are not.
+    /// The full name. `*.NAME` matches all names below `NAME` that do not exist.
     pub name: DomainName,
-    /// The group whose route it follows.
+    /// The group whose route the name follows.
     pub group: GroupName,
-    /// Addresses by plane; never empty for a plane without an alias.
+    /// Addresses by plane. Never empty for a plane without an alias.
     pub addresses: SortedMap<PlaneName, Vec<IpAddr>>,
-    /// By plane, the name that is answered instead of addresses, as a CNAME.
+    /// CNAME targets by plane, served instead of addresses.
     #[serde(default, skip_serializing_if = "SortedMap::is_empty")]
     pub aliases: SortedMap<PlaneName, DomainName>,
 }
 
 impl ZoneName {
-    /// Whether it is `*.NAME`.
+    /// Returns whether the name has the form `*.NAME`.
     pub fn is_wildcard(&self) -> bool {
         self.name.starts_with("*.")
     }
 }
 
-/// A zone that every controller serves with authority.
+/// A zone for which every controller is authoritative.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 pub struct ZoneSettings {
     /// The apex.
@@ -78,15 +77,16 @@ pub struct ZoneSettings {
     pub name_servers: Vec<NameServer>,
     /// Names that follow a route.
     pub names: Vec<ZoneName>,
-    /// What follows none.
+    /// Static records, which follow no route.
     #[serde(default, skip_serializing_if = "Fixed::is_usual")]
     pub fixed: Fixed,
-    /// When cut off from the quorum.
+    /// The behaviour while the controller is cut off from the quorum.
     pub cut_off: CutOff,
 }
 
 impl ZoneSettings {
-    /// Whether a member that knows nothing but addresses of single names would answer otherwise.
+    /// Returns whether the zone uses wildcards, aliases or non-default static settings. Older
+    /// versions, which know only plain address records, would answer differently.
     pub fn has_more_than_addresses(&self) -> bool {
         let newer = |name: &ZoneName| name.is_wildcard() || !name.aliases.is_empty();
         !self.fixed.is_usual() || self.names.iter().any(newer)

@@ -1,11 +1,12 @@
-//! Drills in which the leader of the controllers hands over, and nobody is moved.
+//! Tests of controller drills, in which the leader hands over to another controller and no group
+//! moves.
 
 use super::*;
 use crate::kernel::domain::Verdict;
 use crate::kernel::drill::{self, DrillKind, State};
 
 #[test]
-fn another_leader_decides_and_the_group_is_watched_for_the_stay() {
+fn controller_drill_succeeds_after_leader_change_and_stay() {
     let mut book = Book::practising();
     let id = book.start(DrillKind::Controllers, "shop");
     assert_eq!((book.drilled(id).state, book.drilled(id).term), (State::Leaving, Some(book.term)));
@@ -27,7 +28,7 @@ fn another_leader_decides_and_the_group_is_watched_for_the_stay() {
 }
 
 #[test]
-fn it_fails_when_it_takes_longer_than_the_goal_or_nobody_takes_over() {
+fn controller_drill_fails_if_handover_is_late_or_never_happens() {
     let mut book = Book::practising();
     let late = book.start(DrillKind::Controllers, "shop");
     book.term += 1;
@@ -42,7 +43,7 @@ fn it_fails_when_it_takes_longer_than_the_goal_or_nobody_takes_over() {
 }
 
 #[test]
-fn a_real_outage_interrupts_it_and_a_drained_target_does_not_matter() {
+fn freeze_or_outage_stops_controller_drill_but_unhealthy_standby_does_not() {
     let mut book = Book::practising();
     let freeze = book.freeze(true);
     book.log(vec![freeze]);

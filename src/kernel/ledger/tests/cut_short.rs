@@ -1,4 +1,4 @@
-//! Drills that take too long, or that something speaks against.
+//! Tests of drills that are cut short by their time limit or by a `CutShort` command.
 
 use super::*;
 use crate::kernel::domain::Verdict;
@@ -6,7 +6,7 @@ use crate::kernel::drill::{AbortRule, DrillKind, State};
 use crate::kernel::switchover;
 
 #[test]
-fn a_drill_that_is_not_there_in_time_turns_back_and_has_failed() {
+fn drill_that_misses_its_time_limit_is_undone_and_fails() {
     let mut book = Book::practising();
     let mut cluster = cluster();
     let within = Some(Duration::from_secs(5));
@@ -25,7 +25,7 @@ fn a_drill_that_is_not_there_in_time_turns_back_and_has_failed() {
 }
 
 #[test]
-fn what_speaks_against_a_drill_is_said_once_and_of_a_live_one() {
+fn cut_short_keeps_first_reason_and_ignores_finished_drill() {
     let mut book = Book::practising();
     let id = book.start(DrillKind::Switch, "shop");
     let cut = |why: &str| Command::CutShort { drill: id, why: why.into() };

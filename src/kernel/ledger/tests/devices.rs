@@ -1,4 +1,5 @@
-//! Fencing devices and certificates, as the log tells them.
+//! Tests of the log entries for fencing devices and fence certificates, in which operators attest
+//! that a plane has stopped.
 
 use super::leases::{exclusive, holder};
 use super::*;
@@ -38,7 +39,8 @@ pub(super) fn device_failed(name: &str, asked: u64, fence: u64) -> Command {
 }
 
 impl Book {
-    /// `shop` exclusive, an agent on each plane, and a device that cuts off the hosts of the east.
+    /// Returns a ledger in which `shop` is exclusive, each plane has an agent, and one device can
+    /// fence the hosts of `east`.
     pub(super) fn with_device() -> Self {
         let mut cluster = exclusive();
         let hosts = [host("east-1"), host("east-2")].into();
@@ -52,7 +54,8 @@ impl Book {
         book
     }
 
-    /// The group is to be moved by force: the entry that fenced.
+    /// Begins a forced switchover of `shop` to `west` and returns the index of the entry that
+    /// fences.
     pub(super) fn fenced(&mut self) -> u64 {
         let Outcome::Switchover(id, _) = self.switch(Kind::Forced, "shop", "west") else {
             panic!("accepted")
@@ -110,7 +113,7 @@ fn lease_refused(applied: &[Applied]) -> TenureError {
 }
 
 #[test]
-fn a_device_speaks_for_the_request_that_stands_in_the_log_and_for_no_other() {
+fn device_confirmation_counts_only_for_latest_logged_request() {
     let mut book = Book::with_device();
     let early = book.log(vec![ask_device("east-1", 4)]);
     assert_eq!(lease_refused(&early), TenureError::NotFenced {});
@@ -128,7 +131,7 @@ fn a_device_speaks_for_the_request_that_stands_in_the_log_and_for_no_other() {
     let older = book.log(vec![confirm("east-1", second, fence - 1)]);
     let other = TenureError::OtherFence { named: fence - 1, stands: fence };
     assert_eq!(lease_refused(&older), other);
-    // Another leader has never asked.
+    // A request from an earlier leader's term does not count.
     let mut deposed = book.clone();
     deposed.term += 1;
     let taken = deposed.log(vec![confirm("east-1", second, fence)]);
@@ -151,7 +154,7 @@ fn a_device_speaks_for_the_request_that_stands_in_the_log_and_for_no_other() {
 }
 
 #[test]
-fn what_is_asked_after_the_device_was_taken_away_is_refused_and_an_answer_still_counts() {
+fn removed_device_gets_no_requests_but_pending_confirmation_counts() {
     let mut book = Book::with_device();
     let fence = book.fenced();
     let asked = book.log_command(ask_device("east-1", fence));
@@ -162,7 +165,7 @@ fn what_is_asked_after_the_device_was_taken_away_is_refused_and_an_answer_still_
 }
 
 #[test]
-fn a_certificate_counts_by_the_word_of_a_second_person_while_its_fence_stands() {
+fn fence_certificate_needs_current_fence_and_second_operator() {
     let mut book = Book::with_device();
     let early = book.certify_command("ann", None);
     let none = Outcome::Refused(RefusalReason::Lease(TenureError::NotFenced {}));
@@ -170,7 +173,8 @@ fn a_certificate_counts_by_the_word_of_a_second_person_while_its_fence_stands() 
     let fence = book.fenced();
     let command = book.certify_command("ann", Some(fence));
     let Outcome::Asked(ask) = book.settle(command) else { panic!("asked") };
-    // Said again it is the same; of another it would be an answer.
+    // A repeat by the same operator returns the open request. A second operator must approve it
+    // instead.
     let again = book.certify_command("ann", None);
     assert_eq!(book.settle(again), Outcome::Asked(ask));
     let second = book.certify_command("bob", None);
@@ -187,7 +191,7 @@ fn a_certificate_counts_by_the_word_of_a_second_person_while_its_fence_stands() 
 }
 
 #[test]
-fn a_certificate_that_nobody_answers_expires_and_one_that_is_denied_counts_for_nothing() {
+fn expired_or_denied_fence_certificate_does_not_count() {
     let mut book = Book::with_device();
     let fence = book.fenced();
     let command = book.certify_command("ann", Some(fence));

@@ -1,4 +1,5 @@
-//! How front doors are checked: as the route says, or as the service behind it is.
+//! Tests of the health checks for public endpoints (front doors). A route names its own check, or
+//! inherits those of the service behind it.
 
 use super::*;
 use crate::kernel::domain::{
@@ -11,7 +12,7 @@ fn at(host: &str, port: u16) -> Endpoint {
     Endpoint { host: host.to_owned(), port }
 }
 
-/// Of `web` on both planes.
+/// Returns a health check of `web` on both planes.
 fn check(port: u16, kind: &ProbeKind) -> Check {
     let target = |host: &str| {
         std::sync::Arc::new(ProbeTarget {
@@ -72,7 +73,7 @@ fn kinds(cluster: &Cluster, route: &GatewayRoute) -> Vec<ProbeKind> {
 }
 
 #[test]
-fn a_front_door_is_checked_as_the_service_behind_it() {
+fn public_endpoint_inherits_checks_of_its_service() {
     let exec = ProbeKind::Exec(ExecProbe { program: "/c/x".to_owned(), args: Vec::new() });
     let tls = |days| TlsProbe {
         host: "shop.test".to_owned(),
@@ -89,16 +90,17 @@ fn a_front_door_is_checked_as_the_service_behind_it() {
     ];
     let door = route(at("203.0.113.80", 443));
     assert_eq!(kinds(&with(&all, Require::All), &door), [page("www.shop.test")]);
-    // Up although some fail: each may be the one that passes.
+    // With `Require::Any` the service is up although some checks fail, so any of them may be the
+    // one that passes.
     let any = [page("www.shop.test"), ProbeKind::Tls(tls(0)), ProbeKind::Tcp];
     assert_eq!(kinds(&with(&all, Require::Any), &door), any);
-    // What cannot be aimed there, and what asks at another port, leaves the connection.
+    // Checks that run a program or use another port do not apply, which leaves a plain TCP check.
     let others = [("d", 443, exec), ("e", 9000, page("admin.test"))];
     assert_eq!(kinds(&with(&others, Require::All), &door), [ProbeKind::Tcp]);
 }
 
 #[test]
-fn a_check_without_a_host_asks_by_the_names_that_users_and_planes_have() {
+fn check_without_host_uses_public_name_and_plane_address() {
     let cluster = with(&[("page", 443, page(""))], Require::All);
     let name = cluster
         .zones
@@ -112,7 +114,7 @@ fn a_check_without_a_host_asks_by_the_names_that_users_and_planes_have() {
 }
 
 #[test]
-fn a_route_may_name_the_check_of_its_front_door_and_old_members_must_know_it() {
+fn explicit_public_endpoint_check_takes_precedence_and_needs_ruleset_8() {
     let mut cluster = with(&[("page", 443, page(""))], Require::All);
     let own = DoorCheck { kind: page("own.test"), timeout: secs(3) };
     let door = GatewayRoute { door_check: Some(Box::new(own)), ..route(at("203.0.113.80", 443)) };

@@ -1,4 +1,4 @@
-//! Outage time by month, with and without failover.
+//! Tests of the monthly outage time, with failover and as it would have been without.
 
 use super::months::outage;
 use super::*;
@@ -11,14 +11,14 @@ fn under(ruleset: u32) -> Book {
     book
 }
 
-/// The only month, as the API shows it after so many seconds without an entry.
+/// Returns the only recorded month, as the API shows it `idle` seconds after the last entry.
 fn month(book: &Book, idle: u64) -> Month {
     let months = months_until(&book.ledger, WallTime(book.ledger.wall().0 + idle * 1_000));
     let [month] = months.into_values().collect::<Vec<_>>().try_into().expect("one month");
     month
 }
 
-/// Seconds with and without failover.
+/// Returns the outage time in seconds, with and without failover.
 fn seconds(book: &Book, idle: u64) -> (u64, u64) {
     let month = month(book, idle);
     let seconds = |ms: Option<u64>| ms.expect("it is counted") / 1_000;
@@ -37,7 +37,7 @@ fn without_failover_an_outage_lasts_until_the_failed_plane_is_healthy() {
     book.all_report("web=uu");
     assert_eq!(seconds(&book, 1_000), (5, 600));
     assert!(book.ledger.groups()[&group("shop")].downtime.is_empty());
-    // The next outage adds to both.
+    // The next outage adds to both sums.
     book.all_report("web=ud");
     outage(&mut book, "web=ud", "east", 3);
     book.pass(secs(57));
@@ -46,7 +46,7 @@ fn without_failover_an_outage_lasts_until_the_failed_plane_is_healthy() {
 }
 
 #[test]
-fn an_outage_without_a_failover_counts_the_same_in_both() {
+fn outage_without_failover_adds_equally_to_both_sums() {
     let mut book = under(INSIGHT_SINCE);
     book.all_report("web=dd");
     book.pass(secs(90));
@@ -55,7 +55,7 @@ fn an_outage_without_a_failover_counts_the_same_in_both() {
 }
 
 #[test]
-fn a_failure_of_the_second_plane_meanwhile_adds_only_to_the_time_with_failover() {
+fn second_plane_failure_adds_only_to_time_with_failover() {
     let mut book = under(INSIGHT_SINCE);
     book.all_report("web=du");
     outage(&mut book, "web=du", "west", 5);
@@ -69,7 +69,7 @@ fn a_failure_of_the_second_plane_meanwhile_adds_only_to_the_time_with_failover()
 }
 
 #[test]
-fn ballots_that_come_before_the_reports_do_not_end_the_time_without_failover() {
+fn votes_ahead_of_reports_do_not_end_time_without_failover() {
     let mut book = under(INSIGHT_SINCE);
     let question = book.ask("shop");
     book.all_vote(question, "web=du");
@@ -111,7 +111,7 @@ fn stuck(ruleset: u32) -> (Book, SwitchoverId) {
 }
 
 #[test]
-fn a_stuck_failover_is_no_recovery() {
+fn stuck_failover_does_not_count_as_recovery() {
     let (mut book, id) = stuck(INSIGHT_SINCE);
     assert_eq!((month(&book, 0).recovered_in_time, month(&book, 0).longest_ms), (0, None));
     book.pass(secs(690));
@@ -119,13 +119,13 @@ fn a_stuck_failover_is_no_recovery() {
     book.advance(id, Event::Verified);
     assert_eq!((month(&book, 0).recovered_in_time, month(&book, 0).longest_ms), (0, Some(700_000)));
     assert_eq!(seconds(&book, 0).0, 700);
-    // Members of an older version count it, so the older ruleset must too.
+    // Older versions count a stuck failover as a recovery, so the older ruleset must too.
     let (book, _) = stuck(INSIGHT_SINCE - 1);
     assert_eq!((month(&book, 0).recovered_in_time, month(&book, 0).longest_ms), (1, Some(10_000)));
 }
 
 #[test]
-fn the_outage_of_a_stuck_failover_ends_when_both_planes_are_healthy() {
+fn outage_with_stuck_failover_ends_when_both_planes_are_healthy() {
     let (mut book, _) = stuck(INSIGHT_SINCE);
     book.pass(secs(50));
     book.all_report("web=uu");

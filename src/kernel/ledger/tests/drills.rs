@@ -1,4 +1,4 @@
-//! Drills: away and home again, and what comes in between.
+//! Tests of drills: the move to the standby plane, the return, and interruptions.
 
 use super::golden::golden;
 use super::schedules::regular;
@@ -8,7 +8,7 @@ use crate::kernel::drill::{self, Drill, DrillKind};
 use crate::kernel::switchover::Intervention;
 
 impl Book {
-    /// Drills are known, and both planes are well.
+    /// Returns a ledger whose ruleset supports drills and whose planes are both healthy.
     pub(super) fn practising() -> Self {
         let mut book = Self::with(cluster());
         book.log(vec![Command::Raise { ruleset: DRILLS_SINCE }]);
@@ -47,7 +47,8 @@ impl Book {
         (drill.verdict, drill.why.as_text().expect("a ruleset below 9"))
     }
 
-    /// Drives the last switchover of `shop` to its end, as a leader does; the observers say this.
+    /// Drives the last switchover of `shop` to its end, as a leader would. All observers vote as
+    /// `said` specifies.
     pub(super) fn carry_out(&mut self, said: &str) -> SwitchoverId {
         let id = self.last("shop").expect("a switchover");
         let question = self.ask("shop");
@@ -70,7 +71,7 @@ fn abort_command(book: &mut Book, drill: DrillId) -> Command {
 }
 
 #[test]
-fn a_group_goes_away_stays_and_comes_home() {
+fn switch_drill_moves_group_waits_and_moves_it_back() {
     let mut book = Book::practising();
     let id = book.start(DrillKind::Switch, "shop");
     assert_eq!(book.drilled(id).state, drill::State::Leaving);
@@ -103,7 +104,7 @@ fn a_group_goes_away_stays_and_comes_home() {
 }
 
 #[test]
-fn a_drill_that_cannot_begin_is_refused_with_every_reason_and_moves_nobody() {
+fn refused_drill_lists_every_reason_and_moves_nothing() {
     let mut book = Book::practising();
     book.all_report("web=ud");
     let freeze = book.freeze(true);
@@ -131,7 +132,7 @@ fn a_drill_that_cannot_begin_is_refused_with_every_reason_and_moves_nobody() {
 }
 
 #[test]
-fn one_group_has_one_drill_and_so_many_go_on_at_once_and_not_one_more() {
+fn concurrent_drills_are_limited_per_group_and_in_total() {
     let names: Vec<String> = (0..=limits::DRILLS_AT_ONCE).map(|n| format!("g-{n}")).collect();
     let mut cluster = cluster();
     for name in &names {
@@ -152,7 +153,7 @@ fn one_group_has_one_drill_and_so_many_go_on_at_once_and_not_one_more() {
 }
 
 #[test]
-fn drills_that_are_over_are_kept_up_to_the_limit() {
+fn finished_drills_are_retained_up_to_the_limit() {
     let mut book = Book::practising();
     let first = book.start(DrillKind::DryRun, "shop");
     for _ in 1..limits::DRILLS_KEPT {
@@ -165,7 +166,7 @@ fn drills_that_are_over_are_kept_up_to_the_limit() {
 }
 
 #[test]
-fn another_switchover_interrupts_a_drill_and_wins() {
+fn automatic_failover_interrupts_drill() {
     let mut book = Book::practising();
     let id = book.start(DrillKind::Switch, "shop");
     book.carry_out("web=uu");
@@ -179,7 +180,7 @@ fn another_switchover_interrupts_a_drill_and_wins() {
 }
 
 #[test]
-fn a_group_that_is_not_well_there_comes_home_at_once() {
+fn drill_returns_early_if_group_is_unhealthy_on_target() {
     let mut book = Book::practising();
     let id = book.start(DrillKind::Switch, "shop");
     book.carry_out("web=uu");
@@ -196,7 +197,7 @@ fn a_group_that_is_not_well_there_comes_home_at_once() {
 }
 
 #[test]
-fn where_people_decide_a_group_that_is_not_well_there_waits_for_nobody() {
+fn drill_in_ask_mode_returns_unhealthy_group_without_approval() {
     let mut book = Book::with(asking());
     book.log(vec![Command::Raise { ruleset: DRILLS_SINCE }]);
     book.all_report("web=uu imap=uu");
@@ -204,7 +205,7 @@ fn where_people_decide_a_group_that_is_not_well_there_waits_for_nobody() {
     book.carry_out("web=uu");
     book.all_report("web=ud");
     assert_eq!(book.drilled(id).state, drill::State::Returning);
-    // The way home is shut: it is tried now and then, and not with every entry.
+    // A failed return is retried after a pause, not with every entry.
     let back = book.last("shop").expect("a switchover");
     book.advance(back, Event::Abandon);
     (0..5).for_each(|_| book.all_report("web=ud"));
@@ -212,7 +213,7 @@ fn where_people_decide_a_group_that_is_not_well_there_waits_for_nobody() {
 }
 
 #[test]
-fn a_way_home_that_moved_people_or_was_stopped_by_a_person_is_not_tried_again() {
+fn undone_or_aborted_drill_return_is_not_retried() {
     for stopped in [false, true] {
         let mut book = Book::practising();
         let id = book.start(DrillKind::Switch, "shop");
@@ -238,7 +239,7 @@ fn a_way_home_that_moved_people_or_was_stopped_by_a_person_is_not_tried_again() 
 }
 
 #[test]
-fn a_real_outage_is_asked_about_anew_whatever_was_said_of_the_rehearsed_one() {
+fn real_outage_after_outage_drill_gets_new_approval_request() {
     for denied in [false, true] {
         let mut book = Book::with(asking());
         book.log(vec![Command::Raise { ruleset: DRILLS_SINCE }]);
@@ -269,7 +270,7 @@ fn a_real_outage_is_asked_about_anew_whatever_was_said_of_the_rehearsed_one() {
 }
 
 #[test]
-fn a_group_whose_home_went_out_stays_where_it_is() {
+fn drill_does_not_return_group_to_failed_plane() {
     let mut book = Book::practising();
     let id = book.start(DrillKind::Switch, "shop");
     book.carry_out("web=uu");
@@ -283,7 +284,7 @@ fn a_group_whose_home_went_out_stays_where_it_is() {
 }
 
 #[test]
-fn the_way_home_is_tried_again_and_not_for_ever() {
+fn drill_return_is_retried_a_limited_number_of_times() {
     let mut book = Book::practising();
     let id = book.start(DrillKind::Switch, "shop");
     book.carry_out("web=uu");
@@ -302,7 +303,7 @@ fn the_way_home_is_tried_again_and_not_for_ever() {
 }
 
 #[test]
-fn a_drained_home_is_waited_for_and_a_freeze_holds_the_way_home() {
+fn freeze_or_excluded_plane_delays_drill_return() {
     let mut book = Book::practising();
     let id = book.start(DrillKind::Switch, "shop");
     book.carry_out("web=uu");
@@ -321,15 +322,15 @@ fn a_drained_home_is_waited_for_and_a_freeze_holds_the_way_home() {
 }
 
 #[test]
-fn who_aborts_a_drill_has_the_group_at_home() {
-    // Before anything was moved.
+fn aborted_drill_leaves_group_on_original_plane() {
+    // Abort before the group has moved.
     let mut book = Book::practising();
     let id = book.start(DrillKind::Switch, "shop");
     let abort = abort_command(&mut book, id);
     assert_eq!(book.settle(abort), Outcome::Done {});
     assert_eq!(book.verdict(id), (Some(Verdict::Interrupted), "aborted by bob: enough"));
     assert_eq!(book.on("shop"), "east");
-    // There.
+    // Abort while the group is on the standby plane.
     let id = book.start(DrillKind::Switch, "shop");
     book.carry_out("web=uu");
     let abort = abort_command(&mut book, id);
@@ -346,7 +347,7 @@ fn who_aborts_a_drill_has_the_group_at_home() {
 }
 
 #[test]
-fn a_rehearsed_outage_is_decided_by_the_quorum_and_taken_for_no_real_one() {
+fn outage_drill_needs_quorum_and_does_not_count_as_real_outage() {
     let mut book = Book::practising();
     let id = book.start(DrillKind::Outage, "shop");
     assert_eq!(rehearsed(&book.ledger, &group("shop")), Some(id));
@@ -369,7 +370,7 @@ fn a_rehearsed_outage_is_decided_by_the_quorum_and_taken_for_no_real_one() {
 }
 
 #[test]
-fn the_quorum_decides_for_as_long_as_the_licence_of_the_last_drill_lasts_and_then_a_person_does() {
+fn failover_needs_approval_unless_drill_requirement_is_met() {
     let mut licensed = cluster();
     let license = secs(30 * 24 * 3600);
     for group in licensed.groups.values_mut() {
@@ -407,7 +408,7 @@ fn the_quorum_decides_for_as_long_as_the_licence_of_the_last_drill_lasts_and_the
 }
 
 #[test]
-fn a_real_outage_in_a_rehearsed_one_is_a_real_one() {
+fn real_outage_during_outage_drill_counts_as_real() {
     let mut book = Book::practising();
     let id = book.start(DrillKind::Outage, "shop");
     let question = book.ask("shop");
@@ -420,12 +421,12 @@ fn a_real_outage_in_a_rehearsed_one_is_a_real_one() {
 }
 
 #[test]
-fn a_freeze_ends_a_rehearsed_outage_before_anybody_is_moved() {
+fn freeze_ends_outage_drill_before_group_moves() {
     let mut book = Book::practising();
     let id = book.start(DrillKind::Outage, "shop");
     let question = book.ask("shop");
     book.all_vote(question, "web=uu");
-    // In one entry: what follows the freeze goes by it.
+    // The freeze also applies to later commands of the same entry.
     let (freeze, moves) = (book.freeze(true), vec![book.to("shop", "west")]);
     let applied = book.log(vec![freeze, Command::Decide { question, moves }]);
     assert_eq!((refused(&applied).len(), book.last("shop")), (1, None));
@@ -433,7 +434,7 @@ fn a_freeze_ends_a_rehearsed_outage_before_anybody_is_moved() {
 }
 
 #[test]
-fn a_rehearsed_outage_on_which_nothing_is_decided_has_failed() {
+fn outage_drill_without_decision_times_out() {
     let mut book = Book::practising();
     let id = book.start(DrillKind::Outage, "shop");
     book.pass(drill::limits::DECIDED_WITHIN - Duration::from_millis(1));
@@ -446,7 +447,7 @@ fn a_rehearsed_outage_on_which_nothing_is_decided_has_failed() {
     assert_eq!(book.verdict(id).0, Some(Verdict::Interrupted));
 }
 
-/// The same as [`Book::carry_out`], on ballots that were given.
+/// Like [`Book::carry_out`], but uses the votes already cast in `question`.
 fn carry_out_on(book: &mut Book, question: QuestionId) -> SwitchoverId {
     let id = book.last("shop").expect("a switchover");
     for event in [Event::Route, Event::Verify, Event::Verified] {
@@ -456,7 +457,8 @@ fn carry_out_on(book: &mut Book, question: QuestionId) -> SwitchoverId {
     id
 }
 
-/// Each kind of command of ruleset 5, as it stands in files: a drill, and its end. What makes way for a command is in no file.
+/// Applies each kind of command of ruleset 5 from its golden file, and passes the name and bytes to
+/// `each`. Commands that only set the scene have no file.
 pub(super) fn story_5(mut each: impl FnMut(&str, Vec<u8>)) -> Book {
     let mut book = Book::new();
     let mut take = |book: &mut Book, name: &str, command: Command| {
@@ -488,7 +490,7 @@ pub(super) fn story_5(mut each: impl FnMut(&str, Vec<u8>)) -> Book {
 }
 
 #[test]
-fn a_snapshot_of_ruleset_5_reads_and_goes_on() {
+fn ruleset_5_snapshot_round_trips_and_keeps_drill_timer() {
     let book = story_5(|_, _| {});
     assert_eq!(book.ledger.drills().live.len(), 1);
     let bytes = golden("snapshot-5.json", &book.ledger.to_bytes());

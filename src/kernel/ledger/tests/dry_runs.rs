@@ -1,4 +1,5 @@
-//! A dry run says what the command would say: both are tried in many drawn situations. And what a switch passes over is told.
+//! Tests that a dry run predicts the outcome of the real command in many random states, and that a
+//! manual switchover reports the conditions it overrides.
 
 use super::*;
 use crate::kernel::domain::bits::next_splitmix;
@@ -6,7 +7,7 @@ use crate::kernel::domain::{RuleName, Verdict};
 use crate::kernel::drill::DrillKind;
 use crate::kernel::policy::{Demand, Hold, Rule};
 
-/// Numbers that look like chance, and are the same each time (`SplitMix64`).
+/// A deterministic pseudo-random generator (`SplitMix64`).
 struct Dice(u64);
 
 impl Dice {
@@ -28,7 +29,8 @@ fn both() -> RuleName {
     RuleName::new("both").expect("a good name")
 }
 
-/// `shop` may be exclusive, two persons may have to move a group, and a rule may bind both.
+/// Returns a random ledger. `shop` may be exclusive, groups may need two operators to move, and a
+/// rule may bind both groups.
 fn drawn(dice: &mut Dice, round: usize) -> Book {
     let exclusive = dice.chance(30);
     let mut cluster = if exclusive { leases::exclusive() } else { cluster() };
@@ -49,7 +51,7 @@ fn drawn(dice: &mut Dice, round: usize) -> Book {
         cluster.rules.insert(both(), Rule { demand, of, on: None });
     }
     let mut book = Book::empty();
-    // Comparing both forms is slow, so the first rounds stand for all.
+    // Comparing both stored forms of reasons is slow, so only the first rounds do it.
     if round >= 40 {
         book.forms.stop();
     }
@@ -62,7 +64,7 @@ fn drawn(dice: &mut Dice, round: usize) -> Book {
     book
 }
 
-/// Something that people or planes do.
+/// Applies one random operator command or health report.
 fn happens(book: &mut Book, dice: &mut Dice) {
     let (name, at) = (dice.pick(&["shop", "mail"]), dice.pick(&["east", "west"]));
     let kind = dice.pick(&[Kind::Planned, Kind::Forced]);
@@ -101,7 +103,7 @@ fn happens(book: &mut Book, dice: &mut Dice) {
     }
 }
 
-/// What came of the command, of those that a dry run could have named.
+/// Returns the reason if the command was refused.
 fn refusal(outcome: Outcome) -> Option<RefusalReason> {
     if let Outcome::Refused(reason) = outcome { Some(reason) } else { None }
 }
@@ -116,7 +118,7 @@ fn names(dice: &mut Dice) -> SortedSet<RuleName> {
 }
 
 #[test]
-fn what_a_dry_run_says_of_a_switch_is_what_comes_of_it() {
+fn dry_run_predicts_switchover_refusals() {
     let (mut dice, mut refused) = (Dice(8), 0);
     for round in 0..3_000 {
         let mut book = drawn(&mut dice, round);
@@ -142,7 +144,7 @@ fn what_a_dry_run_says_of_a_switch_is_what_comes_of_it() {
 }
 
 #[test]
-fn what_a_dry_run_says_of_drills_shifts_and_evacuations_is_what_comes_of_them() {
+fn dry_run_predicts_drill_shift_and_evacuation_refusals() {
     let mut dice = Dice(9);
     for round in 0..1_500 {
         let mut book = drawn(&mut dice, round);
@@ -175,7 +177,8 @@ fn what_a_dry_run_says_of_drills_shifts_and_evacuations_is_what_comes_of_them() 
     }
 }
 
-/// Whoever would stay stays, or begins to move to a plane that is not up; all others move, wait for their turn or are gone.
+/// Checks an evacuation against its dry run. A group predicted to stay must stay for that reason,
+/// wait for its turn, or have a target that is not up. No other group may stay.
 fn evacuation(book: &mut Book, dice: &mut Dice, round: usize) {
     let left = plane(dice.pick(&["east", "west"]));
     let said = against_evacuation(&book.ledger, &left);
@@ -207,7 +210,7 @@ fn evacuation(book: &mut Book, dice: &mut Dice, round: usize) {
 }
 
 #[test]
-fn a_switch_of_a_frozen_group_says_so_and_its_record_keeps_it() {
+fn manual_switchover_reports_and_records_overridden_freeze() {
     for (ruleset, kept) in [(7, false), (8, true), (RULESET, true)] {
         let mut book = Book::with(cluster());
         book.log(vec![Command::Raise { ruleset }]);
@@ -237,7 +240,7 @@ fn a_switch_of_a_frozen_group_says_so_and_its_record_keeps_it() {
             assert_eq!(record.passed_over[0], frozen);
             assert!(record.passed_over[1].legacy().contains("west is drained by operator since"));
         }
-        // Nothing was in the way of this one.
+        // `mail` is not frozen, so this switchover overrides only the exclusion of `west`.
         let Outcome::Switchover(id, _) = ({
             let thaw = book.freeze(false);
             book.log(vec![thaw]);

@@ -1,11 +1,12 @@
-//! What makes an automatic switchover wait: another one, and no move that a person wanted.
+//! Tests of the cooldown (dwell). An automatic switchover starts it, and a manual one does not.
 
 use super::*;
 use crate::kernel::policy::Hold;
 
 const NOW: u32 = RULESET;
 
-/// `shop` has two critical services, `web` and `cart`; nothing has moved yet.
+/// Returns a ledger in which `shop` has two critical services, `web` and `cart`, and has not moved
+/// yet.
 fn book(ruleset: u32) -> Book {
     let mut cluster = cluster();
     cluster.services.insert(service("cart"), cluster.services[&service("web")].clone());
@@ -19,7 +20,8 @@ fn book(ruleset: u32) -> Book {
     book
 }
 
-/// Carries a switchover through, with these ballots.
+/// Completes the last switchover of `shop`. If no confirmation round is open, it runs one with the
+/// votes in `said`.
 fn carry(book: &mut Book, said: &str) {
     let id = book.last("shop").expect("a switchover");
     if book.ledger.groups()[&group("shop")].question.is_none() {
@@ -32,9 +34,10 @@ fn carry(book: &mut Book, said: &str) {
     }
 }
 
-/// What the quorum is told when it wants to move the group there; it has moved where nothing holds it.
+/// Attempts a failover of `shop` to `to` and returns the holds that block it. If there are none, it
+/// completes the failover.
 fn quorum(book: &mut Book, to: &str, said: &str) -> Vec<Hold> {
-    // The question before is closed by then.
+    // Let the previous confirmation round close.
     book.pass(secs(6));
     let question = book.ask("shop");
     book.all_vote(question, said);
@@ -51,13 +54,14 @@ fn quorum(book: &mut Book, to: &str, said: &str) -> Vec<Hold> {
 }
 
 #[test]
-fn after_a_planned_switch_an_outage_moves_the_group_at_once() {
+fn planned_switchover_starts_no_cooldown() {
     for (ruleset, held) in [(7, true), (NOW, false)] {
         let mut book = book(ruleset);
         assert!(matches!(book.switch(Kind::Planned, "shop", "west"), Outcome::Switchover(..)));
         carry(&mut book, "web=uu cart=uu");
         assert_eq!(any_dwell_runs(&book.ledger), held);
-        // Not all of it: what is dead altogether is left in any case.
+        // Only one service fails, because a group may leave a completely failed plane during the
+        // cooldown.
         let holds = quorum(&mut book, "east", "web=ud cart=uu");
         assert_eq!(matches!(holds[..], [Hold::Dwell { .. }]), held, "{holds:?}");
         assert_eq!(book.on("shop"), if held { "west" } else { "east" });
@@ -65,7 +69,7 @@ fn after_a_planned_switch_an_outage_moves_the_group_at_once() {
 }
 
 #[test]
-fn after_an_automatic_one_a_sick_plane_is_held_and_a_dead_one_is_left_once() {
+fn cooldown_is_waived_once_and_only_for_total_failure() {
     let mut book = book(NOW);
     assert_eq!(quorum(&mut book, "west", "web=du cart=uu"), []);
     let sick = quorum(&mut book, "east", "web=ud cart=uu");
@@ -81,7 +85,7 @@ fn after_an_automatic_one_a_sick_plane_is_held_and_a_dead_one_is_left_once() {
 }
 
 #[test]
-fn a_person_who_moves_the_group_ends_the_dwell() {
+fn manual_switchover_ends_cooldown() {
     let mut book = book(NOW);
     assert_eq!(quorum(&mut book, "west", "web=du cart=uu"), []);
     assert!(any_dwell_runs(&book.ledger));
@@ -93,7 +97,7 @@ fn a_person_who_moves_the_group_ends_the_dwell() {
 }
 
 #[test]
-fn older_rules_hold_a_dead_plane_too() {
+fn ruleset_7_does_not_waive_cooldown_for_total_failure() {
     let mut book = book(7);
     assert_eq!(quorum(&mut book, "west", "web=du cart=du"), []);
     let dead = quorum(&mut book, "east", "web=ud cart=ud");

@@ -1,4 +1,5 @@
-//! A plane that is left by all: so many at a time, and each group's fate is told.
+//! Tests of evacuations: all groups leave a plane, a limited number at a time, and the result for
+//! each group is recorded.
 
 use super::golden::golden;
 use super::*;
@@ -30,7 +31,7 @@ fn evacuation_of(book: &Book, id: EvacuationId) -> &Evacuation {
     &book.ledger.evacuations()[&id]
 }
 
-/// Drives a group's switchover to its end, as a leader does.
+/// Drives a group's switchover to its end, as a leader would.
 fn goes(book: &mut Book, name: &str, said: &str) {
     let id = book.last(name).expect("a switchover");
     let question = book.ask(name);
@@ -45,7 +46,7 @@ fn names<'a>(groups: impl IntoIterator<Item = &'a GroupName>) -> Vec<&'a str> {
 }
 
 #[test]
-fn all_groups_leave_a_plane_one_after_the_other_and_it_stays_drained() {
+fn evacuation_moves_groups_in_turn_and_leaves_plane_excluded() {
     let mut book = Book::practising();
     let id = evacuate(&mut book, 1);
     assert!(book.ledger.drained().contains_key(&plane("east")));
@@ -66,7 +67,7 @@ fn all_groups_leave_a_plane_one_after_the_other_and_it_stays_drained() {
 }
 
 #[test]
-fn who_cannot_go_stays_with_the_reason_and_holds_nobody_up() {
+fn group_that_cannot_move_is_recorded_and_does_not_block_evacuation() {
     let mut book = Book::practising();
     let drain = book.drain("west", true);
     book.log(vec![drain]);
@@ -77,7 +78,7 @@ fn who_cannot_go_stays_with_the_reason_and_holds_nobody_up() {
 }
 
 #[test]
-fn a_group_whose_users_may_not_have_followed_has_not_left() {
+fn group_with_stuck_switchover_does_not_count_as_evacuated() {
     let mut book = Book::practising();
     let id = evacuate(&mut book, 5);
     let last = book.last("shop").expect("a switchover");
@@ -90,7 +91,7 @@ fn a_group_whose_users_may_not_have_followed_has_not_left() {
 }
 
 #[test]
-fn one_plane_is_left_at_a_time_and_an_abort_lets_nobody_else_go() {
+fn second_evacuation_is_refused_and_abort_starts_no_more_moves() {
     let mut book = Book::practising();
     let id = evacuate(&mut book, 1);
     let second = evacuate_command(&mut book, 1);
@@ -110,12 +111,12 @@ fn one_plane_is_left_at_a_time_and_an_abort_lets_nobody_else_go() {
 }
 
 #[test]
-fn a_group_that_moves_already_is_waited_for() {
+fn evacuation_waits_for_switchover_in_progress() {
     let mut book = Book::practising();
     book.switch(Kind::Planned, "mail", "west");
     let id = evacuate(&mut book, 5);
     assert_eq!(names(evacuation_of(&book, id).moving.keys()), ["mail", "shop"]);
-    // It ends where it began: its turn comes once more.
+    // The earlier switchover is abandoned, so the evacuation starts its own.
     let other = book.last("mail").expect("it was ordered");
     book.advance(other, Event::Abandon);
     assert_ne!(book.last("mail"), Some(other));
@@ -125,7 +126,7 @@ fn a_group_that_moves_already_is_waited_for() {
 }
 
 #[test]
-fn so_many_groups_leave_at_a_time_and_so_many_evacuations_are_kept_and_not_one_more() {
+fn evacuation_concurrency_and_history_are_bounded() {
     let all: Vec<String> = (0..=limits::EVACUATED_AT_ONCE).map(|n| format!("g-{n}")).collect();
     let mut cluster = cluster();
     for name in &all {
@@ -149,7 +150,7 @@ fn so_many_groups_leave_at_a_time_and_so_many_evacuations_are_kept_and_not_one_m
     assert!(!book.ledger.evacuations().contains_key(&first));
 }
 
-/// Each command of evacuations, as it stands in files.
+/// Applies each evacuation command from its golden file, and passes the name and bytes to `each`.
 pub(super) fn story_of_evacuations(mut each: impl FnMut(&str, Vec<u8>)) {
     let mut book = Book::practising();
     let mut take = |book: &mut Book, name: &str, command: Command| {
@@ -167,7 +168,7 @@ pub(super) fn story_of_evacuations(mut each: impl FnMut(&str, Vec<u8>)) {
 }
 
 #[test]
-fn users_whom_a_shift_has_on_the_plane_leave_it_first_and_a_freeze_that_keeps_them_is_told() {
+fn evacuation_moves_shifted_users_back_unless_group_is_frozen() {
     for frozen in [false, true] {
         let mut book = Book::practising();
         book.log(vec![Command::Raise { ruleset: MONTHS_SINCE }]);

@@ -1,9 +1,9 @@
-//! Groups that an outage moved go home by themselves.
+//! Tests of automatic failback after a failover.
 
 use super::*;
 use crate::kernel::ledger::{FAILBACK, KINDS_SINCE};
 
-/// `shop` and `mail` go home after a minute.
+/// Returns a cluster in which `shop` and `mail` fail back after a minute.
 fn homing() -> Cluster {
     let mut cluster = cluster();
     for group in cluster.groups.values_mut() {
@@ -13,7 +13,7 @@ fn homing() -> Cluster {
     cluster
 }
 
-/// An outage of east has moved these groups; east is still out.
+/// Returns a ledger in which these groups have failed over to `west`. `east` is still down.
 fn moved(names: &[(&str, &str)]) -> Book {
     let mut book = Book::with(homing());
     book.log(vec![Command::Raise { ruleset: KINDS_SINCE }]);
@@ -32,13 +32,13 @@ fn moved(names: &[(&str, &str)]) -> Book {
     book
 }
 
-/// The switchover that takes a group home, if one does.
+/// Returns the group's last switchover if it is a failback.
 fn goes_home(book: &Book, name: &str) -> Option<SwitchoverId> {
     book.last(name).filter(|id| book.ledger.switchovers()[id].by == FAILBACK)
 }
 
 #[test]
-fn a_group_that_an_outage_moved_goes_home_when_that_was_well_for_so_long_without_a_break() {
+fn failback_waits_until_preferred_plane_is_continuously_healthy() {
     let mut book = moved(&[("shop", "web=du")]);
     book.pass(secs(120));
     assert_eq!(goes_home(&book, "shop"), None, "it is out");
@@ -67,7 +67,7 @@ fn a_group_that_an_outage_moved_goes_home_when_that_was_well_for_so_long_without
 }
 
 #[test]
-fn one_of_twenty_groups_goes_home_at_a_time_and_the_next_when_that_one_is_there() {
+fn groups_of_small_cluster_fail_back_one_at_a_time() {
     let mut book = moved(&[("shop", "web=du"), ("mail", "imap=du")]);
     book.all_report("web=uu imap=uu");
     book.pass(secs(61));
@@ -78,12 +78,12 @@ fn one_of_twenty_groups_goes_home_at_a_time_and_the_next_when_that_one_is_there(
     book.advance(first, Event::Abandon);
     book.pass(secs(11));
     assert!(goes_home(&book, "shop").is_some());
-    // What came back waits as long as at first.
+    // After an abandoned failback, `mail` waits for the full delay again.
     assert_eq!(goes_home(&book, "mail"), Some(first));
 }
 
 #[test]
-fn a_group_stays_where_a_person_moved_it_and_where_it_is_frozen() {
+fn frozen_or_manually_moved_group_does_not_fail_back() {
     let mut book = moved(&[("shop", "web=du")]);
     book.all_report("web=uu");
     let freeze = book.freeze(true);

@@ -1,9 +1,10 @@
-//! Notices of failovers, and what delayed one.
+//! Tests of failover notifications and of the recorded reason for a delayed failover.
 
 use super::*;
 use crate::kernel::ledger::{FAILBACK, MONTHS_SINCE, WATCHED_SINCE};
 
-/// `shop`, `mail` and so many more groups that move by themselves, with somebody who is told.
+/// Returns a ledger with a notification target and automatic failover for `shop`, `mail` and `more`
+/// further groups.
 fn crowd(ruleset: u32, more: usize) -> Book {
     let mut cluster = Cluster { notify: asking().notify, ..cluster() };
     for name in (0..more).map(|number| format!("g{number}")) {
@@ -25,7 +26,7 @@ fn names(more: usize) -> Vec<String> {
     (0..more).map(|number| format!("g{number}")).collect()
 }
 
-/// All of these leave east by one decision.
+/// Fails these groups over to `west` in a single decision.
 fn flee(book: &mut Book, names: &[String]) -> Vec<SwitchoverId> {
     let names: Vec<&str> = names.iter().map(String::as_str).collect();
     let index = book.ledger.index() + 1;
@@ -45,7 +46,7 @@ fn arrive(book: &mut Book, id: SwitchoverId) {
     }
 }
 
-/// Notices of failovers: the phase and the text.
+/// Returns the phase and text of each failover notification.
 fn notices(book: &Book) -> Vec<(&'static str, String)> {
     let notices = book.ledger.alarms_kept().notices.iter();
     let failovers = notices.filter(|notice| notice.alarm.condition.kind == AlarmKind::Failover);
@@ -56,7 +57,7 @@ fn notices(book: &Book) -> Vec<(&'static str, String)> {
 }
 
 #[test]
-fn a_failover_is_told_when_it_begins_and_when_it_has_ended() {
+fn failover_is_notified_at_start_and_end() {
     let mut book = crowd(WATCHED_SINCE, 0);
     let question = book.ask("shop");
     let ballots = [(1, "web=du"), (2, "web=du"), (3, "web=uu")];
@@ -78,7 +79,7 @@ fn a_failover_is_told_when_it_begins_and_when_it_has_ended() {
 }
 
 #[test]
-fn what_a_person_wants_is_no_failover_and_older_members_know_of_none() {
+fn no_failover_notification_for_manual_switchover_or_older_ruleset() {
     let mut book = crowd(WATCHED_SINCE, 0);
     book.all_report("web=uu imap=uu");
     book.switch(Kind::Planned, "shop", "west");
@@ -90,7 +91,7 @@ fn what_a_person_wants_is_no_failover_and_older_members_know_of_none() {
 }
 
 #[test]
-fn a_few_groups_have_a_notice_each_and_a_crowd_has_one() {
+fn failovers_beyond_the_limit_share_one_notification() {
     let few = limits::FAILOVERS_TOLD;
     let mut book = crowd(WATCHED_SINCE, few);
     for id in flee(&mut book, &names(few)) {
@@ -103,7 +104,7 @@ fn a_few_groups_have_a_notice_each_and_a_crowd_has_one() {
     let [(phase, text)] = &notices(&book)[..] else { panic!("{:?}", notices(&book)) };
     assert!(*phase == "raised" && text.contains("400 groups"), "{text}");
     assert!(text.contains("g0, g1, g2 and 397 more"), "{text}");
-    // Those that follow are in it, and it ends with the last of them.
+    // Later failovers join the combined notification, which clears when the last one ends.
     let later = flee(&mut book, &names(500)[400..]);
     ids.iter().for_each(|id| arrive(&mut book, *id));
     assert_eq!(notices(&book).len(), 1);
@@ -116,7 +117,7 @@ fn a_few_groups_have_a_notice_each_and_a_crowd_has_one() {
 }
 
 #[test]
-fn a_few_that_come_one_after_the_other_become_a_crowd() {
+fn successive_failovers_beyond_the_limit_share_one_notification() {
     let few = limits::FAILOVERS_TOLD;
     let mut book = crowd(WATCHED_SINCE, few + 3);
     for name in names(few + 3) {
@@ -126,7 +127,7 @@ fn a_few_that_come_one_after_the_other_become_a_crowd() {
 }
 
 #[test]
-fn one_that_is_stuck_says_so_and_what_to_do() {
+fn stuck_failover_notification_says_what_to_do() {
     let mut book = crowd(WATCHED_SINCE, 1);
     let id = flee(&mut book, &names(1))[0];
     book.advance(id, Event::Route);
@@ -148,7 +149,7 @@ fn one_that_is_stuck_says_so_and_what_to_do() {
 }
 
 #[test]
-fn a_group_that_goes_home_by_itself_is_told_too() {
+fn automatic_failback_is_notified() {
     let mut cluster = Cluster { notify: asking().notify, ..cluster() };
     for group in cluster.groups.values_mut() {
         group.policy.failback = Some(secs(60));
@@ -171,7 +172,7 @@ fn a_group_that_goes_home_by_itself_is_told_too() {
 }
 
 #[test]
-fn what_delayed_a_move_for_longest_is_in_its_record() {
+fn failover_record_names_cause_of_significant_delay() {
     let delayed = |ruleset: u32, waits: u64| {
         let mut book = crowd(ruleset, 0);
         book.all_report("web=uu imap=uu");
@@ -200,7 +201,7 @@ fn what_delayed_a_move_for_longest_is_in_its_record() {
 }
 
 #[test]
-fn so_many_reasons_for_a_delay_are_kept_and_no_more() {
+fn stored_delay_reasons_are_bounded() {
     let mut book = crowd(WATCHED_SINCE, 0);
     book.all_report("web=uu imap=uu");
     book.all_report("web=du");

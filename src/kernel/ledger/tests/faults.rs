@@ -1,4 +1,4 @@
-//! What failed checks saw, and the records of outages.
+//! Tests of the error texts of failed health checks (faults) and of outage records.
 
 use super::golden::golden;
 use super::*;
@@ -11,7 +11,8 @@ fn with_ruleset(ruleset: u32) -> Book {
     book
 }
 
-/// An observer saw this of `web` on east.
+/// Returns a command in which `observer` reports that the check of `web` on `east` failed with
+/// `text`.
 fn saw(observer: u64, text: &str) -> Command {
     let fault = Fault { check: CheckName::new("http").ok(), saw: text.to_owned() };
     let faults = vec![SharedFault { plane: 0, fault, services: vec![service("web")] }];
@@ -39,7 +40,7 @@ pub(super) fn story_of_faults(mut each: impl FnMut(&str, Vec<u8>)) {
 }
 
 #[test]
-fn an_older_ruleset_neither_logs_nor_stores_any_of_it() {
+fn older_ruleset_stores_no_faults_or_outage_records() {
     let mut book = with_ruleset(EVIDENCE_SINCE - 1);
     let mut commands = vec![saw(1, "timed out"), Command::Tick {}];
     keep_new_faults(&book.ledger, &mut commands);
@@ -53,7 +54,7 @@ fn an_older_ruleset_neither_logs_nor_stores_any_of_it() {
 }
 
 #[test]
-fn a_fault_is_logged_once_and_forgotten_when_its_service_recovers() {
+fn fault_is_logged_once_and_forgotten_when_its_service_recovers() {
     let mut book = with_ruleset(EVIDENCE_SINCE);
     fail(&mut book, 1, "timed out");
     let mut commands = vec![saw(1, "timed out"), saw(1, "status 500"), saw(2, "timed out")];
@@ -64,7 +65,7 @@ fn a_fault_is_logged_once_and_forgotten_when_its_service_recovers() {
 }
 
 #[test]
-fn each_outage_has_its_own_causes_and_the_majority_comes_first() {
+fn each_outage_lists_its_own_causes_most_reported_first() {
     let mut book = with_ruleset(EVIDENCE_SINCE);
     fail(&mut book, 1, "timed out");
     assert_eq!(outages(&book.ledger).count(), 0, "one observer makes no outage");
@@ -81,7 +82,7 @@ fn each_outage_has_its_own_causes_and_the_majority_comes_first() {
 }
 
 #[test]
-fn the_text_of_a_server_becomes_one_short_line_and_bad_input_is_ignored() {
+fn fault_text_is_sanitised_and_invalid_faults_are_ignored() {
     let mut book = with_ruleset(EVIDENCE_SINCE);
     let stray = |plane, name| SharedFault {
         plane,
@@ -102,7 +103,7 @@ fn the_text_of_a_server_becomes_one_short_line_and_bad_input_is_ignored() {
 }
 
 #[test]
-fn the_outage_of_a_removed_group_ends() {
+fn outage_of_a_removed_group_ends() {
     let mut book = with_ruleset(EVIDENCE_SINCE);
     book.all_report("imap=du");
     let mut smaller = cluster();

@@ -1,4 +1,5 @@
-//! Gateways that are gone, and those that follow newer routes than the log knows.
+//! Tests of removing a gateway, and of raising a route's epoch when a gateway follows a newer one
+//! than the log has.
 
 use super::golden::golden;
 use super::*;
@@ -27,7 +28,7 @@ fn above(epoch: Epoch, by: u64) -> Command {
 }
 
 #[test]
-fn what_stands_against_a_gateway_is_over_when_it_is_removed() {
+fn removing_gateway_clears_its_alarms() {
     let mut book = watched();
     let raised = vec![
         condition(AlarmKind::GatewayLost, "edge-1"),
@@ -46,7 +47,7 @@ fn what_stands_against_a_gateway_is_over_when_it_is_removed() {
 }
 
 #[test]
-fn a_route_gets_an_epoch_above_what_a_gateway_follows_and_keeps_its_plane() {
+fn outrank_raises_epoch_above_gateway_and_keeps_plane() {
     let mut book = watched();
     let (before, serial) = (book.epoch("shop"), book.ledger.serials().clone());
     let applied = book.log(vec![above(before, 4)]);
@@ -59,7 +60,7 @@ fn a_route_gets_an_epoch_above_what_a_gateway_follows_and_keeps_its_plane() {
 }
 
 #[test]
-fn an_epoch_is_not_raised_without_bound_nor_in_a_move_nor_to_a_plane_that_is_not_well() {
+fn outrank_is_refused_beyond_limit_during_switchover_or_when_unhealthy() {
     let most = limits::EPOCHS_RAISED;
     let mut book = watched();
     let epoch = book.epoch("shop");
@@ -74,7 +75,7 @@ fn an_epoch_is_not_raised_without_bound_nor_in_a_move_nor_to_a_plane_that_is_not
 }
 
 #[test]
-fn older_rules_know_neither() {
+fn older_ruleset_refuses_gateway_removal_and_outrank() {
     let mut book = Book::with(cluster());
     book.log(vec![Command::Raise { ruleset: WATCHED_SINCE - 1 }]);
     book.all_report("web=uu imap=uu");

@@ -1,4 +1,5 @@
-//! Golden bytes: what a released version has written, every later one reads, and in the same way.
+//! Golden-file tests: every later version must read the entries and snapshots of a released
+//! version, with the same result.
 
 use std::path::PathBuf;
 
@@ -14,7 +15,8 @@ use crate::kernel::lease::{Proof, RegisteredHolder};
 use crate::kernel::ledger::HookReceipt;
 use crate::kernel::switchover::{Hook, Intervention};
 
-/// The committed file; written anew when the environment says REWRITE.
+/// Returns the committed golden file. If the environment variable `REWRITE` is set, overwrites it
+/// with `now` first.
 pub(super) fn golden(name: &str, now: &[u8]) -> Vec<u8> {
     let path =
         PathBuf::from(env!("CARGO_MANIFEST_DIR")).join("../../tests/data/golden/ledger").join(name);
@@ -24,7 +26,8 @@ pub(super) fn golden(name: &str, now: &[u8]) -> Vec<u8> {
     std::fs::read(&path).unwrap_or_else(|error| panic!("{}: {error}", path.display()))
 }
 
-/// A log in which every command is taken: each entry's name and command.
+/// Returns a log of ruleset 1 in which every command is accepted, as pairs of golden file name and
+/// command.
 fn story() -> Vec<(&'static str, Command)> {
     let asked = QuestionId { term: 1, index: 6 };
     let decided = SwitchoverId { index: 8, nth: 0 };
@@ -75,7 +78,7 @@ fn story() -> Vec<(&'static str, Command)> {
     ]
 }
 
-/// The same of ruleset 2, which the first entry puts in force.
+/// Like `story`, for ruleset 2, which the first entry enables.
 fn story_2() -> Vec<(&'static str, Command)> {
     let mut book = Book::new();
     book.counter = 10;
@@ -91,8 +94,9 @@ fn story_2() -> Vec<(&'static str, Command)> {
     ]
 }
 
-/// The same of ruleset 3, in a cluster whose groups ask and that has somebody to tell. What makes way for a command is in
-/// no file.
+/// Applies the commands of ruleset 3 from their golden files, and passes each name and its bytes to
+/// `each`. The cluster is in `ask` mode and has a notification target. Commands that only set the
+/// scene have no file.
 fn story_3(mut each: impl FnMut(&str, Vec<u8>)) -> Book {
     let mut book = Book::with(asking());
     let mut take = |book: &mut Book, name: &str, command: Command| {
@@ -133,7 +137,7 @@ fn story_3(mut each: impl FnMut(&str, Vec<u8>)) -> Book {
     book
 }
 
-/// The same of ruleset 4, in a cluster that has an exclusive group. What makes way for a command is in no file.
+/// Like `story_3`, for ruleset 4, in a cluster with an exclusive group.
 fn story_4(mut each: impl FnMut(&str, Vec<u8>)) -> Book {
     let mut book = Book::empty();
     let mut take = |book: &mut Book, name: &str, command: Command| {
@@ -198,7 +202,7 @@ fn story_4(mut each: impl FnMut(&str, Vec<u8>)) -> Book {
     book
 }
 
-/// The same of fencing devices, and of what people certify.
+/// Like `story_3`, for fencing devices and fence certificates.
 fn story_of_devices(mut each: impl FnMut(&str, Vec<u8>)) -> Book {
     let mut book = Book::with_device();
     let fence = book.fenced();
@@ -218,7 +222,7 @@ fn story_of_devices(mut each: impl FnMut(&str, Vec<u8>)) -> Book {
     book
 }
 
-/// Applies the committed story; the other two observers vote as the first did.
+/// Applies the golden files of `story`. The other two observers vote like the first.
 fn applied_story() -> Book {
     let mut book = Book::new();
     book.ledger = Ledger::default();
@@ -228,7 +232,7 @@ fn applied_story() -> Book {
         assert_eq!((envelope.commands.as_slice(), unknown.len()), (&[command][..], 0), "{name}");
         assert_eq!(envelope.encode(), bytes, "{name} is written as it was");
         if name == "decide" {
-            // Not in a file of its own: two more of what `ballot.json` holds.
+            // These two votes repeat `ballot.json`, so they have no files of their own.
             let asked = QuestionId { term: 1, index: 6 };
             let more = [2, 3].map(|observer| ballot(asked, observer, (1, 2), false, "web=du"));
             let mut both = envelope.clone();
@@ -244,7 +248,7 @@ fn applied_story() -> Book {
 }
 
 #[test]
-fn every_command_that_was_ever_written_reads_writes_and_applies_as_it_did() {
+fn golden_commands_decode_encode_and_apply_unchanged() {
     let book = applied_story();
     assert_eq!(
         (book.on("shop").as_str(), book.epoch("shop").to_string().as_str()),
@@ -271,7 +275,8 @@ fn later_stories(mut each: impl FnMut(&str, Vec<u8>)) {
 
 #[test]
 fn there_is_a_golden_file_for_each_command() {
-    // A command that is added must be added to the story: this match makes the compiler say so.
+    // This exhaustive match fails to compile for a new command, as a reminder to add its golden
+    // file.
     let name = |command: &Command| match command {
         Command::Configure(_) => "configure",
         Command::Reconfigure(_) => "reconfigure",
@@ -343,13 +348,13 @@ fn there_is_a_golden_file_for_each_command() {
 }
 
 #[test]
-fn a_snapshot_that_was_ever_written_reads_and_goes_on() {
+fn golden_snapshot_round_trips_and_accepts_further_entries() {
     let book = applied_story();
     let bytes = golden("snapshot.json", &book.ledger.to_bytes());
     let ledger = Ledger::from_bytes(&bytes).expect("a golden snapshot");
     assert_eq!(ledger, book.ledger);
     assert_eq!(ledger.to_bytes(), bytes);
-    // What packs may pack better one day; what was packed must still open.
+    // The compressor's output may change, so only check that the old file still decompresses.
     let packed = golden("snapshot.lz4", &book.ledger.pack());
     assert_eq!(Ledger::from_bytes(&packed), Ok(ledger.clone()));
     let (mut old, mut new) = (Book { ledger, ..book.clone() }, book);
@@ -360,7 +365,7 @@ fn a_snapshot_that_was_ever_written_reads_and_goes_on() {
 }
 
 #[test]
-fn a_snapshot_of_ruleset_2_reads_and_goes_on() {
+fn ruleset_2_snapshot_round_trips() {
     let mut book = applied_story();
     for (name, command) in story_2() {
         let bytes = golden(&format!("{name}.json"), &book.entry(vec![command]));
@@ -374,7 +379,7 @@ fn a_snapshot_of_ruleset_2_reads_and_goes_on() {
 }
 
 #[test]
-fn a_snapshot_of_ruleset_3_reads_and_goes_on() {
+fn ruleset_3_snapshot_round_trips_and_keeps_timers() {
     let book = story_3(|_, _| {});
     let kinds: SortedSet<&str> =
         book.ledger.events().kept.iter().map(|event| event.kind.as_str()).collect();
@@ -388,7 +393,7 @@ fn a_snapshot_of_ruleset_3_reads_and_goes_on() {
 }
 
 #[test]
-fn a_snapshot_of_ruleset_4_reads_and_goes_on() {
+fn ruleset_4_snapshot_round_trips() {
     let book = story_4(|_, _| {});
     assert!(book.ledger.tenures().is_empty(), "the last command was the end of the last lease");
     let (mut book, ..) = Book::fencing();
@@ -399,7 +404,7 @@ fn a_snapshot_of_ruleset_4_reads_and_goes_on() {
 }
 
 #[test]
-fn fields_that_this_version_does_not_know_are_passed_over() {
+fn unknown_fields_are_ignored() {
     let book = Book::new();
     let text = String::from_utf8(book.entry(vec![question(&["shop"])])).expect("JSON is text");
     let text = text.replacen('{', r#"{"tenant":{"a":[1]},"#, 1);
@@ -410,7 +415,7 @@ fn fields_that_this_version_does_not_know_are_passed_over() {
 }
 
 #[test]
-fn an_unknown_command_is_refused_and_the_others_of_its_entry_are_applied() {
+fn unknown_command_is_refused_and_rest_of_entry_is_applied() {
     let mut book = Book::new();
     book.ledger = Ledger::default();
     let known = [
@@ -428,7 +433,7 @@ fn an_unknown_command_is_refused_and_the_others_of_its_entry_are_applied() {
 }
 
 #[test]
-fn an_entry_that_is_no_envelope_is_refused_and_chained() {
+fn malformed_entry_is_refused_but_added_to_audit_log() {
     let mut book = Book::new();
     let before = book.ledger.audit().count;
     for bytes in [&b"\xff\xfe"[..], b"{}", b"[]", br#"{"format":1,"commands":7}"#] {
@@ -439,7 +444,7 @@ fn an_entry_that_is_no_envelope_is_refused_and_chained() {
 }
 
 #[test]
-fn a_snapshot_of_a_newer_version_or_none_at_all_is_refused_in_words() {
+fn newer_or_malformed_snapshot_is_refused() {
     let text = String::from_utf8(Book::new().ledger.to_bytes()).expect("JSON is text");
     let newer = text.replacen(r#""format":1"#, r#""format":2"#, 1);
     assert_eq!(Ledger::from_bytes(newer.as_bytes()), Err(SnapshotError::Newer(2)));
@@ -448,7 +453,8 @@ fn a_snapshot_of_a_newer_version_or_none_at_all_is_refused_in_words() {
     }
 }
 
-/// A longer log under the rules that this version knows: outages, refusals, a new leader, a way back.
+/// Returns a longer log of ruleset 1 with outages, refusals, leader changes and moves back, as
+/// pairs of term and entry.
 fn log_of_this_ruleset() -> Vec<(u64, Vec<u8>)> {
     let mut log = vec![(1, Book::new().entry(vec![Command::Configure(Box::new(cluster()))]))];
     let mut book = Book::new();
@@ -487,7 +493,7 @@ fn log_of_this_ruleset() -> Vec<(u64, Vec<u8>)> {
 }
 
 #[test]
-fn the_golden_log_of_ruleset_1_ends_in_the_state_that_it_always_did() {
+fn golden_log_of_ruleset_1_yields_golden_digest() {
     let lines: Vec<u8> = log_of_this_ruleset()
         .into_iter()
         .flat_map(|(term, bytes)| [format!("{term} ").into_bytes(), bytes, b"\n".to_vec()].concat())

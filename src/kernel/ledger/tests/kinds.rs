@@ -1,4 +1,5 @@
-//! A group becomes exclusive, and a shared one again: what may act is fenced first.
+//! Tests of changing a group from shared to exclusive and back. Any plane that may be running the
+//! service is fenced first.
 
 use super::leases::{exclusive, holder};
 use super::*;
@@ -10,14 +11,15 @@ fn acts(book: &Book, name: &str) -> Option<(String, u64)> {
     tenure.active().map(|(plane, epoch)| (plane.to_string(), epoch.counter))
 }
 
-/// All members know that kinds change.
+/// Returns a ledger whose ruleset allows a group to change its kind.
 fn changing() -> Book {
     let mut book = Book::practising();
     book.log(vec![Command::Raise { ruleset: KINDS_SINCE }]);
     book
 }
 
-/// `shop` was shared, on east, and has just become exclusive: the switchover that opens east, and its fence.
+/// Makes the shared group `shop`, which is on `east`, exclusive. Returns the ledger, the switchover
+/// that activates `east`, and the index of its fence.
 fn made_exclusive() -> (Book, SwitchoverId, u64) {
     let mut book = changing();
     assert_eq!(book.configure(exclusive()), Outcome::Configured(2));
@@ -27,14 +29,14 @@ fn made_exclusive() -> (Book, SwitchoverId, u64) {
 }
 
 #[test]
-fn a_shared_group_that_becomes_exclusive_is_opened_where_its_users_are_when_the_other_plane_was_waited_for()
+fn group_made_exclusive_is_activated_after_standby_plane_is_fenced()
  {
     let (mut book, id, fence) = made_exclusive();
     let record = &book.ledger.switchovers()[&id];
     assert_eq!((record.from.as_str(), record.to.as_str()), ("west", "east"));
     assert_eq!(record.cause, "configuration 2 made it exclusive");
     assert_eq!((acts(&book, "shop"), book.on("shop").as_str()), (None, "east"));
-    // Who runs where its users are has a seat at once, and is granted nothing yet.
+    // An agent on the active plane can register at once, but gets no lease yet.
     let taken = Outcome::Leases { refused: SortedMap::new() };
     assert_eq!(book.register(&holder("agent-e", 1), "east", "shop"), taken);
     let tenure = book.ledger.tenure(&group("shop")).expect("it is exclusive");
@@ -45,13 +47,14 @@ fn a_shared_group_that_becomes_exclusive_is_opened_where_its_users_are_when_the_
     let proof = Some(FenceProof { fence, proof: Proof::Waited });
     assert!(refused(&book.step(id, Event::Activate, proof)).is_empty());
     assert!(refused(&book.step(id, Event::Route, None)).is_empty());
-    // It may have been exclusive before, at epochs that its route never had.
+    // The epoch jumps, because the group may have been exclusive before, at epochs that its route
+    // never had.
     assert_eq!(acts(&book, "shop"), Some(("east".to_owned(), fence + 1)));
     assert_eq!((book.on("shop").as_str(), book.epoch("shop").counter), ("east", fence + 1));
 }
 
 #[test]
-fn an_exclusive_group_that_becomes_shared_moves_as_one_at_once_and_is_exclusive_again_when_nobody_acts_by_its_lease()
+fn group_made_shared_can_turn_exclusive_only_after_old_leases_end()
  {
     let (mut book, id, fence) = made_exclusive();
     let proof = Some(FenceProof { fence, proof: Proof::Waited });
@@ -70,7 +73,7 @@ fn an_exclusive_group_that_becomes_shared_moves_as_one_at_once_and_is_exclusive_
     assert!(book.ledger.tenure(&group("shop")).is_none(), "both planes may act");
     let left = book.ledger.last_tenure(&group("shop")).and_then(|left| left.fence_standing());
     assert_eq!(left.map(|fence| fence.index), Some(fence));
-    // It moves as a shared group does.
+    // The group switches over like any shared group.
     let Outcome::Switchover(moved, _) = book.switch(Kind::Forced, "shop", "west") else {
         panic!("accepted")
     };
@@ -90,7 +93,7 @@ fn an_exclusive_group_that_becomes_shared_moves_as_one_at_once_and_is_exclusive_
 }
 
 #[test]
-fn a_group_stays_of_its_kind_while_something_moves_it() {
+fn group_kind_cannot_change_during_switchover() {
     let mut book = changing();
     let Outcome::Switchover(id, _) = book.switch(Kind::Forced, "shop", "west") else {
         panic!("accepted")

@@ -1,4 +1,4 @@
-//! Exclusive groups: who may act, as the log tells it.
+//! Tests of exclusive groups: how log entries decide which plane may hold the lease.
 
 use super::*;
 use crate::kernel::domain::{HolderName, HostName};
@@ -9,7 +9,7 @@ use crate::kernel::lease::{
 use crate::kernel::ledger::InterveneCommand;
 use crate::kernel::switchover::Intervention;
 
-/// [`cluster`] with `shop` exclusive.
+/// Returns [`cluster`] with `shop` made exclusive.
 pub(super) fn exclusive() -> Cluster {
     let mut cluster = cluster();
     let (lease, stop, margin, renew) = (secs(5), secs(1), secs(0), secs(1));
@@ -29,7 +29,7 @@ pub(super) fn holder(name: &str, run: u128) -> Holder {
 }
 
 impl Book {
-    /// Under ruleset 4, `shop` exclusive, with an agent on each plane.
+    /// Returns a ledger under ruleset 4 in which `shop` is exclusive and each plane has an agent.
     pub(super) fn exclusive() -> Self {
         let mut book = Self::empty();
         book.log(vec![Command::Raise { ruleset: LEASES_SINCE }]);
@@ -125,7 +125,8 @@ impl Book {
         }])
     }
 
-    /// A forced switchover of `shop` to the west that has fenced; its id and the entry that fenced.
+    /// Begins a forced switchover of `shop` to `west` and fences `east`. Returns the ledger, the
+    /// switchover and the index of the fencing entry.
     pub(super) fn fencing() -> (Self, SwitchoverId, u64) {
         let mut book = Self::exclusive();
         let Outcome::Switchover(id, _) = book.switch(Kind::Forced, "shop", "west") else {
@@ -157,14 +158,14 @@ fn lease_refused(outcome: &Outcome) -> Option<&RefusalReason> {
 }
 
 #[test]
-fn one_plane_is_fenced_before_the_other_may_act_and_the_route_follows_who_may() {
+fn exclusive_switchover_fences_then_activates_then_routes() {
     let (mut book, id, fence) = Book::fencing();
     let (east, west) = (holder("agent-e", 1), holder("agent-w", 2));
     assert_eq!(book.state(id), State::Fencing);
     assert!(
         matches!(book.judge(&east, "east", 1), Err(Refusal::Fenced { fence: f, .. }) if f == fence)
     );
-    // Nothing opens the other plane while somebody may act, and no route goes there.
+    // While a holder may still be active, the other plane is neither activated nor routed to.
     let proof = FenceProof { fence, proof: Proof::Accounted };
     for step in [book.step(id, Event::Activate, None), book.step(id, Event::Activate, Some(proof))]
     {
@@ -172,7 +173,7 @@ fn one_plane_is_fenced_before_the_other_may_act_and_the_route_follows_who_may() 
     }
     assert!(matches!(refused(&book.step(id, Event::Route, None))[..], [RefusalReason::NotNow(_)]));
     assert_eq!(give_back(&mut book, &east, fence), Outcome::Leases { refused: SortedMap::new() });
-    // A proof names its fence.
+    // A proof is valid only for the fence that it names.
     let other = FenceProof { fence: fence - 1, ..proof };
     let step = book.step(id, Event::Activate, Some(other));
     assert!(matches!(refused(&step)[..], [RefusalReason::Lease(TenureError::OtherFence { .. })]));
@@ -191,7 +192,7 @@ fn one_plane_is_fenced_before_the_other_may_act_and_the_route_follows_who_may() 
 }
 
 #[test]
-fn an_exclusive_group_is_never_routed_past_its_fence_and_a_shared_one_never_fenced() {
+fn exclusive_group_cannot_skip_fencing_and_shared_group_cannot_fence() {
     let mut book = Book::exclusive();
     let Outcome::Switchover(shop, _) = book.switch(Kind::Forced, "shop", "west") else {
         panic!("accepted")
@@ -207,7 +208,7 @@ fn an_exclusive_group_is_never_routed_past_its_fence_and_a_shared_one_never_fenc
 }
 
 #[test]
-fn by_ballots_the_target_is_looked_at_again_just_before_it_may_act() {
+fn failover_rechecks_target_health_before_activation() {
     let mut book = Book::exclusive();
     let question = book.ask("shop");
     book.all_vote(question, "web=du");
@@ -218,7 +219,7 @@ fn by_ballots_the_target_is_looked_at_again_just_before_it_may_act() {
     book.all_vote(question, "web=dd");
     let step = book.step(id, Event::Activate, proof);
     assert!(matches!(refused(&step)[..], [RefusalReason::TargetNotUp(_)]), "{step:?}");
-    // Back: only to a source that is up, and with the same proof, at an epoch of its own.
+    // Undo needs a healthy source and the same proof, and gets a new epoch.
     let step = book.step(id, Event::Undo, None);
     assert!(matches!(refused(&step)[..], [RefusalReason::TargetNotUp(_)]), "{step:?}");
     book.all_report("web=uu");
@@ -231,12 +232,12 @@ fn by_ballots_the_target_is_looked_at_again_just_before_it_may_act() {
     assert_eq!((book.state(id), book.epoch("shop").counter), (State::Undone, 2));
     let tenure = book.ledger.tenure(&group("shop")).expect("it is exclusive");
     assert_eq!(tenure.active(), Some((&plane("east"), book.epoch("shop"))));
-    // Its holders were waited for and must register anew.
+    // The leases of the source's holders were waited out, so they must register again.
     assert_eq!(book.judge(&holder("agent-e", 1), "east", 2), Err(Refusal::NotRegistered {}));
 }
 
 #[test]
-fn there_is_no_way_back_by_itself_from_a_plane_that_could_act() {
+fn undo_is_refused_once_target_may_have_written() {
     let (mut book, id, fence) = Book::fencing();
     book.all_report("web=uu");
     let proof = Some(FenceProof { fence, proof: Proof::Waited });
@@ -247,7 +248,7 @@ fn there_is_no_way_back_by_itself_from_a_plane_that_could_act() {
     assert!(matches!(refused(&step)[..], [RefusalReason::MayHaveWritten(_)]), "{step:?}");
     assert!(refused(&book.step(id, Event::Strand, None)).is_empty());
     assert_eq!((book.state(id), book.on("shop").as_str()), (State::Stuck, "west"));
-    // A person may: it is a switchover of its own, which fences first.
+    // An operator may go back, with a new switchover that fences first.
     let Outcome::Switchover(back, _) = book.switch(Kind::Forced, "shop", "east") else {
         panic!("accepted")
     };
@@ -260,12 +261,12 @@ fn there_is_no_way_back_by_itself_from_a_plane_that_could_act() {
 }
 
 #[test]
-fn a_fence_that_stands_is_taken_over_by_the_next_switchover() {
+fn next_switchover_fences_target_of_stuck_switchover() {
     let (mut book, id, fence) = Book::fencing();
     let proof = Some(FenceProof { fence, proof: Proof::Waited });
     assert!(refused(&book.step(id, Event::Activate, proof)).is_empty());
     assert!(refused(&book.step(id, Event::Strand, None)).is_empty());
-    // The target may act still; a newer decision fences it at the epoch that it has.
+    // The target may still be active, so a newer switchover fences it at its current epoch.
     let Outcome::Switchover(next, _) = book.switch(Kind::Forced, "shop", "west") else {
         panic!("accepted")
     };
@@ -282,7 +283,7 @@ fn a_fence_that_stands_is_taken_over_by_the_next_switchover() {
 }
 
 #[test]
-fn a_group_that_is_taken_out_is_fenced_and_its_name_is_free_when_nobody_acts() {
+fn removed_exclusive_group_is_fenced_before_its_name_is_reused() {
     let mut book = Book::exclusive();
     let with = exclusive();
     let mut without = exclusive();
@@ -294,7 +295,7 @@ fn a_group_that_is_taken_out_is_fenced_and_its_name_is_free_when_nobody_acts() {
     assert_eq!(book.configure(without), Outcome::Configured(2));
     let fence = book.ledger.index();
     assert!(matches!(book.judge(&holder("agent-e", 1), "east", 1), Err(Refusal::Fenced { .. })));
-    // Not as a shared one, either: somebody acts there who knows nothing of it.
+    // The name cannot return as a shared group either, because an old holder may still be active.
     for again in [with.clone(), shared] {
         let refused = Outcome::Refused(RefusalReason::StillFenced(group("shop")));
         assert_eq!(book.configure(again), refused);
@@ -314,7 +315,7 @@ fn a_group_that_is_taken_out_is_fenced_and_its_name_is_free_when_nobody_acts() {
 }
 
 #[test]
-fn holders_are_answered_group_by_group_once_and_only_since_ruleset_4() {
+fn holder_requests_are_per_group_idempotent_and_need_ruleset_4() {
     let mut book = Book::exclusive();
     let other = holder("agent-x", 9);
     let request = book.next_key();
@@ -328,7 +329,7 @@ fn holders_are_answered_group_by_group_once_and_only_since_ruleset_4() {
     assert_eq!(refused.len(), 2, "{refused:?}");
     assert_eq!(refused[&group("mail")], RefusalReason::NotExclusive(group("mail")));
     assert_eq!(refused[&group("none")], RefusalReason::NoSuchGroup(group("none")));
-    // The same request again is the same answer, even when its seat is gone.
+    // A repeated request gets the same response, even after its registration was removed.
     let name = other.name.clone();
     let remove = book.remove_command(&other);
     assert_eq!(book.settle(remove), Outcome::Done {});
@@ -342,7 +343,7 @@ fn holders_are_answered_group_by_group_once_and_only_since_ruleset_4() {
         |since| Command::ForgetSeats { group: group("shop"), seats: vec![(seat.clone(), since)] };
     assert_eq!(super::refused(&book.log(vec![forget(since - 1)])).len(), 1);
     assert!(super::refused(&book.log(vec![forget(since)])).is_empty());
-    // A member that knows no leases says so.
+    // A ruleset without leases refuses the command as unknown.
     let mut old = Book::new();
     old.log(vec![Command::Raise { ruleset: LEASES_SINCE - 1 }]);
     let early = Command::RemoveHolder {
@@ -355,7 +356,7 @@ fn holders_are_answered_group_by_group_once_and_only_since_ruleset_4() {
 }
 
 #[test]
-fn what_everybody_must_wait_for_is_told_to_everybody() {
+fn fence_and_replaced_holder_start_lease_wait() {
     let (book, _, fence) = Book::fencing();
     let mut again = Book::exclusive();
     let Outcome::Switchover(id, _) = again.switch(Kind::Forced, "shop", "west") else {
@@ -363,21 +364,21 @@ fn what_everybody_must_wait_for_is_told_to_everybody() {
     };
     let applied = again.step(id, Event::Fence, None);
     assert!(applied.contains(&Applied::Waits(group("shop"), fence)), "{applied:?}");
-    // Another process of an agent's name buries the one before.
+    // A new process under an agent's name replaces the old one, whose lease must be waited out.
     again.log(vec![Command::Tick {}]);
     let index = again.ledger.index() + 1;
     let newer = again.register_command(&holder("agent-w", 7), "west");
     let applied = again.log(vec![newer]);
     assert!(applied.contains(&Applied::Waits(group("shop"), index)), "{applied:?}");
     assert_eq!(book.ledger.tenures().len(), 1);
-    // The state says all of that to who takes it over.
+    // A snapshot preserves all of this lease state.
     let bytes = again.ledger.pack();
     let restored = Ledger::from_bytes(&bytes).expect("it is readable");
     assert_eq!(restored.tenures(), again.ledger.tenures());
 }
 
 #[test]
-fn a_person_may_open_either_plane_while_holders_are_waited_for_and_nobody_else_may() {
+fn only_forced_switchover_may_activate_either_plane_during_fencing() {
     for target in ["east", "west"] {
         let (mut book, old, fence) = Book::fencing();
         assert!(matches!(book.switch(Kind::Planned, "shop", target), Outcome::Refused(_)));
@@ -386,7 +387,7 @@ fn a_person_may_open_either_plane_while_holders_are_waited_for_and_nobody_else_m
         };
         assert_eq!((book.state(old), book.state(new)), (State::Overtaken, State::Prechecking));
         assert!(refused(&book.step(new, Event::Fence, None)).is_empty());
-        // The fence is the one that stands: an epoch is fenced once.
+        // The existing fence is reused, because an epoch is fenced only once.
         let proof = Some(FenceProof { fence, proof: Proof::Waited });
         for (event, proof) in [(Event::Activate, proof), (Event::Route, None)] {
             assert!(refused(&book.step(new, event, proof)).is_empty(), "{event}");
@@ -395,15 +396,16 @@ fn a_person_may_open_either_plane_while_holders_are_waited_for_and_nobody_else_m
         let applied = book.step(old, Event::Activate, proof);
         assert!(matches!(refused(&applied)[..], [RefusalReason::NotNow(State::Overtaken)]));
     }
-    // Of a plane that may act it is as it always was.
+    // Without a fence, a switchover to the active plane is refused as usual.
     let mut book = Book::exclusive();
     let there = book.switch(Kind::Forced, "shop", "east");
     assert_eq!(there, Outcome::Refused(RefusalReason::AlreadyThere(plane("east"))));
 }
 
-/// A plane was opened and nobody acted there; the one that users are still sent to is to act again.
+/// The first switchover activated `west` but never routed users there. The second reactivates
+/// `east`, and must not fall back to `west`.
 #[test]
-fn where_users_were_never_sent_nothing_goes_back_to() {
+fn undo_is_refused_to_plane_that_was_never_routed() {
     let (mut book, first, fence) = Book::fencing();
     book.all_report("web=uu");
     let proof = Some(FenceProof { fence, proof: Proof::Waited });
@@ -420,9 +422,9 @@ fn where_users_were_never_sent_nothing_goes_back_to() {
     assert_eq!(book.on("shop").as_str(), "east");
 }
 
-/// What a stranger names fills no state.
+/// A client must not be able to fill the state by naming groups that do not exist.
 #[test]
-fn an_answer_that_refuses_so_many_groups_is_kept_and_one_of_more_is_not() {
+fn response_with_too_many_refusals_is_not_stored() {
     let (mut book, ..) = Book::fencing();
     for many in [limits::REFUSALS_KEPT, limits::REFUSALS_KEPT + 1] {
         let mut command = book.register_command(&holder("agent-x", 7), "west");
@@ -435,9 +437,10 @@ fn an_answer_that_refuses_so_many_groups_is_kept_and_one_of_more_is_not() {
     }
 }
 
-/// A switchover before it had opened the target, and users were never sent there: it may have written all the same.
+/// An earlier switchover activated the target. Users were never sent there, but it may have written
+/// anyway.
 #[test]
-fn a_target_that_was_fenced_itself_is_no_reason_to_go_back() {
+fn undo_is_refused_if_earlier_switchover_activated_target() {
     let (mut book, first, fence) = Book::fencing();
     let proof = Some(FenceProof { fence, proof: Proof::Waited });
     assert!(refused(&book.step(first, Event::Activate, proof)).is_empty());
@@ -454,7 +457,7 @@ fn a_target_that_was_fenced_itself_is_no_reason_to_go_back() {
 }
 
 #[test]
-fn a_plane_whose_holder_has_resigned_is_fenced_without_a_wait() {
+fn plane_whose_holder_resigned_is_fenced_without_waiting() {
     let mut book = Book::exclusive();
     let east = holder("agent-e", 1);
     let other = book.resign_command(&holder("agent-e", 7));

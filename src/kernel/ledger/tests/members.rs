@@ -1,11 +1,11 @@
-//! Replacements and moves of controllers.
+//! Tests of replacing a controller and of changing its address.
 
 use super::*;
 use crate::kernel::domain::{Address, SiteName};
 
 const OLD: MemberId = MemberId(3);
 
-/// A book that knows the requests about members.
+/// A test ledger with helpers for membership requests.
 struct MemberBook(Book);
 
 impl std::ops::Deref for MemberBook {
@@ -23,7 +23,8 @@ impl std::ops::DerefMut for MemberBook {
 }
 
 impl MemberBook {
-    /// Under ruleset 9. Members 1 and 2 have reported, and 3 never has.
+    /// Returns a ledger under ruleset 9 in which members 1 and 2 have reported, and member 3 never
+    /// has.
     fn without_three() -> Self {
         let mut book = Book::new();
         book.forms.stop();
@@ -40,7 +41,7 @@ impl MemberBook {
         Command::Members(MemberCommand::Request { request, by, reason, wish })
     }
 
-    /// The active configuration with another member in the place of 3.
+    /// Returns the active configuration with member 3 modified by `change`.
     fn file(&self, change: impl FnOnce(&mut Member, &mut Cluster)) -> NewFile {
         let mut cluster = self.ledger.config().expect("configured").as_ref().clone();
         let mut member = cluster.members.remove(&OLD).expect("member 3");
@@ -68,7 +69,7 @@ impl MemberBook {
         self.ledger.index()
     }
 
-    /// Whether the step was taken.
+    /// Logs a step of the replacement and returns whether it was accepted.
     fn step(&mut self, plan: u64, step: Transition) -> bool {
         refused(&self.log(vec![Command::Members(MemberCommand::Step { plan, step })])).is_empty()
     }
@@ -85,7 +86,7 @@ impl MemberBook {
 }
 
 #[test]
-fn votes_on_health_change_hands_at_the_last_step_and_not_before() {
+fn replacement_transfers_health_vote_only_at_last_step() {
     let mut book = MemberBook::without_three();
     let plan = book.plan(4);
     assert!(!book.step(plan, Transition::Enter) && !book.step(plan + 1, Transition::Admit));
@@ -115,7 +116,7 @@ fn votes_on_health_change_hands_at_the_last_step_and_not_before() {
 }
 
 #[test]
-fn a_cancelled_id_is_spent_and_a_step_that_was_under_way_is_refused() {
+fn cancelled_replacement_retires_id_and_refuses_pending_step() {
     let mut book = MemberBook::without_three();
     let plan = book.plan(4);
     assert!(book.step(plan, Transition::Admit));
@@ -137,7 +138,7 @@ fn a_cancelled_id_is_spent_and_a_step_that_was_under_way_is_refused() {
 }
 
 #[test]
-fn a_replacement_that_would_weaken_the_cluster_is_refused() {
+fn replacement_that_would_weaken_the_cluster_is_refused() {
     let mut book = MemberBook::without_three();
     let same = book.replace(|_, _| {});
     book.refuses(same, "not_one_controller");
@@ -161,7 +162,7 @@ fn a_replacement_that_would_weaken_the_cluster_is_refused() {
 }
 
 #[test]
-fn a_moved_controller_is_reached_where_the_log_says_whatever_a_file_says() {
+fn logged_address_of_moved_controller_overrides_local_file() {
     let mut book = MemberBook::without_three();
     let address = |text: &str| Address::try_from(text.to_owned()).expect("an address");
     let own = book.file(|member, _| member.member_address = address("own.example.com:1")).cluster;

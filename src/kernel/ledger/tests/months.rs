@@ -1,4 +1,5 @@
-//! What has been seen of an outage, and when; outages by month; and what counts against the budget.
+//! Tests of when an outage is detected and located, of monthly outage statistics, and of which
+//! moves count against the budget.
 
 use super::golden::golden;
 use super::*;
@@ -7,7 +8,7 @@ use crate::kernel::drill::DrillKind;
 use crate::kernel::ledger::MONTHS_SINCE;
 use crate::kernel::policy::{Demand, Rule};
 
-/// `shop` moves by itself, and this often in an hour.
+/// Returns a healthy ledger whose ruleset keeps monthly statistics.
 fn counting() -> Book {
     let mut book = Book::with(cluster());
     book.log(vec![Command::Raise { ruleset: MONTHS_SINCE }]);
@@ -15,7 +16,7 @@ fn counting() -> Book {
     book
 }
 
-/// Its plane is down; users are on the other one after so long.
+/// Fails `shop` over to `to` with the votes in `said`. Verification ends `after` seconds later.
 pub(super) fn outage(book: &mut Book, said: &str, to: &str, after: u64) -> SwitchoverId {
     let question = book.ask("shop");
     book.all_vote(question, said);
@@ -35,7 +36,7 @@ fn reached(book: &Book, id: SwitchoverId) -> Vec<(&str, u64)> {
 }
 
 #[test]
-fn who_sees_it_first_detects_it_and_when_enough_do_it_is_located() {
+fn outage_is_detected_at_first_report_and_located_at_quorum() {
     let mut book = counting();
     book.pass(secs(9));
     book.report(1, "web=du");
@@ -48,7 +49,7 @@ fn who_sees_it_first_detects_it_and_when_enough_do_it_is_located() {
 }
 
 #[test]
-fn who_has_seen_something_else_for_long_has_detected_nothing() {
+fn long_standing_minority_report_does_not_set_detection_time() {
     let mut book = counting();
     book.report(1, "web=du");
     book.pass(secs(61));
@@ -58,7 +59,7 @@ fn who_has_seen_something_else_for_long_has_detected_nothing() {
 }
 
 #[test]
-fn outages_are_counted_by_month_and_judged_by_the_goals_of_their_day() {
+fn outages_are_counted_monthly_against_goals_then_in_force() {
     let mut book = counting();
     book.all_report("web=du");
     outage(&mut book, "web=du", "west", 700);
@@ -67,7 +68,7 @@ fn outages_are_counted_by_month_and_judged_by_the_goals_of_their_day() {
     assert_eq!(month, "2023-11");
     assert_eq!((counts.outages, counts.detected_in_time, counts.located_in_time), (1, 1, 1));
     assert_eq!((counts.recovered_in_time, counts.longest_ms), (0, Some(700_000)));
-    // A longer goal later makes nothing of it good.
+    // Relaxing the goal later does not change how the earlier outage was counted.
     let mut cluster = cluster();
     cluster.goals.recover = secs(3_600);
     book.configure(cluster);
@@ -75,14 +76,14 @@ fn outages_are_counted_by_month_and_judged_by_the_goals_of_their_day() {
     outage(&mut book, "web=ud", "east", 700);
     let [(_, counts)] = months(&book).try_into().expect("one month");
     assert_eq!((counts.outages, counts.recovered_in_time), (2, 1));
-    // Neither an exercise nor what a person wants is an outage.
+    // A manual switchover is not an outage.
     book.all_report("web=uu");
     book.switch(Kind::Planned, "shop", "west");
     assert_eq!(months(&book)[0].1.outages, 2);
 }
 
 #[test]
-fn so_many_months_are_kept_and_the_oldest_goes() {
+fn oldest_month_is_dropped_at_the_limit() {
     let mut book = counting();
     let months = |book: &Book| book.ledger.months().keys().cloned().collect::<Vec<_>>();
     for month in 0..=limits::MONTHS_KEPT {
@@ -91,14 +92,15 @@ fn so_many_months_are_kept_and_the_oldest_goes() {
         let (said, to) = if month % 2 == 0 { ("web=du", "west") } else { ("web=ud", "east") };
         book.all_report(said);
         outage(&mut book, said, to, 1);
-        // Longer than the dwell and the budget, and never two of them in one month.
+        // The wait outlasts the cooldown and the budget window, and puts each outage in its own
+        // month.
         book.pass(secs(30 * 24 * 3_600 + 12 * 3_600));
     }
     assert_eq!((months(&book).len(), months(&book)[0].as_str()), (limits::MONTHS_KEPT, "2023-12"));
 }
 
 #[test]
-fn a_second_try_at_one_outage_is_no_second_outage() {
+fn retried_failover_counts_as_one_outage() {
     let mut book = counting();
     book.all_report("web=du");
     let question = book.ask("shop");
@@ -115,7 +117,7 @@ fn a_second_try_at_one_outage_is_no_second_outage() {
 }
 
 #[test]
-fn an_outage_in_which_nobody_could_be_moved_is_one_too() {
+fn outage_without_failover_is_counted() {
     let mut book = counting();
     let freeze = book.freeze(true);
     book.log(vec![freeze]);
@@ -130,7 +132,7 @@ fn an_outage_in_which_nobody_could_be_moved_is_one_too() {
 }
 
 #[test]
-fn what_a_person_wants_takes_nothing_of_the_budget() {
+fn evacuation_does_not_use_budget() {
     let mut book = counting();
     book.counter += 1;
     let (request, by) = (key(1, book.counter), "ann".to_owned());
@@ -143,7 +145,7 @@ fn what_a_person_wants_takes_nothing_of_the_budget() {
     }
 }
 
-/// What commands say since ruleset 7, and were not able to say before.
+/// Applies the commands that gained fields in ruleset 7 from their golden files.
 pub(super) fn story_of_months(mut each: impl FnMut(&str, Vec<u8>)) {
     let mut cluster = cluster();
     let (demand, of) = (Demand::AtLeast { count: 2 }, [group("shop"), group("mail")].into());
@@ -167,7 +169,7 @@ pub(super) fn story_of_months(mut each: impl FnMut(&str, Vec<u8>)) {
 }
 
 #[test]
-fn a_snapshot_of_ruleset_7_reads_and_goes_on() {
+fn ruleset_7_snapshot_round_trips() {
     let mut book = counting();
     book.all_report("web=du");
     outage(&mut book, "web=du", "west", 3);

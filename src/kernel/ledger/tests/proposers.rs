@@ -1,4 +1,5 @@
-//! The role `proposer`: its requests move nothing by themselves, block nobody, and are limited.
+//! Tests of the role `proposer`. Its requests need approval, block no other request, and are
+//! limited in number.
 
 use super::*;
 use crate::kernel::switchover::AcceptedLoss;
@@ -55,7 +56,7 @@ fn state(book: &Book, ask: AskId) -> &'static str {
 }
 
 #[test]
-fn only_another_persons_approval_starts_the_switchover_and_the_record_names_both() {
+fn proposal_needs_approval_by_another_and_record_names_both() {
     let mut book = book();
     let expired = asked(propose(&mut book, "bot", "shop"));
     book.pass(secs(900));
@@ -72,7 +73,7 @@ fn only_another_persons_approval_starts_the_switchover_and_the_record_names_both
 }
 
 #[test]
-fn a_proposer_skips_nothing_whether_the_log_knows_its_token_or_its_mark() {
+fn proposer_known_by_token_or_flag_cannot_bypass_checks() {
     let mut book = book();
     let create = book.token("bot", proposer_token());
     assert_eq!(book.settle(create), Outcome::Done {});
@@ -94,7 +95,7 @@ fn a_proposer_skips_nothing_whether_the_log_knows_its_token_or_its_mark() {
 }
 
 #[test]
-fn every_member_refuses_other_commands_in_a_proposers_name() {
+fn ledger_refuses_other_commands_from_proposer() {
     let mut book = book();
     let create = book.token("bot", proposer_token());
     book.settle(create);
@@ -120,12 +121,12 @@ fn every_member_refuses_other_commands_in_a_proposers_name() {
 }
 
 #[test]
-fn an_older_ruleset_does_what_an_older_version_does() {
+fn older_ruleset_ignores_proposer_role_like_older_version() {
     let mut book = raised(cluster(), PROPOSER_SINCE - 1);
     let mut old = book.clone();
     let create = book.token("bot", proposer_token());
     let entry = String::from_utf8(book.entry(vec![create])).unwrap();
-    // An older version can read neither the role nor the mark.
+    // An older version can read neither the role nor the command's `proposer` flag.
     for (book, role) in [(&mut book, "proposer"), (&mut old, "unknown")] {
         let applied = book.log_bytes(entry.replace("proposer", role).as_bytes());
         assert!(matches!(applied[..], [Applied::Refused(Refused::Command, _)]), "{applied:?}");
@@ -140,7 +141,7 @@ fn an_older_ruleset_does_what_an_older_version_does() {
 }
 
 #[test]
-fn a_proposal_does_not_hold_up_a_failover_or_its_approval() {
+fn proposal_does_not_block_failover_or_its_approval() {
     let mut book = book();
     let proposal = asked(propose(&mut book, "bot", "shop"));
     let question = book.ask("shop");
@@ -157,7 +158,7 @@ fn a_proposal_does_not_hold_up_a_failover_or_its_approval() {
 }
 
 #[test]
-fn an_operators_request_replaces_a_proposers_and_never_the_reverse() {
+fn operators_request_replaces_a_proposers_and_never_the_reverse() {
     let mut book = book();
     let proposal = asked(propose(&mut book, "bot", "shop"));
     let invalid = book.switch_command(Kind::Planned, "shop", "east");
@@ -173,12 +174,12 @@ fn an_operators_request_replaces_a_proposers_and_never_the_reverse() {
 }
 
 #[test]
-fn a_proposer_is_not_one_of_two_persons() {
+fn proposer_does_not_count_towards_two_person_rule() {
     let mut guarded = cluster();
     guarded.groups.get_mut(&group("shop")).unwrap().two_persons = true;
     let mut book = raised(guarded, PROPOSER_SINCE);
     assert_refused(&propose(&mut book, "bot", "shop"), "needs two operators");
-    // In an outage one person is enough, but only while it lasts.
+    // During an outage one operator is enough, but only while the outage lasts.
     book.all_report("web=du");
     let ask = asked(propose(&mut book, "bot", "shop"));
     book.all_report("web=uu");
@@ -187,7 +188,7 @@ fn a_proposer_is_not_one_of_two_persons() {
 }
 
 #[test]
-fn a_denial_stands_until_the_request_would_have_expired() {
+fn denial_blocks_proposals_until_request_would_have_expired() {
     let mut book = book();
     let ask = asked(propose(&mut book, "bot", "shop"));
     answer_as(&mut book, "ann", ask, false);
@@ -200,7 +201,7 @@ fn a_denial_stands_until_the_request_would_have_expired() {
 }
 
 #[test]
-fn proposals_are_limited_and_push_out_no_other_requests() {
+fn proposals_are_bounded_and_evict_no_other_requests() {
     let mut many = cluster();
     let name = |n: usize| format!("g{n}");
     many.groups.extend((0..=limits::PROPOSALS).map(|n| (group(&name(n)), settings(&["web"]))));

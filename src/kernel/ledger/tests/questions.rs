@@ -1,4 +1,5 @@
-//! Questions and ballots: what counts, what replaces what, and when a question closes.
+//! Tests of confirmation rounds (questions) and health votes (ballots): which votes count, and when
+//! a round closes.
 
 use super::*;
 use crate::kernel::domain::HealthState;
@@ -13,7 +14,7 @@ fn open(book: &Book, question: QuestionId) -> bool {
 }
 
 #[test]
-fn an_older_ballot_never_replaces_a_newer_one() {
+fn older_vote_never_replaces_newer_vote() {
     let mut book = Book::new();
     let q = book.ask("shop");
     book.log(vec![ballot(q, 1, (2, 7), false, "web=du")]);
@@ -27,7 +28,7 @@ fn an_older_ballot_never_replaces_a_newer_one() {
 }
 
 #[test]
-fn a_ballot_adds_to_what_its_process_said_and_a_new_process_starts_from_nothing() {
+fn votes_accumulate_until_observer_restarts() {
     let mut book = Book::new();
     let q = book.ask("shop");
     book.log(vec![ballot(q, 1, (1, 1), false, "web=du")]);
@@ -60,7 +61,7 @@ fn isolated_and_lost_observers_do_not_count_until_they_are_back() {
 }
 
 #[test]
-fn who_comes_back_is_heard_with_all_it_reports() {
+fn returning_observer_counts_as_reporting_all_its_services() {
     let mut book = Book::new();
     book.log(vec![report(1, (1, 1), true, "web=du stats=uu")]);
     let applied = book.log(vec![report(1, (1, 2), false, "")]);
@@ -72,7 +73,7 @@ fn who_comes_back_is_heard_with_all_it_reports() {
 }
 
 #[test]
-fn a_ballot_says_nothing_of_services_that_were_not_asked_about() {
+fn vote_ignores_services_outside_the_round() {
     let mut book = Book::new();
     let q = book.ask("shop");
     book.log(vec![ballot(q, 1, (1, 1), false, "web=du imap=du unheard-of=dd")]);
@@ -81,7 +82,7 @@ fn a_ballot_says_nothing_of_services_that_were_not_asked_about() {
 }
 
 #[test]
-fn a_stranger_has_no_ballot_and_no_report() {
+fn unknown_observer_cannot_vote_or_report() {
     let mut book = Book::new();
     let q = book.ask("shop");
     let applied =
@@ -91,7 +92,7 @@ fn a_stranger_has_no_ballot_and_no_report() {
 }
 
 #[test]
-fn a_ballot_for_a_closed_question_is_refused() {
+fn vote_for_closed_round_is_refused() {
     let mut book = Book::new();
     let q = book.ask("shop");
     book.pass(secs(5));
@@ -100,7 +101,7 @@ fn a_ballot_for_a_closed_question_is_refused() {
 }
 
 #[test]
-fn an_entry_of_a_higher_term_closes_even_if_it_is_empty() {
+fn empty_entry_of_higher_term_closes_round() {
     let mut book = Book::new();
     let q = book.ask("shop");
     assert!(open(&book, q));
@@ -114,7 +115,7 @@ fn an_entry_of_a_higher_term_closes_even_if_it_is_empty() {
 }
 
 #[test]
-fn the_window_of_ledger_time_closes_and_not_a_moment_earlier() {
+fn round_closes_exactly_at_end_of_window() {
     let mut book = Book::new();
     let q = book.ask("shop");
     book.pass(Duration::from_millis(4_999));
@@ -124,7 +125,7 @@ fn the_window_of_ledger_time_closes_and_not_a_moment_earlier() {
 }
 
 #[test]
-fn a_lost_observer_closes_no_question() {
+fn lost_observers_do_not_close_round() {
     let mut book = Book::new();
     book.all_report("web=uu");
     let q = book.ask("shop");
@@ -136,7 +137,7 @@ fn a_lost_observer_closes_no_question() {
 }
 
 #[test]
-fn a_group_has_one_question_at_a_time() {
+fn group_has_one_open_round_at_a_time() {
     let mut book = Book::new();
     let first = book.ask("shop");
     let index = book.ledger.index() + 1;
@@ -148,7 +149,7 @@ fn a_group_has_one_question_at_a_time() {
 }
 
 #[test]
-fn log_order_decides_a_race_of_a_freeze_and_a_decision() {
+fn log_order_decides_race_between_freeze_and_decision() {
     let (book, question) = Book::ready();
     for freeze_first in [true, false] {
         let mut book = book.clone();
@@ -161,7 +162,7 @@ fn log_order_decides_a_race_of_a_freeze_and_a_decision() {
 }
 
 #[test]
-fn a_decision_and_the_end_of_its_window_in_one_entry_decide_nothing() {
+fn decision_in_entry_that_closes_its_round_is_refused() {
     let (mut book, question) = Book::ready();
     book.at += 5_000;
     let applied = book.decide(question, "shop", "west");

@@ -1,4 +1,4 @@
-//! Random logs: whatever is committed, the fold goes on, and in the same way everywhere.
+//! Property tests: applying any log never panics and gives the same state on every member.
 
 use proptest::prelude::*;
 
@@ -6,7 +6,7 @@ use super::*;
 use crate::kernel::domain::DrillId;
 use crate::kernel::drill::DrillKind;
 
-/// What random commands are made of; names and numbers that exist, and a few that do not.
+/// Generates commands. Most of their names and ids exist, and a few do not.
 fn command() -> impl Strategy<Value = Command> {
     let observer = 1..5u64;
     let word = (1..3u64, 0..60u64);
@@ -131,7 +131,7 @@ fn switch() -> impl Strategy<Value = Command> {
     })
 }
 
-/// One entry: how much time passed, whether a new term began, and the commands.
+/// Generates log entries as (milliseconds passed, whether a new term begins, commands).
 fn entries() -> impl Strategy<Value = Vec<(u64, bool, Vec<Command>)>> {
     let entry = (
         prop::sample::select(vec![0, 0, 10, 1_000, 6_000]),
@@ -158,7 +158,7 @@ proptest! {
     #![proptest_config(ProptestConfig::with_cases(200))]
 
     #[test]
-    fn random_logs_fold_to_the_same_state_everywhere(log in entries()) {
+    fn random_logs_yield_same_state_on_every_replica(log in entries()) {
         let mut book = Book::new();
         book.forms.stop();
         let mut other = book.ledger.clone();
@@ -182,7 +182,7 @@ proptest! {
     }
 
     #[test]
-    fn bytes_of_any_kind_are_refused_or_applied_and_never_panic(
+    fn arbitrary_bytes_never_panic_the_ledger(
         bytes in prop::collection::vec(any::<u8>(), 0..200),
         cut in any::<prop::sample::Index>(),
         flip in any::<prop::sample::Index>(),
@@ -203,9 +203,9 @@ proptest! {
 proptest! {
     #![proptest_config(ProptestConfig::with_cases(30))]
 
-    /// `Book` compares the two forms after each entry.
+    /// The test ledger compares the legacy and structured forms of reasons after each entry.
     #[test]
-    fn random_logs_decide_alike_under_rulesets_8_and_9_and_store_no_sentence(log in entries()) {
+    fn random_logs_decide_alike_with_legacy_and_structured_reasons(log in entries()) {
         let mut book = Book::new();
         book.all_report("web=uu imap=uu");
         for (passed, new_term, commands) in log {

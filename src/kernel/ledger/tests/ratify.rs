@@ -1,9 +1,10 @@
-//! The hard guards: each alone keeps a move from being ratified.
+//! Tests of the conditions (guards) for a failover. Each one alone must make members refuse the
+//! decision.
 
 use super::*;
 use crate::kernel::policy::Hold;
 
-/// The one reason why the decision was refused.
+/// Returns the hold that blocked the decision. Panics unless there is exactly one.
 fn only_hold(applied: &[Applied]) -> Hold {
     match &refused(applied)[..] {
         [RefusalReason::Held(holds)] if holds.len() == 1 => holds[0].clone(),
@@ -21,7 +22,7 @@ fn with_policy(change: impl FnOnce(&mut Policy)) -> (Book, QuestionId) {
 }
 
 #[test]
-fn with_every_guard_open_a_move_is_ratified() {
+fn failover_is_ratified_when_all_conditions_are_met() {
     let (mut book, question) = Book::ready();
     let applied = book.decide(question, "shop", "west");
     assert!(refused(&applied).is_empty(), "{applied:?}");
@@ -41,7 +42,7 @@ fn with_every_guard_open_a_move_is_ratified() {
 }
 
 #[test]
-fn a_stale_epoch_is_refused() {
+fn stale_epoch_is_refused() {
     let (mut book, question) = Book::ready();
     let mut moved = book.to("shop", "west");
     for counter in [0, 2] {
@@ -52,7 +53,7 @@ fn a_stale_epoch_is_refused() {
 }
 
 #[test]
-fn a_closed_question_is_refused() {
+fn decision_on_closed_round_is_refused() {
     let (mut book, question) = Book::ready();
     book.pass(secs(5));
     let applied = book.decide(question, "shop", "west");
@@ -60,7 +61,7 @@ fn a_closed_question_is_refused() {
 }
 
 #[test]
-fn a_question_about_another_group_or_that_was_never_asked_is_refused() {
+fn decision_on_unknown_round_or_round_of_other_group_is_refused() {
     let (mut book, question) = Book::ready();
     let other = book.ask("mail");
     book.all_vote(other, "web=du imap=du");
@@ -72,7 +73,7 @@ fn a_question_about_another_group_or_that_was_never_asked_is_refused() {
 }
 
 #[test]
-fn a_question_of_another_configuration_is_not_asked() {
+fn round_for_other_configuration_version_is_not_opened() {
     let mut book = Book::new();
     let groups = SortedSet::from([group("shop")]);
     let applied = book.log(vec![Command::Question { groups, config: 2, why: "test".into() }]);
@@ -82,7 +83,7 @@ fn a_question_of_another_configuration_is_not_asked() {
 }
 
 #[test]
-fn a_question_of_another_configuration_decides_nothing() {
+fn decision_on_round_of_older_configuration_is_refused() {
     let (mut book, question) = Book::ready();
     let state = String::from_utf8(book.ledger.to_bytes()).expect("JSON");
     let state = state.replace(r#""config_version":1"#, r#""config_version":2"#);
@@ -92,7 +93,7 @@ fn a_question_of_another_configuration_decides_nothing() {
 }
 
 #[test]
-fn a_frozen_group_is_held_and_a_thawed_one_goes() {
+fn freeze_blocks_failover_until_thawed() {
     let (mut book, question) = Book::ready();
     let freeze = book.freeze(true);
     book.log(vec![freeze]);
@@ -104,7 +105,7 @@ fn a_frozen_group_is_held_and_a_thawed_one_goes() {
 }
 
 #[test]
-fn a_drained_target_is_held() {
+fn excluded_target_blocks_failover() {
     let (mut book, question) = Book::ready();
     let drain = book.drain("west", true);
     book.log(vec![drain]);
@@ -113,7 +114,7 @@ fn a_drained_target_is_held() {
 }
 
 #[test]
-fn dwell_and_then_the_budget_hold() {
+fn cooldown_and_then_budget_block_failover() {
     let (mut book, question) = Book::ready();
     let mut question = question;
     let mut decided = 0;
@@ -149,7 +150,7 @@ fn dwell_and_then_the_budget_hold() {
 }
 
 #[test]
-fn a_budget_of_many_switches_is_counted_to_its_end() {
+fn large_budget_is_enforced_exactly() {
     let switches = 40;
     let mut cluster = cluster();
     let policy = &mut cluster.groups.get_mut(&group("shop")).expect("a group").policy;
@@ -175,7 +176,7 @@ fn a_budget_of_many_switches_is_counted_to_its_end() {
 }
 
 #[test]
-fn an_unstable_target_is_held_until_it_was_calm() {
+fn flapping_target_blocks_failover_until_stable() {
     let mut book = Book::new();
     book.all_report("web=uu");
     for said in ["web=ud", "web=uu", "web=ud", "web=uu"] {
@@ -192,7 +193,7 @@ fn an_unstable_target_is_held_until_it_was_calm() {
 }
 
 #[test]
-fn a_restarted_observer_that_finds_a_plane_still_down_makes_it_no_flapper() {
+fn observer_restarts_do_not_count_as_flapping() {
     let mut book = Book::new();
     for observer in [1, 2] {
         book.report(observer, "web=ud");
@@ -205,7 +206,7 @@ fn a_restarted_observer_that_finds_a_plane_still_down_makes_it_no_flapper() {
 }
 
 #[test]
-fn ballots_against_the_source_from_one_site_are_not_enough() {
+fn down_votes_from_one_site_are_not_enough() {
     let mut cluster = cluster();
     let site = SiteName::new("west").expect("a good name");
     for id in [2, 3] {
@@ -221,7 +222,7 @@ fn ballots_against_the_source_from_one_site_are_not_enough() {
     third.site = SiteName::new("third").expect("a good name");
     let mut book = Book::with(cluster);
     let question = book.ask("shop");
-    // Three of five, a majority, and all of them at the target's site.
+    // Three of five observers are a majority, but all of them are at the target's site.
     for observer in [2, 3, 4] {
         let said = book.ballot(question, observer, "web=du");
         book.log(vec![said]);
@@ -234,7 +235,7 @@ fn ballots_against_the_source_from_one_site_are_not_enough() {
 }
 
 #[test]
-fn a_target_that_is_not_good_is_held() {
+fn unhealthy_target_blocks_failover() {
     for (said, hold) in
         [("web=dd", Hold::BothDown), ("web=dg", Hold::TargetNotGood(Reason::default()))]
     {
@@ -248,7 +249,7 @@ fn a_target_that_is_not_good_is_held() {
 }
 
 #[test]
-fn groups_that_ask_or_are_only_observed_are_not_moved_by_themselves() {
+fn ask_and_observe_modes_block_automatic_failover() {
     for (mode, hold) in [(Mode::Ask, Hold::Asks), (Mode::Observe, Hold::Observed)] {
         let (mut book, question) = with_policy(|policy| policy.mode = mode);
         assert_eq!(only_hold(&book.decide(question, "shop", "west")), hold);
@@ -256,7 +257,7 @@ fn groups_that_ask_or_are_only_observed_are_not_moved_by_themselves() {
 }
 
 #[test]
-fn a_group_with_a_switchover_in_flight_is_held_even_within_one_command() {
+fn switchover_in_flight_blocks_second_move_in_same_command() {
     let (mut book, question) = Book::ready();
     let moved = book.to("shop", "west");
     let moves = vec![moved.clone(), moved];
@@ -266,7 +267,7 @@ fn a_group_with_a_switchover_in_flight_is_held_even_within_one_command() {
 }
 
 #[test]
-fn fewer_than_a_majority_of_the_configured_observers_move_nothing() {
+fn failover_needs_majority_of_configured_observers() {
     let mut book = Book::new();
     let question = book.ask("shop");
     let said = book.ballot(question, 3, "web=du");
@@ -282,7 +283,7 @@ fn fewer_than_a_majority_of_the_configured_observers_move_nothing() {
 }
 
 #[test]
-fn a_group_is_not_moved_to_where_it_is() {
+fn move_to_active_plane_or_of_unknown_group_is_refused() {
     let (mut book, question) = Book::ready();
     let applied = book.decide(question, "shop", "east");
     assert_eq!(refused(&applied), [&RefusalReason::AlreadyThere(plane("east"))]);

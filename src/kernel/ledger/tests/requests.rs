@@ -1,4 +1,4 @@
-//! Operators' requests: done once, however often they arrive.
+//! Tests of operators' requests: validation, and that a repeated request takes effect only once.
 
 use super::*;
 use crate::kernel::policy::{Hold, WhenBothDown};
@@ -10,7 +10,7 @@ fn keyed(book: &mut Book, by: &str, body: &str) -> Command {
 }
 
 #[test]
-fn the_same_request_logged_twice_is_settled_twice_and_done_once() {
+fn duplicate_request_gets_same_outcome_and_runs_once() {
     let mut book = Book::new();
     let command = Command::Switch(book.switch_command(Kind::Forced, "shop", "west"));
     let first = book.settle(command.clone());
@@ -32,7 +32,7 @@ fn the_same_request_logged_twice_is_settled_twice_and_done_once() {
 }
 
 #[test]
-fn the_same_key_and_body_is_the_same_request_and_another_body_is_refused() {
+fn idempotency_key_replays_same_body_and_refuses_other_body() {
     let mut book = Book::new();
     let command = keyed(&mut book, "ann", "body");
     let Outcome::Switchover(id, false) = book.settle(command) else { panic!("accepted") };
@@ -44,7 +44,7 @@ fn the_same_key_and_body_is_the_same_request_and_another_body_is_refused() {
 }
 
 #[test]
-fn the_same_key_of_another_principal_is_another_request() {
+fn idempotency_keys_are_scoped_to_principal() {
     let mut book = Book::new();
     let command = keyed(&mut book, "ann", "body");
     assert!(matches!(book.settle(command), Outcome::Switchover(_, false)));
@@ -54,7 +54,7 @@ fn the_same_key_of_another_principal_is_another_request() {
 }
 
 #[test]
-fn a_refused_request_leaves_its_key_free() {
+fn refused_request_does_not_consume_idempotency_key() {
     let mut book = Book::new();
     let Command::Switch(mut command) = keyed(&mut book, "ann", "body") else { panic!("a switch") };
     command.moved.base.counter = 9;
@@ -65,7 +65,7 @@ fn a_refused_request_leaves_its_key_free() {
 }
 
 #[test]
-fn switches_that_make_no_sense_are_refused_with_their_reason() {
+fn invalid_switch_requests_are_refused_with_reason() {
     let mut book = Book::new();
     let outcome = book.switch(Kind::Planned, "shop", "east");
     assert_eq!(outcome, Outcome::Refused(RefusalReason::AlreadyThere(plane("east"))));
@@ -83,7 +83,7 @@ fn switches_that_make_no_sense_are_refused_with_their_reason() {
 }
 
 #[test]
-fn a_freeze_of_an_unknown_group_freezes_none() {
+fn freeze_naming_unknown_group_freezes_nothing() {
     let mut book = Book::new();
     let Command::Freeze { request, by, on, reason, .. } = book.freeze(true) else {
         panic!("a freeze")
@@ -103,7 +103,7 @@ fn a_freeze_of_an_unknown_group_freezes_none() {
 }
 
 #[test]
-fn nothing_is_frozen_or_drained_before_there_is_a_configuration() {
+fn freeze_and_switch_are_refused_before_configuration() {
     let mut book = Book::new();
     book.ledger = Ledger::default();
     let freeze = book.freeze(true);
@@ -128,7 +128,7 @@ fn nothing_is_frozen_or_drained_before_there_is_a_configuration() {
 }
 
 #[test]
-fn a_second_configuration_is_refused() {
+fn second_configuration_is_refused() {
     let mut book = Book::new();
     let before = book.ledger.routes().clone();
     let applied = book.log(vec![Command::Configure(Box::new(cluster()))]);
@@ -137,7 +137,7 @@ fn a_second_configuration_is_refused() {
 }
 
 #[test]
-fn with_both_planes_bad_a_planned_switch_is_refused_where_the_policy_says_so() {
+fn policy_can_refuse_planned_switch_when_both_planes_are_down() {
     for (rule, refused) in [(WhenBothDown::Keep, false), (WhenBothDown::Refuse, true)] {
         let mut cluster = cluster();
         for settings in cluster.groups.values_mut() {
@@ -152,7 +152,7 @@ fn with_both_planes_bad_a_planned_switch_is_refused_where_the_policy_says_so() {
 }
 
 #[test]
-fn with_both_planes_bad_a_forced_switch_is_the_operators_own() {
+fn forced_switch_is_accepted_when_both_planes_are_down() {
     let mut cluster = cluster();
     for settings in cluster.groups.values_mut() {
         settings.policy.when_both_down = WhenBothDown::Refuse;

@@ -1,4 +1,4 @@
-//! Backups, and the state that a restore makes of one.
+//! Tests of backups and of the state that a restore builds from one.
 
 use proptest::prelude::*;
 use sha2::{Digest as _, Sha256};
@@ -28,7 +28,7 @@ fn restore_of(backup: &Ledger, generation: u32) -> Restore {
     }
 }
 
-/// Goes on with the restored state, as its members read it from their stores.
+/// Replaces the ledger with the restored state, read back from a snapshot as members would read it.
 fn go_on_restored(book: &mut Book, restore: &Restore) -> AuditRecord {
     let (ledger, record) = restore.apply(&book.ledger).expect("it fits");
     book.ledger = Ledger::from_bytes(&ledger.pack()).expect("a snapshot");
@@ -48,7 +48,8 @@ fn certify_restore(book: &mut Book, by: &str) -> AskId {
     }
 }
 
-/// A token, a drain, a freeze, a switchover that ended, one under way, an open question and an alarm.
+/// Returns a ledger with a token, an excluded plane, a freeze, a finished and a running switchover,
+/// an open confirmation round and an alarm.
 fn busy() -> Book {
     let mut book = Book::empty();
     book.log(vec![Command::Raise { ruleset: 8 }]);
@@ -71,7 +72,7 @@ fn busy() -> Book {
 }
 
 #[test]
-fn a_restore_keeps_what_people_decided_and_ends_what_was_under_way() {
+fn restore_keeps_operator_decisions_and_ends_work_in_progress() {
     let mut book = busy();
     let old = book.ledger.clone();
     let record = go_on_restored(&mut book, &restore_of(&old, 2));
@@ -102,7 +103,7 @@ fn a_restore_keeps_what_people_decided_and_ends_what_was_under_way() {
 }
 
 #[test]
-fn no_drill_shift_evacuation_or_approval_request_goes_on_after_a_restore() {
+fn restore_ends_drills_shifts_evacuations_and_approval_requests() {
     let mut arranged = Book::practising();
     arranged.start(crate::kernel::drill::DrillKind::Switch, "mail");
     let shift = arranged.shift_command("shop");
@@ -127,7 +128,7 @@ fn no_drill_shift_evacuation_or_approval_request_goes_on_after_a_restore() {
 }
 
 #[test]
-fn each_restore_is_ahead_of_the_lost_log_and_of_every_earlier_restore() {
+fn restored_epochs_serials_and_ids_exceed_all_earlier_ones() {
     let mut book = busy();
     let backup = book.ledger.clone();
     let Outcome::Switchover(id, _) = book.switch(Kind::Forced, "mail", "east") else { panic!() };
@@ -149,7 +150,7 @@ fn each_restore_is_ahead_of_the_lost_log_and_of_every_earlier_restore() {
 }
 
 #[test]
-fn a_restore_that_does_not_fit_is_refused() {
+fn restore_inconsistent_with_backup_is_refused() {
     let backup = busy().ledger;
     let good = restore_of(&backup, 2);
     let routed = |name: &str, to: &str| Restore {
@@ -172,7 +173,7 @@ fn a_restore_that_does_not_fit_is_refused() {
 }
 
 #[test]
-fn a_restored_exclusive_group_opens_only_after_two_people_and_a_wait_from_then() {
+fn restored_exclusive_group_needs_two_operators_then_lease_wait() {
     let mut book = Book::exclusive();
     let restore = restore_of(&book.ledger, 2);
     go_on_restored(&mut book, &restore);
@@ -205,7 +206,7 @@ fn a_restored_exclusive_group_opens_only_after_two_people_and_a_wait_from_then()
 }
 
 #[test]
-fn a_restore_for_a_downgrade_writes_nothing_of_a_newer_ruleset_and_opens_no_plane() {
+fn downgrade_restore_keeps_old_format_and_activates_no_plane() {
     let mut book = Book::exclusive();
     let restore = Restore { keep_ruleset: true, ..restore_of(&book.ledger, 2) };
     go_on_restored(&mut book, &restore);
@@ -220,7 +221,7 @@ fn a_restore_for_a_downgrade_writes_nothing_of_a_newer_ruleset_and_opens_no_plan
 }
 
 #[test]
-fn a_store_is_replayed_to_its_uncommitted_end() {
+fn store_replay_includes_uncommitted_entries() {
     let mut book = Book::empty();
     let commands = [Command::Configure(Box::new(cluster())), book.freeze(true)];
     let mut store = Recovered::default();
@@ -243,7 +244,7 @@ fn summed(mut body: Vec<u8>) -> Vec<u8> {
 }
 
 #[test]
-fn a_backup_reads_back_and_any_damage_is_found() {
+fn backup_round_trips_and_corruption_is_detected() {
     assert_eq!(Backup::of(Ledger::default(), WallTime(5)), None);
     let backup = Backup::of(busy().ledger, WallTime(5)).expect("configured");
     let bytes = backup.to_bytes();
@@ -265,7 +266,7 @@ fn a_backup_reads_back_and_any_damage_is_found() {
 
 proptest! {
     #[test]
-    fn foreign_bytes_with_a_good_checksum_are_no_backup(rest: Vec<u8>) {
+    fn random_bytes_with_valid_checksum_are_rejected_as_backup(rest: Vec<u8>) {
         let body = [b"{\"biplane_backup\":1}\n".as_slice(), &rest].concat();
         prop_assert!(Backup::from_bytes(&summed(body)).is_err());
     }

@@ -1,4 +1,5 @@
-//! Safety rules bind whoever moves a group that is well, and say so; a record names those that a person broke.
+//! Tests of safety rules. They restrict every move of a healthy group, and a switchover's record
+//! names the rules that an operator overrode.
 
 use super::*;
 use crate::kernel::domain::{RuleName, Verdict};
@@ -6,7 +7,7 @@ use crate::kernel::drill::DrillKind;
 use crate::kernel::ledger::KINDS_SINCE;
 use crate::kernel::policy::{Demand, Hold, Rule};
 
-/// `shop` and `mail` are on east, and keep to this rule.
+/// Returns a ledger in which `shop` and `mail` are on `east` and this rule is configured.
 fn ruled(demand: Demand, of: &[&str]) -> Book {
     let mut cluster = cluster();
     let of = of.iter().map(|name| group(name)).collect();
@@ -25,7 +26,7 @@ fn forbids(outcome: &Outcome) -> bool {
     matches!(outcome, Outcome::Refused(RefusalReason::Held(holds)) if matches!(holds[..], [Hold::Rule(..)]))
 }
 
-/// Users follow the switchover that has begun.
+/// Completes the switchover that `outcome` began.
 fn arrive(book: &mut Book, outcome: &Outcome) {
     let Outcome::Switchover(id, _) = outcome else { panic!("accepted, not {outcome:?}") };
     for event in [Event::Route, Event::Verify, Event::Verified] {
@@ -38,10 +39,10 @@ fn at_most_one(yields: &[&str]) -> Demand {
 }
 
 #[test]
-fn a_move_that_breaks_a_rule_is_refused_unless_it_names_that_rule_and_the_record_says_so() {
+fn move_that_breaks_rule_needs_override_which_is_recorded() {
     let mut book = ruled(at_most_one(&["mail"]), &["shop", "mail"]);
     let first = book.switch(Kind::Forced, "mail", "west");
-    // Under way it counts on both planes: it may still turn back.
+    // A moving group counts on both planes, because its switchover may still be undone.
     assert!(forbids(&book.switch(Kind::Forced, "shop", "west")));
     arrive(&mut book, &first);
     for kind in [Kind::Planned, Kind::Forced] {
@@ -63,7 +64,7 @@ fn a_move_that_breaks_a_rule_is_refused_unless_it_names_that_rule_and_the_record
 }
 
 #[test]
-fn nobody_is_kept_on_a_plane_that_is_out_but_who_gives_way() {
+fn rule_does_not_block_failover_unless_group_yields() {
     for (first, then, held) in [("mail", "shop", false), ("shop", "mail", true)] {
         let mut book = ruled(at_most_one(&["mail"]), &["shop", "mail"]);
         let there = book.switch(Kind::Forced, first, "west");
@@ -86,7 +87,7 @@ fn nobody_is_kept_on_a_plane_that_is_out_but_who_gives_way() {
 }
 
 #[test]
-fn of_groups_that_depend_on_each_other_one_is_drilled_at_a_time() {
+fn dependent_groups_cannot_be_drilled_at_the_same_time() {
     let mut book = ruled(Demand::Gate { groups: [group("mail")].into() }, &["shop"]);
     book.start(DrillKind::Outage, "mail");
     let obstacles =
@@ -95,7 +96,7 @@ fn of_groups_that_depend_on_each_other_one_is_drilled_at_a_time() {
 }
 
 #[test]
-fn what_both_planes_use_holds_a_group_while_it_is_down() {
+fn failed_shared_dependency_blocks_failover() {
     for (said, held) in [("web=du imap=dd", true), ("web=du imap=uu", false)] {
         let mut cluster = cluster();
         cluster.groups.get_mut(&group("shop")).unwrap().shared = vec![service("imap")];
@@ -111,7 +112,7 @@ fn what_both_planes_use_holds_a_group_while_it_is_down() {
 }
 
 #[test]
-fn one_of_two_stays_and_one_goes_after_the_other() {
+fn at_least_rule_retains_group_and_gate_rule_orders_moves() {
     let mut book = ruled(Demand::AtLeast { count: 1 }, &["shop", "mail"]);
     let first = book.switch(Kind::Forced, "mail", "west");
     arrive(&mut book, &first);
@@ -129,7 +130,7 @@ fn one_of_two_stays_and_one_goes_after_the_other() {
 }
 
 #[test]
-fn a_drill_may_break_a_rule_that_it_names_and_its_record_says_so() {
+fn switch_drill_can_override_named_rule_and_records_it() {
     let both = Demand::AtLeast { count: 2 };
     let mut book = ruled(both, &["shop", "mail"]);
     let refusal = book.start(DrillKind::Switch, "shop");

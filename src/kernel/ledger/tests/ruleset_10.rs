@@ -1,4 +1,5 @@
-//! What ruleset 10 adds: times and events of verdicts, and idempotency keys for every command.
+//! Tests of ruleset 10, which adds timestamps and events for verdicts, and idempotency keys for
+//! every command.
 
 use super::golden::golden;
 use super::*;
@@ -19,7 +20,7 @@ fn since(book: &Book, plane: usize) -> Option<WallTime> {
     verdict_since(&book.ledger, &service("web"), plane)
 }
 
-/// The next freeze, as a request with this key and body.
+/// Returns a freeze or thaw command with an idempotency key. `on` also serves as the request body.
 fn keyed_freeze(book: &mut Book, who: &str, key: &str, on: bool) -> Command {
     let mut command = book.freeze(on);
     if let Command::Freeze { request, .. } = &mut command {
@@ -33,7 +34,7 @@ fn frozen(book: &Book) -> bool {
 }
 
 #[test]
-fn a_verdict_has_the_time_of_the_report_that_made_the_majority() {
+fn verdict_is_dated_by_report_that_completes_majority() {
     let mut book = raised(cluster());
     book.all_report("web=uu");
     let first = book.ledger.wall();
@@ -65,7 +66,7 @@ fn lost_observers_change_verdicts_too() {
 }
 
 #[test]
-fn a_verdict_that_is_older_than_the_ruleset_has_no_time_and_no_event() {
+fn verdict_predating_ruleset_10_has_no_time_or_event() {
     let mut book = Book::new();
     book.log(vec![Command::Raise { ruleset: 9 }]);
     book.all_report("web=du");
@@ -79,7 +80,7 @@ fn a_verdict_that_is_older_than_the_ruleset_has_no_time_and_no_event() {
 }
 
 #[test]
-fn a_flapping_service_has_few_events_until_it_is_stable() {
+fn flapping_service_has_few_events_until_it_is_stable() {
     let mut book = raised(cluster());
     for _ in 0..30 {
         book.all_report("web=du");
@@ -94,7 +95,7 @@ fn a_flapping_service_has_few_events_until_it_is_stable() {
 }
 
 #[test]
-fn a_plane_that_fails_with_many_services_has_one_event() {
+fn plane_that_fails_with_many_services_has_one_event() {
     let mut many = cluster();
     let web = many.services[&service("web")].clone();
     let names: Vec<String> = (10..30).map(|n| format!("s{n}")).collect();
@@ -114,11 +115,11 @@ fn a_plane_that_fails_with_many_services_has_one_event() {
 }
 
 #[test]
-fn a_command_with_a_known_key_is_answered_and_not_done_again() {
+fn command_with_known_idempotency_key_is_not_run_again() {
     let mut book = raised(cluster());
     let mut send = |who, key, on| {
         let command = keyed_freeze(&mut book, who, key, on);
-        // Every request finds the state as a snapshot would hold it.
+        // Round-trip through a snapshot, to check that the keys survive it.
         book.ledger = Ledger::from_bytes(&book.ledger.to_bytes()).expect("a snapshot");
         (book.settle(command), frozen(&book))
     };
@@ -152,7 +153,7 @@ fn events_name_their_author_and_their_switchover() {
 }
 
 #[test]
-fn the_golden_log_of_ruleset_10_ends_in_its_golden_snapshot() {
+fn golden_log_of_ruleset_10_ends_in_its_golden_snapshot() {
     let (mut book, mut written) = (Book::empty(), Vec::new());
     let mut commands = vec![
         Command::Raise { ruleset: 9 },

@@ -1,4 +1,5 @@
-//! What ruleset 11 adds for the comparison of the planes: settings, an alarm, and its finding in records.
+//! Tests of ruleset 11, which adds the plane comparison's settings, its alarm, and its finding in
+//! switchover records.
 
 use super::golden::golden;
 use super::*;
@@ -11,7 +12,7 @@ fn comparing() -> Cluster {
 }
 
 #[test]
-fn its_settings_need_the_ruleset() {
+fn comparison_settings_need_ruleset_11() {
     let mut calling = cluster();
     let callee = calling.services.keys().next().cloned().unwrap();
     calling.services.values_mut().last().unwrap().calls.push(callee);
@@ -19,7 +20,7 @@ fn its_settings_need_the_ruleset() {
 }
 
 #[test]
-fn the_golden_log_of_ruleset_11_ends_in_its_golden_snapshot() {
+fn golden_log_of_ruleset_11_ends_in_its_golden_snapshot() {
     let (mut book, mut written) = (Book::empty(), Vec::new());
     let finding = reasons::plane_slow(
         &"web",

@@ -1,10 +1,12 @@
-//! What ruleset 12 stores about the paths of users: the result of a verification, and two alarms.
+//! Tests of ruleset 12, which stores the result of path verification and adds two alarms about
+//! paths.
 
 use super::golden::golden;
 use super::*;
 use crate::kernel::domain::{Verification, VerificationResult, reasons};
 
-/// A forced switchover that ends with a broken path, and an alarm about it. Returns the book and its log.
+/// Logs a forced switchover that ends with a broken path, and from ruleset 12 on an alarm about it.
+/// Returns the ledger and its log.
 fn broken_switchover(ruleset: u32) -> (Book, Vec<u8>) {
     let (mut book, mut written) = (Book::empty(), Vec::new());
     let mut log = |book: &mut Book, command| {
@@ -49,7 +51,7 @@ fn broken_switchover(ruleset: u32) -> (Book, Vec<u8>) {
 }
 
 #[test]
-fn a_verification_is_stored_only_from_ruleset_12() {
+fn verification_is_stored_only_from_ruleset_12() {
     for (ruleset, step, stored) in [(11, "verified", false), (12, "broken", true)] {
         let (book, _) = broken_switchover(ruleset);
         let record = book.ledger.switchovers().values().next().unwrap();
@@ -59,7 +61,7 @@ fn a_verification_is_stored_only_from_ruleset_12() {
 }
 
 #[test]
-fn the_golden_log_of_ruleset_12_ends_in_its_golden_snapshot() {
+fn golden_log_of_ruleset_12_ends_in_its_golden_snapshot() {
     let (book, written) = broken_switchover(12);
     assert_eq!(golden("ruleset-12.log", &written), written);
     let snapshot = golden("snapshot-12.json", &book.ledger.to_bytes());

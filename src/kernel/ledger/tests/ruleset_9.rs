@@ -53,7 +53,7 @@ fn story() -> Vec<u8> {
 }
 
 #[test]
-fn the_golden_log_of_ruleset_9_ends_in_its_golden_snapshot() {
+fn golden_log_of_ruleset_9_ends_in_its_golden_snapshot() {
     let written = story();
     let log = golden("ruleset-9.log", &written);
     assert_eq!(log, written);

@@ -1,4 +1,4 @@
-//! Drills that begin by the calendar, and agents of whom nobody heard that they had stopped.
+//! Tests of scheduled drills, and of agents that never reported that they had stopped.
 
 use super::leases::holder;
 use super::*;
@@ -17,7 +17,7 @@ pub(super) fn regular() -> RegularDrill {
 }
 
 #[test]
-fn each_time_of_a_schedule_is_done_with_once_and_another_schedule_begins_anew() {
+fn scheduled_time_is_handled_once_and_new_schedule_restarts() {
     let mut book = Book::practising();
     let mut scheduled = cluster();
     scheduled.groups.get_mut(&group("shop")).expect("it is there").drill = Some(regular());
@@ -37,7 +37,8 @@ fn each_time_of_a_schedule_is_done_with_once_and_another_schedule_begins_anew() 
     assert_eq!(book.ledger.drills().kept.len(), drills + 1);
     let last = book.ledger.drills().kept.values().next_back().expect("one");
     assert_eq!((last.by.as_str(), last.scheduled), (SCHEDULE, Some(WallTime(began.0 + 5))));
-    // What is practised may change, and the times go on; other times begin when they are written.
+    // Changing the kind of drill keeps the schedule's position. Changing its times restarts it from
+    // the present.
     let settings = scheduled.groups.get_mut(&group("shop")).and_then(|group| group.drill.as_mut());
     let settings = settings.expect("it is there");
     settings.kind = DrillKind::Switch;
@@ -52,7 +53,7 @@ fn each_time_of_a_schedule_is_done_with_once_and_another_schedule_begins_anew() 
 }
 
 #[test]
-fn so_many_agents_that_never_said_that_they_had_stopped_are_remembered_and_fewer_named() {
+fn lists_of_agents_without_stop_report_are_bounded() {
     let mut book = Book::exclusive();
     book.log(vec![Command::Raise { ruleset: DRILLS_SINCE }]);
     let (shop, east) = (group("shop"), plane("east"));

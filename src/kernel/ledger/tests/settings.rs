@@ -1,4 +1,4 @@
-//! The groups and zones of the cluster of these tests.
+//! Group and zone settings for the ledger's test cluster.
 
 use super::*;
 

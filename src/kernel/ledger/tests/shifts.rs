@@ -1,4 +1,4 @@
-//! Shifts: there, a share at a time; back, where the other plane is worse; and what comes in between.
+//! Tests of gradual shifts: stepping up, rolling back when the target is worse, and interruptions.
 
 use super::golden::golden;
 use super::*;
@@ -23,7 +23,7 @@ impl Book {
         }
     }
 
-    /// The leader says how the planes compare, after so long.
+    /// Logs the leader's comparison of the planes, `after` seconds later.
     pub(super) fn compare(&mut self, shift: ShiftId, found: Found, after: u64) {
         self.at += after * 1_000;
         let command = compared_command(self, shift, found);
@@ -62,7 +62,7 @@ fn shifted(book: &Book, id: ShiftId) -> &Shift {
     &book.ledger.shifts().kept[&id]
 }
 
-/// Where `shop` is, and the share of its users that is on the other plane.
+/// Returns the active plane of `shop` and the percentage of its users on the other plane.
 fn share_of(book: &Book) -> (&str, u8) {
     let route = &book.ledger.routes()[&group("shop")];
     (route.plane.as_str(), route.share)
@@ -73,7 +73,7 @@ fn shares_of(book: &Book, id: ShiftId) -> Vec<u8> {
 }
 
 #[test]
-fn a_shift_goes_up_step_by_step_and_ends_with_a_switchover() {
+fn shift_goes_up_step_by_step_and_ends_with_a_switchover() {
     let mut book = Book::practising();
     let id = start_shift(&mut book, "shop");
     assert_eq!(share_of(&book), ("east", 5));
@@ -97,7 +97,7 @@ fn a_shift_goes_up_step_by_step_and_ends_with_a_switchover() {
 }
 
 #[test]
-fn where_the_other_plane_is_worse_its_users_come_back_a_step_at_a_time() {
+fn shift_rolls_back_stepwise_if_target_is_worse() {
     let mut book = Book::practising();
     let id = start_shift(&mut book, "shop");
     book.compare(id, Found::Fit, 60);
@@ -115,7 +115,7 @@ fn where_the_other_plane_is_worse_its_users_come_back_a_step_at_a_time() {
 }
 
 #[test]
-fn what_cannot_be_told_waits_for_a_person_who_lets_it_go_on_or_takes_it_back() {
+fn inconclusive_comparison_pauses_shift_for_operator() {
     let mut book = Book::practising();
     let id = start_shift(&mut book, "shop");
     book.compare(id, Found::Unsure, 60);
@@ -146,7 +146,7 @@ fn what_cannot_be_told_waits_for_a_person_who_lets_it_go_on_or_takes_it_back() {
 }
 
 #[test]
-fn a_plane_that_goes_down_gives_its_share_back_at_once() {
+fn shift_rolls_back_at_once_if_target_fails() {
     let mut book = Book::practising();
     let id = start_shift(&mut book, "shop");
     book.compare(id, Found::Fit, 60);
@@ -156,7 +156,7 @@ fn a_plane_that_goes_down_gives_its_share_back_at_once() {
 }
 
 #[test]
-fn a_drained_plane_gives_its_share_back_and_a_frozen_group_stays_where_it_is() {
+fn freeze_holds_shift_and_excluded_target_rolls_it_back() {
     let mut book = Book::practising();
     let id = start_shift(&mut book, "shop");
     let freeze = book.freeze(true);
@@ -174,7 +174,7 @@ fn a_drained_plane_gives_its_share_back_and_a_frozen_group_stays_where_it_is() {
 }
 
 #[test]
-fn an_outage_of_its_home_goes_before_a_shift() {
+fn failover_from_active_plane_interrupts_shift() {
     let mut book = Book::practising();
     let id = start_shift(&mut book, "shop");
     let question = book.ask("shop");
@@ -192,7 +192,7 @@ fn an_outage_of_its_home_goes_before_a_shift() {
 }
 
 #[test]
-fn a_trial_brings_everybody_home_after_its_last_step_and_says_that_it_went_well() {
+fn trial_shift_rolls_back_after_last_step_and_succeeds() {
     let mut book = Book::practising();
     let command = ShiftCommand { trial: true, ..book.shift_command("shop") };
     let Outcome::Shift(id) = book.settle(Command::Shift(command)) else { panic!("it begins") };
@@ -208,7 +208,7 @@ fn a_trial_brings_everybody_home_after_its_last_step_and_says_that_it_went_well(
 }
 
 #[test]
-fn a_person_steers_no_shift_whose_users_another_switchover_moves() {
+fn shift_cannot_be_steered_during_another_switchover() {
     let mut book = Book::practising();
     let id = start_shift(&mut book, "shop");
     let Outcome::Switchover(forced, _) = book.switch(Kind::Forced, "shop", "west") else {
@@ -227,7 +227,7 @@ fn a_person_steers_no_shift_whose_users_another_switchover_moves() {
 }
 
 #[test]
-fn a_last_step_that_is_aborted_leaves_everybody_at_home() {
+fn abort_of_final_switchover_returns_all_shifted_users() {
     let mut book = Book::practising();
     let id = start_shift(&mut book, "shop");
     book.compare(id, Found::Fit, 60);
@@ -241,7 +241,7 @@ fn a_last_step_that_is_aborted_leaves_everybody_at_home() {
 }
 
 #[test]
-fn a_shift_that_cannot_begin_is_refused_with_every_reason() {
+fn shift_that_cannot_begin_is_refused_with_reason() {
     let mut book = Book::practising();
     book.start(DrillKind::Switch, "shop");
     let id = start_shift(&mut book, "shop");
@@ -265,7 +265,7 @@ fn a_shift_that_cannot_begin_is_refused_with_every_reason() {
 }
 
 #[test]
-fn one_group_has_one_shift_and_so_many_go_on_at_once_and_not_one_more() {
+fn concurrent_shifts_are_limited_per_group_and_in_total() {
     let names: Vec<String> = (0..=limits::SHIFTS_AT_ONCE).map(|n| format!("g-{n}")).collect();
     let mut cluster = cluster();
     for name in &names {
@@ -287,7 +287,7 @@ fn one_group_has_one_shift_and_so_many_go_on_at_once_and_not_one_more() {
 }
 
 #[test]
-fn shifts_that_are_over_are_kept_up_to_the_limit() {
+fn finished_shifts_are_retained_up_to_the_limit() {
     let mut book = Book::practising();
     book.all_report("web=ud");
     let first = start_shift(&mut book, "shop");
@@ -300,7 +300,7 @@ fn shifts_that_are_over_are_kept_up_to_the_limit() {
     assert!(!book.ledger.shifts().kept.contains_key(&first));
 }
 
-/// Each command of shifts, as it stands in files.
+/// Applies each shift command from its golden file, and passes the name and bytes to `each`.
 pub(super) fn story_of_shifts(mut each: impl FnMut(&str, Vec<u8>)) -> Book {
     let mut book = Book::practising();
     let mut take = |book: &mut Book, name: &str, command: Command| {
@@ -319,7 +319,7 @@ pub(super) fn story_of_shifts(mut each: impl FnMut(&str, Vec<u8>)) -> Book {
 }
 
 #[test]
-fn a_snapshot_with_a_shift_reads_and_goes_on() {
+fn snapshot_with_shift_round_trips() {
     let book = story_of_shifts(|_, _| {});
     let bytes = golden("snapshot-shift.json", &book.ledger.to_bytes());
     let ledger = Ledger::from_bytes(&bytes).expect("a golden snapshot");
@@ -328,7 +328,7 @@ fn a_snapshot_with_a_shift_reads_and_goes_on() {
 }
 
 #[test]
-fn what_a_trial_came_to_is_known_when_its_record_is_gone() {
+fn trial_result_is_stored_with_the_group() {
     for (found, well) in [(Found::Fit, true), (Found::Worse, false)] {
         let mut book = Book::practising();
         book.log(vec![Command::Raise { ruleset: MONTHS_SINCE }]);
@@ -343,7 +343,7 @@ fn what_a_trial_came_to_is_known_when_its_record_is_gone() {
 }
 
 #[test]
-fn a_trial_that_a_person_hurries_on_has_shown_nothing() {
+fn trial_with_skipped_step_is_interrupted_and_stores_no_result() {
     let mut book = Book::practising();
     book.log(vec![Command::Raise { ruleset: MONTHS_SINCE }]);
     let mut command = book.shift_command("shop");

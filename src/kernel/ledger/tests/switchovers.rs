@@ -1,8 +1,8 @@
-//! Switchovers step by step, epochs and serials.
+//! Tests of the steps of a switchover, and of route epochs and zone serials.
 
 use super::*;
 
-/// A forced switchover of `shop` that was routed and is being verified.
+/// Returns a forced switchover of `shop` that has been routed and is being verified.
 fn verifying() -> (Book, SwitchoverId) {
     let mut book = Book::new();
     let Outcome::Switchover(id, _) = book.switch(Kind::Forced, "shop", "west") else {
@@ -15,7 +15,7 @@ fn verifying() -> (Book, SwitchoverId) {
 }
 
 #[test]
-fn verifying_and_stuck_give_way_to_a_newer_decision() {
+fn newer_switchover_overtakes_verifying_or_stuck_one() {
     for strand in [false, true] {
         let (mut book, old) = verifying();
         if strand {
@@ -32,7 +32,7 @@ fn verifying_and_stuck_give_way_to_a_newer_decision() {
 }
 
 #[test]
-fn the_way_back_is_open_only_to_an_up_plane_and_makes_a_new_epoch() {
+fn undo_needs_healthy_source_and_raises_epoch() {
     let (mut book, id) = verifying();
     let applied = book.advance(id, Event::Undo);
     assert!(matches!(refused(&applied)[..], [RefusalReason::TargetNotUp(_)]), "{applied:?}");
@@ -47,7 +47,7 @@ fn the_way_back_is_open_only_to_an_up_plane_and_makes_a_new_epoch() {
 }
 
 #[test]
-fn a_planned_route_needs_ballots_for_an_open_question_that_say_the_target_is_up() {
+fn planned_route_needs_open_round_confirming_healthy_target() {
     let mut book = Book::new();
     let Outcome::Switchover(id, _) = book.switch(Kind::Planned, "shop", "west") else {
         panic!("accepted")
@@ -64,7 +64,7 @@ fn a_planned_route_needs_ballots_for_an_open_question_that_say_the_target_is_up(
 }
 
 #[test]
-fn an_automatic_route_is_refused_when_the_source_came_back_meanwhile() {
+fn automatic_route_is_refused_when_the_source_came_back_meanwhile() {
     let (mut book, question) = Book::ready();
     book.decide(question, "shop", "west");
     let id = book.last("shop").expect("a switchover");
@@ -75,7 +75,7 @@ fn an_automatic_route_is_refused_when_the_source_came_back_meanwhile() {
 }
 
 #[test]
-fn a_successor_cannot_route_on_the_ballots_of_an_earlier_term() {
+fn new_leader_cannot_route_on_votes_of_earlier_term() {
     let (mut book, question) = Book::ready();
     book.decide(question, "shop", "west");
     let id = book.last("shop").expect("a switchover");
@@ -98,7 +98,7 @@ fn steps_of_an_unknown_switchover_are_refused() {
 }
 
 #[test]
-fn a_serial_grows_by_one_with_each_entry_that_changes_its_zone() {
+fn serial_grows_by_one_with_each_entry_that_changes_its_zone() {
     let (mut book, question) = Book::ready();
     let serials =
         |book: &Book| (book.ledger.serials()["shop.test"], book.ledger.serials()["mail.test"]);
@@ -107,7 +107,7 @@ fn a_serial_grows_by_one_with_each_entry_that_changes_its_zone() {
     let shop = book.last("shop").expect("a switchover");
     assert_eq!(serials(&book), (1, 1), "a decision alone changes no record");
     book.all_report("web=uu imap=uu");
-    // There and back in one entry: one change.
+    // A route change and its undo in one entry raise the serial only once.
     let (there, back) = (Event::Route, Event::Undo);
     let steps = [there, Event::Verify, back].map(|event| advance(shop, event, Some(question)));
     let applied = book.log(steps.to_vec());
@@ -125,7 +125,7 @@ fn a_serial_grows_by_one_with_each_entry_that_changes_its_zone() {
 }
 
 #[test]
-fn a_change_of_leader_in_mid_switch_is_marked_in_the_record() {
+fn change_of_leader_in_mid_switch_is_marked_in_the_record() {
     let (mut book, id) = verifying();
     book.term += 1;
     book.log(vec![Command::Tick {}]);
@@ -134,7 +134,7 @@ fn a_change_of_leader_in_mid_switch_is_marked_in_the_record() {
     };
     assert_eq!(steps(&book).last().map(String::as_str), Some("leader-changed"));
     assert!(refused(&book.advance(id, Event::Verified)).is_empty());
-    // What has ended is not marked any more, and marks never take the room of steps.
+    // A finished switchover gets no more leader-change marks, and marks never displace real steps.
     book.term += 1;
     book.log(vec![Command::Tick {}]);
     assert_eq!(steps(&book).last().map(String::as_str), Some("verified"));
@@ -148,9 +148,10 @@ fn a_change_of_leader_in_mid_switch_is_marked_in_the_record() {
     assert_eq!(last.as_deref(), Some("verified"));
 }
 
-/// What every guard said when a switchover was decided stays in its record, whatever becomes of the guards.
+/// The recorded conditions (guards) must not follow later changes of the group or the
+/// configuration.
 #[test]
-fn a_record_keeps_what_each_guard_said_when_it_was_decided() {
+fn record_keeps_conditions_as_they_were_at_decision() {
     let mut book = Book::new();
     book.log(vec![Command::Raise { ruleset: GUARDS_SINCE }]);
     let question = book.ask("shop");
@@ -179,7 +180,7 @@ fn a_record_keeps_what_each_guard_said_when_it_was_decided() {
     let now = guards_of(&book.ledger, &group("shop"), Evidence::Reports).expect("a known group");
     assert!(now.frozen.is_some() && now.dwell_left_ms > 0 && now.budget_used == 1, "{now:?}");
 
-    // A snapshot holds it, and one without it is read.
+    // Snapshots include the field, and a snapshot without it still loads.
     let bytes = book.ledger.to_bytes();
     assert_eq!(Ledger::from_bytes(&bytes).expect("it reads"), book.ledger);
     let mut plain: serde_json::Value = serde_json::from_slice(&bytes).expect("JSON");
@@ -191,9 +192,9 @@ fn a_record_keeps_what_each_guard_said_when_it_was_decided() {
     assert_eq!(read.switchovers()[&id].guards, None);
 }
 
-/// Nodes that know no such field hold the same state as those that do.
+/// Versions without the `guards` field must reach the same state as versions with it.
 #[test]
-fn below_its_ruleset_a_record_says_nothing_of_guards() {
+fn older_ruleset_records_no_conditions() {
     let (mut book, question) = Book::ready();
     assert!(book.ledger.ruleset() < GUARDS_SINCE);
     let moves = vec![book.to("shop", "west")];
@@ -204,7 +205,7 @@ fn below_its_ruleset_a_record_says_nothing_of_guards() {
 }
 
 #[test]
-fn an_operators_record_says_what_would_have_barred_automation() {
+fn manual_switchover_records_conditions_that_would_block_failover() {
     let mut book = Book::new();
     book.log(vec![Command::Raise { ruleset: GUARDS_SINCE }]);
     let (freeze, drain) = (book.freeze(true), book.drain("west", true));

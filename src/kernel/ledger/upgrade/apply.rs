@@ -1,4 +1,4 @@
-//! The end of an upgrade, at apply: an event that says who wanted it.
+//! Applies the command that finishes an upgrade, by emitting an event that names the operator.
 
 use super::command::UpgradeCommand;
 use crate::kernel::domain::reasons;

@@ -1,4 +1,4 @@
-//! The record that a person finished an upgrade. The entry before it raises the ruleset.
+//! Records that an operator finished an upgrade. The preceding entry raises the ruleset.
 
 pub(super) mod apply;
 pub(super) mod command;

@@ -1,4 +1,4 @@
-//! Decisions from facts: what the policy makes of each.
+//! Tests of the decision that the policy makes for given facts.
 
 use std::time::Duration;
 
@@ -60,20 +60,20 @@ fn held(facts: &Facts<'_>, reason: &Hold) {
 }
 
 #[test]
-fn an_outage_with_a_good_target_switches_asks_or_is_only_observed() {
+fn mode_selects_decision_for_outage_with_healthy_target() {
     assert_eq!(decide(&outage(&policy(Mode::Auto))), Decision::Switch);
     assert_eq!(decide(&outage(&policy(Mode::Ask))), Decision::Ask);
     held(&outage(&policy(Mode::Observe)), &Hold::Observed);
 }
 
 #[test]
-fn a_source_that_is_well_stays() {
+fn group_stays_on_healthy_plane() {
     let policy = policy(Mode::Auto);
     assert_eq!(decide(&Facts { source: sum(Verdict::Up), ..outage(&policy) }), Decision::Stay);
 }
 
 #[test]
-fn each_unclear_source_holds_with_its_reason() {
+fn inconclusive_source_health_blocks_failover_with_reason() {
     let policy = policy(Mode::Auto);
     for (verdict, reason) in [
         (Verdict::Partial, Hold::Partial),
@@ -87,7 +87,7 @@ fn each_unclear_source_holds_with_its_reason() {
 }
 
 #[test]
-fn each_guard_holds_alone() {
+fn each_condition_alone_blocks_failover() {
     let policy = policy(Mode::Auto);
     let base = || outage(&policy);
     held(&Facts { target: sum(Verdict::Down), ..base() }, &Hold::BothDown);
@@ -111,7 +111,7 @@ fn each_guard_holds_alone() {
     held(&Facts { rules: vec![(&rule, "full".into())], ..base() }, &hold);
 }
 
-/// One of two critical services is down.
+/// Returns a plane on which one of two critical services is down.
 fn half_down() -> PlaneSum {
     let mut half = sum(Verdict::Down);
     half.add(&ServiceName::new("cart").expect("a good name"), Verdict::Up);
@@ -119,7 +119,7 @@ fn half_down() -> PlaneSum {
 }
 
 #[test]
-fn dwell_holds_until_its_last_millisecond() {
+fn cooldown_blocks_until_its_last_millisecond() {
     let policy = policy(Mode::Auto);
     let half = || Facts { source: half_down(), ..outage(&policy) };
     let changed_at = Some(LedgerTime(10_000_000 - 59_999));
@@ -129,7 +129,7 @@ fn dwell_holds_until_its_last_millisecond() {
 }
 
 #[test]
-fn a_dead_plane_is_left_within_the_dwell_and_the_next_one_is_not() {
+fn total_failure_waives_cooldown_only_once() {
     let policy = Policy { budget: None, ..policy(Mode::Auto) };
     let now = 10_000_000;
     let moved = [LedgerTime(now - 50_000), LedgerTime(now - 10_000)];
@@ -140,14 +140,14 @@ fn a_dead_plane_is_left_within_the_dwell_and_the_next_one_is_not() {
     };
     assert_eq!(decide(&dead(&moved[1..])), Decision::Switch);
     assert!(dead(&moved[1..]).dwell_waived());
-    // It has gone there and back: the fault may follow the traffic.
+    // The group has already moved there and back, so the fault may follow the traffic.
     held(&dead(&moved), &Hold::Dwell { left_ms: 10_000 });
-    // Older rules hold every plane alike.
+    // Rulesets below 8 never waive the cooldown.
     held(&Facts { left_at_once: false, ..dead(&moved[1..]) }, &Hold::Dwell { left_ms: 51_000 });
 }
 
 #[test]
-fn the_budget_counts_only_its_window() {
+fn budget_counts_only_its_window() {
     let policy = policy(Mode::Auto);
     let now = 10_000_000;
     let used = [LedgerTime(now - 3_600_000 + 5), LedgerTime(now - 100_000)];

@@ -1,4 +1,5 @@
-//! Rules: what each forbids, and that sets are refused exactly where trying everything out finds somebody trapped.
+//! Tests of what each kind of rule forbids, and that a rule set is refused exactly when an
+//! exhaustive search finds a trapped group.
 
 use proptest::prelude::*;
 
@@ -26,7 +27,7 @@ fn gate(of: &[&str], first: &[&str]) -> Rule {
     Rule { demand: Demand::Gate { groups: groups(first) }, of: groups(of), on: None }
 }
 
-/// Everybody is on the first plane, but these.
+/// Returns a placement with these groups on `west` and all others on `east`.
 fn but(on_west: &'static [&'static str]) -> impl Fn(&GroupName) -> Presence {
     move |group| {
         let west = on_west.contains(&group.as_str());
@@ -53,7 +54,7 @@ fn each_kind_of_rule_says_what_a_move_would_break() {
     assert_eq!(against(&full, "a", false, but(&[])), None);
     let told = against(&full, "a", false, but(&["b"])).unwrap();
     assert_eq!(told, "at most 1 of a, b may be on west, and b is");
-    // Out, it goes all the same, and the one that gives way does not.
+    // In a failover `a` moves anyway, but `b`, which yields, does not.
     assert_eq!(against(&full, "a", true, but(&["b"])), None);
     assert!(against(&full, "b", true, but(&["a"])).is_some());
     let stay = Rule { demand: Demand::AtLeast { count: 1 }, of: groups(&["a", "b"]), on: None };
@@ -77,7 +78,7 @@ fn each_kind_of_rule_says_what_a_move_would_break() {
 }
 
 #[test]
-fn a_group_that_moves_counts_on_both_planes_against_those_that_would_take_its_place() {
+fn moving_group_counts_on_both_planes() {
     let moving = |group: &GroupName| Presence([true, group.as_str() == "b"]);
     assert!(against_to_west(&at_most(1, &["a", "b"], &["b"]), moving).is_some());
     let stay = Rule { demand: Demand::AtLeast { count: 1 }, of: groups(&["a", "b"]), on: None };
@@ -95,7 +96,7 @@ fn against_to_west(rule: &Rule, presence: impl Fn(&GroupName) -> Presence) -> Op
 }
 
 #[test]
-fn a_rule_binds_on_its_own_plane_only_and_says_how_it_is_broken() {
+fn rule_applies_only_to_its_plane_and_describes_violation() {
     let [east, west] = planes();
     let only_west = Rule { on: Some(west.clone()), ..at_most(0, &["a"], &["a"]) };
     assert!(against(&only_west, "a", false, but(&[])).is_some());
@@ -121,7 +122,7 @@ fn named(rules: Vec<Rule>) -> SortedMap<RuleName, Rule> {
 }
 
 #[test]
-fn a_trap_is_told_with_its_example() {
+fn trapping_rule_is_reported_with_example() {
     let planes = planes();
     let told = |rules| traps(&named(rules), planes.each_ref());
     assert_eq!(told(vec![at_most(1, &["a", "b"], &["b"]), gate(&["a"], &["b"])]), []);
@@ -139,7 +140,9 @@ fn a_trap_is_told_with_its_example() {
     assert!(round.what.starts_with("a, b, c would each go to"), "{round:?}");
 }
 
-/// Tries out every order in which groups leave the first plane. Whether some group cannot, in some order, of those that do not give way.
+/// Tries every order in which groups can leave the plane `from`. Returns whether some order leaves
+/// a group blocked by a rule to which it does not yield. `on_west` is a bit set of the groups that
+/// start on `west`.
 fn somebody_is_trapped(
     rules: &SortedMap<RuleName, Rule>,
     out: bool,
@@ -212,7 +215,7 @@ proptest! {
     #![proptest_config(ProptestConfig::with_cases(64))]
 
     #[test]
-    fn sets_are_refused_exactly_where_an_outage_in_some_state_traps_somebody(
+    fn rule_set_is_refused_exactly_when_outage_can_trap_group(
         full in prop::collection::vec(full_rule(), 0..3),
         others in prop::collection::vec(order_rule(), 0..2),
         least in (some_groups(), a_plane(), 1_usize..4),
@@ -220,7 +223,7 @@ proptest! {
         let planes = planes();
         let refused = !traps(&named(full.clone()), planes.each_ref()).is_empty();
         let (of, on, count) = least;
-        // What binds only those who are well traps nobody in an outage.
+        // Rules that apply only to healthy groups trap no group in an outage.
         let least = Rule { demand: Demand::AtLeast { count }, of, on };
         let rules = named(full.into_iter().chain(others).chain([least]).collect());
         let states = (0..2).flat_map(|from| (0..32).map(move |on_west| (from, on_west)));
@@ -229,7 +232,7 @@ proptest! {
     }
 
     #[test]
-    fn orders_are_refused_exactly_where_a_plane_could_not_be_left(
+    fn ordering_rules_are_refused_exactly_when_plane_cannot_be_emptied(
         rules in prop::collection::vec(order_rule(), 0..4),
     ) {
         let (planes, rules) = (planes(), named(rules));

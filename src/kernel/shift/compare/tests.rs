@@ -1,11 +1,11 @@
-//! A thousand shifts between planes that are drawn: how often one is turned back.
+//! Monte Carlo tests of how often the comparison rolls back a shift between simulated planes.
 
 use std::time::Duration;
 
 use super::*;
 use crate::kernel::domain::bits::next_splitmix;
 
-/// Numbers that look like chance, and are the same each time (Steele and Vigna's `SplitMix64`).
+/// A deterministic pseudo-random generator (Steele and Vigna's `SplitMix64`).
 struct Dice(u64);
 
 impl Dice {
@@ -13,8 +13,9 @@ impl Dice {
         next_splitmix(&mut self.0)
     }
 
-    /// A connection to a plane that fails so many of 10,000 and answers so many buckets later. Waits are spread as real ones are:
-    /// like a bell over their logarithm, the 95th of a hundred three times as long as the middle one.
+    /// Simulates one connection to a plane that fails `fails` of 10,000 and is `later` buckets
+    /// slower. Latencies are roughly log-normal, like real ones, with the 95th percentile at three
+    /// times the median.
     fn answer(&mut self, tally: &mut Tally, fails: u64, later: u8) {
         let drawn = self.next();
         if drawn % 10_000 < fails {
@@ -27,15 +28,15 @@ impl Dice {
     }
 }
 
-/// How a plane fails: so many of 10,000, and now and then all at once.
+/// The failure model of a plane: a base rate of `of` in 10,000, plus occasional bursts.
 #[derive(Clone, Copy, Default)]
 struct Fails {
     of: u64,
-    /// Of a million moments so many begin a burst.
+    /// Probability per tick that a burst begins, in millionths.
     bursts: u64,
-    /// For so many moments on average.
+    /// Mean length of a burst, in ticks.
     last: u64,
-    /// In which it fails so many of 10,000.
+    /// Failures per 10,000 connections during a burst.
     hit: u64,
     left: u64,
 }
@@ -45,7 +46,7 @@ impl Fails {
         Self { of, bursts: 0, last: 0, hit: 0, left: 0 }
     }
 
-    /// How many of 10,000 fail at the next moment.
+    /// Advances one tick and returns its failures per 10,000 connections.
     fn next(&mut self, dice: &mut Dice) -> u64 {
         if self.left > 0 {
             self.left -= 1;
@@ -56,11 +57,11 @@ impl Fails {
     }
 }
 
-/// Answers of the other plane in one window of time.
+/// Number of connections to the target in one time window.
 const WINDOW: u64 = 20;
 
-/// A whole shift: four steps, each looked at as it goes. The smaller a step, the more connections stay where they come from. In which
-/// one it turned back, if it did.
+/// Simulates a shift of four steps with interim checks. The source gets more of the connections in
+/// early steps. Returns the step in which the shift was rolled back, if any.
 fn shifted(dice: &mut Dice, fails: (Fails, Fails), later: u8) -> Option<usize> {
     (0..4).find(|step| {
         let stay = [9, 9, 3, 1][*step];
@@ -89,14 +90,16 @@ fn shifted(dice: &mut Dice, fails: (Fails, Fails), later: u8) -> Option<usize> {
     })
 }
 
-/// Nothing clumps.
+/// Returns windows without bursts.
 fn even() -> Windows {
     let mut windows = Windows::default();
     (0..20).for_each(|_| windows.add((100, 1), (100, 1)));
     windows
 }
 
-/// Of a thousand; where many fail anyway each of them takes long, and ten are counted for each that is gone through.
+/// Returns how many of 1,000 shifts are rolled back, counting only the first step if `at_once`.
+/// Runs with a high failure rate are slow, so only 100 of those are simulated and the count is
+/// scaled.
 fn turned_back(fails: (u64, u64), later: u8, at_once: bool) -> usize {
     let mut dice = Dice(7);
     let each = if fails.0 < 100 { 1 } else { 10 };
@@ -106,16 +109,16 @@ fn turned_back(fails: (u64, u64), later: u8, at_once: bool) -> usize {
 }
 
 #[test]
-fn of_a_thousand_shifts_between_equal_planes_few_are_turned_back() {
+fn shifts_between_equal_planes_are_rarely_rolled_back() {
     for fails in [0, 20, 100, 500] {
         let turned = turned_back((fails, fails), 0, false);
         assert!(turned <= 50, "{fails} of 10,000 fail: {turned}");
     }
 }
 
-/// A pause of the plane, or a client that tries again and again: many failures, and one mishap.
+/// A pause of the plane or a retrying client causes many failures, but is only one incident.
 #[test]
-fn of_two_hundred_shifts_between_equal_planes_that_fail_in_bursts_six_are_turned_back_at_the_most()
+fn bursty_failures_on_equal_planes_rarely_cause_rollback()
 {
     for (bursts, last, hit) in [(1_000, 5, 10_000), (1_000, 20, 10_000), (300, 20, 6_000)] {
         let fails = Fails { of: 5, bursts, last, hit, left: 0 };
@@ -126,7 +129,7 @@ fn of_two_hundred_shifts_between_equal_planes_that_fail_in_bursts_six_are_turned
 }
 
 #[test]
-fn a_plane_that_becomes_worse_in_the_middle_of_a_step_is_left_before_its_end() {
+fn interim_check_detects_target_that_degrades_during_step() {
     let (mut home, mut target) = (Tally::default(), Tally::default());
     let mut windows = Windows::default();
     let turned = (0_u64..300).find(|second| {
@@ -140,7 +143,7 @@ fn a_plane_that_becomes_worse_in_the_middle_of_a_step_is_left_before_its_end() {
 }
 
 #[test]
-fn of_a_thousand_shifts_to_a_plane_that_fails_two_percent_more_nearly_all_are_turned_back_at_the_first_step()
+fn two_percent_more_failures_are_detected_in_first_step()
  {
     for fails in [0, 20, 100, 500] {
         let turned = turned_back((fails, fails + 200), 0, true);
@@ -149,15 +152,15 @@ fn of_a_thousand_shifts_to_a_plane_that_fails_two_percent_more_nearly_all_are_tu
 }
 
 #[test]
-fn of_a_thousand_shifts_to_a_plane_that_answers_thirty_percent_later_nearly_all_are_turned_back_at_the_first_step()
+fn thirty_percent_more_latency_is_detected_in_first_step()
  {
-    // Three buckets are 30 %.
+    // Three buckets equal 30 %.
     let turned = turned_back((20, 20), 3, true);
     assert!(turned >= 950, "{turned}");
 }
 
 #[test]
-fn a_plane_that_is_a_little_later_or_fails_a_little_more_is_not_worse_however_many_it_answered() {
+fn small_differences_are_tolerated_at_any_sample_size() {
     let plane = |failed: u64, bucket: u8| {
         let mut waits = crate::kernel::shift::Waits::default();
         (0..10).for_each(|further| waits.put(bucket + further, 1_000_000));
@@ -173,7 +176,7 @@ fn a_plane_that_is_a_little_later_or_fails_a_little_more_is_not_worse_however_ma
 }
 
 #[test]
-fn waits_that_nobody_feels_are_all_the_same() {
+fn negligible_latencies_count_as_equal() {
     let plane = |us: u64| {
         let mut tally = Tally { answered: 10_000, ..Tally::default() };
         (0..10_000).for_each(|n| tally.waits.add(Duration::from_micros(us + n % 100)));
@@ -186,7 +189,7 @@ fn waits_that_nobody_feels_are_all_the_same() {
 }
 
 #[test]
-fn a_few_connections_prove_nothing_and_a_dead_plane_is_seen_at_once() {
+fn dead_plane_is_detected_at_minimum_failure_count() {
     let home = Tally { answered: 100, ..Tally::default() };
     let dead = |failed| Tally { failed, ..Tally::default() };
     assert_eq!(worse(&home, &dead(4), &even(), Look::Last), None);
@@ -201,7 +204,7 @@ fn a_few_connections_prove_nothing_and_a_dead_plane_is_seen_at_once() {
 }
 
 #[test]
-fn what_is_said_of_a_worse_plane_names_both() {
+fn reason_for_slower_target_states_its_median() {
     let mut home = Tally::default();
     let mut target = Tally::default();
     for ms in 0..1_000 {

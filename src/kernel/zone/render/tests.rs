@@ -1,4 +1,4 @@
-//! What a zone holds for which routes, and what is shared between renderings.
+//! Tests of the records that a zone has for given routes, and of sharing between renderings.
 
 use std::time::Duration;
 
@@ -57,7 +57,7 @@ fn shown(zone: &Zone, name: &str) -> RecordSet {
 type Routes = SortedMap<GroupName, Route>;
 
 #[test]
-fn a_name_shows_the_addresses_of_its_groups_plane_and_its_epoch() {
+fn name_has_addresses_of_active_plane_and_epoch_record() {
     let all = settings(vec![follows(
         "shop.biplane.test",
         "shop",
@@ -80,7 +80,7 @@ fn a_name_shows_the_addresses_of_its_groups_plane_and_its_epoch() {
 }
 
 #[test]
-fn the_apex_names_its_servers_and_only_those_inside_have_addresses() {
+fn apex_lists_name_servers_and_only_in_zone_ones_get_addresses() {
     let zone = render(&settings(vec![]), 1, |_| None);
     assert_eq!(shown(&zone, "biplane.test").ns, ["ns1.biplane.test", "ns.elsewhere.example"]);
     let ns1 = shown(&zone, "ns1.biplane.test");
@@ -89,7 +89,7 @@ fn the_apex_names_its_servers_and_only_those_inside_have_addresses() {
 }
 
 #[test]
-fn an_apex_that_follows_a_route_keeps_its_ns() {
+fn apex_that_follows_a_route_keeps_its_ns() {
     let all = settings(vec![follows("biplane.test", "shop", &["10.0.0.1"], &["10.0.0.2"])]);
     let east: Routes = [(group("shop"), route("east", 1))].into();
     let west: Routes = [(group("shop"), route("west", 2))].into();
@@ -103,7 +103,7 @@ fn an_apex_that_follows_a_route_keeps_its_ns() {
 }
 
 #[test]
-fn names_between_exist_and_are_empty() {
+fn intermediate_names_exist_as_empty_non_terminals() {
     let all = settings(vec![follows("a.b.c.biplane.test", "shop", &["10.0.0.1"], &["10.0.0.2"])]);
     let routes: Routes = [(group("shop"), route("east", 1))].into();
     let zone = render(&all, 1, |g| routes.get(g));
@@ -114,7 +114,7 @@ fn names_between_exist_and_are_empty() {
 }
 
 #[test]
-fn a_name_without_route_or_addresses_or_zone_is_left_out_whole() {
+fn name_without_route_or_addresses_or_outside_zone_is_omitted() {
     let all = settings(vec![
         follows("a.biplane.test", "none", &["10.0.0.1"], &["10.0.0.2"]),
         follows("x.b.biplane.test", "shop", &[], &["10.0.0.2"]),
@@ -130,7 +130,7 @@ fn a_name_without_route_or_addresses_or_zone_is_left_out_whole() {
 }
 
 #[test]
-fn names_end_at_label_boundaries() {
+fn subdomain_check_respects_label_boundaries() {
     assert!(is_under("shop.test", "shop.test"));
     assert!(is_under("a.shop.test", "shop.test"));
     assert!(!is_under("workshop.test", "shop.test"));
@@ -138,7 +138,7 @@ fn names_end_at_label_boundaries() {
 }
 
 #[test]
-fn addresses_stand_once_and_in_one_order() {
+fn addresses_are_deduplicated_and_sorted() {
     let twice = ["10.0.0.9", "10.0.0.1", "10.0.0.9"];
     let all = settings(vec![follows("a.biplane.test", "shop", &twice, &["10.0.0.2"])]);
     let routes: Routes = [(group("shop"), route("east", 1))].into();
@@ -147,7 +147,7 @@ fn addresses_stand_once_and_in_one_order() {
 }
 
 #[test]
-fn a_switch_of_one_group_shares_all_the_others() {
+fn incremental_render_shares_unchanged_record_sets() {
     let name = |i: usize| {
         follows(&format!("n{i}.biplane.test"), &format!("g{i}"), &["10.0.0.1"], &["10.0.0.2"])
     };
@@ -170,8 +170,8 @@ fn a_switch_of_one_group_shares_all_the_others() {
 
 const LABELS: [&str; 4] = ["a", "b", "c", "d"];
 
-/// Up to eight distinct names, one to three labels deep, of three groups; some have no addresses on a plane, some have
-/// an alias there. Beside them are records that follow no group.
+/// Generates up to eight distinct names, up to three labels deep, for three groups. On a plane,
+/// some have no addresses and some have an alias. The zone also has static records.
 fn some_settings() -> impl Strategy<Value = ZoneSettings> {
     let label = prop::sample::select(&LABELS);
     let path = prop::collection::vec(label, 0..4);
@@ -208,7 +208,7 @@ fn some_routes() -> impl Strategy<Value = Routes> {
 
 proptest! {
     #[test]
-    fn rendering_what_changed_equals_rendering_all(
+    fn incremental_render_equals_full_render(
         all in some_settings(), before in some_routes(), after in some_routes(),
     ) {
         let changed = LABELS.iter().map(|l| group(l)).filter(|g| before.get(g) != after.get(g));
@@ -222,7 +222,7 @@ proptest! {
     }
 
     #[test]
-    fn only_names_between_others_and_the_apex_are_empty(all in some_settings(), routes in some_routes()) {
+    fn only_non_terminals_have_empty_record_sets(all in some_settings(), routes in some_routes()) {
         let zone = render(&all, 1, |g| routes.get(g));
         for (name, set) in &zone.names {
             let below = zone.names.keys().any(|other| other.ends_with(&format!(".{name}")));
@@ -245,7 +245,7 @@ proptest! {
     }
 
     #[test]
-    fn an_epoch_record_reads_back(counter: u64, generation: u32, to in "[a-z][a-z0-9]{0,62}") {
+    fn epoch_record_round_trips(counter: u64, generation: u32, to in "[a-z][a-z0-9]{0,62}") {
         let epoch = Epoch { generation, counter };
         let record = EpochRecord { group: group("shop"), plane: plane(&to), epoch };
         let text = record.to_text();
@@ -255,7 +255,7 @@ proptest! {
 }
 
 #[test]
-fn a_share_of_a_route_shows_the_other_planes_addresses_beside_and_goes_with_it() {
+fn shifted_route_adds_standby_addresses_until_share_is_zero() {
     let all = settings(vec![follows("shop.biplane.test", "shop", &["10.0.0.1"], &["10.0.0.2"])]);
     let whole = render(&all, 1, |_| None);
     assert!(whole.shares.is_empty());
