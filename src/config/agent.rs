@@ -1,4 +1,4 @@
-//! `agent.toml`: an agent beside a service on a plane's host.
+//! Parses `agent.toml`, the configuration of an agent that runs beside a service on a plane's host.
 
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
@@ -16,71 +16,71 @@ use crate::kernel::domain::{
 };
 use crate::kernel::lease::CheckRule;
 
-/// `agent.toml`.
+/// The settings in `agent.toml`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct AgentSettings {
-    /// What it is called; no other agent or gateway of the cluster is.
+    /// The agent's name, unique among the agents and gateways of the cluster.
     pub name: HolderName,
-    /// The host that a fencing device knows; its own name where the file names none.
+    /// The name by which fencing devices know this host. Defaults to the agent's name.
     pub host: HostName,
     /// The plane of this host.
     pub plane: PlaneName,
     /// The controllers' API addresses.
     pub controllers: Vec<Address>,
-    /// The cluster's authority.
+    /// The cluster's CA certificate.
     pub ca: PathBuf,
-    /// A file that holds a token.
+    /// The file with the API token.
     pub token: PathBuf,
-    /// Where it keeps what was fenced.
+    /// The directory in which the agent records which epochs were fenced.
     pub data_dir: PathBuf,
-    /// Where applications ask whether they may act, over HTTP.
+    /// The address of an HTTP endpoint at which applications ask whether they may be active.
     pub listen: Option<SocketAddr>,
-    /// The same over a Unix socket.
+    /// The Unix socket for the same endpoint.
     pub socket: Option<PathBuf>,
-    /// How long the first fence may take, before the cluster's terms are known.
+    /// Timeout for the `fence` hook at startup, before the cluster's lease settings are known.
     pub first_fence: Duration,
-    /// What is killed of a hook at its deadline.
+    /// How a hook is killed at its deadline.
     pub kill_hooks_by: KillHooksBy,
-    /// A watchdog device, and what its time is set to.
+    /// The watchdog device, and the timeout that is set in its driver.
     pub watchdog: Option<(PathBuf, Duration)>,
-    /// What passes through this host under a lease alone.
+    /// The packet-filter fence: traffic that passes this host only while the agent holds a lease.
     pub kernel_gate: Option<GateSettings>,
-    /// What it does for each group.
+    /// The hooks of each group.
     pub groups: SortedMap<GroupName, Hooks>,
-    /// How it logs.
     pub log: LogSettings,
 }
 
 labelled! {
-    /// What is killed of a hook that did not end well.
+    /// How the processes of a failed hook are killed.
     #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
     pub enum KillHooksBy {
-        /// Its cgroup where the agent may make one, else its process group.
+        /// By its cgroup if the agent can create one, otherwise by its process group.
         #[default]
         Auto = "auto",
-        /// Its cgroup; without one the agent does not start.
+        /// By its cgroup. The agent does not start if it cannot create one.
         Cgroup = "cgroup",
-        /// Its process group.
+        /// By its process group.
         ProcessGroup = "process-group",
     }
 }
 
-/// Programs, each with its arguments.
+/// The hooks of one group, each a program followed by its arguments.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Hooks {
-    /// Makes the service act.
+    /// Starts the service.
     pub activate: Vec<String>,
-    /// Stops it in good order; where there is none, `fence` is all.
+    /// Stops the service gracefully. If empty, only `fence` is used.
     pub deactivate: Vec<String>,
-    /// Stops it at once, and ends well only when nothing of it runs.
+    /// Stops the service immediately. Must succeed only when none of it is still running.
     pub fence: Vec<String>,
-    /// Says whether the service that acts is well; where there is none, nobody looks.
+    /// Checks the health of the active service. If empty, the agent does not check it.
     pub check: Vec<String>,
-    /// When that is run, and what a failure does.
+    /// How often `check` runs, and what its failure does.
     pub check_rule: Option<CheckRule>,
 }
 
-/// Reads `agent.toml`. `file` is its name in faults, and its directory is where relative paths start.
+/// Parses `agent.toml`. `file` names it in errors, and relative paths are resolved against its
+/// directory.
 pub fn parse_agent(file: &Path, text: &str) -> Result<AgentSettings, Faults> {
     Reader::read(&file.display().to_string(), text, |top| {
         let name = top.parsed("name", "a name for this agent", HolderName::new);
@@ -141,7 +141,7 @@ fn read_watchdog(file: &Path, top: &Section<'_>) -> Option<(PathBuf, Duration)> 
     device.zip(timeout)
 }
 
-/// The hook `check`, when it is run, and what a failure does.
+/// Reads the `check` hook, its interval and its action on failure.
 fn read_check(section: &Section<'_>) -> (Vec<String>, Option<CheckRule>) {
     let check = program(section, "check", false);
     let every = section.time("check_interval", &limits::AGENT_CHECK_INTERVAL);
@@ -183,7 +183,8 @@ fn read_groups(top: &Section<'_>) -> SortedMap<GroupName, Hooks> {
     groups
 }
 
-/// Nobody would ever hold the lease of another group here.
+/// Rejects packet-filter passes for groups that this agent does not run, because it would never
+/// hold their lease.
 fn known_groups(
     top: &Section<'_>,
     gate: Option<&GateSettings>,
@@ -227,7 +228,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_looked_at_and_watched_has_defaults_and_is_refused_by_halves() {
+    fn check_and_watchdog_keys_have_defaults_and_reject_partial_settings() {
         let plain = parsed("", "").expect("it is whole");
         let hooks = &plain.groups.values().next().expect("one group");
         assert_eq!((plain.watchdog, hooks.check_rule, plain.kernel_gate), (None, None, None));

@@ -1,4 +1,4 @@
-//! `client.toml`. Relative paths are relative to the file.
+//! Parses `client.toml`. Relative paths are resolved against the file's directory.
 
 use std::path::{Path, PathBuf};
 
@@ -7,27 +7,26 @@ use super::files::{path, read_controllers};
 use super::reader::{Reader, Section};
 use crate::kernel::domain::Address;
 
-/// `client.toml`.
+/// The settings in `client.toml`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ClientSettings {
     /// The controllers' API addresses.
     pub controllers: Vec<Address>,
-    /// The cluster's authority.
+    /// The cluster's CA certificate.
     pub ca: PathBuf,
-    /// How it says who it is.
     pub credential: Credential,
 }
 
-/// How a client says who it is.
+/// The credential with which a client authenticates.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Credential {
     /// A file that holds a token.
     Token(PathBuf),
-    /// A certificate of the cluster's authority, and its key.
+    /// A certificate issued by the cluster's CA, and its key.
     Certificate(PathBuf, PathBuf),
 }
 
-/// Reads `client.toml`.
+/// Parses `client.toml`.
 pub fn parse_client(file: &Path, text: &str) -> Result<ClientSettings, Faults> {
     Reader::read(&file.display().to_string(), text, |top| {
         let controllers = read_controllers(top);

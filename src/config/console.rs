@@ -1,4 +1,4 @@
-//! `[console]` of `node.toml`.
+//! Parses `[console]` in `node.toml`.
 
 use std::path::Path;
 

@@ -1,4 +1,4 @@
-//! `driver.toml`. Relative paths are relative to the file.
+//! Parses `driver.toml`. Relative paths are resolved against the file's directory.
 
 mod kinds;
 
@@ -16,30 +16,30 @@ use crate::kernel::domain::{Address, GatewayName, MemberName, ServiceName, Sorte
 /// The default of `admin`.
 const ADMIN: SocketAddr = SocketAddr::new(IpAddr::V4(Ipv4Addr::LOCALHOST), 7465);
 
-/// `driver.toml`.
+/// The settings in `driver.toml`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct DriverSettings {
     /// The name of this process.
     pub name: GatewayName,
-    /// Written to the targets with each epoch. All drivers of one cluster have the same.
+    /// A marker written to the targets with each epoch. All drivers of one cluster use the same.
     pub owner: MemberName,
     /// The controllers' API addresses.
     pub controllers: Vec<Address>,
-    /// The cluster's authority.
+    /// The cluster's CA certificate.
     pub ca: PathBuf,
     /// A file with a token of the role `gateway`.
     pub token: PathBuf,
-    /// Where it keeps the epochs of targets that have no precondition.
+    /// The directory that stores the epochs of targets without conditional writes.
     pub data_dir: PathBuf,
-    /// Where it serves its health, its targets and its metrics.
+    /// The address at which the driver serves its health, targets and metrics.
     pub admin: SocketAddr,
-    /// What it writes to: at least one.
+    /// The targets to write routes to. There is at least one.
     pub targets: Vec<TargetSettings>,
-    /// How it logs.
     pub log: LogSettings,
 }
 
-/// Reads `driver.toml`. `file` is its name in faults, and its directory is where relative paths start.
+/// Parses `driver.toml`. `file` names it in errors, and relative paths are resolved against its
+/// directory.
 pub fn parse_driver(file: &Path, text: &str) -> Result<DriverSettings, Faults> {
     Reader::read(&file.display().to_string(), text, |top| {
         let name = top.parsed("name", "a name for this driver", GatewayName::new);
@@ -122,13 +122,13 @@ mod tests {
     }
 
     #[test]
-    fn the_example_is_valid() {
+    fn example_driver_file_is_valid() {
         let text = include_str!("../../config/driver.toml");
         assert_eq!(parse_driver(Path::new("driver.toml"), text).unwrap().targets.len(), 2);
     }
 
     #[test]
-    fn mistakes_are_named() {
+    fn invalid_targets_are_reported() {
         for (keys, fault) in [
             ("kind = 'bind'".to_owned(), "t0.kind: `bind` is not known"),
             (format!("{DNS}name = 'www.b.example'"), "is not inside the zone"),
@@ -151,7 +151,7 @@ mod tests {
     }
 
     #[test]
-    fn targets_are_counted_and_do_not_share_a_file() {
+    fn target_count_is_bounded_and_files_are_not_shared() {
         let files =
             |count: u64| (0..count).map(|at| format!("{FILE}file = 'f{at}'")).collect::<Vec<_>>();
         assert_eq!(faults(&files(limits::DRIVER_TARGETS.max)), "");

@@ -1,8 +1,9 @@
-//! Times as people write them: `500ms`, `1.5s`, `1h30m`, `2 hours`.
+//! Parses durations such as `500ms`, `1.5s`, `1h30m` or `2 hours`.
 
 use std::time::Duration;
 
-/// What is written after the number, in lower case, and its length in nanoseconds. Longest first.
+/// The lower-case spellings of each unit, with its length in nanoseconds. The longest unit comes
+/// first.
 const UNITS: &[(&[&str], u64)] = &[
     (&["d", "day", "days"], 86_400_000_000_000),
     (&["h", "hr", "hrs", "hour", "hours"], 3_600_000_000_000),
@@ -10,11 +11,13 @@ const UNITS: &[(&[&str], u64)] = &[
     (&["s", "sec", "secs", "second", "seconds"], 1_000_000_000),
     (&["ms", "msec", "msecs", "millisecond", "milliseconds"], 1_000_000),
 ];
-/// Digits behind the point that are read; a unit is not divided further.
+/// Maximum number of decimal places in a duration.
 const DIGITS: usize = 9;
 
-/// A time in whole milliseconds: numbers with units, the longest unit first. None where the text is no such time, or could be
-/// another: a number without a unit, and `1M`, which is a month elsewhere.
+/// Parses a duration of whole milliseconds, written as numbers with units, longest unit first.
+///
+/// Returns `None` if the text is invalid or ambiguous, like a number without a unit, or `1M`, which
+/// means a month elsewhere.
 pub fn duration(text: &str) -> Option<Duration> {
     let mut rest = text.trim();
     let (mut nanos, mut next_unit) = (0_u64, 0);
@@ -33,7 +36,7 @@ pub fn duration(text: &str) -> Option<Duration> {
     whole.then(|| Duration::from_nanos(nanos))
 }
 
-/// The place of a unit in the table, and its length.
+/// Returns the index of a unit in `UNITS`, and its length.
 fn unit(word: &str) -> Option<(usize, u64)> {
     if word == "M" {
         return None;
@@ -43,7 +46,8 @@ fn unit(word: &str) -> Option<(usize, u64)> {
     Some((at, UNITS[at].1))
 }
 
-/// `1.5` times a length.
+/// Multiplies `length` by a decimal number such as `1.5`. Returns `None` unless the result is an
+/// exact `u64`.
 fn times(number: &str, length: u64) -> Option<u64> {
     let (whole, part) = number.split_once('.').unwrap_or((number, "0"));
     if part.is_empty() || part.len() > DIGITS {
@@ -64,7 +68,7 @@ mod tests {
     use crate::kernel::domain::span_words;
 
     #[test]
-    fn times_are_read_as_people_write_them() {
+    fn common_duration_spellings_are_accepted() {
         for (text, millis) in [
             ("200ms", 200),
             ("0s", 0),
@@ -87,7 +91,7 @@ mod tests {
     }
 
     #[test]
-    fn what_could_mean_something_else_is_no_time() {
+    fn ambiguous_or_malformed_durations_are_rejected() {
         for text in [
             "",
             " ",
@@ -121,13 +125,13 @@ mod tests {
         #![proptest_config(ProptestConfig::with_cases(500))]
 
         #[test]
-        fn what_is_shown_is_read_as_the_same(millis in 0_u64..100_000_000_000) {
+        fn formatted_durations_round_trip(millis in 0_u64..100_000_000_000) {
             let span = Duration::from_millis(millis);
             prop_assert_eq!(duration(&span_words(span)), Some(span));
         }
 
         #[test]
-        fn no_text_is_too_much(text in "[0-9.a-zA-Z \u{a0}é]{0,40}") {
+        fn arbitrary_text_never_panics(text in "[0-9.a-zA-Z \u{a0}é]{0,40}") {
             let _ = duration(&text);
         }
     }

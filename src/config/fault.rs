@@ -1,4 +1,4 @@
-//! A fault in a file, and how it is shown.
+//! Errors (faults) in a configuration file, and their rendering with source excerpts.
 
 use std::fmt;
 use std::ops::Range;
@@ -6,46 +6,45 @@ use std::ops::Range;
 use crate::kernel::domain::Order as _;
 use crate::kernel::domain::legible::one_line;
 
-/// Faults that are shown as text. The number of further ones is given.
+/// Maximum number of configuration errors that are printed. Further ones are only counted.
 const SHOWN: usize = 200;
-/// Characters of a line that are shown; of a longer one, the part around the place.
+/// Maximum number of characters of a source line in a configuration error. A longer line is cut to
+/// the part around the error.
 const EXCERPT: usize = 160;
-/// Characters of a sentence about a fault that are shown.
+/// Maximum number of characters in the message of a configuration error.
 const WORDS: usize = 400;
-/// Characters that stay before the place in a line that is cut.
+/// Number of characters kept before the position of a configuration error when its line is cut.
 const BEFORE: usize = 60;
 
-/// One fault: where, what is wrong, what to write instead.
+/// One error in a file, with its location and a suggested correction.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Fault {
-    /// Bytes of the file.
+    /// The byte range in the file.
     pub place: Range<usize>,
     /// The key's path, for example `groups.shop.mode`; empty for the whole file.
     pub path: String,
-    /// What is wrong.
+    /// The error message.
     pub what: String,
-    /// What to write instead; may be empty.
+    /// The suggested correction. May be empty.
     pub write: String,
 }
 
-/// A line and a column, both from 1; columns count characters.
+/// A line and a column, both starting at 1. Columns count characters.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Position {
-    /// Line.
     pub line: usize,
-    /// Column.
     pub column: usize,
 }
 
-/// All faults of one file, in the order of their places.
+/// All errors in one file, sorted by position.
 #[derive(Clone, PartialEq, Eq)]
 pub struct Faults {
     file: String,
     text: String,
-    /// Where each line begins, in bytes.
+    /// The byte offset at which each line begins.
     lines: Vec<usize>,
     faults: Vec<Fault>,
-    /// Faults that were found beyond those in the list.
+    /// The number of further errors that are not in the list.
     unlisted: usize,
 }
 
@@ -58,23 +57,24 @@ impl Faults {
         Self { file: file.to_owned(), text: text.to_owned(), lines, faults, unlisted }
     }
 
-    /// The faults; never empty.
+    /// Returns the listed errors. There is at least one.
     pub fn list(&self) -> &[Fault] {
         &self.faults
     }
 
-    /// How many there are, those beyond the list too.
+    /// Returns the number of errors, including those that are not listed.
     pub fn count(&self) -> usize {
         self.faults.len() + self.unlisted
     }
 
-    /// Where a fault of this file stands.
+    /// Returns the line and column of an error in this file.
     pub fn position(&self, fault: &Fault) -> Position {
         let (line, before, _) = self.around(fault.place.start);
         Position { line, column: before.chars().count() + 1 }
     }
 
-    /// The number of a byte's line, what stands in that line before it, and from it on.
+    /// Returns the line number of a byte offset, and the parts of that line before and from the
+    /// offset.
     fn around(&self, byte: usize) -> (usize, &str, &str) {
         let mut byte = byte.min(self.text.len());
         while !self.text.is_char_boundary(byte) {
@@ -118,9 +118,9 @@ impl Faults {
     }
 }
 
-/// Words about a file, which may repeat what stands in it: legible, and cut.
+/// Escapes and truncates a message, which may quote the file.
 fn told(words: &str) -> String {
-    // Each character is shown as at least one.
+    // Escaping never shortens text, so a prefix of this length is enough.
     let begin: String = words.chars().take(WORDS + 1).collect();
     let shown = one_line(&begin);
     let mut told: String = shown.chars().take(WORDS).collect();
@@ -130,8 +130,8 @@ fn told(words: &str) -> String {
     told
 }
 
-/// The parts of a line before and from a place, cut to what fits, and legible: a file must not steer the terminal that
-/// shows its faults.
+/// Truncates the parts of a line before and from an error, and escapes them so that a file cannot
+/// control the terminal.
 fn excerpt(before: &str, rest: &str, column: usize, whole: usize) -> (String, String) {
     if column + whole <= EXCERPT {
         return (one_line(before), one_line(rest));
@@ -183,7 +183,7 @@ mod tests {
     }
 
     #[test]
-    fn carets_stand_under_the_place_in_characters() {
+    fn carets_are_aligned_by_characters_not_bytes() {
         let text = "first\nä\tü = 1\r\n";
         assert_eq!(shown(text, 11..14), "f:2:4: wrong\n 2 | ä ü = 1\n   |    ^^^\nf: 1 error");
         let end = shown("a = [", 5..5);
@@ -192,13 +192,13 @@ mod tests {
     }
 
     #[test]
-    fn a_place_of_many_lines_is_underlined_in_its_first() {
+    fn multi_line_span_is_underlined_on_its_first_line() {
         let lines = shown("a = [\n 1,\n]\n", 4..11);
         assert!(lines.contains("\n 1 | a = [\n   |     ^\n"), "{lines}");
     }
 
     #[test]
-    fn a_long_line_is_cut_around_the_place() {
+    fn long_line_is_truncated_around_the_error() {
         let text = format!("{}here{}", "x".repeat(5_000), "y".repeat(5_000));
         let lines = shown(&text, 5_000..5_004);
         let width = lines.lines().map(|line| line.chars().count()).max().unwrap();
@@ -209,7 +209,7 @@ mod tests {
     }
 
     #[test]
-    fn a_file_cannot_steer_the_terminal() {
+    fn control_characters_from_the_file_are_escaped() {
         let line = "a = \"x\u{202e}y\" \u{1b}[31m\n";
         let told = shown(line, 4..11);
         assert!(told.contains(" 1 | a = \"x\\u202ey\" \\u001b[31m\n"), "{told}");
@@ -226,7 +226,7 @@ mod tests {
     }
 
     #[test]
-    fn many_faults_are_counted_and_the_first_are_shown() {
+    fn errors_over_the_limit_are_only_counted() {
         let fault = |at: usize| Fault {
             place: at..at + 1,
             path: String::new(),

@@ -1,4 +1,5 @@
-//! The local files: `node.toml`, `observer.toml`, `gateway.toml`. Relative paths are relative to the file.
+//! Parses the local files `node.toml`, `observer.toml` and `gateway.toml`. Relative paths are
+//! resolved against the file's directory.
 
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
@@ -22,142 +23,141 @@ use crate::kernel::domain::{
     Address, DeviceName, GatewayName, HostName, MemberName, NotifyName, SortedMap,
 };
 
-/// How a process logs.
+/// The logging settings of a process.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct LogSettings {
-    /// Whether lines are JSON.
+    /// Whether to log in JSON.
     pub json: bool,
     /// A filter, for example `info` or `info,biplane::edge=debug`.
     pub filter: String,
 }
 
-/// `node.toml`.
+/// The settings in `node.toml`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct NodeSettings {
-    /// Which member of the cluster file this is.
+    /// This controller's name in the cluster file.
     pub member: MemberName,
     /// The cluster file.
     pub cluster: PathBuf,
-    /// Where the store lies.
+    /// The directory of the controller's store.
     pub data_dir: PathBuf,
-    /// The cluster's authority.
+    /// The cluster's CA certificate.
     pub ca: PathBuf,
-    /// This member's certificate.
+    /// This controller's certificate.
     pub certificate: PathBuf,
-    /// Its key.
+    /// The certificate's private key.
     pub key: PathBuf,
-    /// The hashes of tokens.
+    /// The file with the hashes of API tokens.
     pub tokens: PathBuf,
-    /// Where to listen for members; the cluster file's address when absent.
+    /// The listen address for other controllers. Defaults to the address in the cluster file.
     pub member_listen: Option<SocketAddr>,
-    /// Where to listen for clients.
+    /// The listen address for the API, with the same default.
     pub api_listen: Option<SocketAddr>,
-    /// Where to answer DNS.
+    /// The listen address for DNS, with the same default.
     pub dns_listen: Option<SocketAddr>,
-    /// Threads that answer DNS over UDP.
+    /// The number of threads that serve DNS over UDP.
     pub dns_threads: usize,
-    /// What this node alone knows of those who are told of alarms.
+    /// The local settings, such as secrets, of each alarm receiver.
     pub notify: SortedMap<NotifyName, LocalNotify>,
     /// The programs of fencing devices, each with its arguments.
     pub devices: SortedMap<DeviceName, Vec<String>>,
-    /// MiB that the audit trail may take; 0 for none.
+    /// The size limit of the audit log. 0 disables it.
     pub audit_mib: u64,
-    /// MiB that the journal of its kernel's inputs may take; 0 for none.
+    /// The size limit of the replay journal. 0 disables it.
     pub journal_mib: u64,
-    /// Directories from which checks may run programs; none: no program runs.
+    /// Directories from which checks may run programs. If empty, no program runs.
     pub exec: Vec<PathBuf>,
-    /// Directories from which checks may send what a file holds.
+    /// Directories whose files checks may send as secrets.
     pub secrets: Vec<PathBuf>,
-    /// Its scheduled backups, if it makes any.
+    /// The settings of scheduled backups, if enabled.
     pub backup: Option<BackupSettings>,
-    /// The certificate that it shows to browsers, if it has a second one.
+    /// A separate certificate to present to browsers, if any.
     pub console: Option<CompanyFiles>,
-    /// Its pull interfaces, if it serves any.
+    /// The pull interfaces, which proxies poll for the active plane, if enabled.
     pub pull: Option<PullSettings>,
-    /// The DNS servers that may transfer its zones, by name.
+    /// The DNS servers that may transfer this controller's zones, by name.
     pub secondaries: SortedMap<String, SecondarySettings>,
-    /// When it raises the ruleset after an upgrade.
+    /// When the controller raises the ruleset after an upgrade.
     pub raise: Raise,
-    /// How it logs.
     pub log: LogSettings,
 }
 
-/// `observer.toml`.
+/// The settings in `observer.toml`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ObserverSettings {
-    /// Which observer of the cluster file this is.
+    /// This observer's name in the cluster file.
     pub observer: MemberName,
-    /// The cluster file: where the members are.
+    /// The cluster file, which gives the controllers' addresses.
     pub cluster: PathBuf,
-    /// Where it keeps its incarnation.
+    /// The directory that stores the observer's incarnation (its count of starts).
     pub data_dir: PathBuf,
-    /// The cluster's authority.
+    /// The cluster's CA certificate.
     pub ca: PathBuf,
-    /// Its certificate.
+    /// This observer's certificate.
     pub certificate: PathBuf,
-    /// Its key.
+    /// The certificate's private key.
     pub key: PathBuf,
-    /// Directories from which checks may run programs; none: no program runs.
+    /// Directories from which checks may run programs. If empty, no program runs.
     pub exec: Vec<PathBuf>,
-    /// Directories from which checks may send what a file holds.
+    /// Directories whose files checks may send as secrets.
     pub secrets: Vec<PathBuf>,
-    /// How it logs.
     pub log: LogSettings,
 }
 
-/// What one node knows of somebody who is told of alarms.
+/// One controller's local settings for an alarm receiver.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct LocalNotify {
-    /// The file with the secret that signs.
+    /// The file with the secret that signs messages.
     pub secret: Option<PathBuf>,
-    /// The file with what a receiver knows this cluster by: a routing key, or a part of its address.
+    /// The file with the credential for the receiver: a routing key, a bearer token or the secret
+    /// part of its URL.
     pub token: Option<PathBuf>,
-    /// The authority of a webhook's certificate; the system's when absent.
+    /// The CA for a webhook's certificate. Defaults to the system's CAs.
     pub ca: Option<PathBuf>,
     /// The program and its arguments.
     pub program: Vec<String>,
 }
 
-/// `gateway.toml`.
+/// The settings in `gateway.toml`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct GatewaySettings {
-    /// Its name.
     pub name: GatewayName,
     /// The controllers' API addresses.
     pub controllers: Vec<Address>,
-    /// The cluster's authority.
+    /// The cluster's CA certificate.
     pub ca: PathBuf,
-    /// A file that holds a token.
+    /// The file with the API token.
     pub token: PathBuf,
-    /// What it carries.
+    /// The listeners, each with its routes.
     pub listen: Vec<Listen>,
-    /// Where it tells of itself.
+    /// The address at which the gateway serves its health, routes and metrics.
     pub admin: SocketAddr,
-    /// It tries the other plane after this long.
+    /// Timeout for connecting to a plane, after which the gateway tries the other plane.
     pub connect_timeout: Duration,
-    /// Connections that it carries at once.
+    /// Maximum number of concurrent connections.
     pub connections: usize,
-    /// Connections have so long to end when the process is stopped.
+    /// Grace period for open connections when the process is stopped.
     pub stop_timeout: Duration,
-    /// And so long when another process has taken over.
+    /// Grace period for open connections after another process has taken over.
     pub drain_timeout: Duration,
-    /// The host that a fencing device knows; called like the gateway where there is none.
+    /// The name by which fencing devices know this host. Defaults to the gateway's name.
     pub host: Option<HostName>,
-    /// Where it keeps its last routes, and which processes of it ran; where its next process comes to.
+    /// The directory that stores the last routes and a record of this gateway's processes. A new
+    /// process also uses it to take over.
     pub data_dir: Option<PathBuf>,
-    /// What passes through this host under a lease alone.
+    /// The packet-filter fence: traffic that passes this host only while the gateway holds a lease.
     pub kernel_gate: Option<GateSettings>,
-    /// How it logs.
     pub log: LogSettings,
 }
 
-/// Where the secrets of checks lie if a node's file names no place.
+/// The default directory for the secrets of checks.
 const SECRETS: &str = "/etc/biplane/secrets";
-/// Where a gateway tells of itself if its file names no place.
+/// The default admin address of a gateway.
 const GATEWAY_ADMIN: SocketAddr =
     SocketAddr::new(std::net::IpAddr::V4(std::net::Ipv4Addr::LOCALHOST), 7460);
 
-/// Reads `node.toml`. `file` is its name in faults, and its directory is where relative paths start.
+/// Parses `node.toml`. `file` names it in errors, and relative paths are resolved against its
+/// directory.
 pub fn parse_node(file: &Path, text: &str) -> Result<NodeSettings, Faults> {
     let at = |section: &Section<'_>, key, write| path(file, section, key, write);
     Reader::read(&file.display().to_string(), text, |top| {
@@ -221,7 +221,7 @@ pub fn parse_node(file: &Path, text: &str) -> Result<NodeSettings, Faults> {
     })
 }
 
-/// Reads `observer.toml`.
+/// Parses `observer.toml`.
 pub fn parse_observer(file: &Path, text: &str) -> Result<ObserverSettings, Faults> {
     Reader::read(&file.display().to_string(), text, |top| {
         let name = "the observer's name in the cluster file";
@@ -261,7 +261,7 @@ fn read_notify(file: &Path, top: &Section<'_>) -> SortedMap<NotifyName, LocalNot
     all
 }
 
-/// A program of this machine, and its arguments.
+/// Reads the key `program`: the absolute path of a local program, followed by its arguments.
 fn read_program(section: &Section<'_>, example: &str) -> Vec<String> {
     let write = format!("a program and its arguments, for example [\"{example}\"]");
     let program: Vec<_> = section.list("program", &write);
@@ -297,7 +297,7 @@ pub(super) fn path_or_none(
     section.has(key).then(|| path(file, section, key, "the path of a file")).flatten()
 }
 
-/// Reads `gateway.toml`.
+/// Parses `gateway.toml`.
 pub fn parse_gateway(file: &Path, text: &str) -> Result<GatewaySettings, Faults> {
     Reader::read(&file.display().to_string(), text, |top| {
         let name = top.parsed("name", "a name for this gateway", GatewayName::new);
@@ -366,7 +366,8 @@ fn read_secrets(top: &Section<'_>) -> Vec<PathBuf> {
     )
 }
 
-/// Never relative: what may be used must not depend on where a file lies.
+/// Reads a list of permitted directories. They must be absolute, so that the permission does not
+/// depend on the location of the configuration file.
 fn read_directories(
     top: &Section<'_>,
     key: &'static str,
@@ -434,7 +435,8 @@ pub(super) fn read_log(top: &Section<'_>) -> LogSettings {
     LogSettings { json, filter: filter.unwrap_or(default.filter) }
 }
 
-/// A level, or a filter of several (`info,biplane::edge=debug`). Words that others use for levels are taken, too.
+/// Parses a log level or a filter such as `info,biplane::edge=debug`. Common synonyms for levels
+/// are accepted too.
 fn log_level(text: &str) -> Result<String, String> {
     const LEVELS: [(&str, &str); 13] = [
         ("off", "off"),

@@ -1,14 +1,15 @@
-//! Hosts and ports as people write them. What no check could use is refused, with what was probably meant.
+//! Parses hosts and ports. Values that no health check could use are rejected, with a suggested
+//! correction.
 
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 
 use crate::kernel::domain::Endpoint;
 
-/// The longest name that DNS can carry, and its longest label (RFC 1035, section 2.3.4).
+/// Maximum length of a DNS name, and of one label (RFC 1035, section 2.3.4).
 const NAME: usize = 253;
 const LABEL: usize = 63;
 
-/// Ports that people call by name.
+/// Well-known service names and their ports, used for suggestions.
 const PORTS: [(&str, u16); 14] = [
     ("http", 80),
     ("https", 443),
@@ -26,7 +27,7 @@ const PORTS: [(&str, u16); 14] = [
     ("redis", 6379),
 ];
 
-/// A name in ASCII: what is written in other letters as its A-label (RFC 5890), all else as it stands.
+/// Converts an internationalised name to A-labels (RFC 5890). An ASCII name is returned unchanged.
 pub(super) fn in_ascii(name: &str) -> Result<String, String> {
     if name.is_ascii() {
         return Ok(name.to_owned());
@@ -34,7 +35,7 @@ pub(super) fn in_ascii(name: &str) -> Result<String, String> {
     idna::domain_to_ascii(name).map_err(|_| format!("`{name}` cannot be a name in DNS"))
 }
 
-/// A host: an address, without brackets, or a name that a resolver can be asked for.
+/// Validates a host: an IP address without brackets, or a DNS name.
 fn host(text: &str) -> Result<String, String> {
     if text.parse::<IpAddr>().is_ok() {
         return Ok(text.to_owned());
@@ -68,7 +69,8 @@ fn host(text: &str) -> Result<String, String> {
     Ok(name)
 }
 
-/// What is wrong whether a port follows or not.
+/// Returns an error for mistakes that do not depend on the port: spaces, URLs, users, paths and
+/// scope ids.
 fn is_no_host(text: &str) -> Option<String> {
     if text.chars().any(char::is_whitespace) {
         let without: String = text.chars().filter(|c| !c.is_whitespace()).collect();
@@ -89,7 +91,7 @@ fn is_no_host(text: &str) -> Option<String> {
     })
 }
 
-/// What to write instead of a URL.
+/// Suggests what to write instead of a URL.
 fn of_url(scheme: &str, rest: &str) -> String {
     let (authority, path) = rest.split_once('/').unwrap_or((rest, ""));
     let authority = authority.rsplit_once('@').map_or(authority, |(_, host)| host);
@@ -108,14 +110,14 @@ fn of_url(scheme: &str, rest: &str) -> String {
     format!("it is a URL: write `{authority}`, and {} in its check", of_check.join(" and "))
 }
 
-/// Reads HOST:PORT.
+/// Parses `HOST:PORT`.
 pub(super) fn endpoint(text: &str) -> Result<Endpoint, String> {
     let wrong = |why: String| format!("`{text}` is not HOST:PORT: {why}");
     if let Some(why) = is_no_host(text) {
         return Err(wrong(why));
     }
     if let Ok(address) = text.parse::<Ipv6Addr>() {
-        // With a port behind it, it looks the same.
+        // An IPv6 address followed by a port also parses as a plain address.
         let why = match text.rsplit_once(':') {
             Some((before, port)) if before.parse::<Ipv6Addr>().is_ok() => {
                 format!("an IPv6 address needs brackets, as in `[{before}]:{port}`")
@@ -164,7 +166,7 @@ fn no_port(host: &str, port: &str) -> String {
     }
 }
 
-/// Reads the host by which a check asks: HOST, or HOST:PORT.
+/// Parses the host that a check names in its request: `HOST` or `HOST:PORT`.
 pub(super) fn asked_host(text: &str) -> Result<String, String> {
     let wrong = |why: String| format!("`{text}` is not the name of a host: {why}");
     if let Some(why) = is_no_host(text) {
@@ -189,7 +191,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_people_write_is_taken_where_a_check_can_use_it() {
+    fn usable_endpoints_are_accepted_and_converted_to_ascii() {
         for (text, taken) in [
             ("192.0.2.1:80", "192.0.2.1:80"),
             ("[2001:db8::1]:443", "[2001:db8::1]:443"),
@@ -208,7 +210,7 @@ mod tests {
     }
 
     #[test]
-    fn what_no_check_could_use_is_refused_with_the_right_form() {
+    fn unusable_endpoints_are_rejected_with_a_correction() {
         let long = format!("{}.test:80", "x".repeat(64));
         for (text, words) in [
             ("", "its port is missing"),
@@ -255,7 +257,7 @@ mod tests {
     }
 
     #[test]
-    fn the_host_that_a_check_asks_by_may_have_a_port() {
+    fn request_host_may_have_a_port() {
         for (text, taken) in [
             ("www.shop.test", "www.shop.test"),
             ("www.shop.test:8443", "www.shop.test:8443"),

@@ -1,4 +1,5 @@
-//! The keys of gateway.toml for `mode = "http"`: those of a `[[listen]]`, and `[upstreams.ROUTE]`.
+//! Parses the keys of `gateway.toml` for `mode = "http"`: those in `[[listen]]`, and
+//! `[upstreams.ROUTE]`.
 
 use std::path::Path;
 
@@ -12,7 +13,8 @@ use crate::gateway::{HostPattern, HttpMode, Listen, Rule, UpstreamSettings, Upst
 use crate::kernel::domain::Order as _;
 use crate::kernel::domain::{ServiceName, SortedMap};
 
-/// The settings of an `http` listener, without its upstreams; none for a `tcp` one.
+/// Reads the settings of an `http` listener, without its upstreams. Returns `None` for a `tcp`
+/// listener.
 pub(super) fn read_http(file: &Path, listen: &Section<'_>) -> Option<HttpMode> {
     if !listen.choice("mode", &[("tcp", false), ("http", true)]) {
         for key in
@@ -93,7 +95,7 @@ fn read_rules(listen: &Section<'_>) -> Vec<Rule> {
     rules
 }
 
-/// A host without a port, in ASCII and in lower case.
+/// Parses a host without a port, and normalises it to lower-case ASCII.
 fn host_name(text: &str) -> Result<String, String> {
     if let Some((_, rest)) = text.split_once("://") {
         let host = rest.split(['/', ':']).next().unwrap_or(rest);
@@ -122,7 +124,8 @@ fn host_pattern(text: &str) -> Result<HostPattern, String> {
     }
 }
 
-/// Reads `[upstreams.ROUTE]`, and gives each `http` listener those of its routes. `whole` says whether all listeners could be read.
+/// Reads `[upstreams.ROUTE]`, and attaches each to the `http` listeners that use its route. `whole`
+/// says whether all listeners could be parsed; only then is an unused table reported.
 pub(super) fn read_upstreams(
     file: &Path,
     top: &Section<'_>,
@@ -223,7 +226,7 @@ mod tests {
     use super::super::parse_gateway;
     use super::*;
 
-    /// `rest` begins in line 8.
+    /// Parses a gateway file with one listener. `rest` begins on line 8.
     fn read(rest: &str) -> Result<HttpMode, String> {
         let text = format!(
             "name = \"g\"\ncontrollers = [\"192.0.2.1:7400\"]\nca = \"ca\"\ntoken = \"t\"\n\
@@ -235,7 +238,7 @@ mod tests {
     }
 
     #[test]
-    fn hosts_are_read_as_clients_send_them_and_a_listener_gets_the_upstreams_of_its_rules() {
+    fn rule_hosts_are_normalised_and_upstreams_attach_to_listeners() {
         let mode = read(
             "mode = 'http'\ncertificates = [{ certificate = 'a.crt', key = 'a.key' }]\n\
              rules = [{ host = '*.Bücher.Example.', route = 'api' }]\n\
@@ -250,7 +253,7 @@ mod tests {
     }
 
     #[test]
-    fn each_mistake_is_named_with_its_line() {
+    fn http_mode_errors_name_their_line() {
         let rule = |keys: &str| format!("mode = 'http'\nrules = [{{ route = 'api', {keys} }}]");
         let upstream = |keys: &str| format!("mode = 'http'\n[upstreams.web]\n{keys}");
         for (text, line, says) in [

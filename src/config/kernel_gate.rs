@@ -1,4 +1,5 @@
-//! The table `kernel_gate` of an agent's and a gateway's file.
+//! Parses the table `kernel_gate`, which configures the packet-filter fence of an agent or a
+//! gateway.
 
 use std::net::IpAddr;
 use std::num::NonZeroU16;
@@ -9,10 +10,11 @@ use crate::edge::kernel_gate::limits::PASSES;
 use crate::edge::kernel_gate::{GateSettings, Pass, Protocol};
 use crate::kernel::domain::{GroupName, PlaneName};
 
-/// Where Debian and others put it.
+/// The default path of `nft`, as on Debian and other distributions.
 const NFT: &str = "/usr/sbin/nft";
 
-/// Reads it, if it is there. `plane`: that of all passes; none where each names its own.
+/// Reads the table, if present. `plane` is `None` if each pass names its own plane. Otherwise it
+/// holds the plane of all passes, or `Some(None)` if that was invalid.
 pub(super) fn read_kernel_gate(
     top: &Section<'_>,
     plane: Option<Option<&PlaneName>>,
@@ -86,7 +88,7 @@ fn address(text: &str) -> Result<IpAddr, String> {
     Ok(address.to_canonical())
 }
 
-/// Whether some packet would be of both.
+/// Returns whether some packet would match both passes.
 fn meets(one: &Pass, other: &Pass) -> bool {
     let addresses =
         one.address.is_none() || other.address.is_none() || one.address == other.address;
@@ -108,7 +110,7 @@ mod tests {
     }
 
     #[test]
-    fn packets_are_named_by_protocol_address_and_port() {
+    fn passes_match_by_protocol_address_and_port() {
         let text = "[[kernel_gate.passes]]\ngroup = \"db\"\naddress = \"192.0.2.9\"\nport = 5432\n\
                     [[kernel_gate.passes]]\ngroup = \"db\"\nprotocol = \"udp\"\nport = 53\n";
         let gate = read(text, Some("east")).expect("it is whole");
@@ -126,7 +128,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_not_said_whole_or_twice_is_told_all_at_once() {
+    fn incomplete_or_overlapping_passes_are_rejected() {
         for (text, plane, says) in [
             (
                 "[kernel_gate]\n",
@@ -160,7 +162,7 @@ mod tests {
     }
 
     #[test]
-    fn so_many_passes_are_taken_and_one_more_is_refused() {
+    fn passes_over_the_limit_are_rejected() {
         let mut text = String::new();
         for port in 1..=PASSES {
             let _ = writeln!(text, "[[kernel_gate.passes]]\ngroup = \"db\"\nport = {port}");

@@ -1,4 +1,4 @@
-//! `[backup]` and `[upgrade]` of `node.toml`.
+//! Parses `[backup]` and `[upgrade]` in `node.toml`.
 
 use std::path::{Path, PathBuf};
 use std::time::Duration;
@@ -11,11 +11,11 @@ use crate::kernel::controller::Raise;
 /// The scheduled backups of one controller.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct BackupSettings {
-    /// Where they are written.
+    /// The directory to write backups to.
     pub directory: PathBuf,
-    /// The time from one to the next.
+    /// The time between two backups.
     pub interval: Duration,
-    /// How many are kept; at least one.
+    /// The number of backups to retain, at least one.
     pub keep: usize,
 }
 

@@ -1,35 +1,37 @@
-//! One table of defaults and limits. The parsers read it, and `docs/reference/configuration.md` takes its numbers from it.
+//! The defaults and limits of all settings. The parsers read this table, and
+//! `docs/reference/configuration.md` takes its numbers from it.
 //!
-//! That page says what each setting means. Its text is in `tests/data/config/reference/page.md`.
+//! That page explains each setting. Its text is in `tests/data/config/reference/page.md`.
 
 use std::time::Duration;
 
 pub use crate::kernel::domain::span_words as words;
 use crate::kernel::ledger::ComparisonSettings;
 
-/// A setting that is a time.
+/// The default and bounds of a duration setting.
 #[derive(Clone, Copy, Debug)]
 pub struct TimeLimit {
-    /// Its key, without the names of tables that the user chooses.
+    /// The key path, without the table names that the user chooses.
     pub key: &'static str,
-    /// The value when the key is absent; none if it is unset or depends on other keys.
+    /// The value if the key is absent. `None` if there is no default, or if it depends on other
+    /// keys.
     pub default: Option<Duration>,
-    /// Lowest.
+    /// The minimum, inclusive.
     pub min: Duration,
-    /// Highest.
+    /// The maximum, inclusive.
     pub max: Duration,
 }
 
-/// A setting that is a number.
+/// The default and bounds of a numeric setting or a count.
 #[derive(Clone, Copy, Debug)]
 pub struct NumberLimit {
-    /// Its key, or what is counted.
+    /// The key path, or a description of the counted items.
     pub key: &'static str,
-    /// The value when the key is absent.
+    /// The value if the key is absent.
     pub default: Option<u64>,
-    /// Lowest.
+    /// The minimum, inclusive.
     pub min: u64,
-    /// Highest.
+    /// The maximum, inclusive.
     pub max: u64,
 }
 
@@ -43,7 +45,7 @@ macro_rules! times {
         pub const $name: TimeLimit = TimeLimit {
             key: $key, default: $default, min: $min, max: $max,
         };)*
-        /// Every time.
+        /// The limits of all duration settings.
         pub const TIMES: &[TimeLimit] = &[$($name),*];
     };
 }
@@ -54,7 +56,7 @@ macro_rules! numbers {
         pub const $name: NumberLimit = NumberLimit {
             key: $key, default: $default, min: $min, max: $max,
         };)*
-        /// Every number.
+        /// The limits of all numeric settings.
         pub const NUMBERS: &[NumberLimit] = &[$($name),*];
     };
 }

@@ -1,4 +1,4 @@
-//! `[[listen]]` of gateway.toml.
+//! Parses `[[listen]]` in `gateway.toml`.
 
 use std::net::SocketAddr;
 use std::path::Path;
@@ -11,10 +11,10 @@ use super::taken::Taken;
 use crate::gateway::{Listen, Network};
 use crate::kernel::domain::ServiceName;
 
-/// Where a gateway takes connections, and for which routes.
+/// Reads the listeners of a gateway, each with its address and routes.
 pub(super) fn read_listen(file: &Path, top: &Section<'_>, admin: SocketAddr) -> Vec<Listen> {
     let (mut listen, mut taken) = (Vec::new(), Taken::on_one_host());
-    // Where nothing is written the default is taken all the same.
+    // Reserve the admin address, even if it is only the default.
     taken.take(top, "admin", "", admin.into());
     let entries = top.tables("listen");
     for entry in &entries {
@@ -41,7 +41,8 @@ pub(super) fn read_listen(file: &Path, top: &Section<'_>, admin: SocketAddr) -> 
     listen
 }
 
-/// Who stands before this listener and tells whose connections he passes on.
+/// Reads the networks of the load balancers in front of this listener, which pass on client
+/// addresses by the PROXY protocol.
 fn read_proxies(entry: &Section<'_>) -> Vec<Network> {
     let write = "a list of addresses or networks, for example [\"192.0.2.0/24\"]";
     let list = entry.list("proxies", write);
@@ -90,7 +91,7 @@ mod tests {
     }
 
     #[test]
-    fn a_listener_may_have_proxies_before_and_behind_it() {
+    fn listener_accepts_proxies_and_proxy_protocol_settings() {
         let plain = read("").expect("it is whole");
         assert!(plain.proxies.is_empty() && plain.proxy_protocol.is_none() && !plain.free_bind);
         let all = "proxies = [\"10.0.0.0/8\", \"::1\"]\nproxy_protocol = \"v1\"\nfree_bind = true";

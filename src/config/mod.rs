@@ -1,7 +1,10 @@
-//! Configuration (F6): text → checked settings of everything below. Parsed, not validated: all faults at once,
-//! each with file, line, caret and what to write instead.
+//! Parses configuration files into validated settings for the layers below (layer F6).
 //!
-//! `cluster.toml` is the same on every member and is carried by the log; the other files are local.
+//! The parsers report all errors (faults) of a file at once, each with its file, line, a caret and
+//! a suggested correction.
+//!
+//! `cluster.toml` is the same on every controller and is stored in the replicated log. The other
+//! files are local.
 
 mod agent;
 mod client;

@@ -1,10 +1,11 @@
-//! Where a setting stands that was read without its place.
+//! Finds the line of a setting after parsing, when its position is not available.
 
 use toml::de::DeValue;
 
 use super::syntax;
 
-/// The line, from 1, of the value under a path of keys; none where there is no such value, or the text is no TOML.
+/// Returns the line, starting at 1, of the value at a key path. Returns `None` if there is no such
+/// value, or if the text is not TOML.
 pub fn line_of(text: &str, path: &[&str]) -> Option<usize> {
     let top = syntax::parse(text, |_| {})?;
     let (last, tables) = path.split_last()?;
@@ -13,7 +14,7 @@ pub fn line_of(text: &str, path: &[&str]) -> Option<usize> {
         table = table.get(*key)?.get_ref().as_table()?;
     }
     let value = table.get(*last)?;
-    // A list may be long: its first element is what people look for.
+    // A list may span many lines, so point to its first element.
     let first = match value.get_ref() {
         DeValue::Array(list) => list.iter().next().map(|first| first.span()),
         _ => None,
@@ -27,7 +28,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_value_is_found_by_its_keys() {
+    fn line_is_found_by_key_path() {
         let text = "a = 1\n[b.\"c.d\"]\ne = [\n  \"x\",\n]\nf = []\n";
         assert_eq!(line_of(text, &["a"]), Some(1));
         assert_eq!(line_of(text, &["b", "c.d", "e"]), Some(4));

@@ -1,4 +1,4 @@
-//! `[pull]` of `node.toml`.
+//! Parses `[pull]` in `node.toml`.
 
 use std::net::SocketAddr;
 use std::time::Duration;
@@ -9,14 +9,15 @@ use super::reader::Section;
 use super::taken::Taken;
 use crate::gateway::Network;
 
-/// The pull interfaces of one controller. At least one of the two listeners is set.
+/// The pull interfaces of one controller, which proxies poll for the active plane. At least one of
+/// the two listeners is set.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct PullSettings {
-    /// Where it serves health URLs, Envoy and Traefik.
+    /// The listen address for health URLs, Envoy and Traefik.
     pub http: Option<SocketAddr>,
-    /// Where it serves HAProxy's `agent-check`.
+    /// The listen address for HAProxy's `agent-check`.
     pub agent_check: Option<SocketAddr>,
-    /// The networks that may connect; all if it is empty.
+    /// The networks that may connect. If empty, all may.
     pub allow: Vec<Network>,
     /// How long HAProxy keeps the old plane of a shared group after a switchover.
     pub overlap: Duration,
@@ -40,7 +41,7 @@ pub(super) fn read_pull(top: &Section<'_>, taken: &mut Taken) -> Option<PullSett
     Some(PullSettings { http, agent_check, allow, overlap })
 }
 
-/// The networks under `allow`; none if the key is absent.
+/// Reads the networks under `allow`. The result is empty if the key is absent.
 pub(super) fn read_allow(section: &Section<'_>) -> Vec<Network> {
     let write = "a list of addresses or networks, for example [\"192.0.2.0/24\"]";
     let (list, place) = (section.list("allow", write), section.place_of("allow"));
@@ -81,7 +82,7 @@ mod tests {
     }
 
     #[test]
-    fn the_interfaces_are_off_without_the_table_and_mistakes_are_named() {
+    fn pull_is_off_by_default_and_invalid_keys_are_reported() {
         assert_eq!(read(""), Ok(None));
         let pull = read("[pull]\nagent_check = '[::1]:7431'\nallow = ['::1']").unwrap().unwrap();
         assert!(pull.http.is_none() && pull.agent_check.is_some() && pull.allow.len() == 1);

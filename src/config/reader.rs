@@ -1,4 +1,4 @@
-//! Readers that go on after a fault, so that all of a file's faults are told at once.
+//! A TOML reader that continues after an error, so that all errors of a file are reported at once.
 
 mod lists;
 
@@ -17,28 +17,29 @@ use crate::kernel::domain::Order as _;
 use crate::kernel::domain::nearest;
 use crate::kernel::domain::{Decimal, SortedSet};
 
-/// Faults that are kept for one file; further ones are only counted.
+/// Maximum number of errors stored for one configuration file. Further ones are only counted.
 pub(super) const FAULTS: usize = 1_000;
 
-/// A value and where it stands.
+/// A value with its byte range in the file.
 #[derive(Clone, Debug)]
 pub(super) struct Placed<T> {
     pub(super) value: T,
     pub(super) place: Range<usize>,
 }
 
-/// A file that is being read.
+/// Collects the errors of the file being read.
 #[derive(Default)]
 pub(super) struct Reader {
     faults: RefCell<Vec<Fault>>,
     unlisted: Cell<usize>,
     idle: RefCell<Vec<Fault>>,
-    /// Where lines end, in bytes.
+    /// The byte offsets of the line feeds.
     breaks: Vec<usize>,
 }
 
 impl Reader {
-    /// Reads a text: `read` takes what it wants from the top table. Faults win over its result.
+    /// Parses `text` and passes the top-level table to `read`. If any error was recorded, the
+    /// result of `read` is discarded.
     pub(super) fn read<T>(
         file: &str,
         text: &str,
@@ -47,7 +48,7 @@ impl Reader {
         Self::read_all(file, text, read).map(|(value, _)| value)
     }
 
-    /// The same, with the keys that do nothing where they stand.
+    /// Like `read`, but also returns the keys that have no effect (see `Section::idle`).
     pub(super) fn read_all<T>(
         file: &str,
         text: &str,
@@ -92,7 +93,8 @@ impl Reader {
     }
 }
 
-/// A table that is being read; it remembers which keys were asked for, to name those that nobody knows.
+/// A table being read. It tracks which keys were requested, so that `finish` can report unknown
+/// ones.
 pub(super) struct Section<'a> {
     reader: &'a Reader,
     pub(super) path: String,
@@ -112,18 +114,19 @@ impl<'a> Section<'a> {
         if self.path.is_empty() { key.to_owned() } else { format!("{}.{key}", self.path) }
     }
 
-    /// The line of a place, from 1.
+    /// Returns the line of a byte range, starting at 1.
     pub(super) fn line_of(&self, place: &Range<usize>) -> usize {
         1 + self.reader.breaks.partition_point(|at| *at < place.start)
     }
 
-    /// A fault at some place of this section.
+    /// Records an error at `place`. An empty `key` refers to the section itself.
     pub(super) fn fault(&self, place: &Range<usize>, key: &str, what: String, write: &str) {
         let path = if key.is_empty() { self.path.clone() } else { self.path_of(key) };
         self.reader.fault(place.clone(), path, what, write.to_owned());
     }
 
-    /// A key that does nothing here. Released versions took it, so a node does, too; `config check` does not.
+    /// Records a key that has no effect here. Released versions accepted it, so a controller does
+    /// too, but `config check` rejects it.
     pub(super) fn idle(&self, key: &'static str, what: &str, write: &str) {
         let (place, path) = (self.place_of(key), self.path_of(key));
         let mut idle = self.reader.idle.borrow_mut();
@@ -152,7 +155,7 @@ impl<'a> Section<'a> {
         );
     }
 
-    /// A text that must be there.
+    /// Reads a required string.
     pub(super) fn text(&self, key: &'static str, write: &str) -> Option<Placed<String>> {
         if self.find(key).is_none() {
             self.missing(key, write);
@@ -160,7 +163,7 @@ impl<'a> Section<'a> {
         self.text_or_none(key, write)
     }
 
-    /// A text that may be there.
+    /// Reads an optional string.
     pub(super) fn text_or_none(&self, key: &'static str, write: &str) -> Option<Placed<String>> {
         let value = self.find(key)?;
         match value.get_ref().as_str() {
@@ -172,7 +175,7 @@ impl<'a> Section<'a> {
         }
     }
 
-    /// A text that is turned into something; the error says what is wrong.
+    /// Reads a required string and converts it with `parse`, whose error becomes the message.
     pub(super) fn parsed<T, E: ToString>(
         &self,
         key: &'static str,
@@ -182,7 +185,8 @@ impl<'a> Section<'a> {
         self.parse_placed(key, self.text(key, write)?, write, parse)
     }
 
-    /// The same for a key that may be absent: `Ok(None)` then; `Err` after a fault.
+    /// Like `parsed`, for an optional key. Returns `None` if the key is absent or an error was
+    /// recorded.
     pub(super) fn parsed_or_none<T, E: ToString>(
         &self,
         key: &'static str,
@@ -192,7 +196,7 @@ impl<'a> Section<'a> {
         self.parse_placed(key, self.text_or_none(key, write)?, write, parse)
     }
 
-    /// A text or a whole number that is turned into something, if it is there.
+    /// Reads an optional string or integer, and converts it with `parse`.
     pub(super) fn scalar_or_none<T, E: ToString>(
         &self,
         key: &'static str,
@@ -209,7 +213,7 @@ impl<'a> Section<'a> {
         }
     }
 
-    /// Texts and whole numbers, if they are there: one, or a list of them.
+    /// Reads an optional string or integer, or a list of them.
     pub(super) fn scalars(&self, key: &'static str, write: &str) -> Vec<Placed<String>> {
         let Some(value) = self.find(key) else { return Vec::new() };
         let one = std::slice::from_ref(value);
@@ -225,7 +229,7 @@ impl<'a> Section<'a> {
         found
     }
 
-    /// A number that may have decimal places, if it is there: never a float, so no digit is lost.
+    /// Reads an optional decimal number. It is never converted to a float, so no digit is lost.
     pub(super) fn decimal_or_none(&self, key: &'static str, write: &str) -> Option<Decimal> {
         let value = self.find(key)?;
         let (whole, broken) = (value.get_ref().as_integer(), value.get_ref().as_float());
@@ -266,7 +270,7 @@ impl<'a> Section<'a> {
         })
     }
 
-    /// One of some words, each standing for a value; the first is the default.
+    /// Reads one of the given words and returns its value. The first is the default.
     pub(super) fn choice<T: Copy>(&self, key: &'static str, words: &[(&str, T)]) -> T {
         let list: Vec<String> = words.iter().map(|(word, _)| format!("\"{word}\"")).collect();
         let list = list.join(" or ");
@@ -277,7 +281,8 @@ impl<'a> Section<'a> {
         self.parsed_or_none(key, &list, parse).unwrap_or(words[0].1)
     }
 
-    /// A number within its bounds; the default when it is absent.
+    /// Reads an integer within the bounds of `limit`. If the key is absent, returns the default, or
+    /// records an error if there is none.
     pub(super) fn number(&self, key: &'static str, limit: &NumberLimit) -> Option<u64> {
         let Some(value) = self.find(key) else {
             if limit.default.is_none() {
@@ -304,7 +309,7 @@ impl<'a> Section<'a> {
         within
     }
 
-    /// A time within its bounds; none when it is absent or faulty.
+    /// Reads a duration within the bounds of `limit`. Returns `None` if it is absent or invalid.
     pub(super) fn time_or_none(&self, key: &'static str, limit: &TimeLimit) -> Option<Duration> {
         let write = format!("a time from \"{}\" to \"{}\"", words(limit.min), words(limit.max));
         let parse = |text: &str| {
@@ -320,13 +325,14 @@ impl<'a> Section<'a> {
         self.parsed_or_none(key, &write, parse)
     }
 
-    /// A time within its bounds; its default when it is absent (or faulty: a fault is noted then).
+    /// Reads a duration within the bounds of `limit`. Returns the default if it is absent, or after
+    /// recording an error if it is invalid.
     pub(super) fn time(&self, key: &'static str, limit: &TimeLimit) -> Duration {
         let default = limit.default.unwrap_or(limit.min);
         self.time_or_none(key, limit).unwrap_or(default)
     }
 
-    /// `{ at_least = n }` or one of some words.
+    /// Reads `{ at_least = n }` or one of the given words.
     pub(super) fn word_or_at_least<T: Copy>(
         &self,
         key: &'static str,
@@ -346,7 +352,7 @@ impl<'a> Section<'a> {
         }
     }
 
-    /// A table under a key, if it is there.
+    /// Returns the table under `key`, if present.
     pub(super) fn section(&self, key: &'static str) -> Option<Self> {
         let value = self.find(key)?;
         self.as_section(key, value)
@@ -362,12 +368,13 @@ impl<'a> Section<'a> {
         }
     }
 
-    /// Whether a key is there.
+    /// Returns whether `key` is present, and marks it as known.
     pub(super) fn has(&self, key: &'static str) -> bool {
         self.find(key).is_some()
     }
 
-    /// Every key of this table with its place, for tables whose keys are names.
+    /// Returns all keys with their positions, in file order, for a table whose keys are names. No
+    /// key is then reported as unknown.
     pub(super) fn keys(&mut self) -> Vec<Placed<String>> {
         self.open = true;
         let mut keys: Vec<Placed<String>> = self
@@ -379,7 +386,7 @@ impl<'a> Section<'a> {
         keys
     }
 
-    /// The table under a name that [`Self::keys`] gave.
+    /// Returns the table under a name from [`Self::keys`].
     pub(super) fn named(&self, key: &Placed<String>) -> Option<Self> {
         let value = self.table.get(key.value.as_str())?;
         let mut section = self.as_section(&key.value, value)?;
@@ -387,13 +394,13 @@ impl<'a> Section<'a> {
         Some(section)
     }
 
-    /// The same where something else than a table may stand: none then.
+    /// Like `named`, but returns `None` without an error if the value is not a table.
     pub(super) fn table_named(&self, key: &Placed<String>) -> Option<Self> {
         let value = self.table.get(key.value.as_str())?;
         value.get_ref().is_table().then(|| self.named(key)).flatten()
     }
 
-    /// The text under a name that [`Self::keys`] gave, turned into something.
+    /// Reads the string under a name from [`Self::keys`], and converts it with `parse`.
     pub(super) fn parsed_named<T, E: ToString>(
         &self,
         key: &Placed<String>,
@@ -409,23 +416,24 @@ impl<'a> Section<'a> {
         self.parse_placed(&key.value, text, write, parse)
     }
 
-    /// Whether a table stands under a name that [`Self::keys`] gave.
+    /// Returns whether the value under a name from [`Self::keys`] is a table.
     pub(super) fn is_table(&self, key: &Placed<String>) -> bool {
         self.table.get(key.value.as_str()).is_some_and(|value| value.get_ref().is_table())
     }
 
-    /// The table under a key that may hold a word instead; none for a word.
+    /// Returns the table under a key that may hold a string instead, or `None` if it is not a
+    /// table.
     pub(super) fn text_or_table(&self, key: &'static str) -> Option<Self> {
         let value = self.find(key)?;
         value.get_ref().is_table().then(|| self.as_section(key, value)).flatten()
     }
 
-    /// Where a key's value stands; the section's own place when it is absent.
+    /// Returns the byte range of a key's value, or that of the section if the key is absent.
     pub(super) fn place_of(&self, key: &str) -> Range<usize> {
         self.table.get(key).map_or_else(|| self.place.clone(), Spanned::span)
     }
 
-    /// Names the keys that nobody asked for.
+    /// Records an error for each key that was never requested.
     pub(super) fn finish(&self) {
         if self.open {
             return;

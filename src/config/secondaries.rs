@@ -1,4 +1,4 @@
-//! `[secondaries.NAME]` of `node.toml`.
+//! Parses `[secondaries.NAME]` in `node.toml`.
 
 use std::net::{IpAddr, SocketAddr};
 use std::path::{Path, PathBuf};
@@ -11,16 +11,17 @@ use super::reader::Section;
 use crate::gateway::Network;
 use crate::kernel::domain::{HostName, SortedMap, SortedSet};
 
-/// DNS servers that may transfer zones from this controller. At least one of `allow` and `key` restricts them.
+/// DNS servers that may transfer zones from this controller. At least one of `allow` and `key`
+/// restricts them.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct SecondarySettings {
-    /// Where NOTIFY messages go.
+    /// The addresses to send NOTIFY messages to.
     pub notify: Vec<SocketAddr>,
-    /// The networks that requests may come from; all if it is empty.
+    /// The networks that requests may come from. If empty, all are allowed.
     pub allow: Vec<Network>,
     /// The file with the TSIG key that must sign requests.
     pub key: Option<PathBuf>,
-    /// The origins of the zones; all zones if it is empty.
+    /// The origins of the zones that may be transferred. If empty, all may.
     pub zones: SortedSet<String>,
 }
 
@@ -77,7 +78,8 @@ fn read_list<T, E: ToString>(
     values
 }
 
-/// As the cluster file stores it. The controller warns of a zone that this file does not have.
+/// Normalises a zone origin to the form that the cluster file stores. The controller warns later if
+/// that file has no such zone.
 fn origin(text: &str) -> Result<String, &'static str> {
     let origin = text.trim().trim_end_matches('.').to_ascii_lowercase();
     if !origin.is_ascii() {
@@ -86,7 +88,7 @@ fn origin(text: &str) -> Result<String, &'static str> {
     if origin.is_empty() { Err("is empty") } else { Ok(origin) }
 }
 
-/// An IP address; port 53 unless it has one.
+/// Parses an IP address with an optional port, which defaults to 53.
 fn notify_address(text: &str) -> Result<SocketAddr, String> {
     let address = match text.trim().parse::<IpAddr>() {
         Ok(ip) => SocketAddr::new(ip, 53),
@@ -111,7 +113,7 @@ mod tests {
     }
 
     #[test]
-    fn a_secondary_needs_a_key_or_networks() {
+    fn secondary_needs_a_key_or_allowed_networks() {
         let found =
             read("key = 'ns.key'\nnotify = ['::1', '192.0.2.1:54']\nzones = ['Shop.Test.']")
                 .unwrap();

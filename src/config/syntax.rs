@@ -1,24 +1,30 @@
-//! TOML text → tables with places. Where the grammar was left in one value or key only, reading goes on, so
-//! that this and everything else is told at once; else nothing behind the place can be trusted.
+//! Parses TOML text into tables with positions.
+//!
+//! If a syntax error affects only one key or value, parsing continues, so that it is reported
+//! together with all other errors. After any other syntax error, the rest of the file cannot be
+//! trusted.
 
 use toml::Spanned;
 use toml::de::{DeTable, Error};
 
 use super::fault::Fault;
 
-/// Begins the parser's message for a key that is defined twice; the first one is kept.
+/// Prefix of the parser's message for a duplicate key. The first definition is kept.
 const TWICE: &str = "duplicate key";
-/// Begins it for a bare word as a value; it is taken as a text.
+/// Prefix of the parser's message for an unquoted value. It is treated as a string.
 const BARE: &str = "string values must be quoted";
-/// Begins it for a table under a key that holds something else; what the key holds is kept.
+/// Prefix of the parser's message for a table under a key that already holds a value. The value is
+/// kept.
 const EXTENDS: &str = "cannot extend value";
 
-/// The tables of a text, none if its grammar is broken; `note` is told the faults.
+/// Parses `text` and passes each error to `note`. Returns `None` after an unrecoverable syntax
+/// error.
 pub(super) fn parse(text: &str, mut note: impl FnMut(Fault)) -> Option<Spanned<DeTable<'_>>> {
     let (table, errors) = DeTable::parse_recoverable(text);
     let local =
         |error: &&Error| [TWICE, BARE, EXTENDS].iter().any(|m| error.message().starts_with(m));
-    // The parser stumbles on after the first break of the grammar; what it says then misleads.
+    // Report only the first unrecoverable error, because the parser's later messages are
+    // misleading.
     let broken = errors.iter().filter(|error| !local(error)).min_by_key(|error| start(error));
     if let Some(error) = broken {
         note(of_error(text, error));
@@ -62,7 +68,8 @@ fn of_error(text: &str, error: &Error) -> Fault {
     Fault { place, path: String::new(), what, write }
 }
 
-/// Word processors and web pages put such characters between words.
+/// Finds a non-ASCII space before any string or comment. Word processors and web pages insert such
+/// characters.
 fn looks_like_a_space(line: &str) -> Option<char> {
     let is_one =
         |c: &char| !c.is_ascii() && (c.is_whitespace() || matches!(c, '\u{200b}'..='\u{200d}'));
@@ -70,7 +77,7 @@ fn looks_like_a_space(line: &str) -> Option<char> {
     outside.chars().find(is_one)
 }
 
-/// How a message of the parser begins, and what to do about it. The first that fits counts.
+/// Prefixes of parser messages, each with its advice. The first match is used.
 const INSTEAD: &[(&str, &str)] = &[
     ("missing comma", "put a `,` before it, or close what is open in the line above"),
     ("unclosed array", "close the list with `]`"),
@@ -87,10 +94,10 @@ const INSTEAD: &[(&str, &str)] = &[
     ("invalid unquoted key", "write a name of letters, digits, `-` and `_` here"),
     ("invalid boolean", "write true or false, or put a text in quotes"),
 ];
-/// When none does: what looked like a number or a date.
+/// The fallback advice, for a value that looked like a number or a date.
 const A_VALUE: &str = "write a whole number (3), or a text in quotes (\"1s\")";
 
-/// What to write instead of what broke the grammar at `at`.
+/// Returns the advice for a syntax error at byte `at`.
 fn instead(text: &str, at: usize, message: &str) -> String {
     if message.starts_with("unclosed table") || message.starts_with("unclosed array table") {
         let before = text.get(..at).unwrap_or_default();
@@ -119,7 +126,7 @@ mod tests {
     }
 
     #[test]
-    fn what_touches_one_key_lets_reading_go_on() {
+    fn parsing_continues_after_an_error_in_one_key() {
         for (text, told) in [
             ("a = 1\na = 2\nb = 3", "6..7 `a` is defined twice"),
             ("[x]\na = 1\n[x]\nb = 2", "11..12 `x` is defined twice"),
@@ -133,7 +140,7 @@ mod tests {
     }
 
     #[test]
-    fn a_space_that_is_none_is_named() {
+    fn unicode_space_is_reported() {
         for text in ["a\u{a0}= 1", "a =\u{a0}1", "a = \u{a0}east", "\u{2003}a = 1", "a =\u{200b} 1"]
         {
             let (_, all) = faults(text);
@@ -143,7 +150,7 @@ mod tests {
     }
 
     #[test]
-    fn a_break_of_the_grammar_is_one_fault() {
+    fn unrecoverable_syntax_error_is_reported_once() {
         for text in [
             "a = [1, 2\nb = 3\n[t]\nd = 1",
             "[timing\nb = 2",
@@ -157,7 +164,7 @@ mod tests {
     }
 
     #[test]
-    fn every_break_says_what_to_write_instead() {
+    fn every_syntax_error_suggests_a_correction() {
         for (text, write) in [
             ("[services.web", "write [services.web]"),
             ("[[timing]\nb = 2", "write [[timing]]"),
@@ -187,7 +194,7 @@ mod tests {
     }
 
     #[test]
-    fn depth_is_bounded() {
+    fn nesting_depth_is_bounded() {
         for text in
             [format!("a = {}", "[".repeat(100_000)), format!("[{}]", ["a"; 50_000].join("."))]
         {

@@ -1,36 +1,39 @@
-//! Addresses on which something listens: each is given away once, and who takes it again is told by whom it is taken.
+//! Detects conflicting listen addresses in a file. The error names the key that used the address
+//! first.
 
 use std::net::{Ipv4Addr, Ipv6Addr, SocketAddr};
 
 use super::reader::Section;
 use crate::kernel::domain::Address;
 
-/// Who took an address.
+/// The key that uses an address.
 struct Owner {
     address: Address,
     key: &'static str,
-    /// The section, in words: ` of member `a``; empty at the top of a file.
+    /// A phrase that names the section, such as " of member `a`". Empty at the top level.
     of: String,
     path: String,
-    /// 0 for what the file leaves out.
+    /// The line, or 0 if the address is a default that the file omits.
     line: usize,
 }
 
-/// The addresses that were given away so far.
+/// The listen addresses seen so far.
 #[derive(Default)]
 pub(super) struct Taken {
     owners: Vec<Owner>,
-    /// Whether one host listens on all of them: then an address of all interfaces takes the port of each.
+    /// Whether all addresses are on one host. If so, a wildcard address conflicts with every
+    /// address on the same port.
     one_host: bool,
 }
 
 impl Taken {
-    /// For the file of one process.
+    /// Creates an empty set for the file of a single process.
     pub(super) const fn on_one_host() -> Self {
         Self { owners: Vec::new(), one_host: true }
     }
 
-    /// Notes the address under a key of this section, `of` in words, or the fault that it is taken.
+    /// Registers the address under `key`, and records an error if it is already in use. `of` is a
+    /// phrase that names the section.
     pub(super) fn take(
         &mut self,
         section: &Section<'_>,
@@ -42,7 +45,7 @@ impl Taken {
         let met = |owner: &&Owner| {
             owner.address == address || (self.one_host && meet(&owner.address, &address))
         };
-        // Port 0 is whichever is free.
+        // Port 0 selects any free port, so it never conflicts.
         if let Some(owner) = self.owners.iter().find(met).filter(|_| address.port() != 0) {
             let Owner { key: other, line, .. } = owner;
             let of = if owner.path == section.path { "" } else { &owner.of };
@@ -60,7 +63,8 @@ impl Taken {
     }
 }
 
-/// Whether one host cannot listen on both: the port is the same, and one of them is every interface's.
+/// Returns whether one host cannot listen on both addresses, because the port is the same and one
+/// is a wildcard.
 fn meet(one: &Address, other: &Address) -> bool {
     let (Some(one), Some(other)) = (one.socket(), other.socket()) else { return false };
     let all = |address: SocketAddr| match address {

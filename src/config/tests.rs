@@ -1,4 +1,5 @@
-//! Faults are told all at once with their place, and the committed examples are sound.
+//! Tests that all errors of a file are reported at once with their positions, and that the example
+//! files are valid.
 
 mod addresses;
 mod bounds;
@@ -30,7 +31,7 @@ fn edited(from: &str, to: &str) -> String {
 }
 
 #[test]
-fn a_fault_shows_line_caret_and_what_to_write() {
+fn error_shows_line_caret_and_correction() {
     let shown = check(&edited("mode = \"auto\" ", "mode = \"atuo\"")).unwrap_err();
     let expected = "\
 cluster.toml:70:8: `groups.shop.mode`: `atuo` is not known here
@@ -42,7 +43,7 @@ cluster.toml: 1 error";
 }
 
 #[test]
-fn all_faults_are_told_at_once_in_the_order_of_the_file() {
+fn all_errors_are_reported_at_once_in_file_order() {
     let text = edited("id = 1 ", "id = 0 ")
         .replace("site = \"third\"", "sight = \"third\"")
         .replace("interval = \"1s\"", "interval = \"1 x\"")
@@ -68,7 +69,7 @@ fn all_faults_are_told_at_once_in_the_order_of_the_file() {
 }
 
 #[test]
-fn a_fault_does_not_make_other_keys_unknown() {
+fn one_error_does_not_make_other_keys_unknown() {
     let home = edited("home = \"east\"", "home = \"north\"\ntwo_persons = true");
     let name = edited("\"shop-prod\"", "\"Shop\"") + "[goals]\ndetect = \"30s\"\n";
     for text in [home, name] {
@@ -78,7 +79,7 @@ fn a_fault_does_not_make_other_keys_unknown() {
 }
 
 #[test]
-fn each_fault_is_named_in_words_that_help() {
+fn each_mistake_gets_a_specific_message() {
     let cases: &[(&str, &str, &str)] = &[
         ("cluster = \"shop-prod\"", "cluster = \"Shop\"", "is not a name"),
         ("cluster = \"shop-prod\"", "", "`cluster`: is missing"),
@@ -144,7 +145,7 @@ fn each_fault_is_named_in_words_that_help() {
 }
 
 #[test]
-fn what_is_wrong_with_a_kind_and_its_lease_is_said_with_the_numbers() {
+fn group_kind_and_lease_errors_show_the_numbers() {
     let cases = [
         ("kind = \"shared\"", "kind = \"exclusiv\"", "`exclusiv` is not known here"),
         (
@@ -171,7 +172,7 @@ fn what_is_wrong_with_a_kind_and_its_lease_is_said_with_the_numbers() {
 }
 
 #[test]
-fn the_default_question_window_is_the_shortest_that_works() {
+fn question_window_defaults_to_the_shortest_valid_value() {
     let checked = check(&edited("question_window = \"6s\"", "")).unwrap();
     assert_eq!(checked.cluster.timing.question_window, Duration::from_millis(5500));
 }
@@ -194,7 +195,7 @@ fn with_witnesses(names: &[&str]) -> String {
 }
 
 #[test]
-fn a_witness_serves_nothing_and_somebody_has_to() {
+fn witnesses_serve_nothing_and_cannot_be_the_only_members() {
     let checked = check(&with_witnesses(&["c"])).unwrap();
     assert_eq!(checked.warnings, Vec::<String>::new());
     let cluster = checked.cluster;
@@ -216,7 +217,7 @@ fn a_witness_serves_nothing_and_somebody_has_to() {
 }
 
 #[test]
-fn an_address_is_listened_on_once() {
+fn duplicate_or_conflicting_addresses_are_rejected() {
     let gateway = |lines: &str| {
         let head = "name = \"e\"\ncontrollers = [\"192.0.2.1:7400\"]\nca = \"c\"\ntoken = \"t\"\n";
         let text = format!("{head}{lines}");
@@ -238,7 +239,7 @@ fn an_address_is_listened_on_once() {
         let words = format!("{other} takes the port of {one}, `address` of listen[0] (line 6)");
         assert!(shown.contains(&words), "{shown}");
     }
-    // The admin address too, written or not.
+    // The admin address conflicts too, whether it is explicit or the default.
     let shown = two("192.0.2.9:80", "127.0.0.1:7460").unwrap_err();
     assert!(shown.contains("127.0.0.1:7460 is `admin`"), "{shown}");
     let admin =
@@ -268,7 +269,7 @@ fn an_address_is_listened_on_once() {
 }
 
 #[test]
-fn observers_beside_the_members_count_and_clash_with_nobody() {
+fn standalone_observers_join_the_quorum_and_must_be_unique() {
     let with = |more: &str| check(&format!("{EXAMPLE}\n{more}"));
     let one = "[observers.probe-1]\nid = 101\nsite = \"fourth\"\n";
     let two = "[observers.probe-2]\nid = 102\nsite = \"fourth\"\n";
@@ -293,14 +294,14 @@ fn observers_beside_the_members_count_and_clash_with_nobody() {
     with(&many(limits::OBSERVERS.max)).unwrap();
     let shown = with(&many(limits::OBSERVERS.max + 1)).unwrap_err();
     assert!(shown.contains("there are 17 observers; the limit is 16"), "{shown}");
-    // Half of all eyes at one site, and it takes the quorum of observers with it.
+    // With half of all observers at one site, losing that site ends their quorum.
     let crowd = format!("{one}{two}[observers.probe-3]\nid = 103\nsite = \"fourth\"\n");
     let warned = with(&crowd).unwrap().warnings.join("\n");
     assert!(warned.contains("end the quorum of observers"), "{warned}");
 }
 
 #[test]
-fn sites_that_take_the_quorum_and_two_sites_are_warned_of() {
+fn two_sites_cause_quorum_and_automation_warnings() {
     let checked = check(&edited("site = \"third\"", "site = \"west\"")).unwrap();
     let all = checked.warnings.join("\n");
     assert!(all.contains("the loss of site west would end the quorum"), "{all}");
@@ -308,7 +309,7 @@ fn sites_that_take_the_quorum_and_two_sites_are_warned_of() {
 }
 
 #[test]
-fn ten_thousand_services_are_read_and_their_probe_load_is_counted() {
+fn ten_thousand_services_parse_unless_probe_load_is_too_high() {
     use std::fmt::Write as _;
     let with = |endpoints: u32| {
         let mut text = EXAMPLE.to_owned();
@@ -328,9 +329,10 @@ fn ten_thousand_services_are_read_and_their_probe_load_is_counted() {
 }
 
 #[test]
-fn the_rate_of_probes_is_taken_at_its_limit_and_refused_one_beyond() {
+fn probe_rate_is_accepted_up_to_its_limit() {
     use std::fmt::Write as _;
-    // The example itself: six targets of services, four of isolation, each five times a second.
+    // The example itself has six service targets and four reference targets, each probed five times
+    // a second.
     let mut text = EXAMPLE.to_owned();
     let mut add = |name: String, endpoints: [u32; 2], interval: &str| {
         let [east, west] = endpoints.map(|port| format!("10.1.0.1:{}", 1 + port));
@@ -348,14 +350,15 @@ fn the_rate_of_probes_is_taken_at_its_limit_and_refused_one_beyond() {
     let at_the_limit = add("u".to_owned(), [2_002, 2_003], "200ms");
     assert_eq!(limits::PROBE_RATE.max, 50 + 498 * 40 + 20 + 10);
     check(&at_the_limit).unwrap();
-    // The same endpoint on both planes is one target, and one each second is the least.
+    // The same endpoint on both planes is one target, and each target counts as at least one probe
+    // a second.
     let shown = check(&add("v".to_owned(), [2_004, 2_004], "1h")).unwrap_err();
     assert!(shown.contains("would start up to 20001 probes a second"), "{shown}");
     assert!(shown.contains("the limit is 20000"), "{shown}");
 }
 
 #[test]
-fn two_routes_with_one_front_door_are_warned_of() {
+fn routes_sharing_a_public_endpoint_cause_a_warning() {
     let more = "[routes.web2]\ngroup = \"shop\"\nservice = \"search\"\n\
                 front_door = \"203.0.113.80:443\"\n";
     let warnings = check(&format!("{EXAMPLE}\n{more}")).unwrap().warnings;
@@ -367,7 +370,7 @@ fn two_routes_with_one_front_door_are_warned_of() {
 }
 
 #[test]
-fn a_front_door_that_is_an_upstream_is_warned_of() {
+fn public_endpoint_equal_to_an_upstream_causes_a_warning() {
     let upstream = "front_door = \"192.0.2.20:443\"";
     let checked = check(&edited("front_door = \"203.0.113.80:443\"", upstream)).unwrap();
     let all = checked.warnings.join("\n");
@@ -375,7 +378,7 @@ fn a_front_door_that_is_an_upstream_is_warned_of() {
 }
 
 #[test]
-fn a_cluster_that_no_log_entry_can_carry_is_refused() {
+fn configuration_larger_than_a_log_entry_is_rejected() {
     use std::fmt::Write as _;
     let with = |groups: usize| {
         let mut text = EXAMPLE.to_owned();
@@ -394,7 +397,8 @@ fn a_cluster_that_no_log_entry_can_carry_is_refused() {
     assert!(shown.contains("as one log entry; the limit is"), "{shown}");
 }
 
-/// Reads a text as every kind of file, and shows what comes out.
+/// Parses a text as several kinds of file, and checks that the errors render without control
+/// characters.
 fn read_as_every_kind(text: &str) {
     let file = Path::new("f.toml");
     let faults = [
@@ -412,7 +416,7 @@ fn read_as_every_kind(text: &str) {
 proptest! {
     #![proptest_config(ProptestConfig::with_cases(300))]
     #[test]
-    fn arbitrary_bytes_end_in_faults(bytes in prop::collection::vec(any::<u8>(), 0..400)) {
+    fn arbitrary_bytes_yield_printable_errors(bytes in prop::collection::vec(any::<u8>(), 0..400)) {
         match text_of("f", bytes.clone()) {
             Ok(text) => read_as_every_kind(&text),
             Err(faults) => prop_assert!(!faults.to_string().is_empty()),
@@ -421,7 +425,7 @@ proptest! {
     }
 
     #[test]
-    fn words_of_the_grammar_in_any_order_end_in_faults(
+    fn random_toml_tokens_yield_printable_errors(
         words in prop::collection::vec(prop::sample::select(WORDS), 0..60),
     ) {
         read_as_every_kind(&words.concat());
@@ -481,7 +485,7 @@ const WORDS: &[&str] = &[
 proptest! {
     #![proptest_config(ProptestConfig::with_cases(150))]
     #[test]
-    fn a_mutated_file_never_panics(at in 0..EXAMPLE.len(), byte in any::<char>(), cut in any::<bool>()) {
+    fn mutated_example_file_never_panics(at in 0..EXAMPLE.len(), byte in any::<char>(), cut in any::<bool>()) {
         let mut text: String = EXAMPLE.chars().collect();
         let at = (at..text.len()).find(|at| text.is_char_boundary(*at)).unwrap_or(0);
         if cut { text.truncate(at) } else { text.insert(at, byte) }
@@ -492,7 +496,7 @@ proptest! {
 }
 
 #[test]
-fn members_that_are_reached_by_name_wait_for_those_who_know_names() {
+fn member_address_with_a_host_name_needs_ruleset_8() {
     let named = edited("\"192.0.2.10:7410\"", "\"A.example:7410\"");
     let cluster = parse_cluster("c", &named).unwrap().cluster;
     let first = cluster.members.values().next().unwrap();

@@ -1,9 +1,9 @@
-//! From the bytes of a file to its text.
+//! Decodes the bytes of a configuration file as UTF-8, within the size limit.
 
 use super::fault::{Fault, Faults};
 use super::limits::FILE;
 
-/// The text of a file; `file` is its name in faults. Bytes that are not UTF-8 are a fault at their line.
+/// Decodes a file. `file` names it in errors. Invalid UTF-8 is reported with its line.
 pub fn text_of(file: &str, bytes: Vec<u8>) -> Result<String, Faults> {
     let most = usize::try_from(FILE.max).unwrap_or(usize::MAX);
     let error = match String::from_utf8(bytes) {
@@ -16,7 +16,8 @@ pub fn text_of(file: &str, bytes: Vec<u8>) -> Result<String, Faults> {
     };
     let at = error.utf8_error().valid_up_to();
     let byte = error.as_bytes()[at];
-    // What is shown stops at the end of the line; the place is the same in both.
+    // Cut the excerpt at the end of the line. The bytes before `at` are valid, so the offset is the
+    // same in the lossy text.
     let end =
         error.as_bytes()[at..].iter().position(|b| *b == b'\n').map_or(most, |line| at + line);
     let shown = &error.as_bytes()[..end.min(error.as_bytes().len()).min(at + 200)];
@@ -35,7 +36,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_foreign_byte_is_shown_at_its_line() {
+    fn invalid_utf8_is_reported_with_its_line() {
         let shown = text_of("f", b"a = 1\nb = \"\xff\xfe\"\nc".to_vec()).unwrap_err().to_string();
         assert!(shown.starts_with("f:2:6: byte 0xff is not UTF-8\n 2 | b = \"\u{fffd}"), "{shown}");
         assert!(shown.contains("\n   |      ^\n   = save the file as UTF-8\n"), "{shown}");
@@ -43,7 +44,7 @@ mod tests {
     }
 
     #[test]
-    fn a_file_is_read_up_to_the_limit_and_refused_beyond() {
+    fn file_over_the_size_limit_is_rejected() {
         let most = usize::try_from(FILE.max).unwrap();
         assert_eq!(text_of("f", vec![b'#'; most]).unwrap().len(), most);
         let refused = text_of("f", vec![b'#'; most + 1]).unwrap_err().to_string();

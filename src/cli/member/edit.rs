@@ -1,4 +1,4 @@
-//! Changes one controller in the text of a cluster file. Comments and layout stay.
+//! Edits one controller in the text of a cluster file, preserving comments and layout.
 
 use std::ops::Range;
 
@@ -8,8 +8,11 @@ use crate::kernel::domain::Address;
 use crate::kernel::domain::Order as _;
 use crate::kernel::ledger::{Member, key_as_written};
 
-/// The text with `new` in the place of `old`. Nothing if it has no such controller. The caller checks the result: a name that is
-/// written several times, in dotted keys, is changed only once.
+/// Returns `text` with the controller `old` replaced by `new`, or `None` if it has no such
+/// controller.
+///
+/// The caller must validate the result: a name that appears several times, in dotted keys, is
+/// changed only once.
 pub(crate) fn exchanged(text: &str, old: &Member, new: &Member) -> Option<String> {
     let top = DeTable::parse(text).ok()?.into_inner();
     let members = top.get("members")?.get_ref().as_table()?;
@@ -49,7 +52,7 @@ mod tests {
     use crate::kernel::domain::{MemberId, MemberName};
 
     #[test]
-    fn only_the_values_of_that_controller_change_whatever_the_line_ends() {
+    fn only_the_replaced_controller_changes_with_lf_or_crlf() {
         let example = include_str!("../../../config/cluster.toml");
         for text in [example.to_owned(), example.replace('\n', "\r\n")] {
             let mut cluster = parse_cluster("f", &text).unwrap().cluster;

@@ -1,4 +1,4 @@
-//! The directory of a new controller, and the files of one that moves.
+//! Writes the files of a controller that is new or is moving to another address.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -32,7 +32,7 @@ pub(super) struct FileArgs {
 }
 
 impl FileArgs {
-    /// The directory of the CA, if its certificate and key can be read.
+    /// Locates the CA's directory, and checks that its certificate and key can be read.
     pub(super) fn authority(&self, context: &Context) -> Result<PathBuf, Failure> {
         let client = Surroundings::of_this_process(context.shared.dir.clone()).directory().ok();
         let mut usual = [PathBuf::from(".")].into_iter().chain(client);
@@ -72,7 +72,8 @@ impl FileArgs {
         authority_dir::replace(&self.out, &files)
     }
 
-    /// Removes the files again if the other controllers would not accept them. `old` names the controller that they are for.
+    /// Checks that the other controllers would accept the written certificate, and removes the
+    /// files if not. `old` names the controller being replaced or moved, which is not counted.
     pub(super) async fn check_trusted(
         &self,
         reach: &Reach,
@@ -98,7 +99,8 @@ impl FileArgs {
         ))
     }
 
-    /// Adds what a new controller needs beside that.
+    /// Writes the extra files that a new controller needs: `node.toml`, `tokens`, and the token
+    /// that permits its first start.
     pub(super) fn write_new(
         &self,
         member: &Member,
@@ -114,21 +116,22 @@ impl FileArgs {
         authority_dir::replace(&self.out.join("data"), &[(BIRTH_TOKEN_FILE, &token, SECRET)])
     }
 
-    /// Removes what was written: the cluster has refused it.
+    /// Removes the written files after the cluster has refused the change.
     pub(super) fn remove(&self) {
         let data = self.out.join("data");
         let names = ["cluster.toml", BUNDLE, "member.key", "member.crt", "node.toml", "tokens"];
         for file in
             names.map(|name| self.out.join(name)).into_iter().chain([data.join(BIRTH_TOKEN_FILE)])
         {
-            // What cannot be removed is of no use to anybody.
+            // Errors are ignored, because leftover files are unusable.
             let _ = fs::remove_file(file);
         }
         let _ = (fs::remove_dir(data), fs::remove_dir(&self.out));
     }
 }
 
-/// The first tokens are in no log, but in a file of each controller. Without it, the new one would refuse them.
+/// Returns the `tokens` file for a new controller. A cluster's initial tokens are stored in this
+/// file on each controller, not in the log, so the new controller would otherwise reject them.
 pub(super) fn tokens(
     named: Option<&Path>,
     authority: &Path,

@@ -1,4 +1,4 @@
-//! Sends a request about the controllers, and follows the replacement.
+//! Sends a membership request, and follows the replacement of a controller.
 
 use std::time::Duration;
 
@@ -13,19 +13,19 @@ use crate::kernel::domain::{MemberId, MemberName};
 use crate::kernel::ledger::ReplacementStep;
 
 pub(super) const CHANGES: &str = "/v1/members/changes";
-/// Time between two looks at a replacement.
+/// Interval at which the command line polls the replacement of a controller.
 const LOOK: Duration = Duration::from_millis(200);
-/// The number of polls in a row that may fail, for example during an election.
+/// Number of consecutive polls of a replacement that may fail, for example during an election.
 const FAILED_LOOKS: u32 = 5;
 
-/// Until when a replacement is followed.
+/// The state of a replacement to wait for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Aim {
-    /// The new controller has the log.
+    /// The new controller is a learner that has received the log.
     Learns,
-    /// It votes.
+    /// The new controller votes.
     Votes,
-    /// It was removed again.
+    /// The new controller has been removed after a cancellation.
     Gone,
 }
 
@@ -53,7 +53,7 @@ fn unknown(why: &dyn std::fmt::Display) -> Failure {
     }
 }
 
-/// Prints what the replacement waits for, whenever that changes.
+/// Polls a replacement until it reaches `aim`, and prints each change in what it is waiting for.
 pub(super) async fn until(
     reach: &Reach,
     (name, id): (&MemberName, MemberId),

@@ -1,4 +1,4 @@
-//! `biplane member list`.
+//! `biplane member list`: shows the controllers and any replacement in progress.
 
 use super::follow::CHANGES;
 use crate::cli::exit::{Exit, Failure};

@@ -1,4 +1,5 @@
-//! `biplane member replace` and `biplane member move`: edit the active cluster file, write the controller's files, and tell the cluster.
+//! `biplane member replace` and `biplane member move`. Both edit the active cluster file, write the
+//! controller's files, and submit the change to the cluster.
 
 use std::path::PathBuf;
 
@@ -125,7 +126,7 @@ fn at_host(host: &str, port: u16) -> Result<Address, Failure> {
     })
 }
 
-/// The active configuration, and one controller of it.
+/// The active configuration, and the controller in it that is being changed.
 struct Active {
     version: u64,
     text: String,
@@ -151,7 +152,7 @@ impl Active {
         Ok(Self { version, text, cluster, member })
     }
 
-    /// The text with `new` in the place of the controller, checked.
+    /// Returns the validated text of the configuration with the controller replaced by `new`.
     fn with(&self, new: &Member) -> Result<String, Failure> {
         let name = &self.member.name;
         if new.name != *name && self.cluster.all_observers().any(|(_, taken, _)| *taken == new.name)
@@ -173,7 +174,7 @@ impl Active {
         Ok(text)
     }
 
-    /// Lists the changed lines, and the other files that name the old addresses.
+    /// Describes the changed lines, and the other files that still name the old addresses.
     fn described(&self, text: &str, new: &Member) -> String {
         let old = &self.member;
         let mut told = format!("changes to configuration {}:\n", self.version);
@@ -208,7 +209,7 @@ impl Active {
     }
 }
 
-/// Files for a request that was certainly not taken are removed.
+/// Submits the change. Removes the written files if it fails, unless its outcome is unknown.
 async fn request(
     reach: &Reach,
     path: &str,

@@ -1,4 +1,5 @@
-//! The policy of a what-if replay: a cluster file, or the recorded one, with the changes of `--set`.
+//! Builds the policy of a what-if replay: a given or recorded cluster file, with the changes of
+//! `--set`.
 
 use std::path::Path;
 
@@ -11,9 +12,10 @@ use crate::config::{Faults, parse_cluster};
 use crate::kernel::ledger::{Cluster, as_written};
 use crate::twin::what_if::Recording;
 
-/// Keys that apply to all checks when they are written alone. Other single keys apply to all groups.
+/// Keys that apply to all health checks when given without a path. Other bare keys apply to all
+/// groups.
 const OF_CHECKS: [&str; 6] = ["interval", "fast_interval", "timeout", "fall", "rise", "slow"];
-/// Tables whose keys are names. `--set` adds nothing to them, so a misspelt name is an error.
+/// Tables whose keys are names. `--set` never adds to them, so a misspelt name is an error.
 const NAMED: [&str; 5] = ["groups", "services", "checks", "zones", "routes"];
 
 /// One `--set KEY=VALUE`.
@@ -48,21 +50,21 @@ pub(super) fn setting(text: &str) -> Result<Setting, String> {
     Ok(Setting { path, value: value.parse().unwrap_or_else(|_| Value::from(value)) })
 }
 
-/// Reads a cluster file: its text and its settings.
+/// Reads a cluster file, and returns its text and its settings.
 pub(super) fn read(file: &Path) -> Result<(String, Cluster), Failure> {
     let text = reach::read(file)?;
     let cluster = parse_cluster(&file.display().to_string(), &text)?.cluster;
     Ok((text, cluster))
 }
 
-/// The recorded cluster file: its text and its settings.
+/// Returns the text and the settings of the recorded cluster file.
 pub(super) fn recorded(recording: &Recording) -> (String, Cluster) {
     let cluster = recording.cluster();
     let written = || toml_values::lines(&as_written(cluster)).join("\n");
     (recording.cluster_file().map_or_else(written, str::to_owned), cluster.clone())
 }
 
-/// A cluster file with some settings changed, checked like any other.
+/// Applies `settings` to a cluster file, and validates the result like any other file.
 pub(super) fn changed(
     text: &str,
     cluster: Cluster,
@@ -75,7 +77,8 @@ pub(super) fn changed(
         let what = format!("--set cannot change the cluster file: {error}");
         Failure::failed(what, "edit a copy of the file, and pass it with --what-if")
     })?;
-    // The default home is the first plane of the file, and a table does not keep that order.
+    // Make `home` explicit. It defaults to the first plane in the file, and a parsed table loses
+    // that order.
     for (name, group) in &cluster.groups {
         let written = table.get_mut("groups").and_then(|groups| groups.get_mut(name.as_str()));
         if let Some(written) = written.and_then(Value::as_table_mut) {
@@ -95,7 +98,7 @@ pub(super) fn changed(
     Ok(changed)
 }
 
-/// Lists the faults by key: their lines are those of a generated text.
+/// Lists the errors by key, because their line numbers would refer to generated text.
 fn invalid(faults: Faults) -> Failure {
     let shown = faults.list().iter().take(5);
     let lines = shown.map(|fault| {
@@ -107,7 +110,7 @@ fn invalid(faults: Faults) -> Failure {
     Failure::usage(what, "correct the value, or also set the keys that depend on it")
 }
 
-/// Sets a value below `table`, which has the key `parent`.
+/// Sets `value` at `path` below `table`. `parent` is the key of `table` itself.
 fn set(table: &mut Table, parent: &str, path: &[String], value: &Value) -> Result<(), String> {
     let Some((key, rest)) = path.split_first() else { return Ok(()) };
     if rest.is_empty() {
@@ -135,7 +138,7 @@ mod tests {
 
     const EXAMPLE: &str = include_str!("../../../config/cluster.toml");
 
-    /// The changes that these settings make to a file, as `KEY=VALUE`.
+    /// Returns the changes that `settings` make to a file, as `KEY=VALUE`.
     fn changes_of(text: &str, settings: &[&str]) -> Result<Vec<String>, String> {
         let before = parse_cluster("cluster.toml", text).map_err(|it| it.to_string())?.cluster;
         let settings: Vec<_> =
@@ -149,7 +152,7 @@ mod tests {
     }
 
     #[test]
-    fn a_setting_changes_its_keys_and_no_others() {
+    fn setting_changes_only_its_own_keys() {
         let cases: [(&str, &[&str]); 5] = [
             ("mode=ask", &["groups.shop.mode=\"ask\""]),
             (" groups.*.dwell = \"5s\"", &["groups.shop.dwell=\"5s\""]),
@@ -170,14 +173,14 @@ mod tests {
     }
 
     #[test]
-    fn the_order_of_the_planes_and_the_line_ends_change_nothing() {
+    fn plane_order_and_line_endings_cause_no_extra_changes() {
         let text = EXAMPLE.replace("home = \"east\"", "").replace("east", "zurich");
         let text = text.replace('\n', "\r\n");
         assert_eq!(changes_of(&text, &["mode=ask"]).unwrap(), ["groups.shop.mode=\"ask\""]);
     }
 
     #[test]
-    fn a_wrong_setting_is_named() {
+    fn invalid_setting_is_named_in_the_error() {
         for (setting, said) in [
             ("mode", "write KEY=VALUE"),
             ("groups..mode=ask", "write KEY=VALUE"),
@@ -193,7 +196,7 @@ mod tests {
     }
 
     #[test]
-    fn no_setting_panics() {
+    fn random_settings_never_panic() {
         let parts =
             ["groups", "shop", "*", ".", ".", "=", "\"", "fall", "[", "{a=1}", "é", "\n", "1"];
         for seed in 0..300_u64 {

@@ -1,4 +1,4 @@
-//! `biplane replay --what-if`: a recorded incident under another policy.
+//! `biplane replay --what-if`: simulates a recorded incident under another policy.
 
 use std::fmt::Write as _;
 use std::path::{Path, PathBuf};
@@ -14,9 +14,10 @@ use crate::kernel::domain::Order as _;
 use crate::kernel::domain::WallTime;
 use crate::twin::what_if::{Comparison, Course, Error, Recording, compare};
 
-/// Most groups whose timelines a what-if replay prints. The table and `--json` have all groups.
+/// Maximum number of groups whose timelines a what-if replay prints. The table and `--json` include
+/// all groups.
 const GROUPS_SHOWN: usize = 20;
-/// Most lines of one timeline in a what-if replay. `--json` has all of them.
+/// Maximum number of lines per timeline in a what-if replay. `--json` includes all of them.
 const EVENTS_SHOWN: usize = 30;
 
 /// The options that ask for a what-if replay.
@@ -40,14 +41,14 @@ fn delay(text: &str) -> Result<Duration, String> {
 }
 
 impl WhatIfArgs {
-    /// Whether any of them is given.
+    /// Returns whether any what-if option is given.
     pub(super) const fn are_given(&self) -> bool {
         self.what_if.is_some() || !self.set.is_empty() || self.approve_after.is_some()
     }
 }
 
 pub(super) fn run(journal: &Path, args: &WhatIfArgs, json: bool) -> Result<Exit, Failure> {
-    // A fault in the file shows before a long journal is read.
+    // Read the file first, so that an error in it is reported before a long journal is read.
     let file = args.what_if.as_deref().map(policy::read).transpose()?;
     let read = quietly(|| Recording::read(journal));
     let (report, recording) = read.map_err(|error| unreadable(journal, &error))?;
@@ -129,7 +130,7 @@ fn total(course: &Course) -> String {
     format!("{}{more}", millis(course.without_service_ms))
 }
 
-/// The outages, holds and moves of a group, in order of time.
+/// Formats the outages, blocked failovers and switchovers of a group in time order.
 fn timeline(course: &Course, one_day: bool) -> String {
     let mut events: Vec<(WallTime, String)> = Vec::new();
     events
@@ -146,7 +147,7 @@ fn timeline(course: &Course, one_day: bool) -> String {
     events.order_by_key(|(at, _)| *at);
     let mut text = String::new();
     for (at, event) in events.iter().take(EVENTS_SHOWN) {
-        // `19:32:20.5`, after the date if the journal has several days.
+        // Show the time as `19:32:20.5`, with the date only if the journal spans several days.
         let at = at.to_string().replace('T', " ");
         let at = at.get(if one_day { 11 } else { 0 }..21).unwrap_or(&at);
         let indent = " ".repeat(at.len() + 4);

@@ -1,4 +1,4 @@
-//! The effect of a switchover on its users, from its record.
+//! Builds an incident report from the record of a switchover, and counts outages by month.
 
 use std::time::Duration;
 
@@ -19,21 +19,21 @@ use crate::kernel::switchover::{DONE_STEPS, FailedCheck};
 /// An incident report.
 #[derive(Clone, Debug, Serialize)]
 pub(super) struct Incident {
-    /// Current problems, caused by this switchover or not.
+    /// Current problems, whether or not this switchover caused them.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub(super) now: Vec<Trouble>,
-    /// Empty in the report of an outage that had no switchover.
+    /// The switchover's id. Empty in the report of an outage that had no switchover.
     #[serde(skip_serializing_if = "String::is_empty")]
     pub(super) switchover: String,
     /// Set if the report is made from the record of an outage.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(super) outage_id: Option<OutageId>,
     pub(super) group: String,
-    /// Whether a plane had failed: false for a drill and for a planned switchover.
+    /// Whether a plane had failed. False for a drill and for an ordinary planned switchover.
     pub(super) outage: bool,
     /// A summary in sentences.
     pub(super) summary: Vec<String>,
-    /// The services that were down, and their observers.
+    /// The services that were down, with the observers that saw it.
     pub(super) located: Vec<Located>,
     /// The results of the failed checks.
     #[serde(skip_serializing_if = "Vec::is_empty")]
@@ -50,12 +50,12 @@ pub(super) struct Located {
     pub(super) seen_by: Vec<String>,
 }
 
-/// One stage, and when it was reached.
+/// One stage of an incident, and when it was reached.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub(super) struct Stage {
     pub(super) stage: &'static str,
     pub(super) at: WallTime,
-    /// Milliseconds since the fault, at most.
+    /// An upper bound on the time since the fault.
     pub(super) after_ms: u64,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(super) goal_ms: Option<u64>,
@@ -63,7 +63,7 @@ pub(super) struct Stage {
     pub(super) in_time: Option<bool>,
 }
 
-/// When, as a person reads it.
+/// Formats a time as `2026-12-21 12:00:00 UTC`.
 pub(super) fn clock(at: WallTime) -> String {
     let text = at.to_string();
     let (day, time) = text.split_once('T').unwrap_or((&text, ""));
@@ -90,7 +90,7 @@ impl Incident {
         incident
     }
 
-    /// The stage's time since the fault.
+    /// Returns the milliseconds from the fault to the named stage.
     pub(super) fn took(&self, stage: &str) -> Option<u64> {
         self.stages.iter().find(|known| known.stage == stage).map(|known| known.after_ms)
     }
@@ -165,7 +165,8 @@ fn rolled_back(SwitchoverRecord { steps, from, outcome, .. }: &SwitchoverRecord)
     format!("The switchover failed, and the route {users} {from}: {outcome}.")
 }
 
-/// The evidence about the users of a switchover that is done. `after` says how long it took.
+/// Describes the evidence that users reached the new plane after a completed switchover. `after` is
+/// a phrase for the time it took.
 fn arrival(record: &SwitchoverRecord, after: &str) -> Vec<String> {
     let to = &record.to;
     let list = |what: &str, all: &[String]| {
@@ -199,7 +200,8 @@ fn arrival(record: &SwitchoverRecord, after: &str) -> Vec<String> {
         .collect()
 }
 
-/// The next step after a switchover that is done. Its record cannot say whether all is well now.
+/// Returns the next step after a completed switchover. It points to `biplane ready`, because the
+/// record does not show the current state.
 fn next_step(SwitchoverRecord { group, from, impact, .. }: &SwitchoverRecord) -> String {
     if impact.verification.as_ref().is_some_and(Verification::is_broken) {
         return format!(
@@ -219,7 +221,7 @@ fn connections_lost(lost: u64) -> String {
     }
 }
 
-/// The services on the old plane that were down according to the health votes.
+/// Returns the services that the health votes reported as down or degraded on the old plane.
 fn located(record: &SwitchoverRecord) -> Vec<Located> {
     let mut found: SortedMap<String, Vec<String>> = SortedMap::new();
     for (observer, services) in &record.ballots {
@@ -235,7 +237,8 @@ fn located(record: &SwitchoverRecord) -> Vec<Located> {
     found.into_iter().map(located).collect()
 }
 
-/// The stages. The fault may have begun one check interval before it was detected, and is assumed to.
+/// Computes the stages. The fault may have begun up to one check interval before its detection, and
+/// this worst case is assumed.
 fn stages(record: &SwitchoverRecord, goals: Option<&Goals>) -> Vec<Stage> {
     let Some(first) = record.steps.first() else { return Vec::new() };
     let before = record.impact.seen_within_ms.filter(|_| goals.is_some()).unwrap_or_default();
@@ -251,7 +254,8 @@ fn stages(record: &SwitchoverRecord, goals: Option<&Goals>) -> Vec<Stage> {
     if goals.is_some() {
         stage("detected", first, goals.map(|goals| goals.detect));
     }
-    // Older records have no such step, but their health votes located the fault.
+    // Older records have no `located` step, but the health votes behind the decision located the
+    // fault.
     if let Some(located) = find(&["located"]).or_else(|| find(&["decided"]))
         && goals.is_some()
     {
@@ -263,7 +267,8 @@ fn stages(record: &SwitchoverRecord, goals: Option<&Goals>) -> Vec<Stage> {
     if let Some(routed) = find(&["routed", "verifying"]) {
         stage("switched", routed, None);
     }
-    // Without a path that is known to serve, nothing says that users have recovered.
+    // Report a recovery only if some path was proven to work and none is broken, or if the record
+    // has no verification.
     let serves =
         record.impact.verification.as_ref().is_none_or(|it| it.proven > 0 && !it.is_broken());
     if let Some(done) = find(&DONE_STEPS).filter(|_| record.state == "done" && serves) {
@@ -272,13 +277,13 @@ fn stages(record: &SwitchoverRecord, goals: Option<&Goals>) -> Vec<Stage> {
     stages
 }
 
-/// The outages of a month.
+/// Outage statistics for one month.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
 pub(super) struct Month {
-    /// `2026-12`.
+    /// The month, as in `2026-12`.
     pub(super) month: String,
     pub(super) outages: u64,
-    /// How many met each goal.
+    /// This field and the next two count the outages that met each goal.
     pub(super) detected_in_time: u64,
     pub(super) located_in_time: u64,
     pub(super) recovered_in_time: u64,
@@ -288,13 +293,14 @@ pub(super) struct Month {
     /// How long groups were without service, summed over all groups.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(super) with_failover_ms: Option<u64>,
-    /// The same, had each group stayed on the plane that failed.
+    /// The same total if each group had stayed on the plane that failed.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(super) without_failover_ms: Option<u64>,
 }
 
 impl Month {
-    /// The cluster's own counts, by the goals of that time; the newest month first.
+    /// Converts the cluster's own counts, which use the goals in force at the time. The newest
+    /// month comes first.
     pub(super) fn counted(months: Months) -> Vec<Self> {
         let newest_first = months.into_iter().rev();
         let month = |(month, counts): (String, ledger::Month)| {
@@ -314,7 +320,7 @@ impl Month {
         newest_first.map(month).collect()
     }
 
-    /// Takes the cluster's outage times, which depend on no goal.
+    /// Copies the cluster's outage durations, which do not depend on any goal.
     pub(super) fn add_times(&mut self, counted: &Months) {
         if let Some(counts) = counted.get(&self.month) {
             self.with_failover_ms = counts.with_failover_ms;
@@ -322,7 +328,7 @@ impl Month {
         }
     }
 
-    /// Counts of the stored switchovers by other goals; the newest month first.
+    /// Counts the stored switchovers against other goals. The newest month comes first.
     pub(super) fn of(all: &[SwitchoverRecord], goals: &Goals) -> Vec<Self> {
         let mut months: SortedMap<String, Self> = SortedMap::new();
         for record in all {

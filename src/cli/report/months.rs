@@ -1,4 +1,4 @@
-//! The monthly report as text, as Markdown and as a page.
+//! Renders the monthly report as text, Markdown or HTML.
 
 use std::fmt::Write as _;
 
@@ -13,7 +13,8 @@ const MINUTES: [&str; 3] = ["MONTH", "MINUTES WITH FAILOVER", "MINUTES WITHOUT F
 const NOTE: &str = "Outage minutes are summed over all groups. Without failover, each group would have stayed on the plane that \
                     failed until it was healthy again.";
 
-/// The outages of each month: how many met the goals, and their minutes with and without failover.
+/// Renders each month's outages: how many met the goals, and their minutes with and without
+/// failover.
 pub(super) fn write(months: &[Month], format: Format) -> String {
     if months.is_empty() {
         return "no stored outages\n".to_owned();
@@ -45,7 +46,7 @@ pub(super) fn write(months: &[Month], format: Format) -> String {
     }
 }
 
-/// Minutes with one decimal place, rounded up so that no outage shows as 0.
+/// Formats minutes with one decimal place, rounded up so that no outage shows as 0.
 fn minutes(ms: Option<u64>) -> String {
     let tenths = ms.map(|ms| ms.div_ceil(6_000));
     tenths.map_or_else(
@@ -85,7 +86,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn outage_minutes_show_in_every_format_once_they_are_counted() {
+    fn outage_minutes_appear_in_every_format_if_counted() {
         let old = Month { month: "2026-11".to_owned(), outages: 1, ..Month::default() };
         let (with_failover_ms, without_failover_ms) = (Some(4_200), Some(2_550_000));
         let new =

@@ -1,4 +1,4 @@
-//! Reports from the records of outages, which exist with or without a switchover.
+//! Builds reports from outage records, which exist with or without a switchover.
 
 use std::time::Duration;
 
@@ -11,12 +11,12 @@ use crate::kernel::domain::{SortedMap, SortedSet, Stamp, whole_ms};
 use crate::kernel::ledger::{Outage, OutageResult};
 use crate::kernel::switchover::FailedCheck;
 
-/// One sentence for each result.
+/// Returns one sentence for each failed check.
 pub(super) fn what_checks_saw(checks: &[FailedCheck]) -> impl Iterator<Item = String> {
     checks.iter().map(|check| format!("Failed {check}."))
 }
 
-/// Milliseconds from the fault until `until`, at most.
+/// Returns an upper bound on the milliseconds from the fault to `until`.
 fn since_fault(outage: &Outage, until: Stamp) -> u64 {
     outage.seen_within_ms + whole_ms(until.at.since(outage.detected.at))
 }
@@ -104,7 +104,7 @@ fn stages(outage: &Outage, goals: &Goals) -> Vec<Stage> {
     stages
 }
 
-/// One row for each outage.
+/// Renders a table with one row per outage.
 pub(super) fn list(outages: &[Outage], format: Format) -> String {
     if outages.is_empty() {
         return "no stored outages\n".to_owned();

@@ -1,4 +1,4 @@
-//! A report as text, as Markdown and as a page.
+//! Renders an incident report as text, Markdown or HTML.
 
 use std::fmt::Write as _;
 
@@ -7,7 +7,7 @@ use crate::cli::page;
 use crate::cli::render::{Table, millis, printable};
 use crate::cli::trouble::{self, Trouble};
 
-/// Whether a stage met its goal.
+/// Formats whether a stage met its goal.
 fn judged(stage: &Stage) -> String {
     match (stage.goal_ms, stage.in_time) {
         (Some(goal), Some(true)) => format!("in time ({})", millis(goal)),
@@ -27,7 +27,7 @@ fn words(located: &Located) -> String {
     format!("{service} was down on {plane}, as seen by {}", seen_by.join(", "))
 }
 
-/// For a terminal.
+/// Renders the report for a terminal.
 pub(super) fn text(incident: &Incident) -> String {
     let mut text = trouble::text(&incident.now);
     let _ = write!(text, "{}\n\n", printable(&title(incident)));
@@ -65,7 +65,7 @@ fn plain(words: &str) -> String {
     text
 }
 
-/// The current problems, which come first.
+/// Renders the current problems, which precede the report.
 pub(super) fn now_as_markdown(now: &[Trouble]) -> String {
     let mut text = String::new();
     for sentence in trouble::sentences(now) {
@@ -82,12 +82,12 @@ fn now_as_html(now: &[Trouble]) -> String {
     if text.is_empty() { text } else { format!("<h1>Now</h1>\n<p>{text}</p>\n") }
 }
 
-/// The same by itself.
+/// Renders the current problems as an HTML page of their own.
 pub(super) fn now_as_page(now: &[Trouble]) -> String {
     page::page("Now", &now_as_html(now))
 }
 
-/// For a ticket or a wiki.
+/// Renders the report as Markdown, for a ticket or a wiki.
 pub(super) fn markdown(incident: &Incident) -> String {
     let mut text = now_as_markdown(&incident.now);
     let _ = write!(text, "# {}\n\n", plain(&title(incident)));
@@ -110,7 +110,7 @@ pub(super) fn markdown(incident: &Incident) -> String {
     text
 }
 
-/// A self-contained page.
+/// Renders the report as a self-contained HTML page.
 pub(super) fn html(incident: &Incident) -> String {
     let title = title(incident);
     let mut body = now_as_html(&incident.now);
@@ -160,14 +160,14 @@ mod tests {
         drill: None,
     };
 
-    /// An outage of `over` seconds in December 2026.
+    /// Builds the record of an outage of `over` seconds in December 2026. `more` overrides fields.
     fn record(over: u64, more: &serde_json::Value) -> SwitchoverRecord {
         let steps: Vec<_> = [("detected", 0), ("decided", 2), ("routed", 3), ("verified", over)]
             .map(|(step, at)| {
                 serde_json::json!({ "step": step, "at": 5_000 + at * 1_000, "wall": 1_797_854_592_000_u64 + at * 1_000 })
             })
             .into();
-        // A manual switchover is no outage, unless one was detected.
+        // A manual switchover has no `detected` step, and so does not count as an outage.
         let steps = &steps[usize::from(more["kind"].is_string())..];
         let mut record = serde_json::json!({
             "id": "s9-0", "group": "shop", "from": "east", "to": "west", "kind": "automatic", "state": "done",
@@ -181,7 +181,7 @@ mod tests {
     }
 
     #[test]
-    fn what_was_forced_is_not_said_to_serve_anybody() {
+    fn forced_switchover_report_claims_no_evidence_about_users() {
         let forced = serde_json::json!({ "kind": "forced", "by": "ann", "skipped": ["target"] });
         let said = Incident::of(&record(4, &forced), &GOALS).summary.join(" ");
         assert!(
@@ -194,7 +194,7 @@ mod tests {
     }
 
     #[test]
-    fn a_route_is_switched_back_only_if_it_had_changed() {
+    fn rollback_is_reported_only_if_the_route_had_changed() {
         let mut undone = record(4, &serde_json::json!({ "state": "undone" }));
         let said = |record: &_| Incident::of(record, &GOALS).summary.join(" ");
         assert!(said(&undone).contains("the route was switched back to east"));
@@ -203,7 +203,7 @@ mod tests {
     }
 
     #[test]
-    fn a_report_claims_as_much_as_the_verification_showed() {
+    fn report_claims_only_what_verification_showed() {
         let said = |verification: serde_json::Value| {
             let record = record(4, &serde_json::json!({ "verification": verification }));
             Incident::of(&record, &GOALS).summary.join(" ")
@@ -225,7 +225,7 @@ mod tests {
     }
 
     #[test]
-    fn a_report_names_what_had_not_followed() {
+    fn report_names_dns_servers_and_gateways_that_lagged() {
         let late = serde_json::json!({ "converging": ["member a", "gateway edge"] });
         let said = Incident::of(&record(4, &late), &GOALS).summary.join(" ");
         let named = "had not followed yet: the DNS server of controller a; gateway edge.";
@@ -234,7 +234,7 @@ mod tests {
     }
 
     #[test]
-    fn an_outage_is_told_from_its_fault_to_its_end_and_judged() {
+    fn outage_is_timed_from_the_fault_and_compared_with_goals() {
         let incident = Incident::of(&record(4, &serde_json::json!({})), &GOALS);
         assert!(
             incident.outage && incident.stages.iter().all(|stage| stage.in_time != Some(false))
@@ -257,7 +257,7 @@ mod tests {
     }
 
     #[test]
-    fn what_was_no_outage_is_not_told_as_one_and_not_counted() {
+    fn drills_and_planned_switchovers_do_not_count_as_outages() {
         let drill = record(4, &serde_json::json!({ "drill": "d8-0" }));
         let incident = Incident::of(&drill, &GOALS);
         assert!(
@@ -286,7 +286,7 @@ mod tests {
     }
 
     #[test]
-    fn what_people_wrote_is_no_markup() {
+    fn operator_text_is_escaped_in_html_and_markdown() {
         let cause =
             serde_json::json!({ "kind": "forced", "cause": "<script>alert(1)</script> *now* | x" });
         let incident = Incident::of(&record(4, &cause), &GOALS);

@@ -1,4 +1,5 @@
-//! The directory that `--authority` names. A backup holds no key and no certificate, so it cannot prove which CA is its own.
+//! Plausibility checks for the directory that `--authority` names. A backup holds no key and no
+//! certificate, so it cannot prove which CA belongs to it.
 
 use std::path::Path;
 
@@ -7,10 +8,11 @@ use crate::config::{parse_cluster, parse_node};
 use crate::edge::identity::Trust;
 use crate::kernel::ledger::Ledger;
 
-/// The settings of a controller that runs from the systemd unit.
+/// The configuration file of a controller that runs from the systemd unit.
 const INSTALLED: &str = "/etc/biplane/node.toml";
 
-/// A warning if the cluster file in `dir` has another name than the backup's, or none of its controllers' addresses.
+/// Returns a warning if the cluster file in `dir` has a different name from the backup's, or shares
+/// no controller address with it.
 pub(super) fn of_another_cluster(dir: &Path, backup: &Ledger) -> Option<String> {
     let file = dir.join("cluster.toml");
     let found = parse_cluster("cluster.toml", &reach::read(&file).ok()?).ok()?.cluster;
@@ -28,8 +30,9 @@ pub(super) fn of_another_cluster(dir: &Path, backup: &Ledger) -> Option<String> 
     })
 }
 
-/// A warning if `ca.crt` in `dir` differs from that of the controller whose data is in `survivor`. Its `node.toml` is looked for
-/// where `biplane init` and the systemd unit have it; without one, there is no warning.
+/// Returns a warning if `ca.crt` in `dir` differs from that of the controller whose data is in
+/// `survivor`. That controller's `node.toml` is searched for where `biplane init` and the systemd
+/// unit put it; if there is none, there is no warning.
 pub(super) fn differs_from_survivor(dir: &Path, survivor: &Path) -> Option<String> {
     let survivor = survivor.canonicalize().ok()?;
     let files = [survivor.with_file_name("node.toml"), INSTALLED.into()];

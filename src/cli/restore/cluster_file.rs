@@ -1,4 +1,4 @@
-//! The cluster file of a restored cluster: the old one, with new member ids.
+//! Builds the cluster file of a restored cluster: the old file with new member ids.
 
 use std::net::{TcpStream, ToSocketAddrs as _};
 use std::path::Path;
@@ -12,18 +12,19 @@ use crate::config::parse_cluster;
 use crate::kernel::domain::Address;
 use crate::kernel::ledger::{Backup, Cluster, Member, first_member_id};
 
-/// A controller that accepts no connection in this time counts as stopped.
+/// Connect timeout with which a restore checks that the old controllers are stopped.
 const ANSWER_MAX: Duration = Duration::from_secs(2);
 /// The name of the backup's cluster file in error messages.
 const IN_BACKUP: &str = "the cluster file in the backup";
 
-/// The text, and what it says.
+/// The new cluster file, as text and parsed.
 pub(super) struct NewFile {
     pub(super) text: String,
     pub(super) cluster: Cluster,
 }
 
-/// The configuration of the backup: as it was logged, and as this version reads its text.
+/// Returns the backup's configuration in two forms: as this version parses its text, and as it was
+/// logged.
 fn old_configs(backup: &Backup) -> Vec<Cluster> {
     let read = config_text(backup).and_then(|text| parse_cluster(IN_BACKUP, text).ok());
     let logged = backup.ledger.config().map(|config| Cluster::clone(config));
@@ -31,7 +32,7 @@ fn old_configs(backup: &Backup) -> Vec<Cluster> {
 }
 
 impl NewFile {
-    /// From the `given` file, or else from the text in the backup.
+    /// Builds the file from `given`, or else from the text in the backup.
     pub(super) fn new(
         backup: &Backup,
         given: Option<&Path>,

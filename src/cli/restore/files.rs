@@ -1,4 +1,5 @@
-//! Writes the files of a restored cluster, laid out as `biplane init` does. The directory appears complete or not at all.
+//! Writes the files of a restored cluster, in the layout of `biplane init`. The directory appears
+//! atomically.
 
 use std::fs::{self, File};
 use std::io;
@@ -17,10 +18,12 @@ use crate::edge::audit::{AUDIT_DIR, Archive};
 use crate::edge::storage::{Identity, birth_token, restore_dir, with_lineage};
 use crate::kernel::ledger::{AuditRecord, lineage_of};
 
-/// The lifetime of the new certificates in days, as with `biplane init`.
+/// Lifetime of the certificates of a restored cluster, in days. It is the default of
+/// `biplane init`.
 const CERTIFICATE_DAYS: u16 = 3650;
 
-/// The audit log of a survivor: its data directory, and the records of the entries in its store.
+/// The audit log of a surviving controller: its data directory, and the records of the entries
+/// still in its store.
 pub(super) type History<'a> = (&'a Path, &'a [AuditRecord]);
 
 impl From<InitError> for Failure {
@@ -64,7 +67,8 @@ pub(super) fn write(plan: &Plan<'_>, history: Option<History<'_>>) -> Result<(),
     written
 }
 
-/// Removes what killed runs have left: it holds keys and tokens. A run that still writes there could not finish anyway.
+/// Removes the partial directories of killed runs, because they hold keys and tokens. A run that is
+/// still writing to one could not finish anyway.
 fn remove_interrupted(parent: &Path, prefix: &str) {
     for entry in fs::read_dir(parent).into_iter().flatten().flatten() {
         let name = entry.file_name();
@@ -119,7 +123,8 @@ fn write_all(
     Ok(())
 }
 
-/// The token file of a controller in the authority's directory, if it has one with a token in it.
+/// Returns the path of a controller's `tokens` file in the authority's directory, if it holds any
+/// token.
 fn token_file(plan: &Plan<'_>, member: &str) -> Option<PathBuf> {
     let file = plan.new.authority.join(member).join("tokens");
     let has_token =
@@ -127,15 +132,15 @@ fn token_file(plan: &Plan<'_>, member: &str) -> Option<PathBuf> {
     (!plan.isolated && reach::read(&file).is_ok_and(has_token)).then_some(file)
 }
 
-/// The token file for controllers that have none yet. The first tokens of a cluster are in these files, not in the backup. If no
-/// such file is left, there are new ones.
+/// Returns the `tokens` file for controllers that have none of their own. A cluster's initial
+/// tokens are in these files, not in the backup. If no such file is left, new tokens are created.
 fn shared_tokens(plan: &Plan<'_>, writer: &Writer<'_>) -> Result<String, Failure> {
     let mut old =
         plan.backup.ledger.config().into_iter().flat_map(|config| config.members.values());
     let Some(file) = old.find_map(|member| token_file(plan, member.name.as_str())) else {
         let admin = write_token(writer, "token", &entropy(32)[..32])?;
         let gateway = write_token(writer, "gateway.token", &entropy(32)[..32])?;
-        // The old names may have been revoked.
+        // Use new names, because the old ones may have been revoked.
         let number = plan.lineage.generation();
         return Ok(format!("admin-{number} admin {admin}\ngateway-{number} gateway {gateway}\n"));
     };
@@ -147,7 +152,8 @@ fn shared_tokens(plan: &Plan<'_>, writer: &Writer<'_>) -> Result<String, Failure
     reach::read(&file)
 }
 
-/// The audit log of a new controller: what a survivor has, then the restore.
+/// Writes a new controller's audit log: the surviving history, if any, followed by the record of
+/// the restore.
 fn write_audit(data: &Path, history: Option<History<'_>>, restore: &AuditRecord) -> io::Result<()> {
     let (dir, mut records) = (data.join(AUDIT_DIR), &[][..]);
     fs::create_dir(&dir)?;
@@ -162,7 +168,7 @@ fn write_audit(data: &Path, history: Option<History<'_>>, restore: &AuditRecord)
         }
         records = tail;
     }
-    // The node applies its own limit later.
+    // No size limit here: the controller applies its own when it starts.
     let mut archive = Archive::open(data, u64::MAX / 2)?;
     records.iter().chain([restore]).try_for_each(|record| archive.append(record))?;
     archive.sync()?;

@@ -1,5 +1,5 @@
-//! The last generation that a restore has used, in a file beside `ca.key`. Without it, two restores of one backup would give out
-//! the same epochs.
+//! Stores the last generation that a restore has used, in a file beside `ca.key`. Without it, two
+//! restores of one backup would issue the same epochs.
 
 use std::fs::File;
 use std::path::Path;
@@ -8,10 +8,10 @@ use crate::cli::exit::Failure;
 use crate::cli::reach;
 use crate::edge::storage::write_whole;
 
-/// Its name.
+/// The name of the file.
 const FILE: &str = "restores";
 
-/// The number in the file; 0 if there is none.
+/// Returns the last generation used, or 0 if the file does not exist.
 pub(super) fn last(authority: &Path) -> Result<u32, Failure> {
     let file = authority.join(FILE);
     if file.try_exists().is_ok_and(|exists| !exists) {
@@ -25,7 +25,7 @@ pub(super) fn last(authority: &Path) -> Result<u32, Failure> {
     })
 }
 
-/// Writes the number durably, unless another restore has taken it meanwhile.
+/// Durably records `generation` as used. Fails if another restore has claimed it in the meantime.
 pub(super) fn claim(authority: &Path, generation: u32) -> Result<(), Failure> {
     let file = authority.join(FILE);
     let failed = |error: std::io::Error| {

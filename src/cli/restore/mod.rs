@@ -1,5 +1,5 @@
-//! `biplane restore` and `biplane recover`: make the files of a new cluster that remembers the old one. Both work without a
-//! running cluster, and change nothing until every check has passed.
+//! `biplane restore` and `biplane recover`: create the files of a new cluster with the state of the
+//! old one. Both work without a running cluster, and change nothing until every check has passed.
 
 mod authority;
 mod cluster_file;
@@ -67,10 +67,10 @@ struct Plan<'a> {
     authority: Authority,
     file: NewFile,
     lineage: Lineage,
-    /// The first state of the new cluster.
+    /// The initial replicated state of the new cluster.
     ledger: Ledger,
     record: AuditRecord,
-    /// Doubts about the arguments, for the report.
+    /// Warnings about the arguments, for the report.
     warnings: Vec<String>,
 }
 
@@ -95,7 +95,7 @@ impl<'a> Plan<'a> {
     ) -> Result<Self, Failure> {
         let last = if isolated { 0 } else { generation::last(&new.authority)? };
         let looked = new.routes.look(&backup.ledger)?;
-        // A gateway may know of a restore that the authority's directory has not counted.
+        // A gateway may know of a restore that is not counted in the authority's directory.
         let last = last.max(backup.header.generation).max(looked.generation());
         let generation = last.saturating_add(1);
         let file = NewFile::new(backup, new.cluster_file.as_deref(), generation, isolated)?;
@@ -130,7 +130,8 @@ impl<'a> Plan<'a> {
         Ok(Self { new, backup, isolated, authority, file, lineage, ledger, record, warnings })
     }
 
-    /// Before the first new store: no later restore may get this generation again.
+    /// Records the generation as used, so that no later restore gets it again. Must be called
+    /// before the first new store is written.
     fn claim_generation(&self) -> Result<(), Failure> {
         if self.isolated {
             return Ok(());

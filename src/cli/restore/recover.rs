@@ -1,5 +1,8 @@
-//! `biplane recover`: a majority of the disks is lost. The best store that is left becomes a backup, and that is restored. No
-//! store is ever forced to go on alone: two old disks that came back would be a second cluster.
+//! `biplane recover`: rebuilds a cluster after a majority of its disks is lost.
+//!
+//! The surviving store with the newest log is turned into a backup, which is then restored. A store
+//! is never forced to continue alone, because two old disks that came back would form a second
+//! cluster.
 
 use std::path::{Path, PathBuf};
 
@@ -48,7 +51,7 @@ pub(in crate::cli) fn run(args: &RecoverArgs, context: &Context) -> Result<Exit,
                 "warning: an earlier recovery has used it. If that cluster ran, its log is lost\n",
             );
         }
-        // The run that only shows the routes ends before the report.
+        // Print the warning now, because a run that only shows the routes ends before the report.
         if let Some(warning) = &other_ca {
             print(&format!("warning: {warning}\n"));
         }
@@ -93,7 +96,8 @@ fn open(dir: &Path) -> Result<Survivor, Failure> {
     })
 }
 
-/// Every member is a survivor or declared lost, and the survivors cannot go on by themselves.
+/// Checks that every controller either survived or is declared lost, and that the survivors have no
+/// quorum of their own.
 fn check_members(
     config: &Cluster,
     best: &Survivor,

@@ -1,4 +1,4 @@
-//! What a restore has made, and what a person does next.
+//! Prints the result of a restore and the operator's next steps.
 
 use std::time::Duration;
 
@@ -49,7 +49,7 @@ pub(super) fn print_done(plan: &Plan<'_>, context: &Context) -> Result<Exit, Fai
     Ok(Exit::Done)
 }
 
-/// When each was made, its name and its role; oldest first.
+/// Returns the creation time, name and role of each unrevoked token, oldest first.
 fn valid_tokens(ledger: &Ledger) -> Vec<(u64, String, &'static str)> {
     let valid = ledger.tokens().iter().filter(|(_, token)| token.revoked.is_none());
     let mut all: Vec<_> =
@@ -58,7 +58,8 @@ fn valid_tokens(ledger: &Ledger) -> Vec<(u64, String, &'static str)> {
     all
 }
 
-/// Lists the plan's doubts, earlier freezes that `biplane thaw --all` would end by mistake, and shifts whose users move.
+/// Lists the plan's warnings, earlier freezes that `biplane thaw --all` would end by mistake, and
+/// shifts that the restore ends.
 fn notes(plan: &Plan<'_>) -> Vec<String> {
     let old = &plan.backup.ledger;
     let frozen = old.groups().iter().filter_map(|(group, state)| {
@@ -76,7 +77,7 @@ fn notes(plan: &Plan<'_>) -> Vec<String> {
 fn next_steps(plan: &Plan<'_>) -> Vec<String> {
     let (out, cluster) = (plan.new.out.display(), &plan.file.cluster);
     let mut next = Vec::new();
-    // Without its directory, a command for the rehearsal would go to the real cluster.
+    // Without `--dir`, a command meant for the rehearsal would go to the real cluster.
     let biplane = if plan.isolated { format!("biplane --dir {out}") } else { "biplane".to_owned() };
     if plan.isolated {
         next.push(format!("start each controller: biplane node {out}/NAME/node.toml"));

@@ -1,4 +1,5 @@
-//! Where the users of each group are. They may have moved since the backup, so a person confirms every route.
+//! Determines the active plane of each group for a restore. It may have changed since the backup,
+//! so an operator must confirm every route.
 
 use std::path::Path;
 
@@ -13,10 +14,10 @@ use crate::kernel::domain::Order as _;
 use crate::kernel::domain::{Address, Epoch, GroupName, PlaneName, SortedMap, SortedSet};
 use crate::kernel::ledger::{Ledger, replay_store};
 
-/// A warning names at most this many groups.
+/// Maximum number of groups that a restore names in its warning about unconfirmed routes.
 const NAMED: usize = 5;
 
-/// The plane and the epoch of each group, as one source knows them.
+/// The active plane and epoch of each group, according to one source.
 type Routes = SortedMap<GroupName, (PlaneName, Epoch)>;
 
 /// Arguments that confirm the routes.
@@ -48,11 +49,11 @@ fn route(text: &str) -> Result<(GroupName, PlaneName), String> {
     Ok((group, PlaneName::new(plane).map_err(|error| error.to_string())?))
 }
 
-/// The routes that each `--look` has found, in the order of the arguments.
+/// The routes read from each `--look` source, in the order of the arguments.
 pub(super) struct Looked(Vec<Routes>);
 
 impl Looked {
-    /// The highest generation of any epoch; 0 if there is none.
+    /// Returns the highest generation of any epoch, or 0 if there is none.
     pub(super) fn generation(&self) -> u32 {
         let epochs = self.0.iter().flat_map(Routes::values);
         epochs.map(|(_, epoch)| epoch.generation).max().unwrap_or(0)
@@ -60,20 +61,21 @@ impl Looked {
 }
 
 impl RouteArgs {
-    /// Reads every `--look`.
+    /// Reads the routes from every `--look` source.
     pub(super) fn look(&self, backup: &Ledger) -> Result<Looked, Failure> {
         let looked = self.look.iter().map(|place| look(place, backup));
         looked.collect::<Result<_, _>>().map(Looked)
     }
 
-    /// A warning about the groups whose route only the backup knows. They may have moved in the part of the log that is lost.
+    /// Returns a warning about groups whose route is known only from the backup. They may have
+    /// switched in the lost part of the log.
     pub(super) fn unchecked(&self, backup: &Ledger, Looked(looked): &Looked) -> Option<String> {
         let named: SortedSet<_> = self.route.iter().map(|(group, _)| group).collect();
         let mut groups: Vec<_> = (backup.routes().keys())
             .filter(|group| !named.contains(group))
             .filter(|group| looked.iter().all(|routes| !routes.contains_key(*group)))
             .collect();
-        // The wrong plane costs an exclusive group its last writes.
+        // List exclusive groups first, because on the wrong plane they lose their latest writes.
         groups.order_by_key(|group| !backup.is_exclusive(group));
         let first = *groups.first()?;
         let mut names: Vec<_> = groups.iter().take(NAMED).map(ToString::to_string).collect();
@@ -88,7 +90,7 @@ impl RouteArgs {
         ))
     }
 
-    /// Shows what each source knows, and returns the confirmed plane of each group.
+    /// Prints the routes of each source, and returns the confirmed plane of each group.
     pub(super) fn confirmed(
         &self,
         backup: &Ledger,
@@ -152,7 +154,7 @@ fn routes_of(ledger: &Ledger) -> Routes {
     routes.map(|(group, route)| (group.clone(), (route.plane.clone(), route.epoch))).collect()
 }
 
-/// The page `/routes` of a gateway, or the table in its `routes.json`.
+/// The response of a gateway's `/routes` endpoint, or the table in its `routes.json`.
 #[derive(Decode)]
 struct GatewayRoutes {
     routes: SortedMap<String, GatewayRoute>,

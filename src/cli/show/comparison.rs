@@ -1,4 +1,4 @@
-//! The comparison of the planes as text. Pure.
+//! Pure functions that render the plane comparison as text.
 
 use super::{push, section};
 use crate::cli::render::{Table, micros, printable, wrapped};
@@ -8,15 +8,15 @@ use crate::kernel::controller::{
 use crate::kernel::domain::Order as _;
 use crate::kernel::domain::{GroupName, ServiceName};
 
-/// The most groups whose findings `status` shows in full.
+/// Maximum number of groups whose findings `status` shows in full.
 const FINDINGS: usize = 5;
 
-/// `label: text`, folded for a terminal.
+/// Formats `label: text`, wrapped for a terminal.
 pub(in crate::cli) fn labelled(label: &str, text: &str) -> String {
     wrapped(&printable(&format!("{label}: {text}")), "  ")
 }
 
-/// Whether to switch, and why the target may not carry the load.
+/// Formats the advice on whether to switch, and any warning that the target may not carry the load.
 pub(in crate::cli) fn advice(advice: Option<&Advice>, capacity: Option<&str>) -> String {
     let advice = advice.map(|it| labelled("advice", &it.text));
     advice.into_iter().chain(capacity.map(|it| labelled("warning", it))).collect()
@@ -52,8 +52,8 @@ fn summary(group: &GroupName, summary: &ComparisonSummary) -> String {
     text
 }
 
-/// For `status`: a paragraph for each group with an unusual result, those whose users suffer first. It comes
-/// last, where a small terminal shows it.
+/// Renders a paragraph for each group with an unusual result, starting with those whose users are
+/// affected. `status` prints this last, so that it stays visible on a small terminal.
 pub(super) fn findings(groups: &[GroupStatus]) -> String {
     let all = groups.iter().filter_map(|group| Some((&group.name, group.comparison.as_ref()?)));
     let mut unusual: Vec<_> = all.filter(|(_, it)| it.finding.is_some()).collect();
@@ -69,7 +69,8 @@ pub(super) fn findings(groups: &[GroupStatus]) -> String {
     text
 }
 
-/// For `status`: one line that tells silence from calm.
+/// Renders one line of counts for `status`, so that "nothing unusual" can be told from "nothing
+/// compared".
 pub(super) fn totals(groups: &[GroupStatus]) -> String {
     let compared = || groups.iter().filter_map(|group| group.comparison.as_ref());
     let all = || compared().filter(|it| it.finding.is_none()).map(|it| it.result);
@@ -94,7 +95,7 @@ fn cell(measured: Option<&Measurement>) -> String {
     latency_us.map(micros).into_iter().chain(failed).collect::<Vec<_>>().join(", ")
 }
 
-/// One group with its measurements.
+/// Renders one group with its measurements.
 pub(super) fn group(compared: &GroupComparison) -> String {
     let GroupComparison { group, active, standby, capacity, .. } = compared;
     let mut text =
@@ -113,7 +114,7 @@ pub(super) fn group(compared: &GroupComparison) -> String {
     text
 }
 
-/// `biplane compare`: groups with an unusual result first.
+/// Renders the output of `biplane compare`. Groups with an unusual result come first.
 pub(in crate::cli) fn groups(groups: &[GroupComparison]) -> String {
     if groups.is_empty() {
         return "no group is compared: see `exclude` under [comparison] in cluster.toml\n"

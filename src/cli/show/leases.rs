@@ -1,10 +1,11 @@
-//! The lease of an exclusive group and its fencing, as tables.
+//! Renders the lease of an exclusive group and its fencing as tables.
 
 use super::super::render::Table;
 use super::{millis, yes_no};
 use crate::kernel::controller::{FencingRecord, HolderStatus, LeaseStatus};
 
-/// Agents and gateways that may run the service, or still might, and their fencing devices.
+/// Tabulates the agents and gateways that hold the lease, or might still be active, with their
+/// fencing devices.
 pub(super) fn holders(lease: &LeaseStatus) -> Table {
     let mut table =
         Table::new(&["AGENT OR GATEWAY", "PLANE", "HOST", "STATE", "ACTIVE", "FENCED BY"]);
@@ -26,7 +27,7 @@ pub(super) fn holders(lease: &LeaseStatus) -> Table {
     table
 }
 
-/// The state of an agent, with its problem.
+/// Describes the state of an agent, or its problem if it has one.
 fn standing(holder: &HolderStatus) -> String {
     match (holder.trouble.as_deref(), holder.silent_ms) {
         (_, Some(silent)) => format!("no response for {}", millis(silent)),
@@ -36,7 +37,7 @@ fn standing(holder: &HolderStatus) -> String {
     }
 }
 
-/// Agents that never confirmed that they have stopped the service.
+/// Tabulates the agents that never confirmed that they stopped the service.
 pub(super) fn unreturned(lease: &LeaseStatus) -> Table {
     let mut table = Table::new(&["STOP NEVER CONFIRMED BY", "PLANE", "HOST"]);
     for left in &lease.unreturned {
@@ -45,7 +46,7 @@ pub(super) fn unreturned(lease: &LeaseStatus) -> Table {
     table
 }
 
-/// Each attempt to fence a host.
+/// Tabulates the attempts to fence a host.
 pub(super) fn fencing(records: &[FencingRecord]) -> Table {
     let mut table = Table::new(&["HOST", "FENCED", "BY", "AT", "DETAILS"]);
     for record in records {

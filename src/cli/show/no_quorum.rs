@@ -1,12 +1,13 @@
-//! The first lines of a status without a quorum.
+//! Renders the lines that `status` prints first if there is no quorum.
 
 use crate::cli::render::millis;
 use crate::kernel::controller::{MemberStatus, Status};
 
-/// Roles of controllers that do not take part.
+/// Roles of controllers that are not participating: unreachable (`lost`) or detached (`apart`).
 const MISSING: [&str; 2] = ["lost", "apart"];
 
-/// Groups that stop although gateways and DNS continue.
+/// Returns a line about the exclusive groups, which stop without a quorum although gateways and DNS
+/// continue.
 fn stopping(status: &Status) -> Option<String> {
     let leased = status.groups.iter().filter(|group| group.lease.is_some());
     let leased: Vec<&str> = leased.map(|group| group.name.as_str()).take(5).collect();
@@ -15,14 +16,15 @@ fn stopping(status: &Status) -> Option<String> {
     (!leased.is_empty()).then(|| format!("{told}: {}", leased.join(", ")))
 }
 
-/// The advice when enough controllers are reachable.
+/// The advice for when enough controllers are reachable but none is leader.
 const NO_LEADER: [&str; 3] = [
     "  missing:    none, but there is no leader: an election takes a few seconds",
     "  next:       1. check again; if there is still no leader, check that the controllers reach each",
     "                 other at their `member` addresses in cluster.toml, and read their logs",
 ];
 
-/// The effect, the missing controllers and the next steps. Empty while there is a quorum.
+/// Returns lines on the effect, the missing controllers and the next steps. Empty if there is a
+/// quorum.
 pub(super) fn no_quorum(status: &Status) -> Vec<String> {
     if status.quorum {
         return Vec::new();

@@ -1,21 +1,22 @@
-//! Readiness and verification as text for a terminal of 80 columns. Pure.
+//! Pure functions that render readiness and verification for an 80-column terminal.
 
 use super::comparison::labelled;
 use crate::cli::render::{printable, wrapped};
 use crate::kernel::controller::{GroupStatus, Readiness, ReadinessCheck, ReadinessResult};
 use crate::kernel::domain::Verification;
 
-/// Most groups that `status` names as not ready.
+/// Maximum number of groups that `status` names as not ready.
 const NOT_READY_SHOWN: usize = 5;
-/// Lines of a check begin here, after its result.
+/// The indentation of a check's text, which leaves room for its result.
 const INDENT: &str = "            ";
 
-/// `biplane ready GROUP`.
+/// Renders the output of `biplane ready GROUP`.
 pub(in crate::cli) fn one(readiness: &Readiness) -> String {
     headline(readiness) + &readiness.checks.iter().map(check).collect::<String>()
 }
 
-/// `biplane ready`: groups that are not ready come last, where a terminal leaves them in sight.
+/// Renders the output of `biplane ready`. Groups that are not ready come last, so that they stay
+/// visible on a terminal.
 pub(in crate::cli) fn all(groups: &[Readiness]) -> String {
     if let [only] = groups {
         return one(only);
@@ -40,7 +41,7 @@ fn headline(Readiness { group, active, standby, ready, .. }: &Readiness) -> Stri
 }
 
 fn check(ReadinessCheck { result, text, next, .. }: &ReadinessCheck) -> String {
-    // The indent counts as a word, so that the first line is as short as the others.
+    // Pad with a dummy word, so that the first line wraps at the same column as the others.
     let paragraph = |text: &str| {
         let padding = "_".repeat(INDENT.len() - 1);
         wrapped(&format!("{padding} {}", printable(text)), INDENT).split_off(INDENT.len())
@@ -52,7 +53,8 @@ fn check(ReadinessCheck { result, text, next, .. }: &ReadinessCheck) -> String {
     lines
 }
 
-/// The lines of `status`. Empty if the controller is too old to say.
+/// Renders the readiness lines of `status`. Empty if the controller's version does not report
+/// readiness.
 pub(super) fn totals(groups: &[GroupStatus]) -> String {
     let known = || groups.iter().filter_map(|group| Some((&group.name, group.readiness.as_ref()?)));
     let (all, ready) = (known().count(), known().filter(|(_, it)| it.ready).count());
@@ -69,7 +71,7 @@ pub(super) fn totals(groups: &[GroupStatus]) -> String {
     text
 }
 
-/// The paths of a switchover that showed nothing.
+/// Renders the paths of a switchover that verification could not prove.
 pub(in crate::cli) fn unproven(verification: &Verification) -> String {
     verification.unproven.iter().map(|it| labelled("unproven", &it.to_string())).collect()
 }
@@ -88,7 +90,7 @@ mod tests {
     }
 
     #[test]
-    fn a_check_fits_80_columns_and_has_no_control_characters() {
+    fn check_fits_80_columns_without_control_characters() {
         let text = one(&readiness("shop", "no"));
         assert!(
             text.starts_with(
@@ -104,7 +106,7 @@ mod tests {
     }
 
     #[test]
-    fn the_list_hides_checks_that_pass_and_ends_with_groups_that_are_not_ready() {
+    fn list_hides_passing_checks_and_puts_unready_groups_last() {
         let text = all(&[readiness("api", "no"), readiness("shop", "ok")]);
         assert!(
             text.starts_with("shop: ready to fail over from east to west\napi: NOT READY"),

@@ -1,4 +1,4 @@
-//! The text output.
+//! Tests for the text output of `status`, `explain` and switchovers.
 
 use super::*;
 use crate::kernel::domain::{MemberName, SortedMap};
@@ -53,7 +53,7 @@ fn status_shows_the_group_its_plane_and_every_verdict() {
 }
 
 #[test]
-fn a_lost_quorum_is_told_with_who_is_missing_and_what_to_do() {
+fn lost_quorum_shows_missing_controllers_and_next_steps() {
     let mut lost = status_of_a_cluster();
     assert!(!status(&lost).contains("NO QUORUM"));
     (lost.quorum, lost.leader, lost.cut_off_ms) = (false, None, Some(35_000));
@@ -86,14 +86,14 @@ fn a_lost_quorum_is_told_with_who_is_missing_and_what_to_do() {
     let text = status(&lost);
     assert!(text.contains("one reaches 2 of 2 controllers"), "{text}");
     assert!(text.contains("none, but there is no leader"), "{text}");
-    // As long as there has never been one.
+    // The controller has never had contact with a leader, so it knows no members.
     lost.members.clear();
     let text = status(&lost);
     assert!(text.contains("one has never had contact with a leader"), "{text}");
 }
 
 #[test]
-fn a_switchover_tells_its_steps_with_the_time_between_them() {
+fn switchover_shows_its_steps_with_the_time_between_them() {
     let text = switchover(&record());
     for part in [
         "switchover s9-0: shop from east to west, automatic: done",
@@ -113,7 +113,7 @@ fn a_switchover_tells_its_steps_with_the_time_between_them() {
 }
 
 #[test]
-fn a_plan_names_what_is_in_the_way() {
+fn switch_plan_lists_its_obstacles() {
     let mut shown = Plan {
         advice: None,
         group: crate::kernel::domain::GroupName::new("shop").unwrap(),
@@ -131,7 +131,7 @@ fn a_plan_names_what_is_in_the_way() {
 }
 
 #[test]
-fn an_explanation_shows_guards_conditions_and_the_last_switchover() {
+fn explanation_shows_conditions_checks_and_the_last_switchover() {
     let mut explained = Explanation {
         comparison: None,
         group: status_of_a_cluster().groups.remove(0),
@@ -152,7 +152,7 @@ fn an_explanation_shows_guards_conditions_and_the_last_switchover() {
     for part in ["dwell      no   20 s left", "  - east is down", "switchover s9-0"] {
         assert!(text.contains(part), "`{part}` is missing:\n{text}");
     }
-    // What passes is listed when it is asked for.
+    // Passing checks are listed only with `--samples`.
     let check = |state: &str, error: Option<&str>| {
         let sample = serde_json::json!({ "ago_ms": 20, "took_us": 300, "error": error });
         serde_json::json!({

@@ -1,4 +1,5 @@
-//! `biplane simulate --compare`: tests the plane comparison on a model of services, with faults and without.
+//! `biplane simulate --compare`: tests the plane comparison on a model of services, with faults and
+//! without.
 
 use serde::Serialize;
 
@@ -10,17 +11,19 @@ use crate::kernel::domain::SortedMap;
 use crate::sim::campaign::spread;
 use crate::sim::comparison::{Kind, Mistake, Outcome, calm_day, with_faults};
 
-/// Seeds of a run that names none.
+/// Default number of seeds for `simulate --compare`.
 const SEEDS: u64 = 1_000;
-/// Seeds for each simulated day without faults.
+/// Number of seeds for which `simulate --compare` adds one simulated day without faults.
 const SEEDS_A_DAY: u64 = 100;
-/// Days without faults in which one false alarm is allowed.
+/// Number of simulated days without faults for which `simulate --compare` allows one false alarm.
 const DAYS_AN_ALARM: u64 = 100;
-/// The percentage of large faults that must be found, so that silence does not pass.
+/// Percentage of large faults that `simulate --compare` must find, so that a comparison that never
+/// reports cannot pass.
 const FOUND_PERCENT: u64 = 75;
-/// Large faults that a run of the comparison needs before it can fail for finding too few.
+/// Minimum number of large faults before `simulate --compare` can fail for finding too few.
 const FAULTS_NEEDED: u64 = 20;
-/// Wrong planes, and false alarms, that the text lists. JSON lists all.
+/// Maximum number of wrong planes, and of false alarms, in the text output of `simulate --compare`.
+/// JSON lists all.
 const MISTAKES_SHOWN: usize = 10;
 
 #[derive(Serialize)]
@@ -72,7 +75,8 @@ pub(super) fn run(args: &SimulateArgs, json: bool) -> Result<Exit, Failure> {
     Ok(if report.passed() { Exit::Done } else { Exit::Failed })
 }
 
-/// Runs `count` seeds from `first`, in batches, so that memory does not grow with them.
+/// Runs `count` seeds from `first` and sums their outcomes. It works in batches, so that memory use
+/// does not grow with `count`.
 fn sum(first: u64, count: u64, threads: usize, run: fn(u64) -> Outcome) -> Outcome {
     const BATCH: u64 = 1_000;
     let mut all = Outcome::default();
@@ -84,7 +88,7 @@ fn sum(first: u64, count: u64, threads: usize, run: fn(u64) -> Outcome) -> Outco
 }
 
 impl Report {
-    /// Large faults, and those of them that were found.
+    /// Returns the number of large faults, and how many of them were found.
     fn totals(&self) -> (u64, u64) {
         self.faults
             .values()
@@ -165,7 +169,7 @@ mod tests {
     }
 
     #[test]
-    fn a_wrong_plane_a_second_false_alarm_or_silence_fails_the_run() {
+    fn wrong_plane_false_alarms_or_missed_faults_fail_the_run() {
         assert!(report(75, 0, 1).passed());
         for failed in [report(100, 1, 0), report(100, 0, 2), report(74, 0, 0)] {
             assert!(failed.text().contains("FAILED"), "{}", failed.text());

@@ -1,4 +1,4 @@
-//! `--trace`: events as text, or the timeline of one run in a file.
+//! Implements `--trace`, which prints events as text or writes the timeline of one run to a file.
 
 use std::path::{Path, PathBuf};
 
@@ -10,23 +10,24 @@ use crate::sim::picture::{self, Head, Picture};
 use crate::sim::scenario::Report;
 use crate::sim::world::Violation;
 
-/// The runs to trace, and the output.
+/// The resolved `--trace` option, together with the scenarios to run.
 #[derive(Debug)]
 pub(super) struct Traced {
-    /// Print every event.
+    /// Whether to print every event.
     pub(super) print: bool,
     /// The file for a timeline.
     pub(super) file: Option<(PathBuf, Format)>,
-    /// The scenarios to run: the one after a bare `--trace` is one of them.
+    /// The scenarios to run. They include a scenario file that clap parsed as the value of
+    /// `--trace`.
     pub(super) scenarios: Vec<PathBuf>,
 }
 
 /// The format of a timeline.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Format {
-    /// For people.
+    /// An HTML page.
     Html,
-    /// For programs.
+    /// JSON lines.
     Jsonl,
 }
 
@@ -38,7 +39,7 @@ fn format_of(path: &Path) -> Option<Format> {
     }
 }
 
-/// Reads `--trace` together with the scenarios.
+/// Resolves `--trace` together with the scenario files.
 pub(super) fn traced(args: &SimulateArgs) -> Result<Traced, Failure> {
     let mut traced = Traced { print: false, file: None, scenarios: args.files.clone() };
     match &args.trace {
@@ -46,7 +47,7 @@ pub(super) fn traced(args: &SimulateArgs) -> Result<Traced, Failure> {
         Some(None) => traced.print = true,
         Some(Some(path)) => match format_of(path) {
             Some(format) => traced.file = Some((path.clone(), format)),
-            // `--trace SCENARIO`: the option alone, and then what to run.
+            // `--trace SCENARIO`: the option has no value, and the path is a scenario to run.
             None if !args.searches() && (args.files.is_empty() || path.exists()) => {
                 traced.print = true;
                 traced.scenarios.insert(0, path.clone());
@@ -114,7 +115,7 @@ fn wrong(first: Option<&Violation>, also: &[Violation]) -> Vec<String> {
     first.into_iter().chain(also).map(words).collect()
 }
 
-/// The head of a timeline for a seed.
+/// Builds the timeline header for a seed.
 pub(super) fn head_of_seed(outcome: &Outcome) -> Head {
     Head {
         title: format!("seed {}", outcome.seed),
@@ -124,7 +125,7 @@ pub(super) fn head_of_seed(outcome: &Outcome) -> Head {
     }
 }
 
-/// The head of a timeline for a scenario.
+/// Builds the timeline header for a scenario.
 pub(super) fn head_of_scenario(title: String, report: &Report) -> Head {
     let mut wrong = wrong(report.violation.as_ref(), &report.also);
     wrong.extend(report.unmet.iter().map(ToString::to_string));

@@ -1,4 +1,4 @@
-//! `biplane simulate FILE…`: scenarios.
+//! `biplane simulate FILE…`: runs scenario files.
 
 use std::path::Path;
 
@@ -19,7 +19,8 @@ struct ScenarioJson {
     passed: bool,
     digest: String,
     violation: Option<String>,
-    /// Findings of other oracles in the same run, each once.
+    /// Violations that other oracles (the simulator's invariant checkers) found in the same run,
+    /// without duplicates.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     also: Vec<String>,
     /// The build that found the violation, and the command that repeats it.
@@ -36,14 +37,14 @@ struct ScenarioJson {
     story: Vec<String>,
 }
 
-/// One run of a file.
+/// One run from a scenario file.
 struct Run<'a> {
     path: &'a Path,
     name: String,
     scenario: Scenario,
 }
 
-/// All runs of these files. An unreadable file is an error before the first run.
+/// Loads all runs from the scenario files, so that an unreadable file fails before the first run.
 fn runs<'a>(args: &SimulateArgs, traced: &'a Traced) -> Result<Vec<Run<'a>>, Failure> {
     let mut all = Vec::new();
     for path in &traced.scenarios {
@@ -61,7 +62,7 @@ fn runs<'a>(args: &SimulateArgs, traced: &'a Traced) -> Result<Vec<Run<'a>>, Fai
             match args.storage {
                 StorageArg::Model => scenario.params.redb = false,
                 StorageArg::Redb => scenario.params.redb = true,
-                // As the file says.
+                // Keep the setting from the scenario file.
                 StorageArg::Mix => {}
             }
             all.push(Run { path, name, scenario });
@@ -70,10 +71,11 @@ fn runs<'a>(args: &SimulateArgs, traced: &'a Traced) -> Result<Vec<Run<'a>>, Fai
     Ok(all)
 }
 
-/// Runs in a batch. The results are printed after each batch, because the events of all runs would not fit into memory.
+/// Number of scenario runs per batch. Batching limits memory use, because the events of all runs
+/// would not fit.
 const TOGETHER: usize = 64;
 
-/// The reports of all runs, in order.
+/// Executes the runs in parallel, and returns their reports in order.
 fn reports(runs: &[Run<'_>], jobs: usize, trace: bool) -> Vec<Report> {
     let Some(last) = runs.len().checked_sub(1) else { return Vec::new() };
     let run = |place: u64| {

@@ -1,5 +1,5 @@
-//! `biplane simulate`: scenarios, or many seeds, in the simulator. Standard output is the same for every run of the
-//! same seeds; times and speeds go to standard error.
+//! `biplane simulate`: runs scenarios, or many seeds, in the simulator. Standard output is
+//! deterministic for the same seeds; timings and speeds go to standard error.
 
 mod compare;
 mod drawn;
@@ -116,11 +116,11 @@ enum TrialArg {
     Approval,
 }
 
-/// Maximum number of seeds in one campaign.
+/// Maximum number of seeds in one run of `biplane simulate`.
 const SEEDS_MAX: u64 = 10_000_000;
-/// Maximum number of threads in one campaign.
+/// Maximum number of threads in one run of `biplane simulate`.
 const JOBS_MAX: i64 = 256;
-/// The longest search by time.
+/// Maximum duration of a search with `biplane simulate --time`.
 const TIME_MAX: Duration = Duration::from_secs(7 * 24 * 3600);
 
 fn parse_time(text: &str) -> Result<Duration, String> {
@@ -146,7 +146,8 @@ fn parse_seeds(text: &str) -> Result<RangeInclusive<u64>, String> {
 pub(super) fn run(args: &SimulateArgs, context: &Context) -> Result<Exit, Failure> {
     #[cfg(any(feature = "mutants", debug_assertions))]
     plant(args.mutant.as_deref())?;
-    // A panic of the kernel is a finding with a seed, not a message here.
+    // Record panics instead of printing them: a panic in the kernel is a finding, reported with its
+    // seed.
     std::panic::set_hook(Box::new(trace::remember_panic));
     let json = context.shared.json;
     if args.compare {
@@ -185,7 +186,7 @@ pub(super) fn run(args: &SimulateArgs, context: &Context) -> Result<Exit, Failur
 }
 
 impl SimulateArgs {
-    /// Whether the runs are generated from seeds.
+    /// Returns whether the runs are generated from seeds.
     const fn searches(&self) -> bool {
         self.search || self.seeds.is_some() || self.time.is_some() || self.cluster.is_some()
     }
@@ -210,13 +211,13 @@ impl SimulateArgs {
         }
     }
 
-    /// Threads to spread seeds over.
+    /// Returns the number of threads over which to spread the runs.
     fn threads(&self) -> usize {
         let cores = std::thread::available_parallelism().map_or(1, std::num::NonZero::get);
         self.jobs.map_or(cores, usize::from)
     }
 
-    /// The options, apart from the seed, that are needed to repeat a run.
+    /// Returns the options, apart from the seed, that are needed to repeat a run.
     fn how(&self) -> String {
         let mut how = String::new();
         if let Some(file) = &self.cluster {
@@ -238,7 +239,7 @@ impl SimulateArgs {
     }
 }
 
-/// A word as a shell takes it.
+/// Quotes a word for a POSIX shell.
 fn shell_word(word: &str) -> String {
     let plain = |c: char| c.is_ascii_alphanumeric() || "._-/+:,@%=".contains(c);
     if !word.is_empty() && word.chars().all(plain) {
@@ -247,7 +248,7 @@ fn shell_word(word: &str) -> String {
     format!("'{}'", word.replace('\'', "'\\''"))
 }
 
-/// The build of this program, for a repeatable report.
+/// Describes the version and commit of this binary, so that a finding can be reproduced.
 fn build() -> String {
     let commit = option_env!("BIPLANE_COMMIT").map_or("a debug build", |commit| commit);
     format!("biplane {}, commit {commit}", env!("CARGO_PKG_VERSION"))
@@ -280,7 +281,7 @@ mod tests {
     }
 
     #[test]
-    fn a_time_is_a_number_of_seconds_minutes_hours_or_days_up_to_seven_days() {
+    fn search_time_needs_a_unit_and_is_at_most_seven_days() {
         assert_eq!(parse_time("90s"), Ok(Duration::from_secs(90)));
         assert_eq!(parse_time("10m"), Ok(Duration::from_secs(600)));
         assert_eq!(parse_time("7d"), Ok(TIME_MAX));
@@ -290,7 +291,7 @@ mod tests {
     }
 
     #[test]
-    fn a_search_has_so_many_threads_and_not_one_more() {
+    fn thread_count_is_bounded() {
         use clap::Parser as _;
         #[derive(clap::Parser)]
         struct Line {
@@ -306,7 +307,7 @@ mod tests {
     }
 
     #[test]
-    fn a_campaign_has_so_many_seeds_and_not_one_more() {
+    fn seed_count_is_bounded() {
         assert_eq!(parse_seeds(&SEEDS_MAX.to_string()), Ok(1..=SEEDS_MAX));
         let last = u64::MAX - 1;
         let range = |count: u64| format!("{}..{last}", last - (count - 1));

@@ -1,4 +1,5 @@
-//! `biplane simulate --cluster FILE`: a search with the user's cluster, and trials of its timers and policies.
+//! `biplane simulate --cluster FILE`: runs a search with the user's cluster, and trials of its
+//! timers and policies.
 
 mod told;
 
@@ -15,7 +16,7 @@ use crate::sim::adopt::{Adopted, adopt};
 use crate::sim::campaign::{Options, spread};
 use crate::sim::trial::{Examiner, Trial};
 
-/// Most seeds of each trial: problems with settings appear soon.
+/// Maximum number of seeds per trial of a cluster file. Problems with settings appear within a few.
 const TRIED: u64 = 20;
 
 pub(super) fn run(
@@ -44,7 +45,7 @@ pub(super) fn run(
         }
         unwritten = searched.ended();
     }
-    // A trace shows one run of the search.
+    // With `--trace`, skip the trials: a trace shows one run of the search.
     if args.trace.is_none() {
         let one = args.trial.map(|trial| [Trial::from(trial)]);
         let trials = one.as_ref().map_or(&Trial::ALL[..], |one| &one[..]);
@@ -62,7 +63,7 @@ pub(super) fn run(
     Ok(if report.passed { Exit::Done } else { Exit::Failed })
 }
 
-/// The seeds of each trial.
+/// Returns the seeds to use for each trial.
 fn tried(args: &SimulateArgs) -> RangeInclusive<u64> {
     let seeds = args.seeds.clone().unwrap_or(1..=SEEDS);
     *seeds.start()..=(*seeds.end()).min(seeds.start().saturating_add(TRIED - 1))

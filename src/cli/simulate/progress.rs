@@ -1,14 +1,15 @@
-//! Progress of a search on standard error: a bar on a terminal, a line from time to time elsewhere.
+//! Reports the progress of a search on standard error: as a bar on a terminal, and as occasional
+//! lines elsewhere.
 
 use std::io::{IsTerminal as _, Write as _};
 use std::sync::Mutex;
 use std::time::{Duration, Instant};
 
-/// Shortest time between two updates on a terminal.
+/// Minimum time between two progress updates of a search on a terminal.
 const FRAME: Duration = Duration::from_millis(100);
-/// Shortest time between two lines in a file or pipe.
+/// Minimum time between two progress lines of a search in a file or pipe.
 const LINE: Duration = Duration::from_secs(15);
-/// Characters of the bar.
+/// Width of the progress bar of a search, in characters.
 const WIDTH: usize = 30;
 
 /// The planned length of a search.
@@ -28,7 +29,7 @@ pub(super) struct Done {
     pub(super) simulated_seconds: u64,
 }
 
-/// The bar.
+/// A rate-limited progress display.
 #[derive(Debug)]
 pub(super) struct Progress {
     goal: Goal,
@@ -38,24 +39,24 @@ pub(super) struct Progress {
 }
 
 impl Progress {
-    /// Begins now.
+    /// Creates the display and starts its clock.
     pub(super) fn new(goal: Goal) -> Self {
         let began = Instant::now();
         let terminal = std::io::stderr().is_terminal();
         Self { goal, began, terminal, last: Mutex::new(began) }
     }
 
-    /// Since it began.
+    /// Returns the time since the start.
     pub(super) fn elapsed(&self) -> Duration {
         self.began.elapsed()
     }
 
-    /// Prints the progress, but not too often.
+    /// Prints the progress, unless the last update was too recent.
     pub(super) fn tell(&self, done: Done) {
         self.say(|| line(self.goal, done, self.elapsed()));
     }
 
-    /// The same with another text.
+    /// Like `tell`, with custom text.
     pub(super) fn say(&self, words: impl FnOnce() -> String) {
         let Ok(mut last) = self.last.try_lock() else { return };
         if last.elapsed() < if self.terminal { FRAME } else { LINE } {
@@ -63,7 +64,7 @@ impl Progress {
         }
         *last = Instant::now();
         let text = words();
-        // A closed standard error does not matter: the search has its own result.
+        // A closed standard error does not affect the search.
         let _ = if self.terminal {
             write!(std::io::stderr(), "\r\x1b[K{text}")
         } else {
@@ -71,7 +72,7 @@ impl Progress {
         };
     }
 
-    /// Takes the bar away, so that other lines can be printed.
+    /// Erases the bar, so that other lines can be printed.
     pub(super) fn clear(&self) {
         if self.terminal {
             let _ = write!(std::io::stderr(), "\r\x1b[K");
@@ -109,7 +110,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_bar_fills_and_says_what_is_left() {
+    fn progress_bar_fills_and_shows_the_time_left() {
         let done = Done { seeds: 50, violations: 1, simulated_seconds: 3_000 };
         let text = line(Goal::Seeds(100), done, Duration::from_secs(2));
         assert_eq!(

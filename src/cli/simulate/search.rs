@@ -1,4 +1,4 @@
-//! `biplane simulate --search`, `--seeds`, `--time`: a run drawn from each seed.
+//! `biplane simulate --search`, `--seeds` and `--time`: generates one random run from each seed.
 
 use std::sync::atomic::{AtomicU64, Ordering};
 
@@ -14,10 +14,10 @@ use crate::sim::campaign::{self, Options, Outcome, Summary};
 use crate::sim::queue::SECOND;
 use crate::sim::world::Violation;
 
-/// Seeds of a search that names neither seeds nor a time.
+/// Default number of seeds in a search that gives neither seeds nor a time.
 pub(super) const SEEDS: u64 = 2_000;
 
-/// The JSON output of a campaign: only data that is the same in each run.
+/// The JSON output of a search. It holds only deterministic data.
 #[derive(Serialize)]
 struct CampaignJson<'a> {
     seeds: u64,
@@ -41,7 +41,8 @@ struct ViolationJson<'a> {
     oracle: &'a str,
     what: &'a str,
     at_us: u64,
-    /// Findings of other oracles in the same run, each once.
+    /// Violations that other oracles (the simulator's invariant checkers) found in the same run,
+    /// without duplicates.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     also: Vec<AlsoJson<'a>>,
     found_by: String,
@@ -62,7 +63,8 @@ impl<'a> From<&'a Violation> for AlsoJson<'a> {
     }
 }
 
-/// Violations that are shown with their events. For the others, only the first line is shown.
+/// Maximum number of violations that a search prints with their events. The others are printed
+/// without.
 const SHOWN: usize = 3;
 
 pub(super) fn run(args: &SimulateArgs, traced: &Traced, json: bool) -> Result<Exit, Failure> {
@@ -79,35 +81,35 @@ pub(super) fn run(args: &SimulateArgs, traced: &Traced, json: bool) -> Result<Ex
 pub(super) struct Searched {
     outcomes: Vec<Outcome>,
     summary: Summary,
-    /// Why there is no timeline.
+    /// The error from writing the timeline, if any.
     unwritten: Option<Failure>,
 }
 
 impl Searched {
-    /// The end of the command, after all output.
+    /// Returns the result of the command. Call it after all output has been printed.
     pub(super) fn ended(self) -> Result<Exit, Failure> {
         let passed = self.passed();
         self.unwritten.map_or(Ok(if passed { Exit::Done } else { Exit::Failed }), Err)
     }
 
-    /// Whether no guarantee was violated, and every required event occurred.
+    /// Returns whether no guarantee was violated and every required event occurred.
     pub(super) fn passed(&self) -> bool {
         let broken = self.outcomes.iter().any(|outcome| outcome.violation.is_some());
         !broken && self.summary.missed.is_empty()
     }
 
-    /// For programs.
+    /// Returns the `--json` output.
     pub(super) fn json(&self, args: &SimulateArgs) -> impl Serialize {
         campaign_json(args, &self.summary, &self.outcomes)
     }
 
-    /// For people.
+    /// Returns the text output.
     pub(super) fn text(&self, args: &SimulateArgs, traced: &Traced) -> String {
         campaign_text(args, traced, &self.summary, &self.outcomes)
     }
 }
 
-/// Searches.
+/// Runs the search, reporting progress and violations on standard error.
 pub(super) fn search(
     args: &SimulateArgs,
     traced: &Traced,
@@ -161,8 +163,8 @@ fn repeat(args: &SimulateArgs, seed: u64) -> String {
     format!("biplane simulate --seeds {seed}..{seed}{} --trace", args.how())
 }
 
-/// The confidence after `seeds` runs without a finding, by the rule of three (Hanley, Lippman-Hand: "If nothing goes
-/// wrong, is everything all right?", 1983).
+/// Describes the confidence after `seeds` runs without a finding, by the rule of three (Hanley,
+/// Lippman-Hand: "If nothing goes wrong, is everything all right?", 1983).
 fn bound(seeds: u64) -> String {
     if seeds <= 3 {
         return "no violation; run more seeds to estimate how rare violations are".to_owned();
@@ -225,7 +227,8 @@ fn campaign_text(
         }
         let _ = writeln!(text, "found by: {}", build());
         let _ = writeln!(text, "repeat it: {}", repeat(args, outcome.seed));
-        // A scenario file is about the built-in cluster.
+        // Scenario files only describe the built-in cluster, so a run with `--cluster` cannot be
+        // minimised.
         if args.cluster.is_none() {
             let how = args.how();
             let _ = writeln!(text, "minimise it: biplane simulate --shrink {}{how}", outcome.seed);
@@ -254,7 +257,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn nothing_found_is_told_with_its_bound() {
+    fn clean_search_reports_its_confidence_bound() {
         assert!(bound(3_000).contains("fewer than 3 in 3000 such runs (0.1000 %)"));
         assert!(bound(4).contains("fewer than 3 in 4 such runs"));
         assert!(bound(1).contains("run more seeds") && bound(3).contains("run more seeds"));

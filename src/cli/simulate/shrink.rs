@@ -1,4 +1,4 @@
-//! `biplane simulate --shrink SEED`.
+//! `biplane simulate --shrink SEED`: minimises a failing run and writes it as a scenario.
 
 use std::io::Write as _;
 use std::path::PathBuf;
@@ -27,7 +27,7 @@ struct ShrunkJson {
 
 pub(super) fn run(args: &SimulateArgs, seed: u64, json: bool) -> Result<Exit, Failure> {
     let file = args.out.clone().unwrap_or_else(|| PathBuf::from(format!("seed-{seed}.txt")));
-    // It takes minutes, so check first that the file can be written.
+    // Shrinking takes minutes, so check first that the file can be written.
     let refused = |error: std::io::Error| {
         let next = "name another file with --out, or move this one away";
         Failure::failed(format!("{} cannot be written: {error}", file.display()), next)

@@ -1,4 +1,5 @@
-//! `biplane upgrade check`. It relies only on what every released version answers.
+//! `biplane upgrade check`: checks that this binary can join the cluster. It relies only on API
+//! responses that every released version provides.
 
 use std::path::PathBuf;
 
@@ -18,25 +19,27 @@ use crate::kernel::ledger::{Cluster, RULESET, WATCHED_SINCE};
 
 /// The version of this program.
 const VERSION: &str = env!("CARGO_PKG_VERSION");
-/// A controller that is more log entries behind has not caught up after its restart.
+/// Maximum number of log entries that a controller may lag for `upgrade check` to count it as
+/// caught up.
 const LAG_MAX: u64 = 1_000;
 
-/// One controller.
+/// The upgrade state of one controller.
 #[derive(Debug, Serialize)]
 struct Controller {
     name: MemberName,
     role: String,
-    /// Unknown for a witness, and for one that does not answer.
+    /// `None` for a witness, and for a controller that does not respond.
     version: Option<String>,
-    /// The newest ruleset that it knows. Controllers of the first release do not tell clients.
+    /// The newest ruleset that it supports. Controllers of the first release do not report this to
+    /// clients.
     ruleset: Option<u32>,
-    /// Whether it runs this program. A witness is judged by its ruleset alone.
+    /// Whether it runs this version. For a witness, only the ruleset is compared.
     upgraded: bool,
-    /// Whether it counts for the quorum, and has caught up.
+    /// Whether it counts towards the quorum and has caught up.
     healthy: bool,
 }
 
-/// Asks one controller for its name, its version, and the rulesets of all controllers.
+/// Queries one controller for its name, its version, and the rulesets of all controllers.
 async fn ask(client: ApiClient) -> Option<(MemberName, Option<String>, Option<UpgradeStatus>)> {
     let name = client.get_json::<Status>("/v1/status?stale=true").await.ok()?.node;
     let metrics = client.get_text("/metrics").await.unwrap_or_default();
@@ -57,7 +60,8 @@ async fn controllers(reach: &Reach, status: &Status) -> Vec<Controller> {
         let own = answers.iter().find(|(name, ..)| *name == member.name);
         let version = own.and_then(|(_, version, _)| version.clone());
         let ruleset = rulesets.get(&member.name).copied();
-        // What the others heard of it may be from before a downgrade.
+        // Trust the controller's own response: the ruleset that the others report for it may
+        // predate a downgrade.
         let is_old = own.is_some_and(|(_, _, upgrade)| upgrade.is_none());
         let runs = ["leader", "follower"].contains(&member.role.as_str());
         Controller {
@@ -74,7 +78,8 @@ async fn controllers(reach: &Reach, status: &Status) -> Vec<Controller> {
     status.members.iter().filter(|member| member.kind != "observer").map(controller).collect()
 }
 
-/// The controller to restart next: one that is down costs nothing, and the leader comes last.
+/// Returns the controller to restart next. Unhealthy ones come first, because restarting them costs
+/// nothing, and the leader comes last.
 fn next_of(all: &[Controller]) -> Option<&Controller> {
     all.iter().filter(|it| !it.upgraded).min_by_key(|it| (it.healthy, it.role == "leader"))
 }
@@ -107,8 +112,9 @@ fn problems_of(status: &Status, all: &[Controller]) -> Vec<String> {
     problems
 }
 
-/// Lists the settings that this program treats differently from the program of `ruleset`. They do not stop the upgrade: only the
-/// controllers' network shows whether they still work.
+/// Lists the settings that this version treats differently from the version of `ruleset`. They do
+/// not block the upgrade, because whether they still work can only be tested from the controllers'
+/// network.
 fn warnings_of(cluster: &Cluster, ruleset: u32) -> Vec<String> {
     if ruleset >= WATCHED_SINCE {
         return Vec::new();

@@ -1,4 +1,4 @@
-//! What can only be seen of the whole: probe load, size, sites, quorum, front doors.
+//! Checks that need the whole cluster file: probe load, size, sites, quorum and public endpoints.
 
 use super::super::limits;
 use super::super::reader::Section;
@@ -39,7 +39,8 @@ pub(super) fn check(top: &Section<'_>, cluster: &Cluster) {
     }
 }
 
-/// The log holds the text too, so that it can be shown.
+/// Checks that the file's text fits a log entry. The log stores the text too, so that it can be
+/// shown.
 pub(super) fn check_text(top: &Section<'_>, text: &str) {
     let of = |byte: u8| match byte {
         b'"' | b'\\' | b'\n' | b'\r' | b'\t' => 2,
@@ -57,7 +58,8 @@ pub(super) fn check_text(top: &Section<'_>, text: &str) {
     }
 }
 
-/// Probes a second of one node at full speed, those of the other members and of reference targets among them.
+/// Returns the probes per second of one observer at full speed, including those to other
+/// controllers and to reference targets.
 fn probes_a_second(cluster: &Cluster) -> u64 {
     let [one, two] = &cluster.planes;
     let members = cluster.members.values().map(|member| member.member_address.endpoint());
@@ -116,7 +118,8 @@ pub(super) fn warnings(cluster: &Cluster) -> Vec<String> {
     warnings
 }
 
-/// What both planes use and stands on a host of one of them: it is gone with that plane, and nothing moves by itself then.
+/// Warns about services that both planes use but that run on a host of one plane. They fail with
+/// that plane, which prevents an automatic failover.
 fn one_sided(cluster: &Cluster) -> Vec<String> {
     let shared: SortedSet<_> = cluster.groups.values().flat_map(|group| &group.shared).collect();
     let targets = |name| {
@@ -147,7 +150,8 @@ fn one_sided(cluster: &Cluster) -> Vec<String> {
     warnings
 }
 
-/// Groups that a rule keeps at home while every group is at home: nobody drills them, either.
+/// Warns about groups that a rule would keep on their preferred plane while all other groups are on
+/// theirs. Such groups cannot be drilled either.
 fn rule_warnings(cluster: &Cluster) -> Vec<String> {
     let planes = cluster.planes.each_ref().map(|plane| &plane.name);
     let home = |group: &GroupName| {
@@ -170,7 +174,8 @@ fn rule_warnings(cluster: &Cluster) -> Vec<String> {
     warnings
 }
 
-/// Which hosts are cut off for a group, and what becomes of the others.
+/// Describes which hosts the fencing devices cut off for a group, and what happens with the other
+/// hosts.
 fn device_words(cluster: &Cluster, group: &GroupName, exclusive: &Exclusive) -> String {
     let serving = cluster.devices.iter().filter(|(_, device)| device.serves(group));
     let each: Vec<String> = serving
@@ -198,7 +203,7 @@ fn device_words(cluster: &Cluster, group: &GroupName, exclusive: &Exclusive) -> 
     }
 }
 
-/// What an exclusive group's settings do not promise, and what they cost.
+/// Warns about the guarantees that an exclusive group's settings do not give, and about their cost.
 fn lease_warnings(name: &GroupName, exclusive: &Exclusive) -> Vec<String> {
     let mut warnings = Vec::new();
     let weak = match exclusive.enforcement {
@@ -242,7 +247,8 @@ mod tests {
 
     const EXAMPLE: &str = include_str!("../../../config/cluster.toml");
 
-    /// The example with settings of so many bytes: what a page must contain is that long.
+    /// Returns the example cluster, padded through `body_contains` to serialise to exactly `bytes`
+    /// bytes.
     fn taking(bytes: usize) -> Cluster {
         let mut cluster = parse_cluster("cluster.toml", EXAMPLE).unwrap().cluster;
         let shorter = bytes - serde_json::to_vec(&cluster).unwrap().len();
@@ -256,7 +262,7 @@ mod tests {
     }
 
     #[test]
-    fn a_text_of_the_limit_fits_an_entry_whatever_its_signs_and_one_byte_more_is_refused() {
+    fn text_at_the_limit_fits_a_log_entry_despite_escaping() {
         let most = PROPOSAL_BYTES - ENVELOPE_BYTES;
         for sign in ["\"", "\n", "\u{202e}"] {
             let begin = format!("{EXAMPLE}\n# {}", if sign == "\n" { "\n" } else { "" });
@@ -280,7 +286,7 @@ mod tests {
     }
 
     #[test]
-    fn settings_of_the_limit_fit_an_entry_and_one_byte_more_is_refused() {
+    fn settings_at_the_limit_fit_a_log_entry() {
         let most = PROPOSAL_BYTES - ENVELOPE_BYTES;
         let told = |cluster: &Cluster| {
             let checked = |top: &Section<'_>| {
@@ -293,7 +299,7 @@ mod tests {
         assert_eq!(told(&largest), Ok(()));
         let shown = told(&taking(most + 1)).expect_err("one byte too many");
         assert!(shown.contains("as one log entry; the limit is 24512 KiB"), "{shown}");
-        // And what the first leader makes of them is an entry that consensus takes.
+        // The entry that the first leader would propose must also fit the Raft proposal limit.
         let envelope = Envelope {
             format: FORMAT,
             at: LedgerTime(u64::MAX),

@@ -1,4 +1,5 @@
-//! The addresses of a route or a DNS name that does not write its own: the endpoints of one of its group's services.
+//! Default addresses for a route or DNS name that gives none: the endpoints of one of its group's
+//! services.
 
 use super::super::reader::Section;
 use super::groups::Groups;
@@ -8,11 +9,12 @@ use crate::kernel::domain::{Endpoint, GroupName, PlaneName, ServiceName, SortedM
 /// An endpoint on each plane.
 pub(super) type Endpoints = SortedMap<PlaneName, Endpoint>;
 
-/// Where routes and names take their addresses from.
+/// The sources from which routes and DNS names take their default addresses.
 pub(super) struct Defaults<'a> {
     pub(super) groups: &'a Groups,
     pub(super) services: &'a Services,
-    /// The key `endpoints` of each service. The settings keep only the endpoints of checks, which may differ.
+    /// The key `endpoints` of each service. The settings keep only the endpoints of checks, which
+    /// may differ.
     pub(super) endpoints: &'a SortedMap<ServiceName, Endpoints>,
 }
 
@@ -26,7 +28,8 @@ pub(super) enum User<'a> {
 }
 
 impl Defaults<'_> {
-    /// The endpoints for a table without addresses. None after a fault, which may be one of the group or a service.
+    /// Returns the default endpoints for a table without addresses. Returns `None` after an error,
+    /// which may be in the group or a service.
     pub(super) fn of(
         &self,
         section: &Section<'_>,
@@ -74,7 +77,7 @@ impl Defaults<'_> {
     }
 }
 
-/// Refuses `service` in a table that writes its own addresses.
+/// Rejects `service` in a table that has its own addresses.
 pub(super) fn refuse_service(section: &Section<'_>) {
     if section.has("service") {
         let what = "has no effect, because this table has addresses of its own".to_owned();

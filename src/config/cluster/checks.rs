@@ -1,4 +1,4 @@
-//! The kinds of check: what each asks and demands.
+//! Parses the settings of each kind of health check: its request and the expected response.
 
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 
@@ -12,7 +12,7 @@ use crate::kernel::domain::{
     DnsProbe, DnsType, ExecProbe, GrpcProbe, HttpProbe, ProbeKind, PrometheusProbe, TlsProbe,
 };
 
-/// The API of Prometheus for instant queries.
+/// The default path of the Prometheus API for instant queries.
 const QUERY_PATH: &str = "/api/v1/query";
 
 #[derive(Clone, Copy)]
@@ -63,7 +63,8 @@ pub(super) fn one_line(text: &str) -> Result<String, &'static str> {
     if sound { Ok(text.to_owned()) } else { Err("is empty or has control characters") }
 }
 
-/// A path and a query, as a request has them: other signs than ASCII's by their numbers (RFC 3986, section 2.1).
+/// Validates a path with an optional query, and percent-encodes non-ASCII and unsafe characters
+/// (RFC 3986, section 2.1).
 fn url_path(text: &str) -> Result<String, &'static str> {
     if !text.starts_with('/') || text.chars().any(|c| c.is_whitespace() || c.is_control()) {
         return Err("must start with / and contain no spaces");
@@ -82,10 +83,10 @@ fn read_host(section: &Section<'_>) -> String {
     section.parsed_or_none("host", "a host name", asked_host).unwrap_or_default()
 }
 
-/// How a check speaks TLS.
+/// The TLS settings of a check.
 struct Transport {
     tls: bool,
-    /// Whether the certificate must be good.
+    /// Whether the server's certificate is verified.
     tls_verify: bool,
     ca: String,
 }
@@ -122,7 +123,7 @@ fn read_http(section: &Section<'_>) -> Option<HttpProbe> {
         Some((name?, value.map_or_else(String::new, |value| value.value)))
     });
     let (status, also) = statuses?;
-    // 101 is an answer; what else is below 200 comes before one.
+    // 101 is a final response; all other statuses below 200 are interim.
     let bodies = |range: &(u16, u16)| range.1 >= 200 && !matches!(range, (204, 204) | (304, 304));
     let all = || std::iter::once(&status).chain(&also);
     if all().all(|range| range.1 < 200 && !(range.0..=range.1).contains(&101)) {
@@ -166,7 +167,7 @@ fn read_tls(section: &Section<'_>) -> Option<TlsProbe> {
     Some(TlsProbe { host, tls_verify, days: u32::try_from(days?).ok()?, ca })
 }
 
-/// A name that DNS knows.
+/// Parses a full DNS name, converting it to ASCII.
 fn full_name(text: &str) -> Result<String, String> {
     domain_name(&in_ascii(text)?)
 }
@@ -184,7 +185,8 @@ fn read_dns(section: &Section<'_>) -> Option<DnsProbe> {
     Some(DnsProbe { name: name?, record: record?, contains: contains.unwrap_or_default() })
 }
 
-/// An address is demanded as a whole: as a text, 192.0.2.1 is in 192.0.2.10 too.
+/// Parses the value of `contains`. An address must be complete, because as a substring, 192.0.2.1
+/// would also match 192.0.2.10.
 fn wanted(text: &str, record: Option<DnsType>) -> Result<String, String> {
     let no_address = |what: &str| format!("`{text}` is not {what}");
     match record {
@@ -231,7 +233,7 @@ fn read_prometheus(section: &Section<'_>) -> Option<PrometheusProbe> {
     Some(PrometheusProbe { query: query?, above, below, ..request? })
 }
 
-/// How the query API of Prometheus is reached: everything but the query and its bounds.
+/// Reads how to reach the Prometheus query API: everything but the query and its bounds.
 pub(super) fn read_query_request(section: &Section<'_>) -> Option<PrometheusProbe> {
     let path = section.parsed_or_none(
         "path",
@@ -255,7 +257,7 @@ pub(super) fn short_line(text: &str, most: u64) -> Result<String, String> {
     Ok(line)
 }
 
-/// The path of a program, as it was written.
+/// Validates the absolute path of a program, and returns it unchanged.
 pub(super) fn absolute(text: &str) -> Result<String, String> {
     let line = short_line(text, limits::CHECK_TEXT.max)?;
     let parts = line.strip_prefix('/').map(|rest| rest.split('/'));

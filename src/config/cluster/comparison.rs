@@ -1,4 +1,5 @@
-//! `[comparison]`: how the planes are compared, and queries for what users experience.
+//! Parses `[comparison]`: the settings of the plane comparison, and the queries that measure what
+//! users experience.
 
 use super::super::host::endpoint;
 use super::super::limits;
@@ -55,7 +56,7 @@ fn read_servers(
 
 fn read_queries(section: &Section<'_>) -> SortedMap<Metric, String> {
     let read = |(key, metric)| {
-        // Long queries are written over several lines.
+        // A long query may span several lines, which are joined with spaces.
         let joined = |text: &str| {
             let lines: Vec<&str> = text.trim().lines().map(str::trim).collect();
             if lines.len() > 1 && text.contains('#') {

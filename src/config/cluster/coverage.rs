@@ -1,4 +1,5 @@
-//! Warns of addresses that users are sent to, but that no health check covers: a failover may then lead to nowhere.
+//! Warns about addresses that users are sent to but that no health check covers. A failover to such
+//! an address may reach no service.
 
 use std::net::IpAddr;
 
@@ -7,10 +8,10 @@ use crate::kernel::domain::{Endpoint, GroupName, PlaneName, ServiceName, SortedM
 use crate::kernel::ledger::{Cluster, GatewayRoute};
 use crate::kernel::zone::ZoneName;
 
-/// Checked endpoints that one warning lists.
+/// Maximum number of checked endpoints that a warning about an uncovered address lists.
 const LISTED: usize = 3;
 
-/// `endpoints` has the key of that name for each service.
+/// Returns the warnings. `endpoints` holds the value of the key `endpoints` for each service.
 pub(super) fn warnings(
     cluster: &Cluster,
     endpoints: &SortedMap<ServiceName, Endpoints>,
@@ -30,8 +31,8 @@ struct Coverage<'a> {
 }
 
 impl Coverage<'_> {
-    /// The endpoints that the checks of a group cover on a plane. A check on another port of a service's host, such as a
-    /// management port, covers the service's endpoint too.
+    /// Returns the endpoints that a group's checks cover on a plane. A check on another port of a
+    /// service's host, such as a management port, covers the service's endpoint too.
     fn checked(&self, group: &GroupName, plane: &PlaneName) -> SortedSet<&Endpoint> {
         let mut checked = SortedSet::new();
         let group = self.cluster.groups.get(group).into_iter();
@@ -48,7 +49,8 @@ impl Coverage<'_> {
 
     fn of_route(&self, name: &ServiceName, route: &GatewayRoute) -> Vec<String> {
         let warn = |(plane, upstream): (&PlaneName, &Endpoint)| {
-            // A port that expects a PROXY header refuses health checks.
+            // A port that expects a PROXY header refuses health checks, so a check on any port of
+            // that host counts.
             let covers = |checked: &Endpoint| {
                 same_host(&checked.host, &upstream.host)
                     && (checked.port == upstream.port || route.proxy_protocol.is_some())
@@ -70,7 +72,7 @@ impl Coverage<'_> {
             if public.iter().any(|endpoint| same_host(&endpoint.host, &host)) {
                 return None;
             }
-            // The file does not say which addresses a checked host name has.
+            // A checked host name might resolve to this address, so assume that it does.
             let covers = |checked: &Endpoint| {
                 same_host(&checked.host, &host) || (is_address(&host) && !is_address(&checked.host))
             };
@@ -83,7 +85,8 @@ impl Coverage<'_> {
         addresses.chain(aliases).filter_map(warn).collect()
     }
 
-    /// The end of a warning, unless a checked endpoint on this plane `covers` the address.
+    /// Returns the end of a warning, or `None` if a checked endpoint on this plane `covers` the
+    /// address.
     fn gap(
         &self,
         group: &GroupName,

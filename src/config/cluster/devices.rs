@@ -1,4 +1,5 @@
-//! Fencing devices: what cuts off which hosts, and for which exclusive groups.
+//! Parses `[devices]`: the fencing devices, with the hosts that each cuts off and the exclusive
+//! groups that use it.
 
 use super::super::limits;
 use super::super::reader::Section;
@@ -31,7 +32,8 @@ pub(super) fn read(top: &Section<'_>, groups: &Groups) -> SortedMap<DeviceName, 
     all
 }
 
-/// The hosts of a device. Each has one that cuts it off: two that answer for it would have to agree.
+/// Reads the hosts of a device. A host may belong to only one device, because two devices would
+/// have to agree on the result.
 fn hosts(section: &Section<'_>, before: &SortedMap<DeviceName, Device>) -> SortedSet<HostName> {
     let list =
         section.list("hosts", "a list of the hosts that it cuts off, for example [\"db-1\"]");
@@ -66,7 +68,7 @@ fn hosts(section: &Section<'_>, before: &SortedMap<DeviceName, Device>) -> Sorte
     hosts
 }
 
-/// The groups for which a device is asked: exclusive ones.
+/// Reads the groups that use a device. They must be exclusive.
 fn served(section: &Section<'_>, groups: &Groups) -> SortedSet<GroupName> {
     let mut served = SortedSet::new();
     for item in section.list("groups", "a list of exclusive groups, for example [\"ledger\"]") {

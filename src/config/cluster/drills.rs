@@ -1,4 +1,4 @@
-//! Drills of a group that begin by themselves.
+//! Parses the scheduled drills of a group, and its rules for aborting a drill.
 
 use super::super::host::endpoint;
 use super::super::limits;
@@ -8,7 +8,7 @@ use crate::kernel::domain::{ProbeTarget, RuleName, SortedSet};
 use crate::kernel::drill::{AbortRule, DrillKind, RegularDrill};
 use crate::kernel::schedule::{Schedule, Window, Written, in_full};
 
-/// What a group's table `drill` says.
+/// Reads a group's `drill` table.
 pub(super) fn read(group: &Section<'_>) -> Option<RegularDrill> {
     let section = group.section("drill")?;
     let kinds = DrillKind::ALL.map(|kind| (kind.as_str(), kind));
@@ -22,7 +22,8 @@ pub(super) fn read(group: &Section<'_>) -> Option<RegularDrill> {
     Some(RegularDrill { when: when?, kind, stay, goal, late, overrides })
 }
 
-/// Whether there are such rules is seen when all groups are read.
+/// Reads the names of overridden safety rules. Their existence is checked later, when the rules are
+/// read.
 fn read_overrides(section: &Section<'_>) -> SortedSet<RuleName> {
     let mut rules = SortedSet::new();
     for item in section.list("override", "a list of safety rules, for example [\"db-first\"]") {
@@ -38,7 +39,7 @@ fn read_overrides(section: &Section<'_>) -> SortedSet<RuleName> {
     rules
 }
 
-/// A time of the calendar that comes again.
+/// Reads a recurring schedule: `at`, `zone`, `only` and `except`.
 pub(super) fn read_when(section: &Section<'_>) -> Option<Written> {
     let five = "a schedule: MINUTE HOUR DAY MONTH WEEKDAY, for example \"0 3 * * tue\"";
     let at = section.text("at", five);
@@ -59,7 +60,7 @@ pub(super) fn read_when(section: &Section<'_>) -> Option<Written> {
     None
 }
 
-/// What a group's table `abort` says.
+/// Reads a group's `abort` table.
 pub(super) fn read_abort(group: &Section<'_>) -> Option<AbortRule> {
     let section = group.section("abort")?;
     let within = section.time_or_none("within", &limits::ABORT_WITHIN);

@@ -1,4 +1,4 @@
-//! Times at which nothing moves groups by itself.
+//! Parses `[freezes]`: recurring windows without automatic switchovers.
 
 use super::super::limits;
 use super::super::reader::Section;

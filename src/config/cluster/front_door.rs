@@ -1,4 +1,4 @@
-//! The front door of a route: where it is, and how it is checked.
+//! Parses the public endpoint (`front_door`) of a route: its address and its check.
 
 use std::time::Duration;
 
@@ -9,9 +9,10 @@ use super::checks;
 use crate::kernel::domain::{Endpoint, ProbeKind};
 use crate::kernel::ledger::DoorCheck;
 
-/// A check that says no timeout gets this long: the way from outside is longer than a probe's.
+/// Default timeout for the check of a public endpoint. It exceeds that of a health check, because
+/// the path from outside is longer.
 const PATIENCE: Duration = Duration::from_secs(1);
-/// What only a check says.
+/// The keys whose presence means that the table defines a check.
 const OF_CHECK: [&str; 13] = [
     "kind",
     "host",
@@ -28,8 +29,9 @@ const OF_CHECK: [&str; 13] = [
     "service",
 ];
 
-/// Reads `front_door`: HOST:PORT, or a table with the keys of a check and `endpoint`. A switchover waits for it `in_time`, and no
-/// longer.
+/// Reads `front_door`: either `HOST:PORT`, or a table with `endpoint` and the keys of a check.
+/// `in_time` is the verification timeout of a switchover, which the check's timeout must not
+/// exceed.
 pub(super) fn read(
     route: &Section<'_>,
     in_time: Option<Duration>,

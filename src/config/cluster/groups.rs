@@ -1,4 +1,4 @@
-//! Groups and their policies.
+//! Parses `[groups]`: the groups and their policies.
 
 use std::time::Duration;
 
@@ -15,7 +15,8 @@ use crate::kernel::ledger::{
 /// Groups by name.
 pub(super) type Groups = Named<GroupName, Group>;
 
-/// Names that mean something else where a group is named.
+/// Names that a group cannot have, because they mean something else on the command line and in the
+/// API.
 const TAKEN: &[&str] = &["last"];
 
 pub(super) fn read(
@@ -89,7 +90,7 @@ fn read_out_when(section: &Section<'_>, services: &Services, members: &Members) 
     let words = [("any_critical", OutWhen::AnyCritical)];
     let out_when =
         section.word_or_at_least("out_when", &words, &limits::AT_LEAST, OutWhen::AtLeast);
-    // Of a service that could not be read nobody knows whether it is critical.
+    // Skip the checks below: it is unknown whether an invalid service is critical.
     if members.faulty {
         return out_when;
     }
@@ -115,11 +116,11 @@ fn read_out_when(section: &Section<'_>, services: &Services, members: &Members) 
     out_when
 }
 
-/// The services that a group names.
+/// The services that a group lists.
 #[derive(Default)]
 struct Members {
     sound: Vec<ServiceName>,
-    /// Whether it names others, too.
+    /// Whether the list also has unknown or invalid services.
     faulty: bool,
 }
 
@@ -161,7 +162,8 @@ fn read_members(
     members
 }
 
-/// Services that both planes use. They move with no group because of that, and many groups may name one.
+/// Reads the services that both planes use. They do not move with any group, so several groups may
+/// list the same one.
 fn read_shared(section: &Section<'_>, services: &Services, members: &Members) -> Vec<ServiceName> {
     let mut shared = Vec::new();
     for item in
@@ -256,7 +258,7 @@ fn read_failback(group: &Section<'_>, mode: Mode) -> Option<Duration> {
     Some(after)
 }
 
-/// The name of a group that must be there.
+/// Reads the name of a group, which must exist.
 pub(super) fn known(
     section: &Section<'_>,
     key: &'static str,
@@ -272,7 +274,7 @@ pub(super) fn known(
     sound
 }
 
-/// The groups that a list names; all have to be there.
+/// Reads a list of groups, all of which must exist.
 pub(super) fn listed(
     section: &Section<'_>,
     key: &'static str,

@@ -1,11 +1,11 @@
-//! Programs that the switchovers of a group run.
+//! Parses the hooks that a group's switchovers run.
 
 use super::super::limits;
 use super::super::reader::Section;
 use super::checks::absolute;
 use crate::kernel::switchover::{HookProgram, Hooks, Replication};
 
-/// What a group's tables `hooks` and `replication` say.
+/// Reads a group's `hooks` and `replication` tables.
 pub(super) fn read(group: &Section<'_>, exclusive: bool) -> Hooks {
     let mut hooks = Hooks::default();
     if let Some(section) = group.section("hooks") {
@@ -43,7 +43,8 @@ pub(super) fn read(group: &Section<'_>, exclusive: bool) -> Hooks {
     hooks
 }
 
-/// An absolute path and arguments; nothing where there is none, or a fault.
+/// Reads an absolute program path and its arguments. Returns `None` if the key is absent or
+/// invalid.
 fn program(section: &Section<'_>, key: &'static str) -> Option<Vec<String>> {
     if !section.has(key) {
         return None;

@@ -1,11 +1,11 @@
-//! Leases of exclusive groups: how long, and whether that can hold.
+//! Parses the lease settings of exclusive groups, and checks that their timing is consistent.
 
 use super::super::limits;
 use super::super::reader::Section;
 use crate::kernel::lease::{Enforcement, Exclusive, Pace, Terms};
 use crate::kernel::ledger::Timing;
 
-/// What a group's `kind` and its table `lease` say; nothing for a shared group.
+/// Reads a group's `kind` and its `lease` table. Returns `None` for a shared group.
 pub(super) fn read(group: &Section<'_>, timing: Option<&Timing>) -> Option<Exclusive> {
     let section = group.section("lease");
     let exclusive = is_exclusive(group);
@@ -48,7 +48,8 @@ pub(super) fn read(group: &Section<'_>, timing: Option<&Timing>) -> Option<Exclu
     if let Some(section) = section {
         section.finish();
     }
-    // A holder that goes on until it is fenced outlasts any leader.
+    // With `on_loss = "keep"`, a holder runs until it is fenced, so its lease need not outlast a
+    // leader election.
     for fault in
         pace.filter(|_| !terms.keep).and_then(|pace| terms.check(&pace).err()).into_iter().flatten()
     {

@@ -1,4 +1,4 @@
-//! `cluster.toml` → [`Cluster`]: what every member shares.
+//! Parses `cluster.toml` into a [`Cluster`], the settings that all controllers share.
 
 mod across;
 mod addresses;
@@ -39,18 +39,18 @@ use crate::kernel::domain::{
 use crate::kernel::domain::{SortedMap, SortedSet, nearest};
 use crate::kernel::ledger::{Cluster, GatewayRoute, Member, Plane, ProxyProtocol, Role, Timing};
 
-/// A checked cluster file, and what an operator should know of it.
+/// A validated cluster file, with its warnings.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Checked {
     /// The settings.
     pub cluster: Cluster,
-    /// Sentences: single sites whose loss takes the quorum, automation that is off.
+    /// Warnings for operators, for example about a site whose loss ends the quorum.
     pub warnings: Vec<String>,
-    /// Keys that do nothing where they stand. A node takes such a file.
+    /// Keys that have no effect. A controller accepts such a file, but `config check` does not.
     pub idle: Option<Faults>,
 }
 
-/// Reads a cluster file. `file` is its name in faults.
+/// Parses a cluster file. `file` names it in errors.
 pub fn parse_cluster(file: &str, text: &str) -> Result<Checked, Faults> {
     let ((cluster, uncovered), idle) = Reader::read_all(file, text, |top| {
         across::check_text(top, text);
@@ -60,8 +60,8 @@ pub fn parse_cluster(file: &str, text: &str) -> Result<Checked, Faults> {
     Ok(Checked { cluster, warnings, idle })
 }
 
-/// What stands in a file under names of one kind. The faulty ones are remembered: whoever names one of them makes no
-/// fault of his own.
+/// The named tables of one kind, such as all services. Invalid ones are remembered, so that a
+/// reference to one causes no second error.
 struct Named<N, T> {
     sound: SortedMap<N, Placed<T>>,
     faulty: SortedSet<String>,
@@ -83,7 +83,7 @@ impl<N: Ord + Borrow<str>, T> Named<N, T> {
         }
     }
 
-    /// What to write where an unknown name of this kind stands.
+    /// Suggests a correction for a reference to an unknown name.
     fn instead(&self, unknown: &str, table: &str) -> String {
         let known =
             self.sound.keys().map(Borrow::borrow).chain(self.faulty.iter().map(String::as_str));
@@ -100,7 +100,7 @@ impl<N: Ord + Borrow<str>, T> Named<N, T> {
     }
 }
 
-/// The settings, and the warnings of addresses that no check covers.
+/// Reads the settings, and returns them with warnings about addresses that no health check covers.
 fn read_cluster(top: &Section<'_>) -> Option<(Cluster, Vec<String>)> {
     let name = top.parsed("cluster", "a name, for example \"shop-prod\"", MemberName::new);
     let planes = read_planes(top);
@@ -145,7 +145,7 @@ fn read_cluster(top: &Section<'_>) -> Option<(Cluster, Vec<String>)> {
     Some((cluster, uncovered))
 }
 
-/// The tables of a section whose keys are names of one kind.
+/// Returns the tables `[key.NAME]`, each with its parsed name.
 pub(super) fn named_sections<'a, N: Ord>(
     top: &Section<'a>,
     key: &'static str,
@@ -154,7 +154,8 @@ pub(super) fn named_sections<'a, N: Ord>(
     named_sections_or(top, key, parse, |_| {})
 }
 
-/// The same; `unread` is told the names under which nothing could be read.
+/// Like `named_sections`, and calls `unread` with each name that is invalid or does not hold a
+/// table.
 fn named_sections_or<'a, N: Ord>(
     top: &Section<'a>,
     key: &'static str,
@@ -198,12 +199,12 @@ fn read_planes(top: &Section<'_>) -> Option<[Plane; 2]> {
     planes.try_into().ok()
 }
 
-/// The ids that were given away so far: whose each is, in words, and in which line.
+/// The member ids seen so far, each with a description of its owner and its line.
 #[derive(Default)]
 struct Ids(SortedMap<MemberId, (String, usize)>);
 
 impl Ids {
-    /// Notes whose id this is; false, with a fault, when it is somebody's already.
+    /// Registers an id. If it is already in use, records an error and returns `false`.
     fn take(&mut self, section: &Section<'_>, id: MemberId, owner: String) -> bool {
         let place = section.place_of("id");
         if let Some((other, line)) = self.0.get(&id) {
@@ -288,8 +289,8 @@ fn read_member(section: &Section<'_>, name: MemberName) -> Option<Member> {
     })
 }
 
-/// Notes what this member listens on. Members, clients and DNS (which is asked over TCP too) each need an address of
-/// their own.
+/// Registers the listen addresses of a controller. Raft, the API and DNS (which also uses TCP) each
+/// need their own.
 fn listens(section: &Section<'_>, member: &Member, taken: &mut Taken) {
     let of = format!(" of member `{}`", member.name);
     let own = [
@@ -308,7 +309,7 @@ pub(super) fn socket(text: &str) -> Result<SocketAddr, String> {
     text.parse().map_err(|_| format!("`{text}` is not ADDRESS:PORT, an IP address and a port"))
 }
 
-/// HOST:PORT for both planes, under their names.
+/// Collects the endpoints of both planes, and records an error for each that is missing.
 fn both_endpoints(
     section: &Section<'_>,
     planes: Option<&[PlaneName; 2]>,
@@ -333,7 +334,7 @@ fn both_endpoints(
     (endpoints.len() == 2).then_some(endpoints)
 }
 
-/// Reads every key of a table of endpoints by plane.
+/// Reads a table of endpoints keyed by plane.
 fn endpoints(
     mut section: Section<'_>,
     planes: Option<&[PlaneName; 2]>,
@@ -353,10 +354,10 @@ fn endpoints(
     both_endpoints(&section, planes, &found)
 }
 
-/// What may stand under `proxy_protocol`.
+/// The valid values of `proxy_protocol`, for error messages.
 pub(super) const PROXY_WORDS: &str = "\"v1\" or \"v2\"";
 
-/// A version of the PROXY protocol.
+/// Parses a version of the PROXY protocol.
 pub(super) fn proxy_protocol(text: &str) -> Result<ProxyProtocol, String> {
     match text.to_ascii_lowercase().as_str() {
         "v1" | "1" => Ok(ProxyProtocol::V1),

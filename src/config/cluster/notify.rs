@@ -1,4 +1,4 @@
-//! Who is told of alarms.
+//! Parses `[notify]`: the receivers of alarms.
 
 use super::super::limits;
 use super::super::reader::Section;
@@ -53,7 +53,8 @@ pub(super) fn read(top: &Section<'_>) -> SortedMap<NotifyName, Notify> {
     all
 }
 
-/// A scheme, a host and a port. The console cannot be served below a path, and chats get the link without escaping.
+/// Validates the console URL: a scheme, a host and a port only. The console cannot be served below
+/// a path, and chat messages include the link unescaped.
 fn console_url(text: &str) -> Result<String, String> {
     let url = text.replace(Notify::CONTROLLER, "a");
     let rest = url.strip_prefix("https://").or_else(|| url.strip_prefix("http://"));
@@ -69,7 +70,7 @@ fn console_url(text: &str) -> Result<String, String> {
     Err(format!("`{text}` is not a host with an optional port; a path or a login is not allowed"))
 }
 
-/// By its name, or as a template.
+/// Reads the message format, given by name or as a template.
 fn format(section: &Section<'_>, has_webhook: bool) -> Option<Format> {
     let names: Vec<String> = Format::NAMED.iter().map(|(name, _)| format!("\"{name}\"")).collect();
     let named = section.parsed_or_none("format", &names.join(" or "), |text| {
@@ -103,7 +104,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_address_of_the_console_is_a_scheme_a_host_and_a_port() {
+    fn console_url_allows_only_scheme_host_and_port() {
         for good in [
             "https://biplane.example",
             "http://[::1]:8080/",

@@ -1,4 +1,4 @@
-//! Observers beside the members.
+//! Parses `[observers]`: the standalone observers.
 
 use super::super::limits;
 use super::super::reader::Section;

@@ -1,12 +1,12 @@
-//! One record, as people write it or paste it from a provider's panel → its data. Pure.
+//! Pure parsers for the data of one DNS record, as typed or pasted from a provider's control panel.
 
 use crate::kernel::zone::{Caa, DomainName, Mx, Srv};
 
-/// The longest name, without its final dot (RFC 1035, section 2.3.4).
+/// Maximum length of a name in a DNS record, without its final dot (RFC 1035, section 2.3.4).
 const NAME_LEN: usize = 253;
 
-/// A full name that a record leads to. With a final dot it may be one label; without any dot it could be a name of the
-/// zone as well as one of the root.
+/// Parses the full target name of a record. A single label needs a final dot, because it could
+/// otherwise be relative to the zone or to the root.
 pub(super) fn target(text: &str, origin: &str) -> Result<DomainName, String> {
     let name = text.strip_suffix('.').unwrap_or(text).to_ascii_lowercase();
     if !text.contains('.') && is_name(&name) {
@@ -23,7 +23,7 @@ pub(super) fn target(text: &str, origin: &str) -> Result<DomainName, String> {
     }
 }
 
-/// The same, or `.`: no host.
+/// Like `target`, but also accepts `.`, which means no host.
 fn target_or_none(text: &str, origin: &str) -> Result<DomainName, String> {
     if text == "." { Ok(String::new()) } else { target(text, origin) }
 }
@@ -31,19 +31,19 @@ fn target_or_none(text: &str, origin: &str) -> Result<DomainName, String> {
 fn is_name(name: &str) -> bool {
     let sign = |b: u8| b.is_ascii_alphanumeric() || b == b'-' || b == b'_';
     let label = |label: &str| (1..=63).contains(&label.len()) && label.bytes().all(sign);
-    // A last label of digits alone is an address that was mistyped.
+    // An all-digit last label indicates a mistyped IP address.
     let last = name.rsplit('.').next().unwrap_or_default();
     name.len() <= NAME_LEN
         && name.split('.').all(label)
         && !last.bytes().all(|b| b.is_ascii_digit())
 }
 
-/// Whether somebody who wrote this where an address may stand meant a name.
+/// Returns whether a value that may be an address or a name looks like a name.
 pub(super) fn is_meant_as_name(text: &str) -> bool {
     is_name(&text.strip_suffix('.').unwrap_or(text).to_ascii_lowercase())
 }
 
-/// `10 mail.example.`
+/// Parses an MX record, such as `10 mail.example.`.
 pub(super) fn mx(text: &str, origin: &str) -> Result<Mx, String> {
     let words: Vec<&str> = text.split_whitespace().collect();
     let [preference, exchange] = words[..] else {
@@ -52,7 +52,7 @@ pub(super) fn mx(text: &str, origin: &str) -> Result<Mx, String> {
     Ok(Mx { preference: number(preference)?, exchange: target_or_none(exchange, origin)? })
 }
 
-/// `10 60 5060 sip.example.`
+/// Parses an SRV record, such as `10 60 5060 sip.example.`.
 pub(super) fn srv(text: &str, origin: &str) -> Result<Srv, String> {
     let words: Vec<&str> = text.split_whitespace().collect();
     let [priority, weight, port, target] = words[..] else {
@@ -70,7 +70,7 @@ fn number(text: &str) -> Result<u16, String> {
     text.parse().map_err(|_| format!("`{text}` is not a whole number from 0 to 65535"))
 }
 
-/// `0 issue "letsencrypt.org"`; the quotes may be left out.
+/// Parses a CAA record, such as `0 issue "letsencrypt.org"`. The quotes are optional.
 pub(super) fn caa(text: &str) -> Result<Caa, String> {
     let not = || format!("`{text}` is not flags, a tag and a value");
     let (flags, rest) = text.trim().split_once(char::is_whitespace).ok_or_else(not)?;
@@ -85,8 +85,8 @@ pub(super) fn caa(text: &str) -> Result<Caa, String> {
     }
 }
 
-/// The strings of a TXT record. Text in quotes is read as a zone file has it: one or more strings, `\"`, `\\` and
-/// `\DDD` inside them. Any other text is one string, as it is.
+/// Parses the strings of a TXT record. Quoted text follows zone file syntax: one or more strings,
+/// with the escapes `\"`, `\\` and `\DDD`. Any other text is taken literally as one string.
 pub(super) fn txt(text: &str) -> Result<Vec<String>, String> {
     let text = text.trim();
     if text.starts_with(['“', '”', '„', '«']) {
@@ -113,7 +113,7 @@ fn shortened(text: &str) -> String {
     text.chars().take(40).collect()
 }
 
-/// A string up to its closing quote, and what stands behind that.
+/// Parses a string up to its closing quote, and returns it with the remaining text.
 fn quoted(text: &str) -> Result<(String, &str), String> {
     let mut octets = Vec::new();
     let mut rest = text;
@@ -147,7 +147,7 @@ mod tests {
     use crate::kernel::zone::FixedData;
 
     #[test]
-    fn texts_are_read_as_they_are_or_as_a_zone_file_has_them() {
+    fn txt_is_parsed_literally_or_in_zone_file_syntax() {
         let table: [(&str, &[&str]); 9] = [
             ("v=spf1 mx -all", &["v=spf1 mx -all"]),
             ("  v=spf1 mx -all\n", &["v=spf1 mx -all"]),
@@ -175,7 +175,7 @@ mod tests {
     }
 
     #[test]
-    fn names_are_full_and_a_lone_label_is_not_guessed_at() {
+    fn target_must_be_a_full_name_not_a_lone_label() {
         let read = |text| target(text, "shop.test");
         assert_eq!(read("LB-1.Cloud.example.").unwrap(), "lb-1.cloud.example");
         assert_eq!(read("lb-1.cloud.example").unwrap(), "lb-1.cloud.example");
@@ -189,7 +189,7 @@ mod tests {
     }
 
     #[test]
-    fn mail_certificates_and_services() {
+    fn mx_caa_and_srv_records_are_parsed() {
         let read = mx("10  mail.example.", "shop.test").unwrap();
         assert_eq!((read.preference, read.exchange.as_str()), (10, "mail.example"));
         assert_eq!(mx("0 .", "shop.test").unwrap().exchange, "");
@@ -208,12 +208,12 @@ mod tests {
 
     proptest! {
         #[test]
-        fn whatever_is_typed_is_read_or_refused(text in "[\\PC\"\\\\ 0-9.]{0,40}") {
+        fn record_parsers_never_panic(text in "[\\PC\"\\\\ 0-9.]{0,40}") {
             let _ = (txt(&text), caa(&text), mx(&text, "a.b"), srv(&text, "a.b"), target(&text, "a.b"));
         }
 
         #[test]
-        fn what_is_shown_of_a_record_reads_back(
+        fn formatted_records_round_trip(
             strings in prop::collection::vec("[\\PC\"\\\\\t ]{0,300}", 1..4),
             numbers: [u16; 3],
             host in "([a-z0-9_-]{1,20}\\.){1,4}[a-z]{2,5}",

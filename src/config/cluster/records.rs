@@ -1,4 +1,4 @@
-//! `[zones.Z.records]`: names whose records follow no group.
+//! Parses `[zones.Z.records]`: fixed DNS records, which do not follow a group.
 
 use std::net::{Ipv4Addr, Ipv6Addr};
 
@@ -11,10 +11,12 @@ use crate::kernel::domain::Order as _;
 use crate::kernel::domain::{SortedMap, nearest};
 use crate::kernel::zone::{DomainName, FixedData, FixedSet, RECORD_TYPES};
 
-/// Octets of a record in an answer beside its data, and of its strings' lengths.
+/// Number of octets added to the data of each DNS record when the size of an answer is estimated.
+/// It covers the record's header and string lengths.
 const BESIDE: usize = 16;
 
-/// Reads the table; what it says goes into `entries` too, for the rules that look at a whole zone.
+/// Reads the table. Each record set is also added to `entries`, for the checks across the whole
+/// zone.
 pub(super) fn read(
     zone: &Section<'_>,
     origin: &str,
@@ -42,7 +44,7 @@ pub(super) fn read(
     records
 }
 
-/// The records of one name: a list for each type, and a TTL for all of them.
+/// Reads the records of one name: a list for each type, and a default TTL.
 fn read_name(
     mut section: Section<'_>,
     name: &str,
@@ -53,7 +55,7 @@ fn read_name(
     let ttl = ttl(&section);
     let mut sets: Vec<FixedSet> = Vec::new();
     for key in keys.iter().filter(|key| key.value != "ttl") {
-        // `MX` as in a zone file is `mx`.
+        // Types are case-insensitive, so `MX` from a zone file works too.
         let kind = RECORD_TYPES.iter().find(|kind| kind.eq_ignore_ascii_case(&key.value));
         let Some(kind) = kind else {
             let write = match nearest(&key.value, RECORD_TYPES) {
@@ -96,7 +98,7 @@ fn ttl(section: &Section<'_>) -> Option<u32> {
     ttl.and_then(|ttl| u32::try_from(ttl).ok())
 }
 
-/// What stands under a type: a text, a list of them, or `{ ttl = 60, data = […] }`.
+/// Reads the value of a record type: a string, a list of strings, or `{ ttl = 60, data = […] }`.
 fn texts(
     section: &Section<'_>,
     key: &Placed<String>,
@@ -125,7 +127,7 @@ fn example(kind: &str) -> &'static str {
     }
 }
 
-/// The records of one type; nothing after a fault.
+/// Parses the records of one type. Returns `None` after an error.
 fn parse(
     section: &Section<'_>,
     key: &Placed<String>,
@@ -158,7 +160,7 @@ fn parse(
         _ => FixedData::Srv(each(texts, &mut note, |text| srv(text, origin))),
     };
     if count == 0 {
-        // What is no list has its fault already.
+        // A value of the wrong type also ends up here, in addition to its type error.
         refuse("has no record".to_owned());
     } else if count > 1 && kind == "cname" {
         refuse(format!("has {count} names, but a CNAME has only one"));
@@ -167,14 +169,14 @@ fn parse(
         && all.len() > 1
         && all.iter().any(|mx| mx.exchange.is_empty())
     {
-        // RFC 7505, section 3.
+        // A null MX must be the only MX record of its name (RFC 7505, section 3).
         refuse("contains `0 .` (this name accepts no mail) together with mail servers".to_owned());
         return None;
     }
     (sound && count > 0).then_some(data)
 }
 
-/// Each once, in the order of the file: the same record twice is one (RFC 2181, section 5).
+/// Parses each text, keeping file order. Duplicate records count as one (RFC 2181, section 5).
 fn each<T: PartialEq>(
     texts: Vec<Placed<String>>,
     note: &mut impl FnMut(&std::ops::Range<usize>, String),

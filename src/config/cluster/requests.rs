@@ -1,4 +1,5 @@
-//! What a check sends beside its question, whom it trusts, and which statuses pass.
+//! Parses the request options of a check: extra headers and credentials, trusted CAs, and accepted
+//! statuses.
 
 use rustls::RootCertStore;
 use rustls::pki_types::CertificateDer;
@@ -10,10 +11,10 @@ use super::checks::{absolute, one_line};
 use crate::kernel::domain::Order as _;
 use crate::kernel::domain::{BasicAuth, FieldValue, RequestFields, SortedMap};
 
-/// Where a secret stands, to be copied.
+/// An example of a reference to a secret file, for error messages.
 const SECRET: &str = "{ file = \"/etc/biplane/secrets/NAME\" }";
 
-/// Header fields that a check sets by itself.
+/// Header fields that a check sets itself.
 const OWN: [&str; 9] = [
     "connection",
     "content-length",
@@ -88,7 +89,8 @@ fn header_name(name: &str) -> Result<(), (String, String)> {
     Ok(())
 }
 
-/// The cluster file is kept and shown by every member: no secret stands in it.
+/// Accepts a literal header value, unless the header's name suggests a secret. Every controller
+/// stores and shows the cluster file.
 fn in_the_open(
     table: &Section<'_>,
     key: &Placed<String>,
@@ -108,7 +110,8 @@ fn in_the_open(
     Some(FieldValue::Text(text))
 }
 
-/// A file that each node has, with what is sent before its content.
+/// Reads a reference to a file on each observer, with an optional prefix to send before its
+/// contents.
 fn read_file(section: &Section<'_>, with_prefix: bool) -> Option<FieldValue> {
     let file = section.parsed("file", "the absolute path of a file on each observer", absolute);
     let prefix = if with_prefix {
@@ -168,7 +171,8 @@ fn read_basic_auth(section: &Section<'_>) -> Option<BasicAuth> {
     }
 }
 
-/// Reads `ca`: a path, or certificates. `verified` is whether a certificate must be good at all.
+/// Reads `ca`: a path or PEM certificates. `verified` is whether the check verifies certificates at
+/// all.
 pub(super) fn read_ca(section: &Section<'_>, verified: bool) -> String {
     let write = "the absolute path of a file on each observer, or certificates as PEM";
     let ca = match section.text_or_table("ca") {
@@ -213,10 +217,11 @@ fn authority(text: &str) -> Result<String, String> {
     }
 }
 
-/// A range of statuses, with its ends.
+/// An inclusive range of HTTP statuses.
 type Statuses = (u16, u16);
 
-/// The ranges of statuses that pass: the first, and all others. Those that touch are one.
+/// Reads the accepted statuses, and returns the first range and the remaining ones. Adjacent and
+/// overlapping ranges are merged.
 pub(super) fn read_statuses(section: &Section<'_>) -> Option<(Statuses, Vec<Statuses>)> {
     let write = "a status, a range or several, for example \"200-299,401\"";
     let mut ranges = Vec::new();

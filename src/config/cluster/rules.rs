@@ -1,4 +1,5 @@
-//! Safety rules over groups: each says one thing, and all together trap nobody.
+//! Parses `[rules]`, the safety rules across groups. Each rule has one constraint, and together
+//! they must not trap a group on a plane.
 
 use super::super::limits;
 use super::super::reader::Section;
@@ -8,7 +9,7 @@ use crate::kernel::domain::{GroupName, PlaneName, RuleName, SortedMap, SortedSet
 use crate::kernel::drill::DrillKind;
 use crate::kernel::policy::{Demand, Rule, traps};
 
-/// The keys of which a rule has one.
+/// The constraint keys. A rule has exactly one of them.
 const DEMANDS: [&str; 4] = ["at_least", "at_most", "after", "gate"];
 
 pub(super) fn read(
@@ -125,7 +126,7 @@ fn read_demand(
     Some(Demand::AtLeast { count })
 }
 
-/// Groups that a list names have to be those of the rule.
+/// Records an error unless all groups in `named` are among the rule's groups `of`.
 fn within(
     section: &Section<'_>,
     key: &'static str,

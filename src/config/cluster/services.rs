@@ -1,4 +1,4 @@
-//! Services and their checks.
+//! Parses `[services]`: the services and their health checks.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -15,7 +15,7 @@ use crate::kernel::health::{Check, Require, Service};
 /// Services by name.
 pub(super) type Services = Named<ServiceName, Service>;
 
-/// The services, and the key `endpoints` of each.
+/// Returns the services, and the value of the key `endpoints` for each.
 pub(super) fn read(
     top: &Section<'_>,
     planes: Option<&[PlaneName; 2]>,

@@ -1,4 +1,5 @@
-//! Times of the cluster, and the inequality that keeps questions open long enough.
+//! Parses `[timing]` and `[goals]`, and checks that a confirmation round (question) stays open long
+//! enough.
 
 use std::time::Duration;
 
@@ -38,7 +39,7 @@ pub(super) fn read(top: &Section<'_>, services: &Services) -> Option<Timing> {
     Some(timing)
 }
 
-/// How soon outages are to be over.
+/// Reads the target times to detect, locate and recover from an outage.
 pub(super) fn read_goals(top: &Section<'_>) -> Goals {
     let Some(section) = top.section("goals") else { return Goals::default() };
     let goals = Goals {
@@ -61,7 +62,8 @@ pub(super) fn read_goals(top: &Section<'_>) -> Goals {
     goals
 }
 
-/// window ≥ fall × interval + timeout + 2 × election_max, for every check.
+/// Returns the shortest valid `question_window`, with its formula as text. For every check, the
+/// window must be at least `fall × interval + timeout + 2 × election_max`.
 fn shortest_window(services: &Services, election_max: Duration) -> (Duration, String) {
     let mut needed = 2 * election_max;
     let mut why = format!("2 × {} (election_max)", limits::words(election_max));

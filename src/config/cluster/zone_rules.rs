@@ -1,4 +1,4 @@
-//! What the standards demand of the names of a zone together, and of zones inside one another.
+//! Checks the rules that the DNS standards set across the names of a zone, and for nested zones.
 
 use std::ops::Range;
 
@@ -6,23 +6,23 @@ use super::super::reader::Section;
 use crate::kernel::domain::{SortedMap, SortedSet};
 use crate::kernel::zone::{CNAMES, DomainName, FixedData, ancestors, is_under};
 
-/// One thing that a name has, and where the file says so.
+/// One definition at a DNS name, with its position in the file.
 pub(super) struct Entry {
     pub(super) name: DomainName,
     pub(super) place: Range<usize>,
-    /// The key, as faults name it.
+    /// The key path, for errors.
     pub(super) path: String,
     pub(super) has: Has,
 }
 
 pub(super) enum Has {
-    /// Addresses, of a name server of the zone.
+    /// The addresses of one of the zone's name servers.
     Server,
-    /// Those of a group's planes; here are the planes' aliases.
+    /// The name follows a group. Holds the CNAME targets of the planes that have no addresses.
     Route(Vec<DomainName>),
-    /// Records that follow no group; whether any of their texts ends without a dot.
+    /// Fixed records. `dotless` is whether any of their texts lacks a final dot.
     Records { data: FixedData, dotless: bool },
-    /// Something that has a fault already: who names it makes none of his own.
+    /// A definition that already has an error. References to it cause no further errors.
     Faulty,
 }
 
@@ -42,7 +42,7 @@ impl Entry {
         }
     }
 
-    /// The names that it stands for.
+    /// Returns the CNAME targets of this entry.
     fn aliases(&self) -> &[DomainName] {
         match &self.has {
             Has::Server | Has::Faulty => &[],
@@ -53,25 +53,25 @@ impl Entry {
     }
 }
 
-/// What is wrong, and what to write instead.
+/// An error message and its suggested correction.
 type Wrong = (String, String);
 
 fn wrong(what: String, write: &str) -> Option<Wrong> {
     Some((what, write.to_owned()))
 }
 
-/// One zone, to be looked at.
+/// An index of one zone's entries, for validation.
 struct Names<'a> {
     origin: &'a str,
     zones: &'a SortedMap<DomainName, Vec<Entry>>,
     by_name: SortedMap<&'a str, Vec<&'a Entry>>,
-    /// Its names, and those above them.
+    /// The zone's names and all their ancestors.
     there: SortedSet<&'a str>,
-    /// Delegated names, each with its servers.
+    /// Delegated names, each with its name servers.
     cuts: SortedMap<&'a str, &'a [DomainName]>,
 }
 
-/// Looks at all zones of a file, by origin.
+/// Validates all zones of a file, which are keyed by origin.
 pub(super) fn check(top: &Section<'_>, zones: &SortedMap<DomainName, Vec<Entry>>) {
     for (origin, entries) in zones {
         let there = entries.iter().flat_map(|entry| ancestors(&entry.name)).collect();
@@ -101,14 +101,14 @@ pub(super) fn check(top: &Section<'_>, zones: &SortedMap<DomainName, Vec<Entry>>
 }
 
 impl<'a> Names<'a> {
-    /// The zone of the file that answers for a name.
+    /// Returns the innermost zone in the file that contains `name`.
     fn zone_of(&self, name: &str) -> Option<(&'a DomainName, &'a Vec<Entry>)> {
         ancestors(name).find_map(|name| self.zones.get_key_value(name))
     }
 
     fn in_another_zone(&self, entry: &Entry) -> Option<Wrong> {
         let (other, known) = self.zone_of(&entry.name).filter(|(zone, _)| *zone != self.origin)?;
-        // A server's address stands in both, as glue.
+        // A name server's address may appear in both zones, as glue.
         if matches!(entry.has, Has::Server) && known.iter().any(|it| it.name == entry.name) {
             return None;
         }
@@ -140,7 +140,7 @@ impl<'a> Names<'a> {
         }
     }
 
-    /// Two things at one name that exclude each other; told of one that follows no group.
+    /// Checks for conflicting definitions at one name. The error is reported on the fixed record.
     fn beside(&self, top: &Section<'_>, entry: &Entry) -> Option<Wrong> {
         let data = entry.data()?;
         let others = self.by_name.get(entry.name.as_str())?;
@@ -184,7 +184,8 @@ impl<'a> Names<'a> {
         })
     }
 
-    /// At and below a delegated name there are its NS, and addresses of those servers alone.
+    /// Checks that at and below a delegated name there are only its NS records and the addresses of
+    /// those servers.
     fn delegated(&self, entry: &Entry) -> Option<Wrong> {
         let is_ns = matches!(entry.data(), Some(FixedData::Ns(_)));
         if is_ns && entry.name.starts_with("*.") {
@@ -205,7 +206,7 @@ impl<'a> Names<'a> {
         highest.map(|(cut, servers)| (*cut, *servers))
     }
 
-    /// A target that this very zone ought to have.
+    /// Checks that a target inside this zone exists and has the addresses that it needs.
     fn leads_astray(&self, entry: &Entry) -> Option<Wrong> {
         let (targets, dotless): (Vec<&DomainName>, bool) = match &entry.has {
             Has::Server | Has::Faulty => return None,
@@ -250,9 +251,10 @@ impl<'a> Names<'a> {
         })
     }
 
-    /// What a name has, by itself or by a wildcard.
+    /// Returns the entries of a name, directly or through a wildcard.
     fn at(&self, name: &str) -> &[&'a Entry] {
-        // Right below the closest name that there is, also one that only has names below it (RFC 4592, section 3.3.1).
+        // The wildcard must be directly below the closest existing ancestor, which may be an empty
+        // non-terminal (RFC 4592, section 3.3.1).
         let by_wildcard = || {
             let closest = ancestors(name).skip(1).find(|name| self.there.contains(*name))?;
             self.by_name.get(format!("*.{closest}").as_str())
@@ -260,7 +262,7 @@ impl<'a> Names<'a> {
         self.by_name.get(name).or_else(by_wildcard).map_or(&[], Vec::as_slice)
     }
 
-    /// Aliases of aliases, of this zone: a few are followed, and a circle never ends.
+    /// Checks that a chain of CNAMEs in this zone is neither too long nor a loop.
     fn chain(&self, entry: &Entry) -> Option<Wrong> {
         let mut reached: SortedSet<&DomainName> = entry.aliases().iter().collect();
         for _ in 1..CNAMES {

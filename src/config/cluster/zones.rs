@@ -1,4 +1,4 @@
-//! Zones.
+//! Parses `[zones]`: the DNS zones that the controllers serve.
 
 use std::net::IpAddr;
 
@@ -41,7 +41,8 @@ pub(super) fn read(
     zones
 }
 
-/// A lower-case domain name without a trailing dot (RFC 1035, section 2.3.4: labels to 63 octets, 253 in all).
+/// Parses a domain name into lower case without a trailing dot. Labels have at most 63 octets, and
+/// the name leaves room for the epoch label within the limit of 253 (RFC 1035, section 2.3.4).
 pub(in crate::config) fn domain_name(text: &str) -> Result<DomainName, String> {
     let name = text.strip_suffix('.').unwrap_or(text).to_ascii_lowercase();
     let label = |label: &str| {
@@ -141,7 +142,7 @@ fn read_name_servers(
     servers
 }
 
-/// What a key says of a name.
+/// Creates the zone entry for `name` that `key` defines.
 pub(super) fn entry(section: &Section<'_>, key: &Placed<String>, name: &str, has: Has) -> Entry {
     let path = section.path_of(&key.value);
     Entry { name: name.to_owned(), place: key.place.clone(), path, has }
@@ -204,7 +205,8 @@ fn read_names(
     names
 }
 
-/// The full name of something in a zone: `*.` before it stands for all names there that there are not, `@` for the apex.
+/// Parses the full name of an entry in a zone. A leading `*.` makes it a wildcard, and `@` is the
+/// apex.
 pub(in crate::config) fn name_inside(text: &str, origin: &str) -> Result<DomainName, String> {
     if text == "@" {
         return Ok(origin.to_owned());
@@ -249,15 +251,15 @@ fn check_name(
     Ok(name)
 }
 
-/// Where both planes serve a name.
+/// The addresses or CNAME target of a name on each plane.
 #[derive(Default)]
 struct Targets {
     addresses: SortedMap<PlaneName, Vec<IpAddr>>,
     aliases: SortedMap<PlaneName, DomainName>,
 }
 
-/// The addresses of a name on both planes, or the name that it has there. A plane without either would be an empty
-/// answer: it is left out, with a fault.
+/// Reads the addresses or the CNAME target of a name on each plane. A plane with neither would get
+/// an empty answer, so it is left out and an error is recorded.
 fn read_targets(
     entry: &Section<'_>,
     planes: &[PlaneName; 2],
@@ -293,7 +295,7 @@ fn read_targets(
     targets
 }
 
-/// The hosts of a service's endpoints, as the targets of a name.
+/// Converts the hosts of a service's endpoints into the targets of a name.
 fn hosts_of(entry: &Section<'_>, endpoints: &Endpoints, origin: &str) -> Targets {
     let mut targets = Targets::default();
     let write = "write PLANE = [\"ADDRESS\"] for each plane";
@@ -319,7 +321,7 @@ fn hosts_of(entry: &Section<'_>, endpoints: &Endpoints, origin: &str) -> Targets
     targets
 }
 
-/// The one name that a plane has instead of addresses.
+/// Reads the single CNAME target that a plane has instead of addresses.
 fn read_alias(
     entry: &Section<'_>,
     plane: &PlaneName,

@@ -1,4 +1,4 @@
-//! The keys of each kind of target.
+//! Parses the keys of each kind of driver target.
 
 use std::net::IpAddr;
 use std::path::{Path, PathBuf};
@@ -44,14 +44,15 @@ pub(super) fn read(file: &Path, section: &Section<'_>) -> Option<Kind> {
         found.map(|(_, read)| *read).ok_or_else(|| format!("`{text}` is not known here"))
     });
     let kind = read.and_then(|read| read(file, section));
-    // With a wrong kind, every other key would be unknown too.
+    // With an unknown kind, do not also report every other key as unknown.
     if read.is_some() || !section.has("kind") {
         section.finish();
     }
     kind
 }
 
-/// What a target writes to, if two targets could name the same.
+/// Returns a key for the resource that a target writes to, used to detect duplicates. `None` for
+/// programs and webhooks.
 pub(super) fn place(kind: &Kind) -> Option<String> {
     match kind {
         Kind::Rfc2136(it) => Some(format!("{} {}", it.server, it.records.name)),
@@ -196,7 +197,7 @@ fn http_route(section: &Section<'_>) -> Option<KubernetesObject> {
     Some(KubernetesObject::HttpRoute(backends))
 }
 
-/// A DNS name under `key`, with `ttl` and `addresses`.
+/// Reads the DNS name under `key`, together with `ttl` and `addresses`.
 fn records(
     section: &Section<'_>,
     key: &'static str,
@@ -235,7 +236,7 @@ fn addresses(section: &Section<'_>) -> SortedMap<PlaneName, SortedSet<IpAddr>> {
     planes
 }
 
-/// Visits the entries of a table whose keys are planes, if it is there.
+/// Visits the entries of an optional table whose keys are planes.
 fn per_plane(
     section: &Section<'_>,
     key: &'static str,
@@ -267,7 +268,7 @@ fn address(text: &str) -> Result<Address, String> {
     Address::try_from(text.to_owned())
 }
 
-/// The URL of an API that gets credentials. Only this host may be reached without TLS.
+/// Parses the URL of an API that receives credentials. Plain HTTP is allowed only for loopback.
 fn api_url(text: &str) -> Result<Url, String> {
     let url = Url::parse(text).ok().filter(|url| !url.path.contains('?'));
     let url = url.ok_or_else(|| "is not a URL like https://HOST:PORT".to_owned())?;
@@ -280,7 +281,7 @@ fn api_url(text: &str) -> Result<Url, String> {
     }
 }
 
-/// A name that can be part of a URL's path.
+/// Validates a name that will become part of a URL path.
 fn object_name(text: &str) -> Result<String, String> {
     let inner = |c: char| c.is_ascii_lowercase() || c.is_ascii_digit() || c == '-' || c == '.';
     let fits =

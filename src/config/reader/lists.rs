@@ -1,4 +1,4 @@
-//! Lists in a section.
+//! Methods of `Section` that read lists.
 
 use std::ops::Range;
 
@@ -9,7 +9,7 @@ use super::{Placed, Section};
 use crate::kernel::domain::nearest;
 
 impl Section<'_> {
-    /// The list of texts under a name that [`Self::keys`] gave.
+    /// Reads the list of strings under a name from [`Self::keys`].
     pub(in crate::config) fn named_list(
         &self,
         key: &Placed<String>,
@@ -21,7 +21,7 @@ impl Section<'_> {
         }
     }
 
-    /// The same, where a single text may stand for a list of one.
+    /// Like `named_list`, but also accepts a single string.
     pub(in crate::config) fn named_texts(
         &self,
         key: &Placed<String>,
@@ -34,17 +34,18 @@ impl Section<'_> {
         }
     }
 
-    /// A list of texts, if it is there.
+    /// Reads an optional list of strings.
     pub(in crate::config) fn list(&self, key: &'static str, write: &str) -> Vec<Placed<String>> {
         self.find(key).map_or_else(Vec::new, |value| self.as_list(key, value, write))
     }
 
-    /// Whether the table has a key that is a name from the file.
+    /// Returns whether the table has `key`, a name that the user chose. Unlike `has`, it does not
+    /// mark the key as known.
     pub(in crate::config) fn has_name(&self, key: &str) -> bool {
         self.table.get(key).is_some()
     }
 
-    /// Whether nothing stands under a key: it is absent, or its list has no items.
+    /// Returns whether `key` is absent or holds an empty list.
     pub(in crate::config) fn is_empty(&self, key: &str) -> bool {
         let value = self.table.get(key);
         value.is_none_or(|value| value.get_ref().as_array().is_some_and(|list| list.is_empty()))
@@ -65,7 +66,7 @@ impl Section<'_> {
         list
     }
 
-    /// A list of tables, if it is there.
+    /// Reads an optional list of tables.
     pub(in crate::config) fn tables(&self, key: &'static str) -> Vec<Self> {
         let Some(value) = self.find(key) else { return Vec::new() };
         let Some(array) = value.get_ref().as_array() else {
@@ -79,8 +80,8 @@ impl Section<'_> {
             .collect()
     }
 
-    /// Lists of texts under names that are known only from the file; other keys than these and `beside` are
-    /// faults. Each comes with its place.
+    /// Reads the list of strings under each of the user-chosen `names`, with its position. Any key
+    /// that is in neither `names` nor `beside` is an error.
     pub(in crate::config) fn lists_by_name<'n>(
         &self,
         names: impl Iterator<Item = &'n str> + Clone,

@@ -1,4 +1,5 @@
-//! Routes and names take their addresses from a service, and an address that no check covers gets a warning.
+//! Tests that routes and DNS names default to a service's addresses, and that an address without a
+//! health check causes a warning.
 
 use super::*;
 
@@ -7,7 +8,8 @@ const ROUTE: &str = "[routes.front]\ngroup = 'shop'\n";
 const NAME: &str = "[zones.'z.test']\nname_servers = { 'ns.test' = [] }\n\
                     [zones.'z.test'.names.'www.z.test']\ngroup = 'shop'\n";
 
-/// A file whose group `shop` has the services `web` and, with a second text, `api`.
+/// Builds a file whose group `shop` has the service `web` and, if `services` has a second item,
+/// `api`.
 fn file(services: &[&str], rest: &str) -> String {
     let mut text = EXAMPLE[..EXAMPLE.find("# A service:").unwrap()].to_owned();
     let names = &["web", "api"][..services.len()];
@@ -33,7 +35,7 @@ fn assert_same(services: &[&str], short: &str, long: &str) {
 }
 
 #[test]
-fn a_route_and_a_name_default_to_the_endpoints_of_the_only_service() {
+fn route_and_name_default_to_the_only_service() {
     let route = format!("{ROUTE}{}", upstream("192.0.2.20:443", "198.51.100.20:443"));
     let name = format!("{NAME}east = ['192.0.2.20']\nwest = ['198.51.100.20']");
     let management = format!("{WEB}\nchecks.port.{}", at("192.0.2.20:9000", "198.51.100.20:9000"));
@@ -46,7 +48,7 @@ fn a_route_and_a_name_default_to_the_endpoints_of_the_only_service() {
 }
 
 #[test]
-fn of_several_services_the_key_service_or_the_name_of_the_route_selects_one() {
+fn service_key_or_route_name_selects_among_several_services() {
     let (east, west) = ("192.0.2.30:80", "198.51.100.30:80");
     let services = [WEB, &at(east, west)];
     let long = format!("{ROUTE}{}", upstream(east, west));
@@ -61,7 +63,7 @@ fn of_several_services_the_key_service_or_the_name_of_the_route_selects_one() {
 }
 
 #[test]
-fn a_default_that_is_ambiguous_or_useless_is_one_clear_error() {
+fn ambiguous_or_unusable_default_gives_exactly_one_error() {
     let other_port = at("192.0.2.20:80", "198.51.100.20:80");
     let other_host = at("192.0.2.30:443", "198.51.100.30:443");
     let apex = NAME.replace("www.z.test", "@");
@@ -85,13 +87,13 @@ fn a_default_that_is_ambiguous_or_useless_is_one_clear_error() {
 }
 
 #[test]
-fn a_plane_may_still_be_named_service() {
+fn plane_may_be_named_service() {
     let text = file(&[WEB], &format!("{NAME}east = ['192.0.2.20']\nwest = ['198.51.100.20']"));
     assert_eq!(check(&text.replace("west", "service")).unwrap().warnings, Vec::<String>::new());
 }
 
 #[test]
-fn an_address_that_no_check_covers_gets_a_warning() {
+fn address_without_a_health_check_causes_a_warning() {
     let warnings = |service: &str, rest: &str| check(&file(&[service], rest)).unwrap().warnings;
     let typo = format!("{ROUTE}{}", upstream("192.0.2.20:443", "198.51.100.20:434"));
     let wanted = "routes.front sends users on west to 198.51.100.20:434, which no check of group shop covers: \
@@ -108,7 +110,7 @@ fn an_address_that_no_check_covers_gets_a_warning() {
 }
 
 #[test]
-fn the_wirings_that_the_guides_recommend_get_no_warning() {
+fn setups_from_the_guides_cause_no_warning() {
     let proxied =
         format!("{ROUTE}proxy_protocol = 'v2'\n{}", upstream("192.0.2.20:1", "198.51.100.20:1"));
     let gateway = format!(

@@ -1,4 +1,5 @@
-//! Every kind of check, its defaults and its limits. Its faults stand in `tests/data/config/cluster-checks.txt`.
+//! Tests every kind of health check, with its defaults and limits. The expected errors are in
+//! `tests/data/config/cluster-checks.txt`.
 
 use super::*;
 use crate::kernel::domain::{
@@ -6,7 +7,7 @@ use crate::kernel::domain::{
     PrometheusProbe, RequestFields, TlsProbe,
 };
 
-/// Reads a check with these lines in the place of the example's check of a port.
+/// Parses the example with its `port` check replaced by `lines`.
 fn read(lines: &str) -> Result<ProbeKind, String> {
     let port = "[services.web.checks.port]\nkind = \"tcp\"\n";
     let cluster = check(&edited(port, &format!("[services.web.checks.port]\n{lines}\n")))?.cluster;
@@ -46,7 +47,7 @@ fn each_kind_is_read_with_its_defaults() {
 }
 
 #[test]
-fn each_kind_is_read_with_all_that_it_takes() {
+fn each_kind_is_read_with_all_its_keys() {
     let lines = "kind = \"tls\"\nhost = \"192.0.2.1\"\ntls_verify = false\ndays = 0";
     let tls = TlsProbe { host: "192.0.2.1".to_owned(), ..TlsProbe::default() };
     assert_eq!(read(lines), Ok(ProbeKind::Tls(tls)));
@@ -86,7 +87,7 @@ fn each_kind_is_read_with_all_that_it_takes() {
 }
 
 #[test]
-fn limits_of_checks_hold_to_the_last_one() {
+fn check_limits_are_exact() {
     let text = |length: u64| "x".repeat(usize::try_from(length).unwrap());
     let args = |count: u64| {
         let list: Vec<&str> = (0..count).map(|_| "\"x\"").collect();
@@ -114,7 +115,7 @@ fn limits_of_checks_hold_to_the_last_one() {
 }
 
 #[test]
-fn directories_of_programs_are_counted() {
+fn exec_directories_over_the_limit_are_rejected() {
     let node = |count: usize| {
         let dirs: Vec<String> = (0..count).map(|n| format!("\"/checks/{n}\"")).collect();
         let exec = format!("exec = [{}]\n", dirs.join(","));
@@ -127,14 +128,14 @@ fn directories_of_programs_are_counted() {
 }
 
 #[test]
-fn the_guide_has_a_working_example_of_each_kind() {
+fn guide_has_a_valid_example_of_each_kind() {
     let guide = include_str!("../../../docs/guides/health-checks.md");
     let mut seen = Vec::new();
     for block in guide.split("```toml\n").skip(1) {
         let (lines, _) = block.split_once("```").unwrap();
         let port = "[services.web.checks.port]\nkind = \"tcp\"\n";
         let text = edited(port, &format!("[services.web.checks.port]\n{lines}\n"));
-        // The longest interval asks for a longer window.
+        // The longest interval in the guide needs a longer `question_window`.
         let text = text.replacen("question_window = \"6s\"", "question_window = \"5m\"", 1);
         let cluster = check(&text).unwrap_or_else(|faults| panic!("{faults}")).cluster;
         let check = &cluster.services["web"].checks["port"];
@@ -151,7 +152,7 @@ fn http(lines: &str) -> HttpProbe {
 }
 
 #[test]
-fn several_statuses_are_written_as_people_write_them() {
+fn statuses_accept_lists_ranges_and_classes() {
     for (written, ranges) in [
         ("204", &[(204, 204)][..]),
         ("\"200,204,401\"", &[(200, 200), (204, 204), (401, 401)]),
@@ -171,7 +172,7 @@ fn several_statuses_are_written_as_people_write_them() {
 }
 
 #[test]
-fn what_is_sent_may_come_from_files_and_a_secret_must() {
+fn headers_may_come_from_files_and_secrets_must() {
     let lines = "headers = { X-Tenant = \"shop\", Authorization = { file = \"/s/token\", prefix = \"Bearer \" } }\n\
                  http2 = true\ntls = true\nca = \"/etc/ca.pem\"";
     let sent = http(lines);
@@ -212,7 +213,7 @@ fn what_is_sent_may_come_from_files_and_a_secret_must() {
 }
 
 #[test]
-fn paths_and_hosts_are_text_and_what_no_request_can_have_is_refused() {
+fn paths_and_hosts_are_encoded_and_invalid_ones_rejected() {
     assert_eq!(http("path = \"/störung?a=<b>\"").path, "/st%C3%B6rung?a=%3Cb%3E");
     assert_eq!(http("host = \"bücher.example\"").host, "xn--bcher-kva.example");
     for (lines, words) in [
@@ -226,7 +227,7 @@ fn paths_and_hosts_are_text_and_what_no_request_can_have_is_refused() {
 }
 
 #[test]
-fn a_front_door_may_have_a_check_of_its_own() {
+fn public_endpoint_may_have_its_own_check() {
     let door = "front_door = \"203.0.113.80:443\"";
     let with = |table: &str| check(&edited(door, &format!("front_door = {table}")));
     let at = "endpoint = \"203.0.113.80:443\"";
@@ -254,7 +255,7 @@ fn a_front_door_may_have_a_check_of_its_own() {
 }
 
 #[test]
-fn a_key_that_does_nothing_is_told_and_a_node_takes_it() {
+fn ineffective_key_is_reported_but_the_file_still_parses() {
     let page = "tls = true\ntls_verify = true";
     assert_eq!(check(EXAMPLE).unwrap().idle, None);
     for lines in ["tls_verify = true", "tls = false\ntls_verify = false"] {

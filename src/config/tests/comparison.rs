@@ -1,4 +1,4 @@
-//! `[comparison]` and `calls` in the cluster file.
+//! Tests for `[comparison]` and `calls` in the cluster file.
 
 use super::*;
 use crate::kernel::ledger::Metric;
@@ -8,7 +8,7 @@ fn queries(lines: &str) -> Result<Checked, String> {
 }
 
 #[test]
-fn a_query_over_several_lines_is_one_line_whatever_the_line_ends() {
+fn multi_line_query_is_joined_with_lf_or_crlf() {
     for end in ["\n", "\r\n"] {
         let lines = "endpoints = { east = 'a:1', west = 'b:1' }\nlatency = '''\n  max(\n\tx)\n'''"
             .replace('\n', end);
@@ -18,7 +18,7 @@ fn a_query_over_several_lines_is_one_line_whatever_the_line_ends() {
 }
 
 #[test]
-fn each_fault_says_what_to_write() {
+fn comparison_errors_have_specific_messages() {
     for (lines, told) in [
         ("latency = 'x'", "where the queries are sent"),
         (

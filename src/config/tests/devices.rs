@@ -1,9 +1,9 @@
-//! Fencing devices: of the cluster file, and of each member's own.
+//! Tests for fencing devices, in the cluster file and in `node.toml`.
 
 use super::*;
 use crate::kernel::domain::{DeviceName, GroupName};
 
-/// The example with an exclusive group and these devices.
+/// Parses the example with an exclusive group and these devices.
 fn with(lease: &str, devices: &str) -> Result<Checked, String> {
     let group = format!("kind = \"exclusive\"\nlease = {lease}");
     check(&(edited("kind = \"shared\"", &group) + devices))
@@ -12,7 +12,7 @@ fn with(lease: &str, devices: &str) -> Result<Checked, String> {
 const LEASE: &str = "{ length = \"6s\" }";
 
 #[test]
-fn a_device_is_read_with_its_defaults() {
+fn device_is_read_with_its_defaults() {
     let devices = "\n[devices.rack]\nhosts = [\"db-1\", \"db-2\"]\n\
                    [devices.port]\nhosts = [\"db-3\"]\ngroups = [\"shop\"]\ntimeout = \"5s\"\nafter = \"0s\"\n";
     let cluster = with(LEASE, devices).unwrap().cluster;
@@ -26,7 +26,7 @@ fn a_device_is_read_with_its_defaults() {
 }
 
 #[test]
-fn each_fault_of_a_device_says_what_to_write() {
+fn device_errors_have_specific_messages() {
     let mistakes = [
         ("hosts = []", "has no hosts"),
         ("hosts = [\"DB\"]", "devices.rack.hosts"),
@@ -47,7 +47,7 @@ fn each_fault_of_a_device_says_what_to_write() {
 }
 
 #[test]
-fn so_many_devices_and_hosts_are_read_and_one_more_is_refused() {
+fn devices_and_hosts_over_the_limit_are_rejected() {
     let devices = |count: u64| -> String {
         (0..count).map(|n| format!("\n[devices.d{n}]\nhosts = [\"h{n}\"]\n")).collect()
     };
@@ -68,7 +68,7 @@ fn so_many_devices_and_hosts_are_read_and_one_more_is_refused() {
 }
 
 #[test]
-fn a_check_says_which_hosts_are_cut_off_and_what_becomes_of_the_others() {
+fn warnings_describe_how_each_host_is_fenced() {
     let device = "\n[devices.rack]\nhosts = [\"db-1\", \"db-2\"]\n";
     let keep = "{ length = \"6s\", on_loss = \"keep\" }";
     for (lease, devices, told) in [
@@ -88,7 +88,7 @@ fn a_check_says_which_hosts_are_cut_off_and_what_becomes_of_the_others() {
 }
 
 #[test]
-fn a_member_names_the_program_of_a_device_by_its_whole_path() {
+fn device_program_needs_an_absolute_path() {
     let read = |lines: &str| {
         let text =
             include_str!("../../../config/node.toml").to_owned() + "\n[devices.rack]\n" + lines;

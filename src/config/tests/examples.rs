@@ -1,9 +1,10 @@
-//! The committed examples are sound, and so is what stands in them as a comment: it is there to be taken in.
+//! Tests that the example files are valid, including the commented-out settings that users are
+//! meant to enable.
 
 use super::*;
 
 #[test]
-fn the_examples_pass() {
+fn example_files_are_valid() {
     let checked = check(EXAMPLE).unwrap();
     assert_eq!(checked.warnings, Vec::<String>::new());
     assert_eq!(checked.cluster.members.len(), 3);
@@ -17,7 +18,7 @@ fn the_examples_pass() {
     assert_eq!(client.unwrap().ca, Path::new("config/ca.crt"));
 }
 
-/// The file with everything in force that is written as a comment: tables, and keys with their values.
+/// Returns the file with all commented-out tables and keys enabled.
 fn uncommented(text: &str) -> String {
     let is_setting = |line: &str| {
         let key = line.split(" = ").next().filter(|key| key.len() < line.len());
@@ -32,7 +33,7 @@ fn uncommented(text: &str) -> String {
 }
 
 #[test]
-fn the_examples_pass_with_all_that_stands_in_comments() {
+fn example_files_are_valid_with_all_settings_uncommented() {
     let cluster = check(&uncommented(EXAMPLE)).unwrap().cluster;
     let db = &cluster.groups["db"];
     assert!(db.exclusive.is_some() && db.hooks.replication.is_some());
@@ -51,7 +52,7 @@ fn the_examples_pass_with_all_that_stands_in_comments() {
 }
 
 #[test]
-fn the_cluster_file_of_the_examples_shows_every_key_that_has_bounds() {
+fn example_cluster_file_shows_bounded_group_timing_device_and_notify_keys() {
     let example = uncommented(EXAMPLE);
     let keys = limits::TIMES.iter().map(|limit| limit.key);
     let keys = keys.chain(limits::NUMBERS.iter().map(|limit| limit.key));

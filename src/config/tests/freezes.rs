@@ -1,4 +1,4 @@
-//! Freeze windows of the cluster file.
+//! Tests for freeze windows, goals and shared services in the cluster file.
 
 use super::*;
 use crate::kernel::domain::{FreezeName, GroupName};
@@ -8,7 +8,7 @@ fn with(lines: &str) -> Result<Checked, String> {
 }
 
 #[test]
-fn a_window_is_read() {
+fn freeze_window_is_parsed() {
     let lines =
         "at = \"0 18 * * fri\"\nzone = \"Europe/Berlin\"\nlasts = \"62h\"\ngroups = [\"shop\"]";
     let cluster = with(lines).unwrap().cluster;
@@ -22,7 +22,7 @@ fn a_window_is_read() {
 }
 
 #[test]
-fn each_fault_of_a_window_says_what_to_write() {
+fn freeze_window_errors_have_specific_messages() {
     for (lines, told) in [
         ("at = \"0 18 * * fri\"", "how long the freeze lasts"),
         ("lasts = \"1h\"", "MINUTE HOUR DAY MONTH WEEKDAY"),
@@ -36,7 +36,7 @@ fn each_fault_of_a_window_says_what_to_write() {
 }
 
 #[test]
-fn goals_and_what_both_planes_use_are_read_and_each_fault_is_told() {
+fn goals_and_shared_services_are_parsed_and_validated() {
     let usual = check(EXAMPLE).unwrap().cluster.goals;
     assert_eq!((usual.detect.as_secs(), usual.recover.as_secs()), (60, 600));
     let goals = |lines: &str| check(&format!("{EXAMPLE}\n[goals]\n{lines}\n"));
@@ -62,7 +62,7 @@ fn goals_and_what_both_planes_use_are_read_and_each_fault_is_told() {
 }
 
 #[test]
-fn so_many_windows_are_read_and_one_more_is_refused() {
+fn freeze_windows_over_the_limit_are_rejected() {
     let windows = |count: u64| -> String {
         let one = |n| format!("\n[freezes.f{n}]\nat = \"0 1 * * *\"\nlasts = \"1h\"\n");
         EXAMPLE.to_owned() + &(0..count).map(one).collect::<String>()

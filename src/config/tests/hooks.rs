@@ -1,4 +1,4 @@
-//! Programs of a group's switchovers, as they are written.
+//! Tests for the `hooks` and `replication` tables of a group.
 
 use super::*;
 
@@ -11,7 +11,7 @@ fn read(lines: &str) -> Result<crate::kernel::switchover::Hooks, String> {
 }
 
 #[test]
-fn hooks_are_read_with_their_defaults_and_written_back() {
+fn hooks_are_read_with_their_defaults() {
     let hooks = read(
         "[groups.shop.hooks]\nbefore = [\"/b\", \"x\"]\nafter = [\"/a\"]\nafter_timeout = \"2s\"\n\
          [groups.shop.replication]\nprogram = [\"/r\"]\nmax_lag = \"350ms\"",
@@ -26,7 +26,7 @@ fn hooks_are_read_with_their_defaults_and_written_back() {
 }
 
 #[test]
-fn what_is_wrong_with_a_hook_is_said() {
+fn hook_errors_have_specific_messages() {
     let long = format!("[groups.shop.hooks]\nbefore = [\"/b\", {}]", "\"x\", ".repeat(300));
     let cases = [
         ("[groups.shop.hooks]\nbefore = []", "names no program"),

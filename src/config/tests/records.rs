@@ -1,11 +1,11 @@
-//! Zones: records beside the names that follow groups, aliases, wildcards, and zones inside one another.
+//! Tests for zones: fixed records, CNAME targets, wildcards and nested zones.
 
 use super::*;
 use crate::kernel::zone::{FixedData, ZoneSettings};
 
 const ZONE: &str = "gslb.example.com";
 
-/// The example, with this in its zone: `Z` stands for the zone's name.
+/// Parses the example with `text` added, and returns its zone. `Z` is replaced by the zone's name.
 fn with(text: &str) -> Result<ZoneSettings, String> {
     let text = text.replace('Z', ZONE);
     check(&format!("{EXAMPLE}\n{text}")).map(|checked| checked.cluster.zones[ZONE].clone())
@@ -16,7 +16,7 @@ fn record(name: &str, types: &str) -> String {
 }
 
 #[test]
-fn records_are_read_as_people_write_them() {
+fn records_are_parsed_in_common_spellings() {
     let table = [
         ("txt = \"v=spf1 -all\"", vec!["v=spf1 -all"]),
         ("TXT = ['\"v=DKIM1; \" \"p=MIIB\"']", vec!["\"v=DKIM1; \" \"p=MIIB\""]),
@@ -40,7 +40,7 @@ fn records_are_read_as_people_write_them() {
 }
 
 #[test]
-fn what_a_zone_cannot_have_is_refused_with_the_reason() {
+fn invalid_zone_contents_are_rejected_with_a_reason() {
     let server = "ns = [\"ns1.other.example.\"]";
     let table = [
         (record("x.Z", "cname = \"a.example.\", txt = \"b\""), "a CNAME allows no other record"),
@@ -95,7 +95,7 @@ fn what_a_zone_cannot_have_is_refused_with_the_reason() {
 }
 
 #[test]
-fn what_belongs_together_is_let_through() {
+fn compatible_record_combinations_are_accepted() {
     for text in [
         record("www.Z", "txt = \"beside a group's addresses\", mx = \"10 www.Z\""),
         record("@", "mx = \"10 mail.example.com.\", txt = \"v=spf1 -all\""),
@@ -116,7 +116,7 @@ fn followed(name: &str, east: &str) -> String {
 }
 
 #[test]
-fn a_plane_may_have_a_name_instead_of_addresses_and_names_may_be_wildcards() {
+fn group_names_support_cname_targets_and_wildcards() {
     let zone = with(&followed("*.apps.Z", "[\"LB-1.cloud.example.\"]")).unwrap();
     let name = zone.names.iter().find(|name| name.is_wildcard()).unwrap();
     assert_eq!((name.name.as_str(), name.addresses.len()), ("*.apps.gslb.example.com", 1));
@@ -146,7 +146,7 @@ fn a_plane_may_have_a_name_instead_of_addresses_and_names_may_be_wildcards() {
 }
 
 #[test]
-fn a_name_belongs_to_the_innermost_zone() {
+fn name_belongs_to_the_innermost_zone() {
     let inner = "[zones.\"eu.Z\"]\nname_servers = { \"ns1.Z\" = [\"192.0.2.10\"] }\n";
     for name in ["www.eu.Z", "eu.Z"] {
         let shown = with(&format!("{inner}{}", followed(name, "[\"192.0.2.1\"]"))).unwrap_err();
@@ -157,7 +157,7 @@ fn a_name_belongs_to_the_innermost_zone() {
 }
 
 #[test]
-fn older_members_are_not_given_what_they_would_answer_otherwise() {
+fn fixed_records_wildcards_and_aliases_need_ruleset_8() {
     let needs = |text: &str| {
         check(&format!("{EXAMPLE}\n{}", text.replace('Z', ZONE))).unwrap().cluster.needs_ruleset()
     };
@@ -174,7 +174,7 @@ fn older_members_are_not_given_what_they_would_answer_otherwise() {
 }
 
 #[test]
-fn so_many_octets_of_one_type_fit_and_one_more_is_refused() {
+fn record_set_over_the_size_limit_is_rejected() {
     let most = usize::try_from(limits::RECORD_SET.max).unwrap() - 16;
     let fits = with(&record("x.Z", &format!("txt = \"{}\"", "k".repeat(most)))).unwrap();
     assert!(matches!(fits.fixed.records["x.gslb.example.com"][0].data, FixedData::Txt(_)));
@@ -182,9 +182,9 @@ fn so_many_octets_of_one_type_fit_and_one_more_is_refused() {
     assert!(over.contains("takes 32769 octets in one answer; the limit is 32768"), "{over}");
 }
 
-/// If each name were compared with every other one, this would take minutes.
+/// A quadratic comparison of names would make this test take minutes.
 #[test]
-fn ten_thousand_records_are_looked_at() {
+fn ten_thousand_records_are_validated_quickly() {
     let lines = (0..10_000).map(|n| format!("\"n{n}.Z\" = {{ cname = \"n{}.w.Z.\" }}\n", n + 1));
     let text = record("*.w.Z", "a = \"192.0.2.1\"") + "\n" + &lines.collect::<String>();
     assert_eq!(with(&text).unwrap().fixed.records.len(), 10_001);

@@ -1,10 +1,11 @@
-//! Safety rules of the cluster file: each fault with what to write, and no set that would trap users.
+//! Tests for the safety rules in the cluster file: their errors, and the rejection of rule sets
+//! that would trap a group.
 
 use super::*;
 use crate::kernel::domain::{GroupName, RuleName};
 use crate::kernel::policy::Demand;
 
-/// The example with another group, and these rules.
+/// Parses the example with a second group and these rules.
 fn with(rules: &str) -> Result<Checked, String> {
     let apart = edited("services = [\"web\", \"search\"]", "services = [\"web\"]");
     let apart = apart.replace("critical = false", "critical = true");
@@ -12,7 +13,7 @@ fn with(rules: &str) -> Result<Checked, String> {
 }
 
 #[test]
-fn rules_are_read() {
+fn safety_rules_are_parsed() {
     let rules = "[rules.small]\nat_most = 1\nof = [\"shop\", \"find\"]\non = \"west\"\nyields = [\"find\"]\n\
                  [rules.order]\nafter = [\"find\"]\nof = [\"shop\"]\n[rules.one]\nat_least = 1\nof = [\"shop\", \"find\"]\n";
     let cluster = with(rules).unwrap().cluster;
@@ -25,7 +26,7 @@ fn rules_are_read() {
 }
 
 #[test]
-fn each_fault_of_a_rule_says_what_to_write() {
+fn rule_errors_have_specific_messages() {
     let both = "of = [\"shop\", \"find\"]";
     let mistakes = [
         (both.to_owned(), "one of at_least, at_most, after and gate"),
@@ -50,7 +51,7 @@ fn each_fault_of_a_rule_says_what_to_write() {
 }
 
 #[test]
-fn so_many_rules_are_read_and_one_more_is_refused() {
+fn rules_over_the_limit_are_rejected() {
     let rules = |count: u64| -> String {
         (0..count).map(|n| format!("\n[rules.r{n}]\nat_least = 1\nof = [\"shop\"]\n")).collect()
     };
@@ -60,7 +61,7 @@ fn so_many_rules_are_read_and_one_more_is_refused() {
 }
 
 #[test]
-fn whom_a_rule_keeps_at_home_is_told() {
+fn rule_that_pins_a_group_causes_a_warning() {
     let rules = "[rules.one]\nat_least = 2\nof = [\"shop\", \"find\"]\non = \"east\"\n";
     let warnings = with(rules).unwrap().warnings.join("\n");
     assert!(

@@ -1,4 +1,4 @@
-//! The output for a simulated cluster file, as text and as JSON.
+//! Renders the results of simulating a cluster file, as text and as JSON.
 
 use std::fmt::Write as _;
 use std::path::Path;
@@ -50,7 +50,7 @@ struct FindingJson {
     seeds: Vec<u64>,
     story: String,
     advice: Vec<ChangeJson>,
-    /// Whether the advice here, or an earlier one, fixes it.
+    /// Whether this advice, or an earlier one, fixes the finding.
     cured: bool,
 }
 
@@ -146,14 +146,14 @@ fn count(examiner: &Examiner<'_>) -> u64 {
     examiner.seeds.end() - examiner.seeds.start() + 1
 }
 
-/// The command that shows the first run with this finding.
+/// Returns the command that shows the first run with this finding.
 fn look(file: &Path, finding: &Finding) -> String {
     let seed = finding.had.first().copied().unwrap_or(1);
     let (file, trial) = (shell_word(&file.display().to_string()), finding.trial.name());
     format!("biplane simulate --cluster {file} --trial {trial} --seeds {seed}..{seed} --story")
 }
 
-/// The first lines: the cluster, the parts that are not simulated, and the assumptions.
+/// Renders the first lines: the cluster, the parts that are not simulated, and the assumptions.
 pub(super) fn head(file: &Path, adopted: &Adopted, warnings: &[String]) -> String {
     let cluster = &adopted.cluster;
     let counted =
@@ -180,7 +180,7 @@ pub(super) fn head(file: &Path, adopted: &Adopted, warnings: &[String]) -> Strin
     text
 }
 
-/// The findings of the trials, then the suggested settings and their effect.
+/// Renders the findings of the trials, then the suggested settings and their effect.
 pub(super) fn exam(file: &Path, examiner: &Examiner<'_>, exam: &Exam) -> String {
     let seeds = count(examiner);
     let mut text = String::from("\n");
@@ -239,7 +239,7 @@ fn advised(advice: &Advice) -> String {
     text
 }
 
-/// One run of a trial.
+/// Renders the main events and findings of one run of a trial.
 pub(super) fn story(trial: Trial, seed: u64, ran: &Ran) -> String {
     let mut text = format!("trial {}, seed {seed}\n", trial.name());
     for line in &ran.story {
